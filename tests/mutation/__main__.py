@@ -16,13 +16,14 @@ from pathlib import Path
 
 import pytest
 
+from tests.mutation.operators import name_of
 from tests.mutation.plugin import Runner
 
 PLACES = ("decide", "etcd", "docker", "commands", "apply")
 
 
 def main() -> int:
-    """Run, and say how many were killed; the exit code is pytest's, for the run without any mutant."""
+    """Run, and say how many were killed; the exit code is 1 where a test fails without any, or one lives that is not listed."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("paths", nargs="*", type=Path, help="files or directories; all that decides something, if none")
     parser.add_argument("--sample", type=int, default=400, help="how many mutants (default: 400)")
@@ -30,25 +31,30 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(10**6))
     parser.add_argument("--jobs", type=int, default=2)
     parser.add_argument("--out", type=Path, default=Path("out/mutants.jsonl"), help="those that lived, one a line")
-    parser.add_argument("--again", type=Path, help="a file that --out has written: just these, in unchanged code")
+    parser.add_argument("--again", type=Path, help="a file that --out has written: just these")
     parser.add_argument("--tests", nargs="+", default=["tests"], help="the tests that are to notice")
     parser.add_argument(
         "--patience", type=float, default=60, help="seconds of tests for one mutant, the quickest first"
     )
+    parser.add_argument("--no-types", action="store_true", help="do not ask the type checker, whose start takes long")
     asked = parser.parse_args()
     paths = asked.paths or [Path("fleetrecover") / place for place in PLACES]
     files = [each for path in paths for each in ([path] if path.is_file() else sorted(path.rglob("*.py")))]
-    again = [json.loads(line)["lived"] for line in asked.again.read_text().splitlines()] if asked.again else []
+    again = [name_of(json.loads(line)["lived"]) for line in asked.again.read_text().splitlines()] if asked.again else []
     asked.out.parent.mkdir(parents=True, exist_ok=True)
     for each in (signal.SIGINT, signal.SIGHUP):  # a shell's background ignores them, and so would what the tests start
         signal.signal(each, signal.default_int_handler)
     sample = 0 if asked.all or again else asked.sample
-    runner = Runner(tuple(files), sample, asked.seed, asked.jobs, asked.out, asked.patience, frozenset(again))
+    runner = Runner(
+        tuple(files), sample, asked.seed, asked.jobs, asked.out, asked.patience, frozenset(again), not asked.no_types
+    )
     arguments = [
         "-m",
         "not lab and not long and not slow",
         "-q",
         "-s",
+        "--tb=native",  # to explain a failure takes longer than most tests do
+        "--assert=plain",
         "-p",
         "no:cacheprovider",
         "-p",
@@ -56,7 +62,8 @@ def main() -> int:
         "-p",
         "no:timeout",
     ]
-    return pytest.main([*arguments, "-o", "addopts=--strict-markers", *asked.tests], plugins=[runner])
+    code = pytest.main([*arguments, "-o", "addopts=--strict-markers", *asked.tests], plugins=[runner])
+    return code or int(bool(runner.lived))
 
 
 if __name__ == "__main__":

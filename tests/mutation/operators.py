@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ast
 import copy
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import islice
@@ -63,6 +64,11 @@ class Mutant:
         return f"{self.path}:{self.line} {self.qualname}: {self.before}  →  {self.after}"
 
 
+def name_of(told: str) -> str:
+    """What is told of a mutant without its line, so that it is found again where code has moved."""
+    return re.sub(r":\d+ ", " ", told, count=1)
+
+
 Function = ast.FunctionDef | ast.AsyncFunctionDef
 
 
@@ -90,6 +96,8 @@ def mutated_code(mutant: Mutant, source: str) -> CodeType:
     """The code object of the mutant's function, with the change made."""
     tree = ast.parse(source)
     function = _mutate(tree, mutant)
+    if "super()" in mutant.before and "super()" not in mutant.after:
+        function.body.append(ast.Expr(ast.Name("super", ast.Load())))  # the function keeps the cell of its class
     # the rest of the module is of no use, and takes longer than all else
     tree.body = [each for each in tree.body if _has(each, function.lineno) or _is_of_the_future(each)]
     code = compile(ast.fix_missing_locations(tree), str(mutant.path.resolve()), "exec")

@@ -4,6 +4,9 @@ A mutant lives in a forked child: its function's code is exchanged there, so not
 written. Tests that are quick and about little else go first, and the sooner the more mutants they have killed. It is killed
 by the first test that fails, or by taking far more of the processor than its tests did without it. One that outlives all the
 tests that `patience` allows for has lived: what is told is a lower bound of what the suite notices.
+
+A test's first kill is believed only when the same tests pass in such a child without any mutant: one that cannot be run twice, or
+after a fork, would else kill all that it reaches.
 """
 
 from __future__ import annotations
@@ -16,21 +19,25 @@ import json
 import mmap
 import os
 import random
+import resource
 import signal
+import struct
 import sys
 import time
-from collections import defaultdict
-from collections.abc import Iterable
+from bisect import bisect
+from collections import Counter, defaultdict
 from dataclasses import dataclass, field
+from itertools import accumulate
 from pathlib import Path
 from types import CodeType, FunctionType
 from typing import Any, TextIO
 
+import hypothesis
 import pytest
 from _pytest.runner import runtestprotocol
 
 from tests.mutation.equivalent import LISTED, read, split
-from tests.mutation.operators import Mutant, mutants, mutated_code, watched_code
+from tests.mutation.operators import Mutant, mutants, mutated_code, name_of, watched_code
 from tests.mutation.typed import refused
 
 Function = tuple[str, int]
@@ -38,19 +45,39 @@ Function = tuple[str, int]
 Statement = tuple[str, int, int]
 """Its file, the line on which its function's code begins, and its own."""
 
-KILLED, LIVED = 0, 3
-TELL = 20
+KILLED, LIVED, NOT_MADE = 0, 3, 4
+GLANCE = 1.0
+"""Seconds of tests before the type checker is asked: of what lives so long it refuses half, and sooner than further tests do."""
+TELL = 200
 """After so many mutants it is said how far it is: they are taken as they were drawn, so that a part is a sample, too."""
 MORE_TIME = 5.0
 """A mutant with which a test takes so many times the processor's time (and some seconds) hangs; a busy machine does not."""
+MEMORY = 6 << 30
+"""Bytes that a child may have: a loop that a mutant has made endless must not take the machine down."""
 REACHED = "__reached_by_a_test__"
+
+
+@dataclass
+class Trial:
+    """A child at work. With `control` it runs the tests that have killed the mutant, without it."""
+
+    mutant: Mutant
+    tests: list[int]
+    control: bool = False
+    progress: mmap.mmap = field(default_factory=lambda: mmap.mmap(-1, 4))  # the child writes it
+
+    @property
+    def begun(self) -> list[int]:
+        """The tests that the child has begun: the last is the one at which it has ended."""
+        return self.tests[: struct.unpack("I", self.progress)[0]]
 
 
 @dataclass
 class Runner:
     """One run over the mutants of `paths`. `sample`: how many of them, drawn by `seed`; 0 means all.
 
-    `patience`: for how many seconds of tests a mutant is run, the quickest tests first. `again`: just those that are told so.
+    `patience`: for how many seconds of tests a mutant is run, the quickest tests first. `again`: just those of these names
+    (`name_of`). `types`: whether the type checker is asked, too.
     """
 
     paths: tuple[Path, ...]
@@ -60,14 +87,24 @@ class Runner:
     out: Path
     patience: float = 60.0
     again: frozenset[str] = frozenset()
+    types: bool = True
     reached: dict[Statement, set[int]] = field(default_factory=lambda: defaultdict(set))
     took: dict[int, float] = field(default_factory=dict)
     wide: dict[int, int] = field(default_factory=dict)  # how many statements each test reaches
-    killers: mmap.mmap = field(init=False)  # how many mutants each test has killed, a byte each; the children write it
+    killed: Counter[int] = field(default_factory=Counter)  # how many mutants each test has killed
+    killed_in: dict[Function, set[int]] = field(default_factory=lambda: defaultdict(set))
+    unfit: set[int] = field(default_factory=set)  # tests that fail without any mutant
+    lived: list[Mutant] = field(default_factory=list)
 
     def pytest_configure(self, config: pytest.Config) -> None:
         """The mark of pytest-timeout, which is left out: its alarm is that of a mutant's child."""
         config.addinivalue_line("markers", "timeout(seconds): as pytest-timeout has it; not kept here")
+
+    def pytest_sessionstart(self) -> None:
+        """A failure need not be made small, and what kills must do so each time."""
+        phases = (hypothesis.Phase.explicit, hypothesis.Phase.generate)
+        hypothesis.settings.register_profile("mutants", deadline=None, phases=phases, derandomize=True)
+        hypothesis.settings.load_profile("mutants")
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtestloop(self, session: pytest.Session) -> bool:
@@ -76,20 +113,19 @@ class Runner:
         gc.unfreeze()  # what is frozen is not among its objects, and the functions are looked for there
         broken = self.watch(session)
         session.testsfailed = len(broken)
-        for number in broken:  # it would kill every mutant
-            print(f"fails without any mutant, so it judges none: {session.items[number].nodeid}", file=screen)
-            for tests in self.reached.values():
-                tests.discard(number)
-        self.killers = mmap.mmap(-1, len(session.items))
+        for number in broken:
+            self.dismiss(session, number, screen)
         chosen, unseen = split(self.choose(), read(LISTED.read_text()))
-        for mutant in unseen:
-            print(f"equivalent: {mutant.told}", file=screen)
         print(f"{len(chosen)} mutants, seed {self.seed}, {len(session.items)} tests", file=screen)
-        lived = self.run(session, chosen, screen)
-        untyped = set(refused(lived))
-        print(f"{len(untyped)} of {len(lived)} that lived are refused by the type checker", file=screen)
-        lived = [mutant for mutant in lived if mutant not in untyped]
-        self.out.write_text("".join(json.dumps({"lived": each.told}, ensure_ascii=False) + "\n" for each in lived))
+        lived = chosen
+        if self.types:
+            lived = self.run(session, lived, min(GLANCE, self.patience), screen)
+            untyped = set(refused(lived))
+            print(f"{len(untyped)} of {len(lived)} that lived so far are refused by the type checker", file=screen)
+            lived = [mutant for mutant in lived if mutant not in untyped]
+        self.lived = lived = self.run(session, lived, self.patience, screen)
+        for mutant in lived:
+            print(f"lived: {mutant.told}", file=screen)
         killed = len(chosen) - len(lived)
         share = 100 * killed / max(len(chosen), 1)
         left = f", {len(unseen)} more are listed as equivalent" if unseen else ""
@@ -99,6 +135,11 @@ class Runner:
             if of:
                 print(f"{path}: {of} mutants, {of - living} killed, {living} lived", file=screen)
         return True
+
+    def dismiss(self, session: pytest.Session, number: int, screen: TextIO) -> None:
+        """That test would kill every mutant."""
+        print(f"fails without any mutant, so it judges none: {session.items[number].nodeid}", file=screen)
+        self.unfit.add(number)
 
     # --- the first pass ---
 
@@ -110,9 +151,9 @@ class Runner:
             places: set[Statement] = set()
             setattr(builtins, REACHED, places.add)
             following = session.items[number + 1] if number + 1 < len(session.items) else None
-            begun = time.process_time()
+            begun = time.monotonic()
             reports = runtestprotocol(item, log=False, nextitem=following)
-            self.took[number] = time.process_time() - begun
+            self.took[number] = time.monotonic() - begun
             for report in reports:
                 if report.failed:
                     failed.add(number)
@@ -143,48 +184,61 @@ class Runner:
     def choose(self) -> list[Mutant]:
         found = [mutant for path in self.paths for mutant in mutants(path, path.read_text())]
         if self.again:
-            return [mutant for mutant in found if mutant.told in self.again]
+            return [mutant for mutant in found if name_of(mutant.told) in self.again]
         if self.sample and self.sample < len(found):
             found = random.Random(self.seed).sample(found, self.sample)
         return found
 
     # --- the mutants ---
 
-    def run(self, session: pytest.Session, chosen: list[Mutant], screen: TextIO) -> list[Mutant]:
+    def run(self, session: pytest.Session, chosen: list[Mutant], patience: float, screen: TextIO) -> list[Mutant]:
+        """Those that outlive so many seconds of tests. Raises RuntimeError where one cannot be put in place."""
+        gc.unfreeze()
         functions, caches = _functions(), _caches()
-        running: dict[int, Mutant] = {}
+        gc.freeze()  # a child's collection of garbage would copy every page
+        running: dict[int, Trial] = {}
         lived: list[Mutant] = []
         done = 0
         waiting = list(reversed(chosen))
-        with self.out.open("w") as out:
+        with self.out.open("w", buffering=1) as out:
             while waiting or running:
                 while waiting and len(running) < self.jobs:
                     mutant = waiting.pop()
-                    running[self.start(session, mutant, functions, caches)] = mutant
+                    begun = Trial(mutant, self.judges(mutant, patience))
+                    running[self.start(session, begun, functions, caches)] = begun
                 pid, status = os.wait()
                 if pid not in running:
                     continue  # a child that a test has left behind
-                mutant = running.pop(pid)
-                if os.WIFEXITED(status) and os.WEXITSTATUS(status) == LIVED:
-                    lived.append(mutant)
-                    print(f"lived: {mutant.told}", file=screen)
-                    out.write(json.dumps({"lived": mutant.told}, ensure_ascii=False) + "\n")
-                    out.flush()
+                trial, code = running.pop(pid), os.waitstatus_to_exitcode(status)
+                if code == NOT_MADE:
+                    raise RuntimeError(f"it could not be put in place: {trial.mutant.told}")
+                if trial.control and code != LIVED:
+                    self.dismiss(session, trial.begun[-1], screen)
+                    waiting.append(trial.mutant)
+                    continue
+                if code != LIVED and not self.killed[trial.begun[-1]]:
+                    control = Trial(trial.mutant, trial.begun, control=True)
+                    running[self.start(session, control, functions, caches)] = control
+                    continue
+                if code == LIVED and not trial.control:
+                    lived.append(trial.mutant)
+                    out.write(json.dumps({"lived": trial.mutant.told}, ensure_ascii=False) + "\n")
+                else:
+                    self.killed[trial.begun[-1]] += 1
+                    self.killed_in[_function(trial.mutant)].add(trial.begun[-1])
                 done += 1
                 if done % TELL == 0:
                     print(f"{done} of {len(chosen)} done, {len(lived)} lived", file=screen)
         return sorted(lived, key=lambda mutant: (str(mutant.path), mutant.line, mutant.number))
 
     def start(
-        self, session: pytest.Session, mutant: Mutant, functions: dict[Function, list[FunctionType]], caches: list[Any]
+        self, session: pytest.Session, trial: Trial, functions: dict[Function, list[FunctionType]], caches: list[Any]
     ) -> int:
-        """Fork a child in which the mutant lives; returns its pid."""
-        function = (str(mutant.path.resolve()), mutant.first_line)
-        tests = self.in_order(self.reached.get((*function, mutant.statement), ()))
+        """Fork a child for it; returns its pid."""
         pid = os.fork()
         if pid:
             return pid
-        code = LIVED
+        code = NOT_MADE
         try:
             os.setpgid(0, 0)
             null = os.open(os.devnull, os.O_RDWR)
@@ -192,43 +246,48 @@ class Runner:
                 os.dup2(null, stream)
             for kind in (signal.SIGALRM, signal.SIGPROF):
                 signal.signal(kind, signal.SIG_DFL)
-            exchanged = mutated_code(mutant, mutant.path.read_text())
-            if not tests and any(isinstance(each, CodeType) for each in exchanged.co_consts):
-                tests = self.of_file(mutant.path)  # it ran when its module was loaded, and what it made is used since
-            for each in functions.get(function, []):
-                _exchange(each.__code__, exchanged, functions)
+            resource.setrlimit(resource.RLIMIT_DATA, (MEMORY, MEMORY))
+            if not trial.control:
+                exchanged = mutated_code(trial.mutant, trial.mutant.path.read_text())
+                for each in functions.get(_function(trial.mutant), []):
+                    _exchange(each.__code__, exchanged, functions)
             for cache in caches:  # what it answered before the change
                 cache.cache_clear()
-            code = KILLED if self.kills(session, tests) else LIVED
-        except BaseException:  # whatever a mutant raises outside of a test has been noticed
-            code = KILLED
+            code = KILLED  # also by what pytest does not take for a failure, as KeyboardInterrupt
+            if self.passes(session, trial):
+                code = LIVED
         finally:
             os._exit(code)
-        raise AssertionError
 
-    def of_file(self, path: Path) -> list[int]:
-        """The tests that reach any statement of a file."""
-        return self.in_order(
-            {n for place, found in self.reached.items() if place[0] == str(path.resolve()) for n in found}
-        )
+    def judges(self, mutant: Mutant, patience: float) -> list[int]:
+        """So many seconds of the tests that reach it. Those first that are quick, about little else, and have killed its like."""
+        function = _function(mutant)
+        tests = self.reached.get((*function, mutant.statement))
+        if not tests:  # it may have run when its module was loaded, and what it made is used since
+            code = mutated_code(mutant, mutant.path.read_text())
+            makes = any(isinstance(each, CodeType) for each in code.co_consts)
+            tests = {n for place, found in self.reached.items() if makes and place[0] == function[0] for n in found}
+        near = self.killed_in[function]
 
-    def in_order(self, numbers: Iterable[int]) -> list[int]:
-        """Those first that are quick and about little else, and the sooner the more mutants they have killed."""
-        return sorted(numbers, key=lambda n: (0.001 + self.took[n]) * self.wide[n] / (1 + self.killers[n]))
+        def cost(n: int) -> float:
+            return (0.001 + self.took[n]) * self.wide[n] / (1 + self.killed[n]) / (100 if n in near else 1)
 
-    def kills(self, session: pytest.Session, tests: list[int]) -> bool:
-        spent = 0.0
-        for at, number in enumerate(tests):
-            spent += self.took[number]
-            if spent > self.patience and at:
-                return False
-            following = session.items[tests[at + 1]] if at + 1 < len(tests) else None
+        ordered = sorted(tests - self.unfit, key=cost)
+        return ordered[: max(1, bisect(list(accumulate(self.took[n] for n in ordered)), patience))]
+
+    def passes(self, session: pytest.Session, trial: Trial) -> bool:
+        for at, number in enumerate(trial.tests, 1):
+            struct.pack_into("I", trial.progress, 0, at)
+            following = session.items[trial.tests[at]] if at < len(trial.tests) else None
             signal.setitimer(signal.ITIMER_PROF, MORE_TIME * self.took[number] + 5)
-            signal.alarm(600)  # one that waits for ever takes no time of the processor
+            signal.alarm(120)  # one that waits for ever takes no time of the processor
             if any(report.failed for report in runtestprotocol(session.items[number], log=False, nextitem=following)):
-                self.killers[number] = min(255, self.killers[number] + 1)
-                return True
-        return False
+                return False
+        return True
+
+
+def _function(mutant: Mutant) -> Function:
+    return str(mutant.path.resolve()), mutant.first_line
 
 
 def _exchange(old: CodeType, new: CodeType, functions: dict[Function, list[FunctionType]]) -> None:

@@ -26,7 +26,7 @@ def told(tmp_path: Path, *words: str) -> tuple[int, str]:
 def test_mutants_are_killed(tmp_path: Path) -> None:
     code, said = told(tmp_path, "fleetrecover/plain.py", "--sample", "20", "--tests", "tests/test_plain.py")
     found = re.search(r"(\d+) of 20 mutants killed", said)
-    assert code == 0 and found, said
+    assert found and code == int(found[1] != "20"), said
     assert int(found[1]) > 0, said
 
 
@@ -47,3 +47,20 @@ def test_what_the_type_checker_refuses_is_not_left() -> None:
     assert "return None" in text
     assert text.splitlines()[: nothing.first_line - 1] == source.splitlines()[: nothing.first_line - 1]
     assert list(refused([nothing, of[0]])) in ([nothing], [nothing, of[0]])
+
+
+ONCE = """
+from fleetrecover.plain import visible
+ran = []
+def test_it():
+    ran.append(visible("a"))
+    assert len(ran) == 1
+"""
+
+
+@pytest.mark.long
+def test_a_test_that_cannot_be_run_twice_kills_nothing(tmp_path: Path) -> None:
+    (tmp_path / "test_once.py").write_text(ONCE)
+    code, said = told(tmp_path, "fleetrecover/plain.py", "--all", "--no-types", "--tests", f"{tmp_path}/test_once.py")
+    assert "fails without any mutant, so it judges none" in said
+    assert code == 1 and re.search(r"^0 of \d+ mutants killed", said, re.MULTILINE), said
