@@ -76,6 +76,7 @@ AT_NIGHT = re.compile(
     r"|decide/test_(?:units|undo|undo_interrupted|reseed_undo|resume|reseed_resume)\.py::.*\[[456]-"
     r"|commands/test_wal_dir\.py::.*another filesystem|drafts/test_ansible_agrees\.py.*\[100\]"
     r"|decide/test_names_resume\.py::.*3\.3\.25|worlds/test_worlds\.py::test_worlds\[[123]\]"
+    r"|test_audit\.py.*_real\]"
     r"|test_installed\.py|deploy/test_deploy\.py::test_the_role_gathers|simulation/test_simulation\.py::test_logs_that_are_read_by"
     r"|cases/test_own\.py::test_as_ansible_reads_it\[own-k-(?:host|option|vars)"
     r"|lab/test_real\.py::.*(?:version_that_is_not|\[when|\[while|another_version|everything_broken|minority|\[docker,systemd)"

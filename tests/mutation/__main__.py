@@ -62,7 +62,9 @@ def main() -> int:
         "-p",
         "no:timeout",
     ]
-    code = pytest.main([*arguments, "-o", "addopts=--strict-markers", *asked.tests], plugins=[runner])
+    code = pytest.main(
+        [*arguments, "-c", "pyproject.toml", "-o", "addopts=--strict-markers", *asked.tests], plugins=[runner]
+    )
     return code or int(bool(runner.lived))
 
 
