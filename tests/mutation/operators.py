@@ -281,4 +281,5 @@ def _short(node: ast.AST) -> str:
     if isinstance(node, ast.comprehension):
         return f"for {ast.unparse(node.target)} … {' '.join('if ' + ast.unparse(each) for each in node.ifs)}".rstrip()
     text = " ".join(ast.unparse(node).split())
-    return text if len(text) <= 100 else text[:97] + "…"
+    # a statement has one mutant; those of an expression may differ in their last words alone
+    return text[:97] + "…" if isinstance(node, ast.stmt) and len(text) > 100 else text

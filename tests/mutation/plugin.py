@@ -194,7 +194,9 @@ class Runner:
     def run(self, session: pytest.Session, chosen: list[Mutant], patience: float, screen: TextIO) -> list[Mutant]:
         """Those that outlive so many seconds of tests. Raises RuntimeError where one cannot be put in place."""
         gc.unfreeze()
-        functions, caches = _functions(), _caches()
+        for cache in _caches():  # what they have answered without any mutant
+            cache.cache_clear()
+        functions = _functions()
         gc.freeze()  # a child's collection of garbage would copy every page
         running: dict[int, Trial] = {}
         lived: list[Mutant] = []
@@ -205,7 +207,7 @@ class Runner:
                 while waiting and len(running) < self.jobs:
                     mutant = waiting.pop()
                     begun = Trial(mutant, self.judges(mutant, patience))
-                    running[self.start(session, begun, functions, caches)] = begun
+                    running[self.start(session, begun, functions)] = begun
                 pid, status = os.wait()
                 if pid not in running:
                     continue  # a child that a test has left behind
@@ -218,7 +220,7 @@ class Runner:
                     continue
                 if code != LIVED and not self.killed[trial.begun[-1]]:
                     control = Trial(trial.mutant, trial.begun, control=True)
-                    running[self.start(session, control, functions, caches)] = control
+                    running[self.start(session, control, functions)] = control
                     continue
                 if code == LIVED and not trial.control:
                     lived.append(trial.mutant)
@@ -231,9 +233,7 @@ class Runner:
                     print(f"{done} of {len(chosen)} done, {len(lived)} lived", file=screen)
         return sorted(lived, key=lambda mutant: (str(mutant.path), mutant.line, mutant.number))
 
-    def start(
-        self, session: pytest.Session, trial: Trial, functions: dict[Function, list[FunctionType]], caches: list[Any]
-    ) -> int:
+    def start(self, session: pytest.Session, trial: Trial, functions: dict[Function, list[FunctionType]]) -> int:
         """Fork a child for it; returns its pid."""
         pid = os.fork()
         if pid:
@@ -251,8 +251,6 @@ class Runner:
                 exchanged = mutated_code(trial.mutant, trial.mutant.path.read_text())
                 for each in functions.get(_function(trial.mutant), []):
                     _exchange(each.__code__, exchanged, functions)
-            for cache in caches:  # what it answered before the change
-                cache.cache_clear()
             code = KILLED  # also by what pytest does not take for a failure, as KeyboardInterrupt
             if self.passes(session, trial):
                 code = LIVED

@@ -1,8 +1,8 @@
 """The other half of `make check`: a mutant that the type checker refuses could not be committed either.
 
 Many that no test can kill drop an `is not None` which nothing but the checker asks for. The program is copied to a place of its
-own, and each mutant is written there into its file and looked at by mypy's daemon, one of each file at a time: a change in a function's
-body is refused in that file.
+own, and each mutant is written there into its file and looked at by mypy's daemon, one of each file at a time: a change in a
+function's body is refused in that file.
 """
 
 from __future__ import annotations
