@@ -5,11 +5,11 @@
 | | |
 |-|-|
 | fleetrecover | our transport |
-| ssh | OpenSSH, 64 at once |
+| ssh | OpenSSH, 64 at once, one kept connection to each host |
 | asyncssh, parallel-ssh | as their documentation shows, all hosts at once |
 | fabric | a ThreadingGroup |
 | pyinfra | operations of `server.shell` |
-| ansible | tasks of the module `raw`, which needs no Python there, with a fork for each host |
+| ansible | tasks of the module `raw`, which needs no Python there, with a fork and a kept connection for each host |
 
 Each tool runs the commands one after another, and knows what came of each; with `--script` they are one script for all tools.
 
@@ -64,11 +64,12 @@ def openssh(hosts: int, port: int, directory: Path, scripts: Sequence[str]) -> N
         "-o",
         f"UserKnownHostsFile={directory}/known_hosts",
     )
-    base = ["ssh", *options, "-i", str(directory / "login_key"), "-p", str(port), "-l", "root"]
+    kept = ("-o", "ControlMaster=auto", "-o", "ControlPersist=60", "-o", f"ControlPath={directory}/masters/%h")
+    base = ["ssh", *options, *kept, "-i", str(directory / "login_key"), "-p", str(port), "-l", "root"]
 
     def work(number: int) -> None:
         for text in scripts:
-            subprocess.run([*base, address(number), "sh"], input=text.encode(), check=True, capture_output=True)
+            subprocess.run([*base, address(number), text], check=True, capture_output=True)
 
     with ThreadPoolExecutor(AT_ONCE) as pool:
         list(pool.map(work, range(hosts)))
@@ -101,7 +102,8 @@ def command(name: str, hosts: int, port: int, directory: Path, scripts: Sequence
 def measure(argv: Sequence[str], name: str, hosts: int) -> tuple[float, float]:
     """Return the seconds it took, and the seconds of CPU that this side of it took. Raises SystemExit where it failed."""
     started, before = time.perf_counter(), os.times()
-    done = subprocess.run(argv, check=False, stdin=subprocess.DEVNULL, capture_output=True, text=True)
+    compiled = os.environ | {"PYTHONDONTWRITEBYTECODE": ""}  # as pip has compiled the peers
+    done = subprocess.run(argv, env=compiled, check=False, stdin=subprocess.DEVNULL, capture_output=True, text=True)
     taken, after = time.perf_counter() - started, os.times()
     if done.returncode:
         raise SystemExit(
@@ -110,11 +112,18 @@ def measure(argv: Sequence[str], name: str, hosts: int) -> tuple[float, float]:
     return taken, after.children_user + after.children_system - before.children_user - before.children_system
 
 
+def end_masters(directory: Path) -> None:
+    """End the connections that ssh has kept, so that each round logs in anew."""
+    for socket in (directory / "masters").iterdir():
+        subprocess.run(["ssh", "-F", "/dev/null", "-S", socket, "-O", "exit", "any"], check=False, capture_output=True)
+
+
 def race(fleets: Sequence[int], rounds: int, names: Sequence[str], scripts: Sequence[str], peers: Path) -> None:
     """Let them take turns, and print a table."""
     from tests.remote.sshd import Sshd
 
     directory = Path(tempfile.mkdtemp(prefix="fleetrecover-bench-"))
+    (directory / "masters").mkdir()
     server = Sshd(directory, listen="0.0.0.0").start()
     try:
         lines = [server.known_line(f"[{address(n)}]:{server.port}") for n in range(max(fleets))]
@@ -131,6 +140,9 @@ def race(fleets: Sequence[int], rounds: int, names: Sequence[str], scripts: Sequ
                 for name in names:
                     argv = command(name, hosts, server.port, directory, scripts, peers)
                     taken[name].append(measure(argv, name, hosts))
+                    end_masters(directory)
+                    while server.sessions():  # their end is not the next one's work
+                        time.sleep(0.05)
             print(f"| {hosts} | " + " | ".join(cell(taken[name], taken[names[0]]) for name in names) + " |", flush=True)
     finally:
         server.stop()

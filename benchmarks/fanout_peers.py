@@ -72,7 +72,9 @@ def ansible(port: int, directory: Path, scripts: list[str], hosts: list[str]) ->
     inventory = directory / "hosts.ini"
     inventory.write_text("".join(f"{host}\n" for host in hosts))
     arguments = f"-F /dev/null -o UserKnownHostsFile={directory}/known_hosts -o StrictHostKeyChecking=yes"
-    settings = {"ANSIBLE_SSH_ARGS": arguments, "ANSIBLE_NOCOWS": "1", "ANSIBLE_PIPELINING": "1"}
+    # ANSIBLE_SSH_ARGS stays as it is: its default keeps one connection to each host
+    settings = {"ANSIBLE_SSH_COMMON_ARGS": arguments, "ANSIBLE_SSH_CONTROL_PATH_DIR": str(directory / "masters")}
+    settings |= {"ANSIBLE_NOCOWS": "1", "ANSIBLE_PIPELINING": "1"}
     login = ("-u", "root", "--private-key", str(directory / "login_key"), "-e", f"ansible_port={port}")
     tasks = [{"ansible.builtin.raw": script} for script in scripts]
     playbook = directory / "playbook.json"
