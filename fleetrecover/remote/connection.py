@@ -69,6 +69,7 @@ class SshTransport(Carrier):
         self._timeout = fleet.ssh.connect_timeout
         self._client = find_client() if bulk_client is None else bulk_client
         self._lock = threading.Lock()
+        self._freed = threading.Condition(self._lock)
         self._links: dict[Target, list[_Link]] = {}
         self._keys = Keys()
         self._known: dict[tuple[Path, ...], KnownHosts] = {}
@@ -89,7 +90,7 @@ class SshTransport(Carrier):
         try:
             link.shell(self._shells.first)
         finally:
-            link.busy.release()
+            self._release(link)
 
     def close(self) -> None:
         """Drop every connection. Can be called twice; a batch that is under way ends with OutcomeUnknown."""
@@ -144,7 +145,7 @@ class SshTransport(Carrier):
             link.drop()
             raise
         finally:
-            link.busy.release()
+            self._release(link)
 
     def _alone(
         self, host: Host, link: _Link, commands: list[Command], shell: LoginShell, streams: Mapping[str, Any]
@@ -175,19 +176,23 @@ class SshTransport(Carrier):
         )
 
     def _claim(self, target: Target) -> _Link:
-        """Return a link whose `busy` is held for the caller: a free one, else one more, else wait for the first."""
+        """Return a link whose `busy` is held for the caller: a free one, else one more, else the next that becomes free."""
         first = self._link(target)
-        with self._lock:
+        with self._freed:
             links = self._links[target]
-            for link in links:
-                if link.busy.acquire(blocking=False):
-                    return link
-            if len(links) < _AT_ONCE:
-                links.append(first.another())
-                links[-1].busy.acquire()
-                return links[-1]
-        first.busy.acquire()
-        return first
+            while True:
+                for link in links:
+                    if link.busy.acquire(blocking=False):
+                        return link
+                if len(links) < _AT_ONCE:
+                    links.append(first.another())
+                else:
+                    self._freed.wait(limits.LISTEN)  # a link that is being closed tells nobody
+
+    def _release(self, link: _Link) -> None:
+        with self._freed:
+            link.busy.release()
+            self._freed.notify_all()
 
     def _link(self, target: Target) -> _Link:
         """Return the first link to a server; it is the one that connections through a gateway share."""

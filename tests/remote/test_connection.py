@@ -12,6 +12,7 @@ import subprocess
 import sys
 import threading
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -474,6 +475,21 @@ def test_a_long_batch_holds_up_no_other(sshd: Sshd, tmp_path: Path) -> None:
         assert carrier.batch(fleet.hosts[0], [HELLO, Command("end", f"touch {end}")])[0].text == "hello\n"
         thread.join(30)
         assert not thread.is_alive()
+
+
+@lab
+def test_who_waits_takes_the_next_connection_that_is_free(sshd: Sshd, tmp_path: Path) -> None:
+    """Of four hosts that were to get the survivor's data two had waited for its quarantine, which had the first connection."""
+    fleet = sshd.fleet()
+    begun, end = tmp_path / "begun", tmp_path / "end"
+    long = Command("long", f"touch {begun}; until [ -e {end} ]; do sleep 0.05; done", timeout=60)
+    with transport(fleet) as carrier, ThreadPoolExecutor(7) as pool:
+        first = pool.submit(carrier.batch, fleet.hosts[0], [long])
+        while not begun.exists() and not first.done():
+            pass
+        list(pool.map(lambda _: carrier.batch(fleet.hosts[0], [Command("short", "sleep 0.2")]), range(6)))
+        end.touch()
+        assert first.result()[0].ok
 
 
 @lab
