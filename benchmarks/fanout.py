@@ -48,7 +48,7 @@ def ours(hosts: int, port: int, directory: Path, scripts: Sequence[str]) -> None
 
     ssh = SshSettings(user="root", port=port, key=directory / "login_key", known_hosts=directory / "known_hosts")
     fleet = Fleet("bench", tuple(Host(f"h{n}", address(n)) for n in range(hosts)), ssh=ssh)
-    commands = [Command(text, text) for text in scripts]
+    commands = [Command(text, text, in_place=True) for text in scripts]
     with SshTransport(fleet) as transport:
         outcome = fan_out(fleet.hosts, lambda host: transport.batch(host, commands))
     assert all(isinstance(results, list) and all(result.ok for result in results) for results in outcome.values())

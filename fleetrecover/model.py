@@ -111,7 +111,8 @@ class Command:
     `shown` is what a person sees of it in a plan, a log or the journal: secrets are masked there.
     `timeout`, seconds, is enforced on the node too, so that nothing of ours outlives it. `most` is how many bytes are
     taken from each of its output streams. `after_good`: it is run only if the one before it in its batch had exit code 0, and
-    has exit code 99 otherwise.
+    has exit code 99 otherwise. `in_place`: it only reads, and needs no process number (`$$`) that is nobody else's, so it is
+    run without a `sh` of its own. Every Probe is.
     """
 
     name: str
@@ -121,6 +122,7 @@ class Command:
     shown: str = ""
     most: int = bounds.ANSWER
     after_good: bool = field(default=False, compare=False)
+    in_place: bool = field(default=False, compare=False)
 
     @property
     def display(self) -> str:

@@ -42,6 +42,9 @@ class Probe(Generic[T_co]):
     command: Command
     meaning: Callable[[Result], T_co]
 
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "command", replace(self.command, in_place=True))
+
     def parse(self, result: Result) -> T_co:
         """Make sense of a result. Raises FormatError, and nothing else."""
         return understood(self.command.name, lambda: self.meaning(result))

@@ -5,6 +5,7 @@ the environment or in a file. One such shell may be kept and be fed one batch af
 once (`OPENING`), before the first. For each command it does this, in the words of POSIX sh:
 
     printf '%s\n' '{ SCRIPT } </dev/null' | setsid sh &    # its own process group; printf is a builtin of the shell
+    (eval '{ SCRIPT } </dev/null') &                       # … or this, for what only reads: one process, not three
     setsid sh -c 'sleep N; …kill -ALRM us…' &              # the alarm clock, in a group of its own
     wait                                                   # the alarm interrupts it: TERM to the group, KILL after 5 s
 
@@ -15,6 +16,9 @@ ring.
 
 A here-document would be shorter, but bash writes one to $TMPDIR, and a full disk is a common cause of what we repair.
 `timeout` would do, but busybox's kills only its child, not the group. A command ended by the alarm has exit code 124.
+
+What only reads (`Command.in_place`) shares the shell's process group, and so does what a login's rc files have started. At its
+limit only those of the group are signalled that have inherited its descriptor 8, and their children (docs/decisions/0044).
 
 Between commands a separator is printed on both streams: `NONCE INDEX CODE\n`. The nonce is random for each batch and
 unknown to the commands, so their output may hold any byte. What comes before the first separator (INDEX 0) is the
@@ -52,6 +56,7 @@ _ALARM = (
 )
 
 # Descriptor 4 is the real standard error: the shell's own notes ("Terminated") are not a command's output.
+# _ours is the shell's own process group, _group that of the command, where it has one.
 # A `wait` that ends with more than 128 was interrupted, or the child was killed: it is waited for again, until it is gone
 # or cannot even be killed (a hanging disk).
 # _rings and _end are in whole seconds since the boot; with _end=0 the next ring is for the command that runs.
@@ -63,8 +68,22 @@ set +e +f +u +v +x +C
 LC_ALL=C; export LC_ALL
 PATH=${{PATH:-/usr/bin:/bin}}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin; export PATH
 command -v setsid >/dev/null || setsid() {{ exec "$@"; }}
-_rung=0 _rings=0 _clock=
-_signal() {{ kill "$1" "-$_child" || kill "$1" "$_child"; }}
+_rung=0 _rings=0 _clock= _ours=
+_kin() {{ read -r _stat <"$1/stat" && set -- ${{_stat##*") "}} && _parent=$2 _its=$3; }}
+if _kin /proc/$$; then _ours=$_its; fi
+_signal() {{
+  if [ -n "$_group" ]; then kill "$1" "-$_group" || kill "$1" "$_group"; return; fi
+  _all=
+  for _path in /proc/[0-9]*; do
+    _kin "$_path" && [ "$_its" = "$_ours" ] || continue
+    case "$_all " in
+      *" $_parent "*) ;;
+      *) [ "$_path $_parent" = "/proc/$_child $$" ] || [ "$_path/fd/8" -ef /proc/$$/stat ] || continue ;;
+    esac
+    _all="$_all ${{_path#/proc/}}"
+  done
+  kill "$1" $_all
+}}
 _stop() {{
   _rings=0
   [ -n "$_clock" ] || return 0
@@ -86,7 +105,17 @@ _mark() {{ printf '%s %s %s
 _run() {{
   printf '%s
 ' "$3" | setsid sh 2>&4 4>&- &
-  _child=$! _late=0
+  _child=$! _group=$!
+  _await "$1" "$2"
+}}
+_ask() {{
+  if [ -z "$_ours" ]; then _run "$@"; return; fi
+  (exec 2>&4 4>&- 8</proc/$$/stat; _text=$3; set --; eval "$_text") &
+  _child=$! _group=
+  _await "$1" "$2"
+}}
+_await() {{
+  _late=0
   _look
   _end=$((_now + $2 + 1))
   _soon=$(($2 * 3 / 4)); [ "$_soon" -le {SHARED} ] || _soon={SHARED}
@@ -106,10 +135,10 @@ _run() {{
       {limits.KILL_GRACE + 2}) break ;;
     esac
   done
-  if [ "$_late" != 0 ]; then kill -KILL "-$_child"; _stop; _code={TIMED_OUT}; fi
+  if [ "$_late" != 0 ]; then _signal -KILL; _stop; _code={TIMED_OUT}; fi
   _mark "$1" "$_code"
 }}
-_then() {{ if [ "$_code" = 0 ]; then _run "$@"; else _mark "$1" {NOT_RUN}; fi; }}
+_then() {{ if [ "$_code" = 0 ]; then "$@"; else _mark "$2" {NOT_RUN}; fi; }}
 }}
 """
 """Said once to each shell, before its first batch."""
@@ -135,7 +164,9 @@ def batch_script(commands: Sequence[Command], *, nonce: str | None = None, stdin
     lines = ["{", *(["exec 3<&0"] if stdin else []), f"_nonce={nonce}", "_mark 0 0"]
     for index, command in enumerate(commands, 1):
         inner = f"{{ :\n{command.script}\n}} {source}"
-        run = "_then" if command.after_good and index > 1 else "_run"
+        run = "_ask" if command.in_place else "_run"
+        if command.after_good and index > 1:
+            run = f"_then {run}"
         lines.append(f"{run} {index} {seconds(command.timeout)} {quote(inner)}")
     lines += [*(["exit 0"] if stdin else []), "}", ""]
     return Script("\n".join(lines).encode("utf-8", "surrogateescape"), nonce.encode())

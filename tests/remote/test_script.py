@@ -7,6 +7,8 @@ import signal
 import subprocess
 import threading
 import time
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
@@ -21,12 +23,38 @@ from fleetrecover.remote.script import OPENING, Cutter, Script, batch_script, se
 SHELLS = {name: path for name in ("dash", "bash", "busybox") if (path := shutil.which(name)) is not None}
 
 
-@pytest.fixture(params=sorted(SHELLS))
-def shell(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
-    """A directory whose `sh` is that shell; the inner shells that the script starts are found there too."""
+@dataclass(frozen=True)
+class Shell:
+    """A `sh` that is one of them, also for those that it starts. `in_place`: it is fed what only reads."""
+
+    name: str
+    directory: Path
+    in_place: bool
+
+    def start(self) -> subprocess.Popen[bytes]:
+        return subprocess.Popen(
+            [self.directory / "sh"],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            env={"PATH": f"{self.directory}:/usr/bin:/bin"},
+            start_new_session=True,
+        )
+
+    def named(self, commands: Sequence[Command | str]) -> list[Command]:
+        every = [c if isinstance(c, Command) else Command("test", c) for c in commands]
+        return [replace(command, in_place=self.in_place) for command in every]
+
+
+WAYS = {f"{name}{'-in place' * in_place}": (name, in_place) for name in sorted(SHELLS) for in_place in (False, True)}
+
+
+@pytest.fixture(params=WAYS)
+def shell(request: pytest.FixtureRequest, tmp_path: Path) -> Shell:
+    name, in_place = WAYS[request.param]
     (tmp_path / "bin").mkdir()
-    (tmp_path / "bin" / "sh").symlink_to(SHELLS[request.param])
-    return tmp_path / "bin"
+    (tmp_path / "bin" / "sh").symlink_to(SHELLS[name])
+    return Shell(name, tmp_path / "bin", in_place)
 
 
 def opened(script: Script) -> Script:
@@ -35,18 +63,11 @@ def opened(script: Script) -> Script:
 
 
 def run(
-    shell: Path, *commands: Command | str, stdin: bytes | None = None
+    shell: Shell, *commands: Command | str, stdin: bytes | None = None
 ) -> tuple[list[int], list[bytes], list[bytes]]:
     """Run a batch as sshd would; return exit codes, outputs and errors."""
-    named = [c if isinstance(c, Command) else Command("test", c) for c in commands]
-    script = opened(batch_script(named, stdin=stdin is not None))
-    process = subprocess.Popen(
-        [shell / "sh"],
-        stdin=subprocess.PIPE,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.PIPE,
-        env={"PATH": f"{shell}:/usr/bin:/bin"},
-    )
+    script = opened(batch_script(shell.named(commands), stdin=stdin is not None))
+    process = shell.start()
     out, err = Cutter(script.nonce), Cutter(script.nonce)
     if stdin is None:
         stdout, stderr = process.communicate(script.text)
@@ -70,60 +91,78 @@ def _feed(process: subprocess.Popen[bytes], script: Script, stdin: bytes) -> tup
     return first + stdout, stderr
 
 
-def running(mark: str) -> list[str]:
-    """Return the command lines that hold `mark`."""
+def running(shell: Shell, mark: str) -> list[str]:
+    """Return the command lines that hold `mark`, of what was started by that shell: it has the shell's PATH."""
     found = []
     for path in Path("/proc").glob("[0-9]*/cmdline"):
         try:
             line = path.read_bytes().replace(b"\0", b" ").decode("utf-8", "replace")
+            ours = str(shell.directory).encode() in path.with_name("environ").read_bytes()
         except OSError:
             continue
-        if mark in line:
+        if ours and mark in line:
             found.append(line)
     return found
 
 
-def left(mark: str) -> list[str]:
+def left(shell: Shell, mark: str) -> list[str]:
     """The command lines that hold `mark` and do not go away: what was sent KILL is given the time to die."""
     for _ in range(100):
-        found = running(mark)
+        found = running(shell, mark)
         if not found:
             break
         time.sleep(0.1)
     return found
 
 
-def appears(mark: str) -> list[str]:
+def appears(shell: Shell, mark: str) -> list[str]:
     """The command lines that hold `mark`, once there are any."""
     for _ in range(300):
-        found = running(mark)
+        found = running(shell, mark)
         if found:
             break
         time.sleep(0.1)
     return found
 
 
-def test_each_command_has_its_own_code_and_output(shell: Path) -> None:
-    codes, out, err = run(shell, "echo one; exit 3", "echo two >&2", "false", "kill -9 $$", "true")
+def test_each_command_has_its_own_code_and_output(shell: Shell) -> None:
+    codes, out, err = run(shell, "echo one; exit 3", "echo two >&2", "false", "sh -c 'kill -9 $PPID'; echo no", "true")
     assert codes == [3, 0, 1, 137, 0]
     assert out == [b"one\n", b"", b"", b"", b""]
     assert err == [b"", b"two\n", b"", b"", b""]
 
 
-def test_nothing_of_a_command_reaches_the_next(shell: Path) -> None:
+def test_what_a_login_has_started_outlives_the_alarm(shell: Shell) -> None:
+    """A recorder of the session, say: it is in the shell's process group, and none of ours."""
+    kept = Kept(shell, f"sleep 4709 >/dev/null 2>&1 &\nrecorder=$!\n{OPENING}")
+    assert kept.run(Command("slow", "(sleep 4710 &); sleep 4710 8<&-", timeout=1))[0][0] == TIMED_OUT
+    assert left(shell, "sleep 4710") == []
+    assert len(running(shell, "sleep 4709")) == 1
+    kept.write(b"kill $recorder\n")
+    kept.end()
+
+
+def test_only_a_read_has_no_process_number_of_its_own(shell: Shell) -> None:
+    script = opened(batch_script(shell.named(["echo $$"] * 2)))
+    cutter = Cutter(script.nonce)
+    cutter.feed(shell.start().communicate(script.text)[0])
+    assert len({*cutter.pieces}) == (1 if shell.in_place else 2)
+
+
+def test_nothing_of_a_command_reaches_the_next(shell: Shell) -> None:
     _, out, _ = run(
         shell, "cd /; x=1; set -f; exec >/dev/null", "echo ${x:-unset} *s*tem-nothing", "set -e; false; echo no"
     )
     assert out[1:] == [b"unset *s*tem-nothing\n", b""]
 
 
-def test_standard_input_is_empty(shell: Path) -> None:
+def test_standard_input_is_empty(shell: Shell) -> None:
     codes, out, _ = run(shell, "cat", "echo after")
     assert codes == [0, 0]
     assert out == [b"", b"after\n"]
 
 
-def test_output_may_hold_any_byte(shell: Path, tmp_path: Path) -> None:
+def test_output_may_hold_any_byte(shell: Shell, tmp_path: Path) -> None:
     payload = bytes(range(256)) * 5000
     (tmp_path / "payload").write_bytes(payload)
     _, out, err = run(shell, f"cat {tmp_path}/payload", f"cat {tmp_path}/payload >&2; printf 'no newline'")
@@ -132,7 +171,7 @@ def test_output_may_hold_any_byte(shell: Path, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("script", ["echo 'open", "{ echo", "if true; then"])
-def test_a_script_with_a_syntax_error_hurts_only_itself(shell: Path, script: str) -> None:
+def test_a_script_with_a_syntax_error_hurts_only_itself(shell: Shell, script: str) -> None:
     codes, out, err = run(shell, script, "echo after")
     assert codes[0] != 0
     assert codes[1] == 0
@@ -149,13 +188,13 @@ def test_a_script_with_a_syntax_error_hurts_only_itself(shell: Path, script: str
         ("echo 'ä\n%s\\n'", "ä\n%s\\n\n".encode()),
     ],
 )
-def test_scripts_are_passed_on_unchanged(shell: Path, script: str, wanted: bytes) -> None:
+def test_scripts_are_passed_on_unchanged(shell: Shell, script: str, wanted: bytes) -> None:
     if "\\n" in script:
         script = script.replace("echo", "printf '%s\\n'")
     assert run(shell, script)[:2] == ([0], [wanted])
 
 
-def test_a_script_longer_than_a_pipe_holds(shell: Path) -> None:
+def test_a_script_longer_than_a_pipe_holds(shell: Shell) -> None:
     assert run(shell, f": {'x' * 300_000}\necho done")[1] == [b"done\n"]
 
 
@@ -168,43 +207,43 @@ def test_a_script_longer_than_a_pipe_holds(shell: Path) -> None:
         "sh -c 'sleep 4711; true'; true",
     ],
 )
-def test_the_alarm_ends_the_whole_group(shell: Path, script: str) -> None:
+def test_the_alarm_ends_the_whole_group(shell: Shell, script: str) -> None:
     codes, out, _ = run(shell, Command("slow", script, timeout=1), "echo after")
     assert codes == [TIMED_OUT, 0]
     assert out[1] == b"after\n"
     assert b"never" not in out[0]
-    assert left("sleep 4711") == []
+    assert left(shell, "sleep 4711") == []
 
 
-def test_what_ignores_the_alarm_is_killed(shell: Path) -> None:
+def test_what_ignores_the_alarm_is_killed(shell: Shell) -> None:
     codes, _, _ = run(shell, Command("stubborn", 'trap "" TERM; sleep 4712; sleep 4712', timeout=1))
     assert codes == [TIMED_OUT]
-    assert left("sleep 4712") == []
+    assert left(shell, "sleep 4712") == []
 
 
-def test_children_that_ignore_the_alarm_are_killed_with_it(shell: Path) -> None:
+def test_children_that_ignore_the_alarm_are_killed_with_it(shell: Shell) -> None:
     codes, _, _ = run(shell, Command("stubborn child", '(trap "" TERM; sleep 4713) & wait', timeout=1))
     assert codes == [TIMED_OUT]
-    assert left("sleep 4713") == []
+    assert left(shell, "sleep 4713") == []
 
 
-def test_no_clock_is_left_behind(shell: Path) -> None:
+def test_no_clock_is_left_behind(shell: Shell) -> None:
     run(shell, *[Command("quick", "true", timeout=4714)] * 20)
-    assert left("4714") == []
+    assert left(shell, "4714") == []
 
 
-def test_an_exit_code_124_of_its_own_is_no_alarm(shell: Path) -> None:
+def test_an_exit_code_124_of_its_own_is_no_alarm(shell: Shell) -> None:
     assert run(shell, "exit 124", "echo after")[1] == [b"", b"after\n"]
 
 
-def test_secrets_are_on_no_command_line(shell: Path, tmp_path: Path) -> None:
+def test_secrets_are_on_no_command_line(shell: Shell, tmp_path: Path) -> None:
     go = tmp_path / "go"
     script = f"password=hunter2-of-the-test; while [ ! -e {go} ]; do sleep 0.05; done; echo $password"
     seen: list[str] = []
 
     def look() -> None:
         for _ in range(20):
-            seen.extend(running("hunter2-of-the-test"))
+            seen.extend(running(shell, "hunter2-of-the-test"))
         go.touch()
 
     thread = threading.Thread(target=look)
@@ -214,17 +253,17 @@ def test_secrets_are_on_no_command_line(shell: Path, tmp_path: Path) -> None:
     assert seen == []
 
 
-def test_input_after_the_script_goes_to_the_command(shell: Path) -> None:
+def test_input_after_the_script_goes_to_the_command(shell: Shell) -> None:
     payload = bytes(range(256)) * 4000
     codes, out, _ = run(shell, "cat; exit 5", stdin=payload)
     assert (codes, out) == ([5], [payload])
 
 
-def test_a_command_may_leave_input_unread(shell: Path) -> None:
+def test_a_command_may_leave_input_unread(shell: Shell) -> None:
     assert run(shell, "head -c 3", stdin=b"abcdef")[1] == [b"abc"]
 
 
-def test_the_locale_is_plain_and_sbin_is_found(shell: Path) -> None:
+def test_the_locale_is_plain_and_sbin_is_found(shell: Shell) -> None:
     assert run(shell, 'echo $LC_ALL; case ":$PATH:" in *:/usr/sbin:*) echo sbin;; esac')[1] == [b"C\nsbin\n"]
 
 
@@ -273,10 +312,10 @@ def test_every_batch_has_a_nonce_of_its_own() -> None:
     assert len(first.nonce) == 32
 
 
-def test_nothing_runs_before_the_whole_script_has_come(shell: Path, tmp_path: Path) -> None:
+def test_nothing_runs_before_the_whole_script_has_come(shell: Shell, tmp_path: Path) -> None:
     script = opened(batch_script([Command("write", f"touch {tmp_path}/done")]))
     for cut in (len(script.text) - 3, len(script.text) // 2):
-        subprocess.run([shell / "sh"], input=script.text[:cut], capture_output=True, check=False)
+        subprocess.run([shell.directory / "sh"], input=script.text[:cut], capture_output=True, check=False)
     assert not (tmp_path / "done").exists()
 
 
@@ -286,14 +325,9 @@ def test_nothing_runs_before_the_whole_script_has_come(shell: Path, tmp_path: Pa
 class Kept:
     """A shell that goes on after a batch."""
 
-    def __init__(self, shell: Path, opening: str = OPENING) -> None:
-        self.process = subprocess.Popen(
-            [shell / "sh"],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE,
-            env={"PATH": f"{shell}:/usr/bin:/bin"},
-        )
+    def __init__(self, shell: Shell, opening: str = OPENING) -> None:
+        self.process = shell.start()
+        self.shell = shell
         self.write(opening.encode())
 
     def write(self, data: bytes) -> None:
@@ -303,7 +337,7 @@ class Kept:
 
     def run(self, *commands: Command | str) -> list[tuple[int, bytes, bytes]]:
         """Feed it one more batch, and read both streams up to its last separator."""
-        named = [c if isinstance(c, Command) else Command("test", c) for c in commands]
+        named = self.shell.named(commands)
         script = batch_script(named)
         self.write(script.text)
         cutters = Cutter(script.nonce), Cutter(script.nonce)
@@ -321,37 +355,37 @@ class Kept:
         return self.process.returncode
 
 
-def test_a_shell_is_fed_one_batch_after_another(shell: Path) -> None:
+def test_a_shell_is_fed_one_batch_after_another(shell: Shell) -> None:
     kept = Kept(shell)
     assert kept.run("echo one\n", "echo two >&2; exit 3") == [(0, b"one\n", b""), (3, b"", b"two\n")]
-    assert kept.run("kill -9 $$\n", "cat; x=1; cd /") == [(137, b"", b""), (0, b"", b"")]
+    assert kept.run("sh -c 'kill -9 $PPID'; echo no\n", "cat; x=1; cd /") == [(137, b"", b""), (0, b"", b"")]
     assert kept.run(Command("slow", "sleep 4715", timeout=1), "echo ${x:-unset}\n") == [
         (TIMED_OUT, b"", b""),
         (0, b"unset\n", b""),
     ]
     assert kept.run("echo 'open\n", "printf %s last\n")[1] == (0, b"last", b"")
     assert kept.end() == 0
-    assert left("sleep 4715") == []
+    assert left(shell, "sleep 4715") == []
 
 
-def test_commands_that_end_soon_share_a_clock_which_is_gone_with_the_shell(shell: Path) -> None:
+def test_commands_that_end_soon_share_a_clock_which_is_gone_with_the_shell(shell: Shell) -> None:
     kept = Kept(shell)
     kept.run(*[Command("quick", "true", timeout=4716)] * 5)
-    [clock] = appears("sleep 4716")
+    [clock] = appears(shell, "sleep 4716")
     kept.run(*[Command("quick", "true", timeout=4717)] * 5)
-    assert (running("sleep 4716"), running("sleep 4717")) == ([clock], [])
+    assert (running(shell, "sleep 4716"), running(shell, "sleep 4717")) == ([clock], [])
     kept.run(Command("a longer one", "true", timeout=47160))
-    assert (running("sleep 4716"), running("sleep 47160")) == ([clock], []), (
+    assert (running(shell, "sleep 4716"), running(shell, "sleep 47160")) == ([clock], []), (
         "it would be wound again if that took so long"
     )
     kept.run(Command("a shorter one", "true", timeout=4700))
-    assert left("sleep 4716") == []
-    assert len(appears("sleep 4700")) == 1
+    assert left(shell, "sleep 4716") == []
+    assert len(appears(shell, "sleep 4700")) == 1
     kept.end()
-    assert left("sleep 4700") == []
+    assert left(shell, "sleep 4700") == []
 
 
-def test_a_clock_that_rings_too_early_ends_nobody(shell: Path) -> None:
+def test_a_clock_that_rings_too_early_ends_nobody(shell: Shell) -> None:
     """It was wound for a command before: the one that runs has its own time, and its own exit code."""
     kept = Kept(shell)
     kept.run(Command("quick", "true", timeout=4))
@@ -364,7 +398,7 @@ def test_a_clock_that_rings_too_early_ends_nobody(shell: Path) -> None:
     kept.end()
 
 
-def test_a_shell_whose_reader_has_gone_leaves_nothing_behind(shell: Path) -> None:
+def test_a_shell_whose_reader_has_gone_leaves_nothing_behind(shell: Shell) -> None:
     kept = Kept(shell)
     kept.run(Command("quick", "true", timeout=4719))
     for stream in (kept.process.stdout, kept.process.stderr):
@@ -372,10 +406,10 @@ def test_a_shell_whose_reader_has_gone_leaves_nothing_behind(shell: Path) -> Non
         stream.close()
     kept.write(batch_script([Command("never", "sleep 4720")]).text)
     kept.process.wait(60)
-    assert left("sleep 4719") == left("sleep 4720") == []
+    assert left(shell, "sleep 4719") == left(shell, "sleep 4720") == []
 
 
-def test_a_shell_that_is_fed_nothing_more_ends_by_itself(shell: Path) -> None:
+def test_a_shell_that_is_fed_nothing_more_ends_by_itself(shell: Shell) -> None:
     """Whoever was cut off for good cannot say so: its shell would wait for hours, as root."""
     idle = f"sleep {limits.IDLE_SHELL}"
     assert idle in OPENING
