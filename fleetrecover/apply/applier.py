@@ -124,6 +124,8 @@ class Applier(Membership):
         self.together(step)
         self.update(step, step.start(self.rt(step.node)))
         self._ctl.pop(step.node, None)
+        if step.candidate is not None:
+            self.call_election(step, step.candidate)
         if step.waits_for == "health":
             self.wait_healthy(step.node, step.name)
             self.moments.setdefault("writable", self.clock())

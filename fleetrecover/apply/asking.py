@@ -144,7 +144,7 @@ class Asking(Driver):
         return first
 
     def call_election(self, step: s.Step, candidate: Candidate) -> bool:
-        """Have a member that was started with others stand for election now; whether it heard. Else its timer does it."""
+        """Have a member that was just started stand for election now; whether it heard. Else its timer does it."""
         try:
             said = self.act(step, election.call(candidate)).text.strip()
         except RemoteError as error:

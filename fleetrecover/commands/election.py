@@ -13,7 +13,7 @@ from fleetrecover import limits
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.evidence import CertificateFiles
 from fleetrecover.commands.shell import printf, quote
-from fleetrecover.etcd.messages import timeout_now
+from fleetrecover.etcd.messages import ANY_TERM, timeout_now
 from fleetrecover.frozen import frozen
 
 TRIES = 60
@@ -26,8 +26,8 @@ CALLED = "called"
 class Candidate:
     """A member that is to stand for election. `url` is where it hears the others, who listen on `ports`.
 
-    It needs so many `votes` beside its own. `sender` is another member's id: etcd takes no message from a
-    stranger. The files are the member's own for its peers.
+    It needs so many `votes` beside its own; where it needs none, it is enough that it listens on one of the `ports` itself.
+    `sender` is the id of a member that was not removed. The files are the member's own for its peers.
     """
 
     url: str
@@ -60,8 +60,10 @@ def request(candidate: Candidate) -> bytes:
 def call(candidate: Candidate) -> Action:
     """Wait until the member is connected to as many others as it needs, and have it stand for election."""
     ports = "|".join(f"{port:04X}" for port in sorted(candidate.ports))
-    # one line for each connection: the other end in the third column, and in the fourth 01 where it is established
-    count = f"awk '$4 == \"01\" && $3 ~ /:({ports})$/ && !seen[$3]++ {{ n++ }} END {{ print n + 0 }}'"
+    # a line for each socket: its own end in the second column, the other in the third, then 01 for established, 0A for listening
+    state, end = ("01", "$3") if candidate.votes else ("0A", "$2")
+    count = f"awk '$4 == \"{state}\" && {end} ~ /:({ports})$/ && !seen[$3]++ {{ n++ }} END {{ print n + 0 }}'"
+    late = "it does not hear the others yet" if candidate.votes else "it does not listen yet"
     connected = f"cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | {count}"
     shows = candidate.files
     files = f"-cert {quote(shows.cert)} -key {quote(shows.key)} -CAfile {quote(shows.ca)} -verify_return_error"
@@ -70,8 +72,8 @@ def call(candidate: Candidate) -> Action:
     lines = [
         'command -v openssl >/dev/null || { echo "there is no openssl"; exit 0; }',
         "tries=0",
-        f'until [ "$({connected})" -ge {candidate.votes} ]; do',
-        f'  tries=$((tries + 1)); [ "$tries" -lt {TRIES} ] || {{ echo "it does not hear the others yet"; exit 0; }}',
+        f'until [ "$({connected})" -ge {candidate.votes or 1} ]; do',
+        f'  tries=$((tries + 1)); [ "$tries" -lt {TRIES} ] || {{ echo "{late}"; exit 0; }}',
         "  sleep 0.05 2>/dev/null || sleep 1",
         "done",
         f"said=$({{ {printf(request(candidate))}; sleep 0.1 2>/dev/null || sleep 1; }} | {sent}) ||",
@@ -79,5 +81,7 @@ def call(candidate: Candidate) -> Action:
         # on a busy host the answer comes after that moment, and etcd has read the message all the same
         f'case $said in "" | "HTTP/1.1 204 "*) echo {CALLED} ;; *) printf "%s\\n" "$said" | head -n 1 ;; esac',
     ]
-    shown = f"a member's message to {candidate.url}: stand for election now, in term {candidate.term}"
+    shown = f"a member's message to {candidate.url}: stand for election now"
+    if candidate.term != ANY_TERM:
+        shown += f", in term {candidate.term}"
     return Action.of("call-election", lines, timeout=limits.CALLED, shown=shown, undo="an election changes no data")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
+from fleetrecover.commands.election import Candidate
 from fleetrecover.decide.absent import no_container
 from fleetrecover.decide.aside import aside_targets
 from fleetrecover.decide.host_names import naming_of
@@ -214,10 +215,13 @@ class Recovering(Site):
             )
         return own.spec
 
-    def start_own(self, node: NodeFacts, *, waits_for: str = "health", afresh: bool = False) -> list[Step]:
+    def start_own(
+        self, node: NodeFacts, *, waits_for: str = "health", afresh: bool = False, called: Candidate | None = None
+    ) -> list[Step]:
         """Bring the node's own container back, if it does not stand already; rebuilt where it carries the force flag.
 
-        `afresh`: one that runs is not as it should be, whatever is waited for afterwards.
+        `afresh`: one that runs is not as it should be, whatever is waited for afterwards. `called`: it is told to stand for
+        election.
         """
         own = self.own(node)
         policy = policy_to_give(node, own)
@@ -240,7 +244,10 @@ class Recovering(Site):
         if standing and not afresh and (node.healthy or waits_for == "nothing"):
             return left
         replaces = self.replaced_by(node)
-        return [*left, StartOriginal(node.name, paths, data, own.id, self.name(node), policy, replaces, waits_for)]
+        return [
+            *left,
+            StartOriginal(node.name, paths, data, own.id, self.name(node), policy, replaces, waits_for, called),
+        ]
 
     def quarantines(self, node: NodeFacts) -> tuple[str, ...]:
         """What an interruption may have left of this run's quarantine, also under an older version's name."""

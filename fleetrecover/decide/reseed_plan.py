@@ -20,7 +20,7 @@ import re
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from fleetrecover.decide.election import candidate
+from fleetrecover.decide.election import alone, candidate
 from fleetrecover.decide.membership import Seat, quorum, seats_of
 from fleetrecover.decide.method import told
 from fleetrecover.decide.own import called
@@ -276,7 +276,7 @@ class ReseedStages:
             self.maker.start_own(node, waits_for="nothing") if node.name in standing else [self.own(node)]
             for node in nodes
         ]
-        called = candidate(self.survey, self.chief, term, hosts)
+        called = candidate(self.survey, self.chief, term, hosts) if len(hosts) > 1 else alone(self.survey, self.chief)
         wait = AwaitQuorum(*self.maker.where(self.chief), nodes=tuple(hosts), else_reset=False, candidate=called)
         return [
             stage("start", "Start all, as they were", lanes, hosts),

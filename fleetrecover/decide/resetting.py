@@ -6,6 +6,7 @@ import posixpath
 from collections.abc import Mapping
 
 from fleetrecover.commands.paths import RunPaths
+from fleetrecover.decide import election
 from fleetrecover.decide.joining import Joining
 from fleetrecover.decide.membership import Seat, seats_of
 from fleetrecover.decide.placement import changes, misplaced
@@ -87,8 +88,9 @@ class Resetting(Joining):
         steps: list[Step] = []
         if not self.adopted(node):
             steps += self.reset_steps(node, keep, paths, data)
-        steps += self.start_own(node, waits_for="health" if alone else "nothing")
-        return steps
+        if not alone:
+            return steps + self.start_own(node, waits_for="nothing")
+        return steps + self.start_own(node, called=election.alone(self.survey, node))
 
     def reset_steps(self, node: NodeFacts, keep: Keep | None, paths: RunPaths, data: str) -> list[Step]:
         """What is left of the reset on the survivor, up to the proven copy in its place. Raises Refused, Unsupported."""

@@ -5,6 +5,8 @@ from __future__ import annotations
 from fleetrecover.etcd.protobuf import write_varint
 
 TIMEOUT_NOW = 14
+ANY_TERM = 0
+"""A message of this term is taken for the member's own, and heard in every term (raft.go, `Step`)."""
 
 
 def timeout_now(member_id: int, sender: int, term: int) -> bytes:

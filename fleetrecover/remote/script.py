@@ -165,9 +165,8 @@ def batch_script(commands: Sequence[Command], *, nonce: str | None = None, stdin
     for index, command in enumerate(commands, 1):
         inner = f"{{ :\n{command.script}\n}} {source}"
         run = "_ask" if command.in_place else "_run"
-        if command.after_good and index > 1:
-            run = f"_then {run}"
-        lines.append(f"{run} {index} {seconds(command.timeout)} {quote(inner)}")
+        guard = ["_then"] if command.after_good and index > 1 else []
+        lines.append(" ".join([*guard, run, str(index), str(seconds(command.timeout)), quote(inner)]))
     lines += [*(["exit 0"] if stdin else []), "}", ""]
     return Script("\n".join(lines).encode("utf-8", "surrogateescape"), nonce.encode())
 

@@ -125,6 +125,7 @@ class StartOriginal(Step):
 
     `waits_for`: "health" (a linearizable read succeeds) or "nothing" (quorum will come with the others).
     `replaces` is a container of ours that stands in its place and is removed first.
+    `candidate`: it is the only voter, and is told to stand for election.
     """
 
     words: ClassVar[str] = "start its own etcd"
@@ -135,12 +136,14 @@ class StartOriginal(Step):
     restart_policy: str
     replaces: str | None = None
     waits_for: str = "health"
+    candidate: Candidate | None = None
 
     def explain(self, rt: Runtime) -> Explained:
         gone = [rt.remove(self.replaces, self.paths.run)] if self.replaces else []
+        called = [election.call(self.candidate)] if self.candidate is not None else []
         return said(
             f"start {self.name} with its own original command, restart policy {self.restart_policy}",
-            [*gone, *together(self, rt), self.start(rt)],
+            [*gone, *together(self, rt), self.start(rt), *called],
             "nothing else has the name",
             "a linearizable read succeeds" if self.waits_for == "health" else "it runs",
         )

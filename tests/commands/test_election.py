@@ -85,3 +85,20 @@ def test_it_is_not_sent_to_one_that_nobody_could_vote_for(tmp_path: Path, monkey
 
 def test_without_openssl_it_is_left_to_its_timer(tmp_path: Path) -> None:
     assert run(tmp_path, MEMBER, "") == "there is no openssl"
+
+
+@pytest.mark.parametrize(("listens", "told"), [(True, election.CALLED), (False, "it does not listen yet")])
+def test_the_only_voter_is_told_when_it_listens(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, listens: bool, told: str
+) -> None:
+    monkeypatch.setattr(election, "TRIES", 2)
+    with socket.socket() as server:
+        server.bind(("127.0.0.1", 0))
+        if listens:
+            server.listen()
+        assert run(tmp_path, replace(MEMBER, votes=0, ports=(server.getsockname()[1],))) == told
+
+
+def test_a_term_is_shown_where_one_is_meant() -> None:
+    assert call(MEMBER).command.display.endswith("stand for election now, in term 1000000007")
+    assert call(replace(MEMBER, term=0)).command.display.endswith("stand for election now")

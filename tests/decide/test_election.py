@@ -12,8 +12,8 @@ from fleetrecover.decide.plan import make_plan
 from fleetrecover.decide.words import Wish
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.etcd.config import EtcdConfig
-from fleetrecover.facts import RESEED, Survey
-from fleetrecover.steps import AwaitQuorum
+from fleetrecover.facts import RESEED, RESET, NodeFacts, Survey
+from fleetrecover.steps import AwaitQuorum, StartOriginal
 from tests.decide.test_reseed import changed, fleet
 
 ALL = ("n1", "n2", "n3")
@@ -58,7 +58,7 @@ def test_without_its_files_it_waits(files: dict[str, str]) -> None:
     assert candidate(survey, survey.node("n1"), 77, ALL) is None
 
 
-def test_alone_it_waits() -> None:
+def test_without_others_it_waits() -> None:
     survey = secured(fleet(), "n1")
     assert candidate(survey, survey.node("n1"), 77, ["n1"]) is None
 
@@ -94,3 +94,21 @@ def test_a_reseed_calls_the_election_in_its_own_term() -> None:
     assert log is not None
     assert wait.candidate.term > log.last.term + 10**8
     assert wait.candidate.votes == 1
+
+
+def test_a_reset_calls_its_survivor_and_nobody_else() -> None:
+    survey = secured(secured(fleet(3, 2), "n1"), "n2")
+    wish = Wish(method=RESET)
+    plan = make_plan(survey, diagnose(survey, wish), wish, run="r20260101T000000Z-abcd", started="", tool="")
+    [(node, found)] = [(s.node, s.candidate) for s in plan.steps if isinstance(s, StartOriginal) and s.candidate]
+    assert (node, found.url, found.member_id, found.sender) == ("n1", "https://10.0.0.1:2380", 1, 1)
+    assert (found.term, found.votes, found.ports) == (0, 0, (2380,))
+
+
+@pytest.mark.parametrize(("dead", "votes"), [({"n2", "n3"}, 0), ({"n3"}, 1)])
+def test_a_reseed_of_fewer_hosts_calls_it_too(dead: set[str], votes: int) -> None:
+    survey = secured(fleet(3, 2), "n1")
+    nodes = tuple(NodeFacts(node.host, reachable=False) if node.name in dead else node for node in survey.nodes)
+    survey, wish = replace(survey, nodes=nodes), Wish(frozenset(dead), method=RESEED)
+    plan = make_plan(survey, diagnose(survey, wish), wish, run="r20260101T000000Z-abcd", started="", tool="")
+    assert [s.candidate.votes for s in plan.steps if isinstance(s, AwaitQuorum) and s.candidate] == [votes]
