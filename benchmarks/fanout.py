@@ -31,51 +31,13 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Sequence
 from pathlib import Path
 
 COMMANDS = ("hostname", "uname -r", "cat /proc/loadavg", "ls /", "id -u")
 SCRIPT = " && ".join(COMMANDS)
 PEERS = Path(__file__).with_name("fanout_peers.py")
-AT_ONCE = 64
-
-
-def ours(hosts: int, port: int, directory: Path, scripts: Sequence[str]) -> None:
-    """One batch for each host."""
-    from fleetrecover.model import Command, Fleet, Host, SshSettings
-    from fleetrecover.remote import SshTransport, fan_out
-
-    ssh = SshSettings(user="root", port=port, key=directory / "login_key", known_hosts=directory / "known_hosts")
-    fleet = Fleet("bench", tuple(Host(f"h{n}", address(n)) for n in range(hosts)), ssh=ssh)
-    commands = [Command(text, text, in_place=True) for text in scripts]
-    with SshTransport(fleet) as transport:
-        outcome = fan_out(fleet.hosts, lambda host: transport.batch(host, commands))
-    assert all(isinstance(results, list) and all(result.ok for result in results) for results in outcome.values())
-
-
-def openssh(hosts: int, port: int, directory: Path, scripts: Sequence[str]) -> None:
-    """One `ssh` for each host and script."""
-    options = (
-        "-F",
-        "/dev/null",
-        "-o",
-        "StrictHostKeyChecking=yes",
-        "-o",
-        f"UserKnownHostsFile={directory}/known_hosts",
-    )
-    kept = ("-o", "ControlMaster=auto", "-o", "ControlPersist=60", "-o", f"ControlPath={directory}/masters/%h")
-    base = ["ssh", *options, *kept, "-i", str(directory / "login_key"), "-p", str(port), "-l", "root"]
-
-    def work(number: int) -> None:
-        for text in scripts:
-            subprocess.run([*base, address(number), text], check=True, capture_output=True)
-
-    with ThreadPoolExecutor(AT_ONCE) as pool:
-        list(pool.map(work, range(hosts)))
-
-
-OWN: dict[str, Callable[[int, int, Path, Sequence[str]], None]] = {"fleetrecover": ours, "ssh": openssh}
+OWN = ("fleetrecover", "ssh")
 OTHERS = {
     "asyncssh": "asyncssh",
     "parallel-ssh": "pssh",
@@ -94,15 +56,13 @@ def address(number: int) -> str:
 def command(name: str, hosts: int, port: int, directory: Path, scripts: Sequence[str], peers: Path) -> list[str]:
     """What runs a contender."""
     given = [name, str(port), str(directory), json.dumps(scripts), *map(address, range(hosts))]
-    if name in OWN:
-        return [sys.executable, "-m", "benchmarks.fanout", "--contender", *given]
-    return [str(peers / "bin/python"), str(PEERS), *given]
+    return [sys.executable if name in OWN else str(peers / "bin/python"), str(PEERS), *given]
 
 
 def measure(argv: Sequence[str], name: str, hosts: int) -> tuple[float, float]:
     """Return the seconds it took, and the seconds of CPU that this side of it took. Raises SystemExit where it failed."""
     started, before = time.perf_counter(), os.times()
-    compiled = os.environ | {"PYTHONDONTWRITEBYTECODE": ""}  # as pip has compiled the peers
+    compiled = os.environ | {"PYTHONDONTWRITEBYTECODE": "", "PYTHONPATH": str(PEERS.parents[1])}  # as if installed
     done = subprocess.run(argv, env=compiled, check=False, stdin=subprocess.DEVNULL, capture_output=True, text=True)
     taken, after = time.perf_counter() - started, os.times()
     if done.returncode:
@@ -157,10 +117,6 @@ def cell(taken: Sequence[tuple[float, float]], first: Sequence[tuple[float, floa
 
 def main() -> None:
     """Measure, and print the table."""
-    if sys.argv[1:2] == ["--contender"]:
-        name, port, directory, scripts, *hosts = sys.argv[2:]
-        OWN[name](len(hosts), int(port), Path(directory), json.loads(scripts))
-        return
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--hosts", type=int, nargs="+", default=[3, 10, 50, 200])
     parser.add_argument("--rounds", type=int, default=5)

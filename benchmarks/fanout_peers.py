@@ -1,8 +1,8 @@
-"""Other tools that run commands on many hosts at once, each as its documentation shows; for `benchmarks/fanout.py`.
+"""Our transport, and other tools that run commands on many hosts at once, each as its documentation shows; for `fanout.py`.
 
     PEERS/bin/python benchmarks/fanout_peers.py NAME PORT DIRECTORY '["COMMAND", …]' ADDRESS…
 
-It runs in an environment that has nothing of ours. All check host keys, as far as they can: by known_hosts in the directory.
+The others have an environment of their own. All check host keys, as far as they can: by known_hosts in the directory.
 """
 
 from __future__ import annotations
@@ -12,6 +12,40 @@ import os
 import subprocess
 import sys
 from pathlib import Path
+
+AT_ONCE = 64
+
+
+def fleetrecover(port: int, directory: Path, scripts: list[str], hosts: list[str]) -> None:
+    """One batch of reads for each host, in a process that begins as the program's does."""
+    from fleetrecover.start import collect_seldom
+
+    collect_seldom()
+    from fleetrecover.model import Command, Fleet, Host, SshSettings
+    from fleetrecover.remote import SshTransport, fan_out
+
+    ssh = SshSettings(user="root", port=port, key=directory / "login_key", known_hosts=directory / "known_hosts")
+    fleet = Fleet("bench", tuple(Host(host, host) for host in hosts), ssh=ssh)
+    commands = [Command(text, text, in_place=True) for text in scripts]
+    with SshTransport(fleet) as transport:
+        outcome = fan_out(fleet.hosts, lambda host: transport.batch(host, commands))
+    assert all(isinstance(results, list) and all(result.ok for result in results) for results in outcome.values())
+
+
+def openssh(port: int, directory: Path, scripts: list[str], hosts: list[str]) -> None:
+    from concurrent.futures import ThreadPoolExecutor
+
+    options = ["StrictHostKeyChecking=yes", f"UserKnownHostsFile={directory}/known_hosts"]
+    options += ["ControlMaster=auto", "ControlPersist=60", f"ControlPath={directory}/masters/%h"]
+    login = ("-i", str(directory / "login_key"), "-p", str(port), "-l", "root")
+    base = ["ssh", "-F", "/dev/null", *(f"-o{option}" for option in options), *login]
+
+    def one(host: str) -> None:
+        for script in scripts:
+            subprocess.run([*base, host, script], check=True, capture_output=True)
+
+    with ThreadPoolExecutor(AT_ONCE) as pool:
+        list(pool.map(one, hosts))
 
 
 def asyncssh(port: int, directory: Path, scripts: list[str], hosts: list[str]) -> None:
@@ -88,7 +122,15 @@ def run(program: str, *arguments: str, **environment: str) -> None:
     subprocess.run([str(beside / program), *arguments], env={**os.environ, "PATH": path, **environment}, check=True)
 
 
-WORK = {"asyncssh": asyncssh, "parallel-ssh": parallel_ssh, "fabric": fabric, "pyinfra": pyinfra, "ansible": ansible}
+WORK = {
+    "fleetrecover": fleetrecover,
+    "ssh": openssh,
+    "asyncssh": asyncssh,
+    "parallel-ssh": parallel_ssh,
+    "fabric": fabric,
+    "pyinfra": pyinfra,
+    "ansible": ansible,
+}
 
 if __name__ == "__main__":
     name, port, directory, scripts, *hosts = sys.argv[1:]

@@ -7,6 +7,7 @@ anew, a test compares): it is shown where the terminal is wide enough for it, el
 
 from __future__ import annotations
 
+import atexit
 import gc
 import os
 import sys
@@ -32,6 +33,12 @@ GARBAGE = 500_000
 """So many new objects are looked through for garbage at a time: what is imported stays, and looking costs time."""
 RUNS = (["runs"], ["runs", "--json"], ["--json", "runs"])
 """What programs ask often, answered without the parser, too."""
+
+
+def collect_seldom() -> None:
+    """Look for garbage as befits a short program: seldom, and not once more at its end."""
+    gc.set_threshold(GARBAGE, 50, 50)
+    atexit.register(gc.freeze)
 
 
 def runs(words: list[str]) -> bool:
@@ -113,7 +120,7 @@ def main() -> None:
     told = quick(sys.argv[1:])
     if told is None:
         greeted = greet(sys.argv[1:])
-        gc.set_threshold(GARBAGE, 50, 50)
+        collect_seldom()
         from fleetrecover.cli import main as program
 
         program(greeted=greeted)

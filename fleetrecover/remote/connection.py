@@ -6,6 +6,7 @@ our standard input, polls each 10 ms, and reads known_hosts anew for each host.
 
 from __future__ import annotations
 
+import io
 import logging
 import select
 import threading
@@ -42,6 +43,7 @@ logging.getLogger(_WIRE_LOG).addHandler(logging.NullHandler())
 _AT_ONCE = 3
 """Connections to one host at most: a batch that takes long holds up nobody else's."""
 _RECEIVE = 1 << 20
+_AHEAD = 1 << 16
 _NEVER = 1 << 62
 _SIGNALLED = 128
 """Exit code of what was ended by a signal: by which one Paramiko does not tell."""
@@ -396,7 +398,7 @@ class _Link:
 
     def _make(self, login: Login, gateway: Any) -> Connection:
         """Return Fabric's connection, not open yet. Its Config is its own: one that threads share is a race."""
-        connection = Connection(
+        connection = _Connection(
             host=self.target.address,
             user=self.target.user,
             port=self.target.port,
@@ -486,6 +488,12 @@ class _Link:
             timer.cancel()
 
 
+class _Connection(Connection):  # type: ignore[misc]
+    """Fabric's, with plain attributes: Invoke lists all there are whenever one is set, and merges its configuration anew."""
+
+    __setattr__ = object.__setattr__
+
+
 class OfferedTransport(paramiko.Transport):  # type: ignore[misc]
     """Paramiko's transport, which remembers what the server offered: it is told where nothing of it will do."""
 
@@ -505,11 +513,15 @@ class _Heard:
 
     def __init__(self, sock: Any) -> None:
         self._sock = sock
+        self._ahead = io.BytesIO()
         self.last = time.monotonic()
 
-    def recv(self, *args: Any) -> bytes:
-        """Receive, and note the moment."""
-        data: bytes = self._sock.recv(*args)
+    def recv(self, size: int) -> bytes:
+        """Receive, and note the moment. Paramiko asks for each packet in parts: all that has come is taken at once."""
+        data = self._ahead.read(size)
+        if not data:
+            self._ahead = io.BytesIO(self._sock.recv(max(size, _AHEAD)))
+            data = self._ahead.read(size)
         if data:
             self.last = time.monotonic()
         return data

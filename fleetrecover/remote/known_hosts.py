@@ -127,14 +127,16 @@ class KnownHosts:
         host = host.lower()
         if port == 22:
             return self._lookup(host)
-        special, plain = self._lookup(f"[{host}]:{port}"), self._lookup(host)
+        special = self._lookup(f"[{host}]:{port}")
+        plain = self._lookup(host, marked_only=bool(special.keys))
         revoked = special.revoked + plain.revoked
         if special.keys:
             return Trust(special.keys, revoked, special.authorities)
         return Trust(plain.keys, revoked, special.authorities + plain.authorities)
 
-    def _lookup(self, name: str) -> Trust:
-        lines = self._by_name.get(name, []) + [line for line in self._others if line.matches(name)]
+    def _lookup(self, name: str, *, marked_only: bool = False) -> Trust:
+        others = [line for line in self._others if (line.marker or not marked_only) and line.matches(name)]
+        lines = self._by_name.get(name, []) + others
 
         def marked(marker: str) -> tuple[HostKey, ...]:
             return tuple(line.key for line in lines if line.marker == marker)
@@ -185,15 +187,18 @@ def _match(pattern: str, name: str) -> bool:
 
 
 def _match_hash(pattern: str, name: str) -> bool:
-    salt, wanted = _unpacked(pattern)
-    return bool(wanted) and hmac.compare_digest(wanted, hmac.digest(salt, name.encode(), "sha1"))
+    salted, wanted = _unpacked(pattern)
+    # not hmac.digest: that lets other threads run, and waits for its turn again, for each line and host
+    mac = salted.copy()
+    mac.update(name.encode())
+    return mac.digest() == wanted
 
 
 @cache
-def _unpacked(pattern: str) -> tuple[bytes, bytes]:
-    """The salt and the digest of a hashed name, which each host is compared with; nothing where it is none."""
+def _unpacked(pattern: str) -> tuple[hmac.HMAC, bytes]:
+    """The salted hash and the digest of a hashed name, which each host is compared with; no digest where it is none."""
     try:
-        _, _, salt, digest = pattern.split("|")
-        return base64.b64decode(salt), base64.b64decode(digest)
+        salt, digest = map(base64.b64decode, pattern.split("|")[2:])
     except (ValueError, binascii.Error):
-        return b"", b""
+        salt = digest = b""
+    return hmac.new(salt, digestmod="sha1"), digest
