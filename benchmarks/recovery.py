@@ -1,7 +1,7 @@
 """How long a recovery takes, beside others, in turn on one fleet of real hosts.
 
     python -m benchmarks.recovery [--nodes 3 5] [--etcd 3.4.23 3.5.16] [--rtt 0 50] [--data 10] [--rounds 5]
-                                  [--only reseed runbook …] [--killed] [--write]
+                                  [--only reseed runbook …] [--killed]
 
 | | |
 |-|-|
@@ -19,7 +19,7 @@ thing that ours changes on a node, by its journal. All take turns, a round each;
 `--rtt`: a round trip in milliseconds, by a proxy before every sshd; the floor has none. `--data`: megabytes of values written
 before. `--snapshot-count`: after so many entries etcd writes a `.snap` file, on which its log then rests. Each of several
 `--nodes`, `--etcd` and `--rtt` has its table.
-`--write` puts the tables into docs/performance.md. There is no pass or fail: what else the machine does counts, too.
+Memory is the most that the command's own process had. There is no pass or fail: what else the machine does counts, too.
 """
 
 from __future__ import annotations
@@ -27,16 +27,16 @@ from __future__ import annotations
 import argparse
 import json
 import os
-import platform
+import re
 import shutil
 import subprocess
 import sys
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
@@ -52,8 +52,6 @@ from tests.e2e.test_networks import inventory
 
 ROOT = Path(__file__).parents[1]
 NAME = f"bench{os.getpid()}"
-PAGE = ROOT / "docs/performance.md"
-BEGIN, END = "<!-- benchmarks.recovery -->\n", "<!-- end -->\n"
 VALUE = 1 << 19
 """Bytes of a value of `--data`."""
 
@@ -62,22 +60,24 @@ VALUE = 1 << 19
 class Taken:
     """What one recovery took, in seconds; `lost` are writes that were acknowledged before and are gone.
 
-    `first`: until something was changed on a node, where that is known.
+    `first`: until something was changed on a node, where that is known. `memory` in bytes, 0 where it is not.
     """
 
     writable: float
     whole: float
     lost: int
     first: float | None = None
+    memory: int = 0
 
 
-@dataclass(frozen=True)
+@dataclass
 class Scene:
     """What a contender is given: a fleet that is broken, who has the data, and a directory with `hosts.toml` and `ssh_config`."""
 
     lab: Lab
     survivor: str
     directory: Path
+    memory: int = 0
 
     @property
     def state(self) -> Path:
@@ -89,9 +89,16 @@ class Scene:
         # installed, it is compiled: whatever this machine's default is, it is so here after its first run
         compiled = {"PYTHONDONTWRITEBYTECODE": ""}
         more = {"FLEETRECOVER_STATE": str(self.state), "PYTHONPATH": str(ROOT), **compiled, **environment}
-        done = subprocess.run(command, env=os.environ | more, capture_output=True, text=True, check=False)
+        with subprocess.Popen(
+            command, env=os.environ | more, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+        ) as done:
+            while done.returncode is None:
+                # what `wait4` tells has this process's own memory in it, of before the `exec`
+                most = re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{done.pid}/status").read_text())
+                self.memory = 1024 * int(most[1]) if most else self.memory
+                with suppress(subprocess.TimeoutExpired):
+                    said = done.communicate(timeout=0.2)[0][-3000:]
         if done.returncode not in good:
-            said = (done.stdout + done.stderr)[-3000:]
             raise SystemExit(f"{' '.join(command)} ended with exit code {done.returncode}:\n{said}")
 
 
@@ -241,7 +248,7 @@ def once(lab: Lab, contender: Callable[[Scene], None], directory: Path, version:
         ended.set()
     thread.join()
     lost = len(lab.client().verify(acknowledged, survivor).missing)
-    return Taken(found[0], whole, lost, first_change(scene.state, at))
+    return Taken(found[0], whole, lost, first_change(scene.state, at), scene.memory)
 
 
 def measure(
@@ -267,31 +274,30 @@ def measure(
 def table(title: str, taken: Mapping[str, Sequence[Taken]]) -> str:
     """Medians in seconds, with the ranges, and each one's ratio to the first."""
     base = median(each.whole for each in next(iter(taken.values())))
-    lines = [f"**{title}**", "", "| | first change | writable | whole (range) | whole, as a ratio | writes lost |"]
-    lines.append("|-|-|-|-|-|-|")
+    lines = [f"**{title}**", "", "| | first change | writable | whole (range) | whole, as a ratio | MB | writes lost |"]
+    lines.append("|-|-|-|-|-|-|-|")
     for name, every in taken.items():
         whole = [each.whole for each in every]
         writable, middle = median(each.writable for each in every), median(whole)
         begun = [each.first for each in every if each.first is not None]
-        first = f"{median(begun):.1f}" if begun else "–"
+        first = f"{median(begun):.2f}" if begun else "–"
         spread = f"{middle:.1f} ({min(whole):.1f} to {max(whole):.1f})"
+        memory = f"{max(each.memory for each in every) / 1e6:.0f}" if begun else "–"
         lost = sum(each.lost for each in every)
-        lines.append(f"| {name} | {first} | {writable:.1f} | {spread} | {middle / base:.2f} | {lost} |")
+        lines.append(f"| {name} | {first} | {writable:.1f} | {spread} | {middle / base:.2f} | {memory} | {lost} |")
     return "\n".join([*lines, ""])
 
 
-def taking_snapshots(count: int) -> None:
-    """Give the lab's etcds that flag from now on; RKE gives them none."""
+@contextmanager
+def taking_snapshots(count: int) -> Iterator[None]:
+    """Give the etcds that the lab makes meanwhile that flag, unless it is 0; RKE gives them none."""
     flags = rke.etcd_flags
-    rke.etcd_flags = lambda *of, **how: [*flags(*of, **how), f"--snapshot-count={count}"]
-
-
-def write(tables: Sequence[str], command: str) -> None:
-    """Put the tables into the page, with the command that has made them."""
-    before, _, rest = PAGE.read_text().partition(BEGIN)
-    after = rest.partition(END)[2]
-    told = f"`{command}` on {os.cpu_count()} cores, Linux {platform.release().split('-')[0]}; seconds:\n"
-    PAGE.write_text("\n".join([f"{before}{BEGIN}", told, *tables]) + f"\n{END}{after}")
+    if count:
+        rke.etcd_flags = lambda *of, **how: [*flags(*of, **how), f"--snapshot-count={count}"]
+    try:
+        yield
+    finally:
+        rke.etcd_flags = flags
 
 
 def main() -> None:
@@ -306,32 +312,27 @@ def main() -> None:
     parser.add_argument("--killed", action="store_true", help="the containers are killed, and the hosts stay up")
     parser.add_argument("--only", nargs="+", choices=list(CONTENDERS), default=list(CONTENDERS))
     parser.add_argument("--json", action="store_true")
-    parser.add_argument("--write", action="store_true", help=f"into {PAGE.relative_to(ROOT)}")
     given = parser.parse_args()
-    if given.snapshot_count:
-        taking_snapshots(given.snapshot_count)
-    tables, documents = [], []
+    documents = []
     for nodes in given.nodes:
         lab = Lab.up(NAME, nodes=nodes, etcd=given.etcd[0])
         try:
             for version, rtt in product(given.etcd, given.rtt):
                 lose = partial(lose_most, data=given.data, killed=given.killed)
-                taken = measure(lab, given.only, given.rounds, version, rtt, lose)
+                with taking_snapshots(given.snapshot_count):
+                    taken = measure(lab, given.only, given.rounds, version, rtt, lose)
                 size = f", {given.data} MB" if given.data else ""
                 size += ", killed" if given.killed else ""
                 size += f", a .snap file every {given.snapshot_count} entries" if given.snapshot_count else ""
                 title = f"{nodes} members, etcd {version}{size}, {rtt:g} ms of round trip, {given.rounds} rounds"
-                tables.append(table(title, taken))
                 every = {name: [vars(each) for each in all_of] for name, all_of in taken.items()}
                 documents.append({"nodes": nodes, "etcd": version, "rtt": rtt, "data": given.data, "taken": every})
                 if not given.json:
-                    print(tables[-1], flush=True)
+                    print(table(title, taken), flush=True)
         finally:
             lab.down()
     if given.json:
         print(json.dumps(documents))
-    if given.write:
-        write(tables, " ".join(["python -m benchmarks.recovery", *sys.argv[1:]]))
 
 
 if __name__ == "__main__":

@@ -91,13 +91,13 @@ def _feed(process: subprocess.Popen[bytes], script: Script, stdin: bytes) -> tup
     return first + stdout, stderr
 
 
-def running(shell: Shell, mark: str) -> list[str]:
-    """Return the command lines that hold `mark`, of what was started by that shell: it has the shell's PATH."""
+def running(mark: str, shell: Shell | None = None) -> list[str]:
+    """Return the command lines that hold `mark`; with a shell only of what that has started, which has its PATH."""
     found = []
     for path in Path("/proc").glob("[0-9]*/cmdline"):
         try:
             line = path.read_bytes().replace(b"\0", b" ").decode("utf-8", "replace")
-            ours = str(shell.directory).encode() in path.with_name("environ").read_bytes()
+            ours = shell is None or str(shell.directory).encode() in path.with_name("environ").read_bytes()
         except OSError:
             continue
         if ours and mark in line:
@@ -105,20 +105,20 @@ def running(shell: Shell, mark: str) -> list[str]:
     return found
 
 
-def left(shell: Shell, mark: str) -> list[str]:
+def left(mark: str, shell: Shell | None = None) -> list[str]:
     """The command lines that hold `mark` and do not go away: what was sent KILL is given the time to die."""
     for _ in range(100):
-        found = running(shell, mark)
+        found = running(mark, shell)
         if not found:
             break
         time.sleep(0.1)
     return found
 
 
-def appears(shell: Shell, mark: str) -> list[str]:
+def appears(mark: str, shell: Shell | None = None) -> list[str]:
     """The command lines that hold `mark`, once there are any."""
     for _ in range(300):
-        found = running(shell, mark)
+        found = running(mark, shell)
         if found:
             break
         time.sleep(0.1)
@@ -136,8 +136,8 @@ def test_what_a_login_has_started_outlives_the_alarm(shell: Shell) -> None:
     """A recorder of the session, say: it is in the shell's process group, and none of ours."""
     kept = Kept(shell, f"sleep 4709 >/dev/null 2>&1 &\nrecorder=$!\n{OPENING}")
     assert kept.run(Command("slow", "(sleep 4710 &); sleep 4710 8<&-", timeout=1))[0][0] == TIMED_OUT
-    assert left(shell, "sleep 4710") == []
-    assert len(running(shell, "sleep 4709")) == 1
+    assert left("sleep 4710", shell) == []
+    assert len(running("sleep 4709", shell)) == 1
     kept.write(b"kill $recorder\n")
     kept.end()
 
@@ -212,24 +212,24 @@ def test_the_alarm_ends_the_whole_group(shell: Shell, script: str) -> None:
     assert codes == [TIMED_OUT, 0]
     assert out[1] == b"after\n"
     assert b"never" not in out[0]
-    assert left(shell, "sleep 4711") == []
+    assert left("sleep 4711", shell) == []
 
 
 def test_what_ignores_the_alarm_is_killed(shell: Shell) -> None:
     codes, _, _ = run(shell, Command("stubborn", 'trap "" TERM; sleep 4712; sleep 4712', timeout=1))
     assert codes == [TIMED_OUT]
-    assert left(shell, "sleep 4712") == []
+    assert left("sleep 4712", shell) == []
 
 
 def test_children_that_ignore_the_alarm_are_killed_with_it(shell: Shell) -> None:
     codes, _, _ = run(shell, Command("stubborn child", '(trap "" TERM; sleep 4713) & wait', timeout=1))
     assert codes == [TIMED_OUT]
-    assert left(shell, "sleep 4713") == []
+    assert left("sleep 4713", shell) == []
 
 
 def test_no_clock_is_left_behind(shell: Shell) -> None:
     run(shell, *[Command("quick", "true", timeout=4714)] * 20)
-    assert left(shell, "4714") == []
+    assert left("4714", shell) == []
 
 
 def test_an_exit_code_124_of_its_own_is_no_alarm(shell: Shell) -> None:
@@ -243,7 +243,7 @@ def test_secrets_are_on_no_command_line(shell: Shell, tmp_path: Path) -> None:
 
     def look() -> None:
         for _ in range(20):
-            seen.extend(running(shell, "hunter2-of-the-test"))
+            seen.extend(running("hunter2-of-the-test", shell))
         go.touch()
 
     thread = threading.Thread(target=look)
@@ -365,24 +365,24 @@ def test_a_shell_is_fed_one_batch_after_another(shell: Shell) -> None:
     ]
     assert kept.run("echo 'open\n", "printf %s last\n")[1] == (0, b"last", b"")
     assert kept.end() == 0
-    assert left(shell, "sleep 4715") == []
+    assert left("sleep 4715", shell) == []
 
 
 def test_commands_that_end_soon_share_a_clock_which_is_gone_with_the_shell(shell: Shell) -> None:
     kept = Kept(shell)
     kept.run(*[Command("quick", "true", timeout=4716)] * 5)
-    [clock] = appears(shell, "sleep 4716")
+    [clock] = appears("sleep 4716", shell)
     kept.run(*[Command("quick", "true", timeout=4717)] * 5)
-    assert (running(shell, "sleep 4716"), running(shell, "sleep 4717")) == ([clock], [])
+    assert (running("sleep 4716", shell), running("sleep 4717", shell)) == ([clock], [])
     kept.run(Command("a longer one", "true", timeout=47160))
-    assert (running(shell, "sleep 4716"), running(shell, "sleep 47160")) == ([clock], []), (
+    assert (running("sleep 4716", shell), running("sleep 47160", shell)) == ([clock], []), (
         "it would be wound again if that took so long"
     )
     kept.run(Command("a shorter one", "true", timeout=4700))
-    assert left(shell, "sleep 4716") == []
-    assert len(appears(shell, "sleep 4700")) == 1
+    assert left("sleep 4716", shell) == []
+    assert len(appears("sleep 4700", shell)) == 1
     kept.end()
-    assert left(shell, "sleep 4700") == []
+    assert left("sleep 4700", shell) == []
 
 
 def test_a_clock_that_rings_too_early_ends_nobody(shell: Shell) -> None:
@@ -406,7 +406,7 @@ def test_a_shell_whose_reader_has_gone_leaves_nothing_behind(shell: Shell) -> No
         stream.close()
     kept.write(batch_script([Command("never", "sleep 4720")]).text)
     kept.process.wait(60)
-    assert left(shell, "sleep 4719") == left(shell, "sleep 4720") == []
+    assert left("sleep 4719", shell) == left("sleep 4720", shell) == []
 
 
 def test_a_shell_that_is_fed_nothing_more_ends_by_itself(shell: Shell) -> None:
