@@ -6,12 +6,14 @@ reader that chose has read the survivor's, and all others have the same, by the 
 
 from __future__ import annotations
 
+import hashlib
 import posixpath
 import threading
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
+from fleetrecover import bounds
 from fleetrecover import steps as s
 from fleetrecover.commands import actions, probes
 from fleetrecover.commands import seed as commands
@@ -29,13 +31,19 @@ if TYPE_CHECKING:
 
 __all__ = ["Heritage", "adopt", "boot", "make", "prove"]
 
+AHEAD = 16 * bounds.MIB
+"""By so much bbolt makes a database's file longer than it needs (`DefaultAllocSize`)."""
+TORN = bounds.MIB // 4
+"""Bytes behind its last page that a transaction which was cut off has mostly kept within."""
+
 
 @frozen
 class Legacy:
     """What everybody gets: the survivor's data, which lies at `place`.
 
     `sizes` are those of its files, bytes, by their paths there; `begins` has the first bytes of each segment of the log;
-    `hashes` are the SHA-256 of the database and of what all logs have in common, by path.
+    `hashes` are the SHA-256 of the database and of what all logs have in common, by path. The database ends with
+    so many `zeros`, which are not sent.
     """
 
     place: str
@@ -43,11 +51,17 @@ class Legacy:
     sizes: Mapping[str, int]
     begins: Mapping[str, bytes]
     hashes: Mapping[str, str]
+    zeros: int = 0
 
     @property
     def size(self) -> int:
         """Bytes of the database."""
         return self.sizes[commands.DATABASE]
+
+    @property
+    def sent(self) -> int:
+        """Those of them that are sent."""
+        return self.size - self.zeros
 
     def pieces(self, seed: Seed) -> tuple[Piece, ...]:
         """The files of a host's log, and the snapshot that it begins at. Raises FormatError."""
@@ -88,8 +102,14 @@ def _read(applier: Applier, step: s.SeedData | s.BootSeed, source: str) -> Legac
     found = Legacy(place, log, sizes, dict(zip(log.segments, reader.read(_begins(place, log)), strict=True)), {})
     same = [(commands.DATABASE, 0, found.size)]
     same += [(piece.path, piece.begin, piece.size) for piece in found.pieces(step.seed)]
-    hashes = reader.read(commands.contents(place, (), same))
-    return replace(found, hashes={path: str(each) for (path, _, _), each in zip(same, hashes, strict=True)})
+    db = applier.survey.node(source).db
+    spare = min(AHEAD, max(0, found.size - db.size - TORN)) if db is not None else 0
+    *hashes, end = reader.read(commands.contents(place, (), [*same, (commands.DATABASE, found.size - spare, spare)]))
+    return replace(
+        found,
+        hashes={path: str(each) for (path, _, _), each in zip(same, hashes, strict=True)},
+        zeros=spare if end == hashlib.sha256(bytes(spare)).hexdigest() else 0,
+    )
 
 
 def _begins(place: str, log: Log) -> Probe[tuple[Any, ...]]:
@@ -133,7 +153,7 @@ def make(applier: Applier, step: s.SeedData) -> str:
     else:
         applier.act_all(step, acts)
         _bring(applier, step, legacy, pieces)
-        acts = [commands.settle(step.paths, "partial", step.data, pieces, database=legacy.size)]
+        acts = [commands.settle(step.paths, "partial", step.data, pieces, database=legacy.sent, zeros=legacy.zeros)]
     reader = applier.act_all(step, acts, _to_read(step, legacy, pieces, "partial"))
     flaw = _flaw(reader, step, legacy, pieces, "partial")
     if flaw:
@@ -157,8 +177,8 @@ def _copied(step: s.SeedData | s.BootSeed, legacy: Legacy, pieces: Sequence[Piec
 
 def _bring(applier: Applier, step: s.SeedData, legacy: Legacy, pieces: Sequence[Piece]) -> None:
     """What all have in common, from the survivor's host to this one."""
-    action = commands.receive(step.paths, "partial", legacy.size, pieces)
-    read = commands.send(legacy.place, legacy.size, pieces)
+    action = commands.receive(step.paths, "partial", legacy.sent, pieces)
+    read = commands.send(legacy.place, legacy.sent, pieces)
     applier.relay(step, step.source, read, action, f"data from {step.source} to {step.node}", again=True)
 
 

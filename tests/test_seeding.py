@@ -7,6 +7,7 @@ import shutil
 import subprocess
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
+from io import BytesIO
 from pathlib import Path
 from typing import IO
 
@@ -18,9 +19,11 @@ from fleetrecover.commands import actions, probes
 from fleetrecover.commands import seed as seed_commands
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError, FormatError, OutcomeUnknown
+from fleetrecover.etcd.bbolt import DbFacts, read_facts
 from fleetrecover.etcd.local import inspect
 from fleetrecover.etcd.log import HardState, Log
 from fleetrecover.etcd.seed import Seed
+from fleetrecover.etcd.snapshot import reader
 from fleetrecover.facts import Survey
 from fleetrecover.journal import Journal
 from fleetrecover.model import Command, Host, Result
@@ -127,6 +130,7 @@ class World:
             for file, content in files.items():
                 (kept / "member" / kind / file).write_bytes(content)
         self.log = self.source.log()
+        self.db: DbFacts | None = None
 
     def data(self, name: str) -> Path:
         return self.root / name / "data"
@@ -171,7 +175,7 @@ class World:
             script = probes.data_listing(data).command.script
             said = subprocess.run(["sh", "-c", script], capture_output=True, check=True).stdout.decode()
             listing = probes.parse_listing(data, said)
-            nodes.append(surveys.node(number, data=listing.data, keeps=listing.keeps))
+            nodes.append(surveys.node(number, data=listing.data, keeps=listing.keeps, db=self.db))
         return surveys.survey(*nodes)
 
     def do(self, steps: Sequence[s.Step], transport: LocalTransport | None = None) -> list[str]:
@@ -405,3 +409,17 @@ def test_undo_takes_what_was_adopted_out_again(tmp_path: Path) -> None:
     assert (made.data("etcd1") / "member/snap/db").read_bytes() == made.source.snap["db"]
     assert made.read(1, part="").hard_state == made.log.hard_state
     assert made.read(1, part="withdrawn").hard_state.term == TERM
+
+
+@pytest.mark.parametrize(("end", "sent"), [(b"\0", False), (b"\1", True)])
+def test_the_zeros_behind_a_database_are_not_sent(tmp_path: Path, end: bytes, sent: bool) -> None:
+    """etcd 3.5 has 16 MB of them. Whatever else stands there is, so that every host has the same bytes."""
+    world = World(tmp_path, "3.4.23", ["sh"])
+    kept = Path(world.paths("etcd1").at("original"))
+    content = (kept / "member/snap/db").read_bytes() + bytes(4 << 20) + end
+    (kept / "member/snap/db").write_bytes(content)
+    world.db = read_facts(reader(BytesIO(content)), source="db", size=len(content))
+    carrier = LocalTransport(world.shell, world.path)
+    world.do(world.all_steps(), carrier)
+    assert (len(carrier.given["etcd2"]) > 4 << 20) == sent
+    assert Path(world.paths("etcd2").at("work"), "member/snap/db").read_bytes() == content

@@ -76,10 +76,10 @@ def copy_database(paths: RunPaths, source: str, part: str, size: int) -> Action:
 
 
 def send(source: str, database: int, pieces: Sequence[Piece]) -> Command:
-    """Write what every host gets of the survivor's data, which lies at `source`, to standard output: its database, of so many
-    bytes, and what the pieces have of it. A read, though a long one.
+    """Write what every host gets of the survivor's data, which lies at `source`, to standard output: so many bytes of its
+    database, and what the pieces have of it. A read, though a long one.
     """
-    lines = [f"cat {quote(posixpath.join(source, DATABASE))}"]
+    lines = [f"head -c {database} {quote(posixpath.join(source, DATABASE))}"]
     lines += [_bytes_of(source, (piece.path, piece.begin, piece.size)) for piece in pieces]
     size = database + sum(piece.size for piece in pieces)
     script = "\n".join(["set -eu", *lines, ""])
@@ -106,16 +106,26 @@ def receive(paths: RunPaths, part: str, database: int, pieces: Sequence[Piece]) 
 
 
 def settle(
-    paths: RunPaths, part: str, data: str, pieces: Sequence[Piece], *, database: int = 0, source: str = ""
+    paths: RunPaths,
+    part: str,
+    data: str,
+    pieces: Sequence[Piece],
+    *,
+    database: int = 0,
+    zeros: int = 0,
+    source: str = "",
 ) -> Action:
     """Make the files of new data, give it the owner of what was before, and flush it.
 
     On the survivor's host they are made of its data, at `source`; elsewhere of what was received, which begins with the
-    `database`, of so many bytes: the last one first, so that they take no more space than that.
+    `database`, of so many bytes: the last one first, so that they take no more space than that. The database ends
+    with so many `zeros` more.
     """
     root, before = paths.at(part), quote(posixpath.join(paths.at("original"), "member"))
     whole = quote(root)
     lines = [] if source else [*_unpacked(root, database, pieces)]
+    if zeros:
+        lines.append(f"truncate -s {database + zeros} {quote(posixpath.join(root, DATABASE))}")
     for piece in pieces if source else ():
         lines += _made(root, piece, _bytes_of(source, (piece.path, piece.begin, piece.size)))
     lines += [

@@ -14,7 +14,7 @@ DISK = 300_000_000
 """Bytes a second of a copy on one disk: the survivor's, which both ways make."""
 RESEEDED = 4.0
 """Seconds of a reseed beside the data."""
-RESET = 6.0
+RESET = 4.0
 """Seconds until a survivor that was reset takes writes …"""
 JOINED = 4.0
 """… and of each one that joins it then."""

@@ -27,7 +27,7 @@ def test_a_quorum_is_writable_before_all_are_whole() -> None:
 
 def test_the_operator_is_told_all_ways() -> None:
     assert Ways(1000 * MB, 3).told() == (
-        "1,000 MB, at 1 Gbit/s: a reset takes writes after about 9 s and is whole after 36 s; --method reseed does both after "
+        "1,000 MB, at 1 Gbit/s: a reset takes writes after about 7 s and is whole after 34 s; --method reseed does both after "
         "26 s, and with --writable-first takes writes after 16 s"
     )
 

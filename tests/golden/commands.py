@@ -214,6 +214,7 @@ def _seed() -> Iterator[Made]:
         yield f"throw_away{odd}", seed.throw_away(paths, "work")
     yield "copy_database small", seed.copy_database(PLAIN, "/from/db", "partial", 5)
     yield "contents", seed.contents("/from", [("a", 0, 512)], [("b c", 64, 3_000_000)])
+    yield "settle with zeros", seed.settle(paths, "partial", "/d", PIECES, database=3_000_000, zeros=500)
     yield "send", seed.send("/from", 3_000_000, PIECES)
 
 

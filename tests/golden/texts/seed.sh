@@ -149,10 +149,41 @@ sha() { if command -v openssl >/dev/null 2>&1; then openssl dgst -sha256 -r; els
 tail -c +1 /from/a | head -c 512 | od -An -v -tx1 | tr -d ' \n'; echo
 tail -c +65 '/from/b c' | head -c 3000000 | sha
 
+=== settle with zeros
+seed-settle: at most 600.00058 s, 8388608 bytes, exit codes 0
+set -eu
+umask 077
+if [ -e /d.keep/r1/partial/files ]; then
+left=$(stat -c %s /d.keep/r1/partial/files)
+if [ "$left" -gt 3005700 ]; then
+{ printf '\141'; tail -c +3005701 /d.keep/r1/partial/files | head -c 100; } > '/d.keep/r1/partial/member/wal/1 b.wal'
+truncate -s 3005700 /d.keep/r1/partial/files
+fi
+if [ "$left" -gt 3000700 ]; then
+{ printf '\141\000'; tail -c +3000701 /d.keep/r1/partial/files | head -c 5000; printf '\172'; } > /d.keep/r1/partial/member/wal/0.wal
+truncate -s 64000000 /d.keep/r1/partial/member/wal/0.wal
+truncate -s 3000700 /d.keep/r1/partial/files
+fi
+if [ "$left" -gt 3000000 ]; then
+{ tail -c +3000001 /d.keep/r1/partial/files | head -c 700; } > /d.keep/r1/partial/member/snap/1.snap
+truncate -s 3000000 /d.keep/r1/partial/files
+fi
+mv /d.keep/r1/partial/files /d.keep/r1/partial/member/snap/db
+fi
+truncate -s 3000500 /d.keep/r1/partial/member/snap/db
+chown --reference=/d /d.keep/r1/partial 2>/dev/null || true
+chmod --reference=/d /d.keep/r1/partial 2>/dev/null || true
+chcon --reference=/d /d.keep/r1/partial 2>/dev/null || true
+like=/d.keep/r1/original/member; [ -e "$like" ] || like=/d
+chown -R --reference="$like" /d.keep/r1/partial/member 2>/dev/null || true
+chcon -R --reference="$like" /d.keep/r1/partial/member 2>/dev/null || true
+sync -f /d.keep/r1/partial 2>/dev/null || sync
+undo: only the copy is changed, ends with the connection
+
 === send
 seed-send: at most 120.15029 s, 4054376 bytes, exit codes 0
 set -eu
-cat /from/member/snap/db
+head -c 3000000 /from/member/snap/db
 tail -c +1 /from/member/snap/1.snap | head -c 700
 tail -c +57 /from/member/wal/0.wal | head -c 5000
 tail -c +57 '/from/member/wal/1 b.wal' | head -c 100
