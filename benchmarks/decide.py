@@ -1,6 +1,6 @@
-"""What deciding on a member with a 1 GB database moves and takes, beside `cat` of the same WAL segments over the same SSH.
+"""What deciding on a member with a large database moves and takes, beside `cat` of the same WAL segments over the same SSH.
 
-    python -m benchmarks.evidence [--lab NAME] [--megabytes 1024] [--write docs/evidence.md]
+    python -m benchmarks.decide [--lab NAME] [--megabytes 100 1024]
 
 Makes a data directory with a real etcd (values that do not compress, a snapshot every 2,000 entries), puts it on a lab
 host, and reads log and database as `survey` does. Bytes are those of the host's network interface. Needs root.
@@ -23,7 +23,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from benchmarks.histories import MEMORY, Member, ask, kill, ports, start, wait_serving, write_between
+from benchmarks.histories import MEMORY, Member, ask, kill, ports, start, wait_serving
 from fleetrecover.commands import probes
 from fleetrecover.etcd.wal import needed_files
 from fleetrecover.inventory import load_fleet
@@ -31,10 +31,9 @@ from fleetrecover.lab import Lab
 from fleetrecover.remote import SshTransport
 from fleetrecover.survey import Reader, read_remote_db, read_remote_log
 
-BEGIN, END = "<!-- bytes: begin -->", "<!-- bytes: end -->"
 VERSION = "3.5.16"
 VALUE = 50_000
-REPEATS = 3
+REPEATS = 5
 HOST = "etcd1"
 
 
@@ -68,16 +67,20 @@ def make_data(directory: Path, megabytes: int) -> Path:
     return member.data
 
 
-def measured(lab: Lab, work: Callable[[], object]) -> Cost:
-    """Run it some times; bytes as they come out of the host."""
+def measured(lab: Lab, *ways: Callable[[], object]) -> list[Cost]:
+    """Let them take turns; bytes as they come out of the host."""
     counter = Path("/sys/class/net") / lab.state.veth(lab.state.hosts[0]) / "statistics/rx_bytes"
-    seconds, moved = [], []
-    for _ in range(REPEATS):
+
+    def once(work: Callable[[], object]) -> Cost:
         before, begun = int(counter.read_text()), time.monotonic()
         work()
-        seconds.append(time.monotonic() - begun)
-        moved.append(int(counter.read_text()) - before)
-    return Cost(statistics.median(seconds), int(statistics.median(moved)))
+        return Cost(time.monotonic() - begun, int(counter.read_text()) - before)
+
+    rounds = [[once(work) for work in ways] for _ in range(REPEATS)]
+    return [
+        Cost(statistics.median(each.seconds for each in every), statistics.median_low(each.moved for each in every))
+        for every in zip(*rounds, strict=True)
+    ]
 
 
 def measure(lab: Lab) -> str:
@@ -92,14 +95,15 @@ def measure(lab: Lab) -> str:
         wal = {name: size for name, size in sizes.items() if name.endswith(".wal")}
         snaps = {name: size for name, size in sizes.items() if name.endswith(".snap")}
         needed = needed_files(wal, snaps)
-        ours = measured(lab, lambda: (read_remote_log(reader, listing.files), read_remote_db(reader, database)))
         paths = [f"/var/lib/etcd/member/wal/{name}" for name in needed.segments]
 
         def cat() -> None:
             argv = lab.ssh_argv(HOST, "cat", *paths)
             subprocess.run(argv, stdout=subprocess.DEVNULL, check=True)
 
-        theirs = measured(lab, cat)
+        ours, theirs = measured(
+            lab, lambda: (read_remote_log(reader, listing.files), read_remote_db(reader, database)), cat
+        )
     finally:
         transport.close()
     total = listing.data.size
@@ -119,23 +123,19 @@ def measure(lab: Lab) -> str:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--lab", default="evidence")
-    parser.add_argument("--megabytes", type=int, default=1024)
-    parser.add_argument("--write", type=Path)
+    parser.add_argument("--lab", default="decide")
+    parser.add_argument("--megabytes", type=int, nargs="+", default=[100, 1024])
     arguments = parser.parse_args()
-    base = MEMORY if MEMORY.is_dir() else Path(tempfile.gettempdir())
-    with tempfile.TemporaryDirectory(dir=base) as name:
-        data = make_data(Path(name), arguments.megabytes)
-        lab = Lab.up(arguments.lab, nodes=1)
-        try:
+    lab = Lab.up(arguments.lab, nodes=1)
+    try:
+        for megabytes in arguments.megabytes:
             lab.shell(HOST, "docker update --restart=no etcd; docker stop etcd; rm -rf /var/lib/etcd/member")
-            shutil.copytree(data / "member", lab.host(HOST).path("/var/lib/etcd") / "member")
-            text = f"`python -m benchmarks.evidence --megabytes {arguments.megabytes}`\n\n{measure(lab)}"
-        finally:
-            lab.down()
-    print(text)
-    if arguments.write:
-        write_between(arguments.write, BEGIN, END, text)
+            with tempfile.TemporaryDirectory(dir=MEMORY if MEMORY.is_dir() else None) as name:
+                data = make_data(Path(name), megabytes)
+                shutil.copytree(data / "member", lab.host(HOST).path("/var/lib/etcd") / "member")
+            print(f"{measure(lab)}\n", flush=True)
+    finally:
+        lab.down()
     return 0
 
 
