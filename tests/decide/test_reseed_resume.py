@@ -197,7 +197,7 @@ def test_auto_leaves_large_data_to_etcd() -> None:
     """A reseed would send all of it through this machine before anything serves; the log, too, which no reset sends."""
     fleet, wish = broken(3, 2, 0, "3.4.23")
     found = reseeding(fleet.survey(), wish, "n1")
-    small, large = Ways(600_000_000, 3), Ways(700_000_000, 3)
+    small, large = Ways(400_000_000, 3), Ways(500_000_000, 3)
     assert [method_of(Wish(), None, found, ways).name for ways in (small, large)] == ["reseed", "reset"]
     short, long = (Ways(100_000_000, 3, log) for log in (200_000_000, 600_000_000))
     assert [method_of(Wish(), None, found, ways).name for ways in (short, long)] == ["reseed", "reset"]
