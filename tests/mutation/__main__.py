@@ -41,6 +41,8 @@ def main() -> int:
     paths = asked.paths or [Path("fleetrecover") / place for place in PLACES]
     files = [each for path in paths for each in ([path] if path.is_file() else sorted(path.rglob("*.py")))]
     again = [name_of(json.loads(line)["lived"]) for line in asked.again.read_text().splitlines()] if asked.again else []
+    if asked.again:
+        files = [file for file in files if any(name.startswith(f"{file} ") for name in again)]
     asked.out.parent.mkdir(parents=True, exist_ok=True)
     for each in (signal.SIGINT, signal.SIGHUP):  # a shell's background ignores them, and so would what the tests start
         signal.signal(each, signal.default_int_handler)

@@ -7,7 +7,7 @@
     why = "both are never equal: …"
 
 A change is told as the tool tells it, not by its line, so that what moves stays listed. One that is found several times in
-its function is meant each time.
+its function has a number (`0  →  1  #2`): a reason is for one mutant.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ class Known:
 
     def is_of(self, mutant: Mutant) -> bool:
         """Whether this mutant is meant."""
-        same = (self.function, self.change) == (mutant.qualname, f"{mutant.before}  →  {mutant.after}")
+        same = (self.function, self.change) == (mutant.qualname, mutant.change)
         return same and mutant.path.as_posix().endswith(self.file)
 
 

@@ -9,8 +9,9 @@ from __future__ import annotations
 import ast
 import copy
 import re
+from collections import defaultdict
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import islice
 from pathlib import Path
 from types import CodeType
@@ -57,11 +58,17 @@ class Mutant:
     line: int
     before: str
     after: str
+    nth: int = 0
+
+    @property
+    def change(self) -> str:
+        """What was made of what, and which one it is where that is done several times under one function's name."""
+        return f"{self.before}  →  {self.after}" + (f"  #{self.nth}" if self.nth else "")
 
     @property
     def told(self) -> str:
         """For a person: file, line, function, and the change."""
-        return f"{self.path}:{self.line} {self.qualname}: {self.before}  →  {self.after}"
+        return f"{self.path}:{self.line} {self.qualname}: {self.change}"
 
 
 def name_of(told: str) -> str:
@@ -81,6 +88,12 @@ def mutants(path: Path, source: str) -> list[Mutant]:
             line = getattr(node, "lineno", function.lineno)
             place = (number, qualname, first, statements[id(node)], line)
             found.append(Mutant(path, *place, _short(node), _short(changed)))
+    alike: dict[tuple[str, str], list[int]] = defaultdict(list)
+    for at, mutant in enumerate(found):
+        alike[mutant.qualname, mutant.change].append(at)
+    for places in alike.values():
+        for nth, at in enumerate(places if len(places) > 1 else (), 1):
+            found[at] = replace(found[at], nth=nth)
     return found
 
 

@@ -40,3 +40,9 @@ def test_every_entry_is_still_a_mutant() -> None:
     made = [m for file in {known.file for known in listed} for m in mutants(Path(file), (ROOT / file).read_text())]
     assert [f"{known.file} {known.function}: {known.change}" for known in stale(made, listed)] == []
     assert {known.file for known in listed} <= {mutant.path.as_posix() for mutant in made}
+
+
+def test_a_reason_is_for_one_of_several_that_look_alike() -> None:
+    made = mutants(Path("thing.py"), "class Thing:\n    def big(self):\n        a = 0\n        return a, 0\n")
+    assert split(made, read(ENTRY.format("0  →  1", "which?")))[1] == []
+    assert [mutant.line for mutant in split(made, read(ENTRY.format("0  →  1  #2", "unused")))[1]] == [4]
