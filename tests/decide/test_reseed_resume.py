@@ -199,7 +199,7 @@ def test_auto_leaves_large_data_to_etcd() -> None:
     found = reseeding(fleet.survey(), wish, "n1")
     small, large = Ways(400_000_000, 3), Ways(500_000_000, 3)
     assert [method_of(Wish(), None, found, ways).name for ways in (small, large)] == ["reseed", "reset"]
-    short, long = (Ways(100_000_000, 3, log) for log in (200_000_000, 600_000_000))
+    short, long = (Ways(100_000_000, 3, log) for log in (100_000_000, 300_000_000))
     assert [method_of(Wish(), None, found, ways).name for ways in (short, long)] == ["reseed", "reset"]
     for asked in (Wish(method=RESEED), Wish(writable_first=True)):
         assert method_of(asked, None, found, large).name == "reseed"
