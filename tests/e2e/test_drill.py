@@ -23,6 +23,17 @@ from tests.wheels import installed_by_uv, wheelhouse
 pytestmark = pytest.mark.lab
 
 
+@pytest.mark.parametrize(("words", "method"), [((), "reseed"), (("--method", "reset"), "reset")])
+def test_the_drill_goes_either_way(tmp_path: Path, words: tuple[str, ...], method: str) -> None:
+    """What `make drill` runs, and `make drill ARGS="--method reset"`."""
+    tool = Tool(tmp_path / "none.toml", tmp_path / "state")
+    ran = tool.run("drill", "--json", "--name", f"w{os.getpid()}", *words)
+    assert ran.code == 0, ran.err
+    assert ran.document["keys_found"] == ran.document["keys_acknowledged"] >= 2000
+    [journal] = (tmp_path / "state").rglob("*.jsonl")
+    assert json.loads(journal.read_text().splitlines()[-1])["report"]["method"] == method
+
+
 def test_a_drill_beside_the_leftover_of_a_killed_one(tmp_path: Path) -> None:
     """Killed in the middle, the next one, of the program as `uv tool install` leaves it, clears up, and shows that not one
     acknowledged key is missing.
