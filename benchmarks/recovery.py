@@ -252,14 +252,16 @@ def once(lab: Lab, contender: Callable[[Scene], None], directory: Path, version:
 
 
 def measure(
-    lab: Lab, names: Sequence[str], rounds: int, version: str, rtt: float, lose: Break
+    lab: Lab, names: Sequence[str], rounds: int, version: str, rtt: float, lose: Break, mbit: float = 0.0
 ) -> dict[str, list[Taken]]:
     """Let them take turns."""
     taken: dict[str, list[Taken]] = {name: [] for name in names}
     with tempfile.TemporaryDirectory(prefix="bench-") as directory, ExitStack() as stack:
         path, proxies = Path(directory), {}
-        if rtt:
-            made = stack.enter_context(proxied(*((host.address, 22) for host in lab.hosts), delay=rtt / 2000))
+        if rtt or mbit:
+            made = stack.enter_context(
+                proxied(*((host.address, 22) for host in lab.hosts), delay=rtt / 2000, speed=mbit * 125_000)
+            )
             proxies = {host.name: proxy for host, proxy in zip(lab.hosts, made, strict=True)}
         inventory(lab, path, {}, proxies)
         ssh_config(lab, path, proxies)
@@ -307,6 +309,7 @@ def main() -> None:
     parser.add_argument("--nodes", type=int, nargs="+", default=[3])
     parser.add_argument("--etcd", nargs="+", default=["3.4.23"])
     parser.add_argument("--rtt", type=float, nargs="+", default=[0.0], help="milliseconds")
+    parser.add_argument("--mbit", type=float, default=0.0, help="how narrow each connection to a host is")
     parser.add_argument("--data", type=int, default=0, help="megabytes")
     parser.add_argument("--snapshot-count", type=int, default=0, help="entries between two .snap files")
     parser.add_argument("--killed", action="store_true", help="the containers are killed, and the hosts stay up")
@@ -320,10 +323,11 @@ def main() -> None:
             for version, rtt in product(given.etcd, given.rtt):
                 lose = partial(lose_most, data=given.data, killed=given.killed)
                 with taking_snapshots(given.snapshot_count):
-                    taken = measure(lab, given.only, given.rounds, version, rtt, lose)
+                    taken = measure(lab, given.only, given.rounds, version, rtt, lose, given.mbit)
                 size = f", {given.data} MB" if given.data else ""
                 size += ", killed" if given.killed else ""
                 size += f", a .snap file every {given.snapshot_count} entries" if given.snapshot_count else ""
+                size += f", {given.mbit:g} Mbit/s" if given.mbit else ""
                 title = f"{nodes} members, etcd {version}{size}, {rtt:g} ms of round trip, {given.rounds} rounds"
                 every = {name: [vars(each) for each in all_of] for name, all_of in taken.items()}
                 documents.append({"nodes": nodes, "etcd": version, "rtt": rtt, "data": given.data, "taken": every})

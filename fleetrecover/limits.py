@@ -205,7 +205,7 @@ POLL_STRICT = 0.6
 """… more, where etcd refuses a change of membership until its members have been connected for 5 s: seldom soon."""
 POLL_QUARANTINE = 0.2
 """… at a copy in quarantine, which answers within half a second."""
-POLL_JOIN = 0.3
+POLL_JOIN = 0.2
 """… at a joiner."""
 LONGEST_POLL = 2.0
 """A pause is as long as the look took, but no longer than this: who answers slowly is not kept busy by being asked."""

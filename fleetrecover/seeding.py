@@ -35,6 +35,10 @@ AHEAD = 16 * bounds.MIB
 """By so much bbolt makes a database's file longer than it needs (`DefaultAllocSize`)."""
 TORN = bounds.MIB // 4
 """Bytes behind its last page that a transaction which was cut off has mostly kept within."""
+WORTH_TRYING = 16 * bounds.MIB
+"""Less is sent as it is: to try would take as long as it could save."""
+SAVING = 0.7
+"""Packed, a sample must take less than this part of the time and of the bytes: every host unpacks, too."""
 
 
 @frozen
@@ -81,6 +85,23 @@ class Heritage:
     found: dict[str, Legacy] = field(default_factory=dict)
     whole: dict[str, Seed] = field(default_factory=dict)
     lock: threading.Lock = field(default_factory=threading.Lock)
+    packed: bool | None = None
+    trying: threading.Lock = field(default_factory=threading.Lock)
+
+    def packs(self, applier: Applier, source: str, place: str, ranges: Sequence[commands.Range]) -> bool:
+        """Whether the data comes sooner through gzip, which is slower than a data centre's network: tried once, on a sample."""
+        reader = applier.reader(source)
+
+        def tried(*, packed: bool) -> tuple[float, int]:
+            begun, size = applier.clock(), reader.read(commands.sample(place, ranges, packed=packed))
+            return applier.clock() - begun, size
+
+        with self.trying:
+            if self.packed is None:
+                self.packed = reader.read(commands.has_gzip()) and all(
+                    small < SAVING * plain for small, plain in zip(tried(packed=True), tried(packed=False), strict=True)
+                )
+            return self.packed
 
     def of(self, applier: Applier, step: s.SeedData | s.BootSeed, source: str) -> Legacy:
         """What was moved aside on the survivor. Raises CommandFailed, RemoteError."""
@@ -100,8 +121,7 @@ def _read(applier: Applier, step: s.SeedData | s.BootSeed, source: str) -> Legac
     if commands.DATABASE not in sizes:
         raise CommandFailed(source, f"there is no database at {posixpath.join(place, commands.DATABASE)}", exit_code=0)
     found = Legacy(place, log, sizes, dict(zip(log.segments, reader.read(_begins(place, log)), strict=True)), {})
-    same = [(commands.DATABASE, 0, found.size)]
-    same += [(piece.path, piece.begin, piece.size) for piece in found.pieces(step.seed)]
+    same = commands.common(found.size, found.pieces(step.seed))
     db = applier.survey.node(source).db
     spare = min(AHEAD, max(0, found.size - db.size - TORN)) if db is not None else 0
     *hashes, end = reader.read(commands.contents(place, (), [*same, (commands.DATABASE, found.size - spare, spare)]))
@@ -177,8 +197,12 @@ def _copied(step: s.SeedData | s.BootSeed, legacy: Legacy, pieces: Sequence[Piec
 
 def _bring(applier: Applier, step: s.SeedData, legacy: Legacy, pieces: Sequence[Piece]) -> None:
     """What all have in common, from the survivor's host to this one."""
-    action = commands.receive(step.paths, "partial", legacy.sent, pieces)
-    read = commands.send(legacy.place, legacy.sent, pieces)
+    ranges = commands.common(legacy.sent, pieces)
+    size = sum(most for _, _, most in ranges)
+    packed = size >= WORTH_TRYING and applier.heritage.packs(applier, step.source, legacy.place, ranges)
+    packed = packed and applier.read(step.node, commands.has_gzip())
+    action = commands.receive(step.paths, "partial", size, packed=packed)
+    read = commands.send(legacy.place, ranges, packed=packed)
     applier.relay(step, step.source, read, action, f"data from {step.source} to {step.node}", again=True)
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
+import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from io import BytesIO
@@ -48,6 +49,9 @@ class LocalTransport:
     count: int = 0
     names: list[str] = field(default_factory=list)
     given: dict[str, bytes] = field(default_factory=dict)
+
+    def clock(self) -> float:
+        return time.monotonic()
 
     def batch(self, host: Host, commands: Sequence[Command]) -> list[Result]:
         return [self.run(host, command, b"") for command in commands]
@@ -182,7 +186,7 @@ class World:
         """Do the steps, as a run does; the names of the commands."""
         carrier = transport or LocalTransport(self.shell, self.path)
         journal = Journal(self.root / f"journal-{len(list(self.root.glob('journal-*')))}", RUN)
-        applier = Applier(self.survey(), carrier, TOKEN, journal, Quiet(), lambda _: None)  # type: ignore[arg-type]
+        applier = Applier(self.survey(), carrier, TOKEN, journal, Quiet(), lambda _: None, carrier.clock)  # type: ignore[arg-type]
         try:
             for step in steps:
                 applier.do(step)
@@ -423,3 +427,44 @@ def test_the_zeros_behind_a_database_are_not_sent(tmp_path: Path, end: bytes, se
     world.do(world.all_steps(), carrier)
     assert (len(carrier.given["etcd2"]) > 4 << 20) == sent
     assert Path(world.paths("etcd2").at("work"), "member/snap/db").read_bytes() == content
+
+
+@dataclass
+class Line(LocalTransport):
+    """A line of so many bytes a second, by a clock of its own; gzip takes 40 ms for a sample. One host `lacks` it."""
+
+    speed: float = 1e6
+    lacks: str = ""
+    now: float = 0.0
+
+    def clock(self) -> float:
+        return self.now
+
+    def run(self, host: Host, command: Command, sent: bytes) -> Result:
+        script = command.script.replace("gzip", "no-such-program") if host.name == self.lacks else command.script
+        done = super().run(host, replace(command, script=script), sent)
+        self.now += len(done.stdout) / self.speed + 0.04 * ("| gzip" in script)
+        return done
+
+
+@pytest.mark.parametrize(
+    ("speed", "lacks", "encrypted", "packed"),
+    [
+        (1e6, "", False, ["etcd2", "etcd3"]),
+        (1e8, "", False, []),
+        (1e6, "", True, []),
+        (1e6, "etcd1", False, []),
+        (1e6, "etcd2", False, ["etcd3"]),
+    ],
+)
+def test_data_is_packed_where_it_comes_sooner(
+    tmp_path: Path, speed: float, lacks: str, encrypted: bool, packed: list[str]
+) -> None:
+    world = World(tmp_path, "3.4.23", ["sh"])
+    database = Path(world.paths("etcd1").at("original"), "member/snap/db")
+    content = database.read_bytes() + (os.urandom(16 << 20) if encrypted else b"kind:Pod" * (2 << 20))
+    database.write_bytes(content)
+    line = Line(world.shell, world.path, speed=speed, lacks=lacks)
+    world.do(world.all_steps(), line)
+    assert [name for name, sent in line.given.items() if sent.startswith(b"\x1f\x8b")] == packed
+    assert Path(world.paths("etcd3").at("work"), "member/snap/db").read_bytes() == content

@@ -44,6 +44,8 @@ Range = tuple[str, int, int]
 
 def _bytes_of(root: str, wanted: Range) -> str:
     path, first, size = wanted
+    if not first:
+        return f"head -c {size} {quote(posixpath.join(root, path))}"
     return f"tail -c +{first + 1} {quote(posixpath.join(root, path))} | head -c {size}"
 
 
@@ -75,31 +77,47 @@ def copy_database(paths: RunPaths, source: str, part: str, size: int) -> Action:
     )
 
 
-def send(source: str, database: int, pieces: Sequence[Piece]) -> Command:
-    """Write what every host gets of the survivor's data, which lies at `source`, to standard output: so many bytes of its
-    database, and what the pieces have of it. A read, though a long one.
-    """
-    lines = [f"head -c {database} {quote(posixpath.join(source, DATABASE))}"]
-    lines += [_bytes_of(source, (piece.path, piece.begin, piece.size)) for piece in pieces]
-    size = database + sum(piece.size for piece in pieces)
+def common(database: int, pieces: Sequence[Piece]) -> list[Range]:
+    """What every host gets of the survivor's data: so many bytes of its database, and what the pieces have of it."""
+    return [(DATABASE, 0, database), *((piece.path, piece.begin, piece.size) for piece in pieces)]
+
+
+def send(source: str, ranges: Sequence[Range], *, packed: bool = False) -> Command:
+    """Write these ranges of the data that lies at `source` to standard output, `packed` by gzip. A read, though a long one."""
+    lines = [_bytes_of(source, each) for each in ranges]
+    size = sum(most for _, _, most in ranges)
+    if packed:
+        lines, size = ["{", *lines, "} | gzip -1"], size + size // 1000  # what cannot be made smaller grows
     script = "\n".join(["set -eu", *lines, ""])
     return Command(
         "seed-send", script, timeout=limits.for_bytes(size, limits.RUN), most=size + bounds.MIB, shown="\n".join(lines)
     )
 
 
+def sample(source: str, ranges: Sequence[Range], *, packed: bool) -> Probe[int]:
+    """A little from the middle of each, SAMPLE bytes in all, sent as the whole would be; how many bytes came."""
+    whole = max(SAMPLE, sum(size for _, _, size in ranges))
+    some = [(path, first + size // 2, size * SAMPLE // whole) for path, first, size in ranges]
+    return Probe(send(source, some, packed=packed), lambda result: len(result.stdout))
+
+
+def has_gzip() -> Probe[bool]:
+    """Whether the node can unpack what `send` has packed."""
+    return Probe(Command("has-gzip", "command -v gzip || :\n", timeout=limits.PEEK), lambda result: bool(result.stdout))
+
+
+SAMPLE = 2 * bounds.MIB
 BUNDLE = "files"
 """In new data, the one file in which it was sent."""
 
 
-def receive(paths: RunPaths, part: str, database: int, pieces: Sequence[Piece]) -> Action:
-    """Write what `send` gives into one file. What it holds is compared when the files are made of it."""
+def receive(paths: RunPaths, part: str, size: int, *, packed: bool = False) -> Action:
+    """Write what `send` gives, so many bytes, into one file. What it holds is compared when the files are made of it."""
     bundle = quote(posixpath.join(paths.at(part), BUNDLE))
-    size = database + sum(piece.size for piece in pieces)
     came = f'size=$(stat -c %s {bundle}); [ "$size" = {size} ] || {{ echo "$size of {size} bytes came" >&2; exit {DIFFERS}; }}'
     return Action.of(
         "seed-receive",
-        [f"cat > {bundle}", came],
+        [f"{'gzip -d' if packed else 'cat'} > {bundle}", came],
         timeout=2 * limits.for_bytes(size, limits.RUN),
         undo="only the copy is changed",
     )

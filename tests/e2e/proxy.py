@@ -20,13 +20,17 @@ class Proxy:
 
     `delay`: seconds that each direction takes. `limit`: bytes, both directions together, after which a connection is
     reset, as one is by a failing network: an amount and not a time, so that a slow machine sees the same. `mute`: new
-    connections are accepted and nothing is ever said. `dropped` counts the connections that were reset.
+    connections are accepted and nothing is ever said. `dropped` counts the connections that were reset. `speed`: bytes a
+    second of each connection, where it is narrow.
     """
 
-    def __init__(self, address: str, port: int, *, delay: float = 0.0, limit: int | None = None) -> None:
+    def __init__(
+        self, address: str, port: int, *, delay: float = 0.0, limit: int | None = None, speed: float = 0.0
+    ) -> None:
         self.target = (address, port)
         self.delay = delay
         self.limit = limit
+        self.speed = speed
         self.mute = False
         self.dropped = 0
         self._listener = socket.create_server(("127.0.0.1", 0), backlog=100)
@@ -132,6 +136,8 @@ class _Pair:
         if self.proxy.limit is not None and self.moved > self.proxy.limit:
             self.proxy.dropped += self.reset()
             return False
+        if self.proxy.speed:
+            time.sleep(len(data) / self.proxy.speed)
         sink.sendall(data)
         return True
 

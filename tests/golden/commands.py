@@ -208,14 +208,18 @@ def _seed() -> Iterator[Made]:
     for odd, paths in PLACES:
         yield f"begin{odd}", seed.begin(paths, "partial", ["work", "booted"], need=5000)
         yield f"copy_database{odd}", seed.copy_database(paths, "/from/db", "partial", 3_000_000)
-        yield f"receive{odd}", seed.receive(paths, "partial", 3_000_000, PIECES)
+        yield f"receive{odd}", seed.receive(paths, "partial", 3_000_000 + sum(piece.size for piece in PIECES))
         yield f"settle{odd}", seed.settle(paths, "partial", "/d", PIECES, database=3_000_000)
         yield f"settle{odd} on the survivor", seed.settle(paths, "partial", "/d", PIECES, source="/from")
         yield f"throw_away{odd}", seed.throw_away(paths, "work")
     yield "copy_database small", seed.copy_database(PLAIN, "/from/db", "partial", 5)
     yield "contents", seed.contents("/from", [("a", 0, 512)], [("b c", 64, 3_000_000)])
     yield "settle with zeros", seed.settle(paths, "partial", "/d", PIECES, database=3_000_000, zeros=500)
-    yield "send", seed.send("/from", 3_000_000, PIECES)
+    yield "send", seed.send("/from", seed.common(3_000_000, PIECES))
+    yield "send packed", seed.send("/from", seed.common(3_000_000, PIECES), packed=True)
+    yield "receive packed", seed.receive(paths, "partial", 3_000_000, packed=True)
+    yield "sample", seed.sample("/from", [("a", 0, 30 << 20), ("b", 100, 10 << 20)], packed=False)
+    yield "has_gzip", seed.has_gzip()
 
 
 def _shell() -> Iterator[Made]:

@@ -59,7 +59,7 @@ undo: only the copy is changed, ends with the connection
 seed-settle: at most 600.00058 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
-{ tail -c +1 /from/member/snap/1.snap | head -c 700; } > /d.keep/r1/partial/member/snap/1.snap
+{ head -c 700 /from/member/snap/1.snap; } > /d.keep/r1/partial/member/snap/1.snap
 { printf '\141\000'; tail -c +57 /from/member/wal/0.wal | head -c 5000; printf '\172'; } > /d.keep/r1/partial/member/wal/0.wal
 truncate -s 64000000 /d.keep/r1/partial/member/wal/0.wal
 { printf '\141'; tail -c +57 '/from/member/wal/1 b.wal' | head -c 100; } > '/d.keep/r1/partial/member/wal/1 b.wal'
@@ -115,7 +115,7 @@ set -eu
 seed-settle: at most 600.00058 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
-{ tail -c +1 /from/member/snap/1.snap | head -c 700; } > /d.keep/r1/partial/member/snap/1.snap
+{ head -c 700 /from/member/snap/1.snap; } > /d.keep/r1/partial/member/snap/1.snap
 { printf '\141\000'; tail -c +57 /from/member/wal/0.wal | head -c 5000; printf '\172'; } > /d.keep/r1/partial/member/wal/0.wal
 truncate -s 64000000 /d.keep/r1/partial/member/wal/0.wal
 { printf '\141'; tail -c +57 '/from/member/wal/1 b.wal' | head -c 100; } > '/d.keep/r1/partial/member/wal/1 b.wal'
@@ -146,7 +146,7 @@ undo: only the copy is changed, ends with the connection
 === contents
 seed-contents: at most 60.15 s, 8388608 bytes, exit codes 0
 sha() { if command -v openssl >/dev/null 2>&1; then openssl dgst -sha256 -r; else sha256sum; fi | cut -d' ' -f1; }
-tail -c +1 /from/a | head -c 512 | od -An -v -tx1 | tr -d ' \n'; echo
+head -c 512 /from/a | od -An -v -tx1 | tr -d ' \n'; echo
 tail -c +65 '/from/b c' | head -c 3000000 | sha
 
 === settle with zeros
@@ -184,7 +184,35 @@ undo: only the copy is changed, ends with the connection
 seed-send: at most 120.15029 s, 4054376 bytes, exit codes 0
 set -eu
 head -c 3000000 /from/member/snap/db
-tail -c +1 /from/member/snap/1.snap | head -c 700
+head -c 700 /from/member/snap/1.snap
 tail -c +57 /from/member/wal/0.wal | head -c 5000
 tail -c +57 '/from/member/wal/1 b.wal' | head -c 100
+
+=== send packed
+seed-send: at most 120.15044025 s, 4057381 bytes, exit codes 0
+set -eu
+{
+head -c 3000000 /from/member/snap/db
+head -c 700 /from/member/snap/1.snap
+tail -c +57 /from/member/wal/0.wal | head -c 5000
+tail -c +57 '/from/member/wal/1 b.wal' | head -c 100
+} | gzip -1
+
+=== receive packed
+seed-receive: at most 240.3 s, 8388608 bytes, exit codes 0
+set -eu
+umask 077
+gzip -d > /d.keep/r1/partial/files
+size=$(stat -c %s /d.keep/r1/partial/files); [ "$size" = 3000000 ] || { echo "$size of 3000000 bytes came" >&2; exit 70; }
+undo: only the copy is changed
+
+=== sample
+seed-send: at most 120.1048576 s, 3145728 bytes, exit codes 0
+set -eu
+tail -c +15728641 /from/a | head -c 1572864
+tail -c +5242981 /from/b | head -c 524288
+
+=== has_gzip
+has-gzip: at most 20.0 s, 8388608 bytes, exit codes 0
+command -v gzip || :
 
