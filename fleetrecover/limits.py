@@ -158,7 +158,14 @@ BEAT = 10.0
 NEIGHBOUR = 30.0
 """To stop or start one container that lives by etcd; as much again for all."""
 BYTES_A_SECOND = 20_000_000
-"""What a disk or a line does at the least: the time for a file is its size by this, and a minute or two."""
+"""What a disk does at the least: the time for a file is its size by this, and a minute or two."""
+LINE = 1_000_000
+"""… and each connection to this machine, which may be a workstation behind a VPN."""
+
+
+def for_line(size: float) -> float:
+    """How long a command may take that sends so many bytes to this machine; who takes them has RUN more."""
+    return RUN + size / LINE
 
 
 def for_bytes(size: float, least: float = CHANGE) -> float:

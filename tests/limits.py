@@ -15,7 +15,12 @@ HEAD = """# How long at most, and how much at most
 Made of `fleetrecover/limits.py` and `fleetrecover/bounds.py` by `python -m tests.limits >docs/limits.md`; a test compares.
 """
 UNITS = {1 << 30: "GiB", 1 << 20: "MiB"}
-OTHER_UNITS = {"VERIFY_LOOKS": "looks", "ELECTIONS": "election timeouts", "BYTES_A_SECOND": "bytes a second"}
+OTHER_UNITS = {
+    "VERIFY_LOOKS": "looks",
+    "ELECTIONS": "election timeouts",
+    "BYTES_A_SECOND": "bytes a second",
+    "LINE": "bytes a second",
+}
 """What is not seconds; in `bounds`, seconds are floats and all else are bytes or counts."""
 
 

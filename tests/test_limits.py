@@ -9,6 +9,8 @@ from pathlib import Path
 import pytest
 
 from fleetrecover import bounds, limits
+from fleetrecover.commands import seed, snapshots
+from fleetrecover.commands.paths import RunPaths
 from tests.limits import page, rows
 
 ROOT = Path(__file__).parents[1]
@@ -52,3 +54,15 @@ def test_no_wait_stands_anywhere_else() -> None:
     """The lab, which only builds what we practise on, has its own."""
     files = [path for path in (ROOT / "fleetrecover").rglob("*.py") if "lab" not in path.parts]
     assert [each for path in sorted(files) for each in numbers(path)] == []
+
+
+def test_what_goes_over_the_line_has_the_time_of_a_narrow_one() -> None:
+    """400 MB at 10 Mbit/s were ended after 140 s, with every etcd stopped, and so they were at each rerun."""
+    size = 400_000_000
+    commands = [
+        seed.send("/from", [("db", 0, size)]),
+        seed.receive(RunPaths("/keep", "r1"), "partial", size).command,
+        snapshots.fetch("/from", size),
+        snapshots.receive("/to", size, "ab" * 32).command,
+    ]
+    assert [each.name for each in commands if each.timeout < size * 8 / 10e6] == []

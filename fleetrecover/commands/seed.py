@@ -89,9 +89,7 @@ def send(source: str, ranges: Sequence[Range], *, packed: bool = False) -> Comma
     if packed:
         lines, size = ["{", *lines, "} | gzip -1"], size + size // 1000  # what cannot be made smaller grows
     script = "\n".join(["set -eu", *lines, ""])
-    return Command(
-        "seed-send", script, timeout=limits.for_bytes(size, limits.RUN), most=size + bounds.MIB, shown="\n".join(lines)
-    )
+    return Command("seed-send", script, timeout=limits.for_line(size), most=size + bounds.MIB, shown="\n".join(lines))
 
 
 def sample(source: str, ranges: Sequence[Range], *, packed: bool) -> Probe[int]:
@@ -118,7 +116,7 @@ def receive(paths: RunPaths, part: str, size: int, *, packed: bool = False) -> A
     return Action.of(
         "seed-receive",
         [f"{'gzip -d' if packed else 'cat'} > {bundle}", came],
-        timeout=2 * limits.for_bytes(size, limits.RUN),
+        timeout=limits.RUN + limits.for_line(size),
         undo="only the copy is changed",
     )
 

@@ -193,7 +193,7 @@ def fetch(path: str, size: int) -> Command:
     """Stream a file to standard output."""
     shown = f"cat {quote(path)}"
     most = size + bounds.MIB  # one that grows meanwhile is told by its size
-    return Command("snapshot-fetch", f"{shown}\n", timeout=limits.for_bytes(size, limits.RUN), shown=shown, most=most)
+    return Command("snapshot-fetch", f"{shown}\n", timeout=limits.for_line(size), shown=shown, most=most)
 
 
 def last_written(member: str, wal: str = "") -> Probe[float | None]:
@@ -291,7 +291,7 @@ def receive(path: str, size: int, sha256: str) -> Action:
     return _action(
         "snapshot-receive",
         lines,
-        timeout=2 * limits.for_bytes(size, limits.RUN),
+        timeout=limits.RUN + limits.for_line(size),
         shown=f"write {path}, {size} bytes, sha256 {sha256}",
         undo=f"rm {path}",
     )

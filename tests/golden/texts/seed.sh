@@ -18,7 +18,7 @@ cmp /from/db /d.keep/r1/partial/member/snap/db >&2 || exit 70
 undo: only the copy is changed, ends with the connection
 
 === receive
-seed-receive: at most 240.30058 s, 8388608 bytes, exit codes 0
+seed-receive: at most 243.0058 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 cat > /d.keep/r1/partial/files
@@ -99,7 +99,7 @@ cmp /from/db /d.keep/r1/partial/member/snap/db >&2 || exit 70
 undo: only the copy is changed, ends with the connection
 
 === receive wal apart
-seed-receive: at most 240.30058 s, 8388608 bytes, exit codes 0
+seed-receive: at most 243.0058 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 cat > /d.keep/r1/partial/files
@@ -181,7 +181,7 @@ sync -f /d.keep/r1/partial 2>/dev/null || sync
 undo: only the copy is changed, ends with the connection
 
 === send
-seed-send: at most 120.15029 s, 4054376 bytes, exit codes 0
+seed-send: at most 123.0058 s, 4054376 bytes, exit codes 0
 set -eu
 head -c 3000000 /from/member/snap/db
 head -c 700 /from/member/snap/1.snap
@@ -189,7 +189,7 @@ tail -c +57 /from/member/wal/0.wal | head -c 5000
 tail -c +57 '/from/member/wal/1 b.wal' | head -c 100
 
 === send packed
-seed-send: at most 120.15044025 s, 4057381 bytes, exit codes 0
+seed-send: at most 123.008805 s, 4057381 bytes, exit codes 0
 set -eu
 {
 head -c 3000000 /from/member/snap/db
@@ -199,7 +199,7 @@ tail -c +57 '/from/member/wal/1 b.wal' | head -c 100
 } | gzip -1
 
 === receive packed
-seed-receive: at most 240.3 s, 8388608 bytes, exit codes 0
+seed-receive: at most 243.0 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 gzip -d > /d.keep/r1/partial/files
@@ -207,7 +207,7 @@ size=$(stat -c %s /d.keep/r1/partial/files); [ "$size" = 3000000 ] || { echo "$s
 undo: only the copy is changed
 
 === sample
-seed-send: at most 120.1048576 s, 3145728 bytes, exit codes 0
+seed-send: at most 122.097152 s, 3145728 bytes, exit codes 0
 set -eu
 tail -c +15728641 /from/a | head -c 1572864
 tail -c +5242981 /from/b | head -c 524288

@@ -128,7 +128,7 @@ sha < /f
 printf ''; echo
 
 === fetch
-snapshot-fetch: at most 120.0524288 s, 2097152 bytes, exit codes 0
+snapshot-fetch: at most 121.048576 s, 2097152 bytes, exit codes 0
 cat /f
 
 === file_size
@@ -448,7 +448,7 @@ set -eu
 undo: they are gone for good
 
 === receive
-snapshot-receive: at most 240.1048576 s, 8388608 bytes, exit codes 0
+snapshot-receive: at most 241.048576 s, 8388608 bytes, exit codes 0
 shown: write /f, 1048576 bytes, sha256 abababababababababababababababababababababababababababababababab
 set -eu
 sha() { if command -v openssl >/dev/null 2>&1; then openssl dgst -sha256 -r; else sha256sum; fi | cut -d' ' -f1; }
