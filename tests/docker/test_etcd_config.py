@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from fleetrecover.docker.etcd_config import change, is_etcd
@@ -292,3 +294,9 @@ def test_a_cluster_is_written_from_texts_and_lists() -> None:
         show_cluster({"a": "http://x:1, http://y:1, ", "b": ("http://z:1",)})
         == "a=http://x:1,a=http://y:1,b=http://z:1"
     )
+
+
+@pytest.mark.parametrize(("given", "meant"), [("/d", "/d"), ("d", "/work/d")])
+def test_only_a_relative_directory_lies_in_the_working_directory(given: str, meant: str) -> None:
+    config = EtcdConfig.of(replace(etcd(f"--data-dir={given}", f"--wal-dir={given}/wal"), workdir="/work"))
+    assert (config.data_dir, config.wal_dir) == (meant, f"{meant}/wal")

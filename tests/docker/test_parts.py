@@ -186,3 +186,8 @@ def test_a_quantity_is_read_and_shown(
 def test_what_is_no_quantity_is_refused(parse: Callable[[str], int], text: str) -> None:
     with pytest.raises(UsageError):
         parse(text)
+
+
+@pytest.mark.parametrize(("given", "source"), [("/srv//data/", "/srv/data"), ("data", "data"), ("./data", "./data")])
+def test_a_relative_source_does_not_become_the_name_of_a_volume(given: str, source: str) -> None:
+    assert Bind.parse(f"{given}:/data").source == source

@@ -498,3 +498,33 @@ def test_the_files_that_a_command_names_on_the_host() -> None:
         NamedPath("/etc/ssl/k.pem", "/ssl/k.pem", "--key-file", "file"),
         NamedPath("/etc/k/own.pem", "/k/own.pem", "env ETCDCTL_KEY", "file"),
     )
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "before", "after"),
+    [
+        (
+            Identity("a", ("db1", "db1_peer")),
+            Identity("b", ("db2", "other")),
+            "--initial-advertise-peer-urls=http://db1_peer:2380",
+            "--initial-advertise-peer-urls=http://other:2380",
+        ),
+        (
+            Identity("a", ("db1", "db1.east.lan")),
+            Identity("b", ("db2", "db2.west.lan")),
+            "--cert-file=/ssl/kube-etcd-db1-east-lan.pem",
+            "--cert-file=/ssl/kube-etcd-db2-west-lan.pem",
+        ),
+        (
+            Identity("db1", ("10.0.0.1",), "db1.cert.lan"),
+            Identity("db2", ("10.0.0.2",), "db2.west.lan"),
+            "--cert-file=/ssl/db1.cert.lan.pem",
+            "--cert-file=/ssl/db2.west.lan.pem",
+        ),
+    ],
+)
+def test_a_name_that_begins_with_another_is_exchanged_whole(
+    old: Identity, new: Identity, before: str, after: str
+) -> None:
+    spec, _ = exchange_identity(replace(BASE, command=("etcd", before)), old, new)
+    assert spec.command == ("etcd", after)

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from fleetrecover.docker.argv import from_argv, to_argv
-from fleetrecover.docker.options import read_mount
-from fleetrecover.docker.parts import DeviceRequest, Endpoint, Healthcheck, Mount, MountPoint, Port
+from fleetrecover.docker.options import THROTTLES, read_mount
+from fleetrecover.docker.parts import DeviceRequest, Endpoint, Healthcheck, Mount, MountPoint, Port, Throttle
 from fleetrecover.docker.spec import (
     ContainerSpec,
     ImageConfig,
@@ -20,6 +20,7 @@ from fleetrecover.docker.spec import (
     normal_reference,
     pinned,
     read_image,
+    read_mount_points,
 )
 from fleetrecover.errors import FormatError, Refused, Unsupported
 from fleetrecover.plain import words
@@ -350,3 +351,11 @@ def test_a_mount_of_which_little_is_said_is_a_volume() -> None:
     assert read_mount({"Target": "/b", "Odd": None}) == Mount("volume", "", "/b")
     with pytest.raises(Unsupported, match=r"Mounts\.Odd"):
         read_mount({"Target": "/b", "Odd": 1})
+
+
+def test_no_path_is_made_up_for_a_mount_that_names_none() -> None:
+    assert read_mount_points([{"Type": "tmpfs"}]) == (MountPoint("tmpfs", "", "", "", True),)
+
+
+def test_a_device_without_a_rate_is_not_throttled() -> None:
+    assert THROTTLES.read([{"Path": "/dev/sda"}]) == (Throttle("/dev/sda", 0),)

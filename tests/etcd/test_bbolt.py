@@ -458,3 +458,10 @@ def test_etcd_writes_meanwhile() -> None:
 def test_reader_that_answers_too_little() -> None:
     with pytest.raises(FormatError, match="came back"):
         bbolt.read_facts(lambda ranges: [])
+
+
+def test_an_inline_bucket_that_claims_too_much_is_damage_at_no_page_of_its_own() -> None:
+    head = struct.Struct("<QQQHHI")
+    data = etcd_db().replace(head.pack(0, 0, 0, 0x02, 3, 0), head.pack(0, 0, 0, 0x02, 999, 0))
+    with pytest.raises(FormatError, match="at offset 0: the page claims 999 elements"):
+        bbolt.read_facts(Recorder(data))

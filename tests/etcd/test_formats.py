@@ -438,3 +438,33 @@ def test_lists_of_another_kind_are_refused() -> None:
     for text in ('{"members": [1]}', '{"members": [{"ID": 1}, 2]}', '{"members": {"ID": 1}}'):
         with pytest.raises(FormatError, match="is not a list of objects"):
             etcdctl.parse_member_list(text)
+
+
+@pytest.mark.parametrize(
+    ("store", "voters", "bad"), [(b"no JSON", b"\x08\x01", b"no JSON"), (b"{}", b"\x0f!", b"\x0f!")]
+)
+def test_what_is_wrong_in_a_snap_is_told_by_its_place_in_the_file(store: bytes, voters: bytes, bad: bytes) -> None:
+    body = bytes_field(1, store) + bytes_field(2, bytes_field(1, voters) + varint_field(2, 9) + varint_field(3, 2))
+    data = varint_field(1, crc32c(body)) + bytes_field(2, body)
+    with pytest.raises(FormatError) as caught:
+        read_snap("x.snap", data)
+    assert caught.value.offset == data.index(bad)
+
+
+def test_a_snap_without_its_store_is_refused() -> None:
+    body = bytes_field(2, bytes_field(1, varint_field(1, 1)) + varint_field(2, 9) + varint_field(3, 2))
+    with pytest.raises(FormatError, match=r"x\.snap"):
+        read_snap("x.snap", varint_field(1, crc32c(body)) + bytes_field(2, body))
+
+
+@pytest.mark.parametrize("size", [0, 1, 513])
+def test_a_file_that_was_cut_anywhere_is_hashed_to_its_last_byte(size: int) -> None:
+    assert snapshot.verify(io.BytesIO(b"x" * size)).sha256 == hashlib.sha256(b"x" * size).hexdigest()
+
+
+@pytest.mark.parametrize("behind", [0, 32, 511])
+def test_the_seal_takes_the_place_of_what_is_behind_the_last_page(behind: int) -> None:
+    pages = b"p" * 4096
+    file = io.BytesIO(pages + b"x" * behind)
+    snapshot.seal(file)
+    assert file.getvalue() == pages + hashlib.sha256(pages).digest()

@@ -980,3 +980,100 @@ def test_a_snapshot_of_a_later_term_right_before_the_log_takes_its_place() -> No
     """A leader has sent it: entries of an older term behind it were never decided."""
     writer = WalWriter().open().snapshot(1, 5).entries(2, 6, 9).snapshot(3, 5).state(3, 0, 5)
     assert read_log(writer.done(), [snap(3, 5)]).last == Position(3, 5)
+
+
+# -- what clients have written, and where a log ends
+
+PUBLISHED = (
+    varint_field(1, 7)
+    + bytes_field(2, b"PUT")
+    + bytes_field(3, b"/0/members/1/attributes")
+    + bytes_field(4, b'{"name":"n1"}')
+)
+
+
+@pytest.mark.parametrize(
+    ("payloads", "last"),
+    [
+        ([put("k"), put("k")], 42),
+        ([put("k"), b""], 41),
+        ([put("k"), b"", PUBLISHED], 41),
+        ([b"", put("k"), PUBLISHED], 42),
+        ([b"", PUBLISHED], 0),
+    ],
+)
+def test_the_last_write_is_a_clients_and_not_what_etcd_says_of_itself(payloads: list[bytes], last: int) -> None:
+    writer = WalWriter().open().snapshot(2, 40)
+    for index, payload in enumerate(payloads, 41):
+        writer.entry(2, index, payload)
+    assert read_log(writer.state(2, 1, 40).done(), [snap(2, 40)]).last_write == last
+
+
+@pytest.mark.parametrize(("request_id", "forced"), [(0, True), (7, False)])
+def test_a_removal_that_nobody_requested_is_a_forced_one(request_id: int, forced: bool) -> None:
+    log = read_log(cluster().change(2, 4, conf_change(1, 3, request=request_id)).done())
+    assert [change.forced for change in log.conf_changes_above_commit] == [forced]
+
+
+def test_the_second_term_of_a_log_may_be_the_grafted_one() -> None:
+    assert read_log(cluster().entries(2, 4, 6).done()).grafted == 4
+
+
+def test_a_term_whose_beginning_was_not_read_is_not_called_grafted() -> None:
+    writer = WalWriter().open().snapshot(2, 40).entries(3, 45, 46).state(3, 1, 46)
+    assert read_log(writer.done(), [snap(2, 40)], partial=True).grafted == 0
+
+
+def test_a_log_does_not_end_before_its_snapshot() -> None:
+    """etcd skips the entries that the snapshot covers, wherever they stand."""
+    writer = WalWriter().open().snapshot(2, 20).entries(2, 18, 19).state(2, 1, 20)
+    assert read_log(writer.done(), [snap(2, 20)]).last == Position(2, 20)
+
+
+def test_a_file_that_ends_right_behind_a_frame_has_lost_that_record() -> None:
+    writer = cluster()
+    cut = bytes(writer.segments[0][1]) + (40).to_bytes(8, "little")
+    torn = read_log([(FIRST, cut)]).torn
+    assert torn is not None
+    assert torn.reason == "a record of 40 bytes runs over the end of the file"
+    with pytest.raises(FormatError, match="runs over the end of the file: the log is damaged"):
+        read_log([(FIRST, cut), writer.open(4).done()[1]])
+
+
+def test_lost_entries_are_noticed_without_the_beginning_of_the_log_too() -> None:
+    of_entries = cluster().open(11).entries(2, 11, 15).state(2, 1, 16)
+    with pytest.raises(FormatError, match="commit is 16, but the log ends at 15"):
+        read_log(of_entries.done()[1:], partial=True)
+    of_a_record = cluster().open(11).snapshot(2, 15, voters=(1, 2, 3)).state(2, 1, 16)
+    with pytest.raises(FormatError, match="commit is 16, but the log ends at 15"):
+        read_log(of_a_record.done()[1:], by_record=True)
+
+
+@pytest.mark.parametrize("term", [2, 3])
+@pytest.mark.parametrize("damaged", [[], [(snap(3, 13)[0], b"rubbish")]])
+def test_one_entry_missing_behind_a_good_snapshot_is_a_gap(term: int, damaged: list[tuple[str, bytes]]) -> None:
+    writer = WalWriter().open().entries(2, 12, 14).snapshot(term, 10).state(term, 1, 10)
+    with pytest.raises(FormatError, match="the entries start at 12, after the snapshot at 10: the log has a gap"):
+        read_log(writer.done(), [snap(term, 10), *damaged])
+
+
+def test_the_record_of_a_restored_cluster_of_one_is_a_base() -> None:
+    """`snapshot restore` writes an entry for each member, and a snapshot at the last of them."""
+    writer = cluster(1).snapshot(1, 1, voters=(1,))
+    log = read_log(writer.done(), by_record=True)
+    assert (log.by_record, log.snapshot) == (True, Position(1, 1))
+
+
+@pytest.mark.parametrize(("given", "times"), [("another.snap", 1), (snap(2, 15)[0], 2)])
+def test_a_log_is_not_fetched_again_where_the_same_files_would_be_asked_for(given: str, times: int) -> None:
+    segments = cluster().open(11).entries(2, 11, 20).state(2, 1, 20).done()[1:]
+    asked: list[wal.Needed] = []
+
+    def fetch(needed: wal.Needed) -> tuple[list[tuple[str, bytes]], list[tuple[str, bytes]]]:
+        assert needed not in asked
+        asked.append(needed)
+        return segments, [(given, b"rubbish")]
+
+    with pytest.raises(SnapshotUnusable):
+        load_log({SECOND: 9}, {snap(2, index)[0]: 9 for index in (12, 15)}, fetch)
+    assert len(asked) == times
