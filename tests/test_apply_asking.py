@@ -12,9 +12,11 @@ import pytest
 from fleetrecover import limits
 from fleetrecover import steps as s
 from fleetrecover.apply import reason_of
+from fleetrecover.commands import election
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import CommandFailed, FleetRecoverError, OddAnswer, Unreachable, Unsupported
 from tests import test_proof
+from tests.commands.test_election import MEMBER
 from tests.decide import surveys
 from tests.fakes.cluster import UNHEALTHY, Cluster, Engine, Listed
 from tests.fakes.transport import failed
@@ -250,3 +252,33 @@ def test_a_member_is_heard_with_its_reason_and_its_last_two_lines(bench: Bench) 
     assert bench.applier.says("etcd1").splitlines() == [
         *(f"  etcd1: container etcd is gone: {OLD_FATAL}", "  etcd1: third", "  etcd1: fourth")
     ]
+
+
+def test_an_error_quotes_the_last_five_lines_of_a_container(bench: Bench) -> None:
+    bench.applier.describe("etcd1", "etcd")
+    assert "logs --tail 5 etcd" in bench.transport.asked[-1].command.script
+
+
+# --- an election ---
+
+
+def test_an_election_that_was_called_is_told(bench: Bench) -> None:
+    bench.transport.script("etcd1", "call-election", f"{election.CALLED}\n".encode())
+    assert (
+        bench.applier.do(s.AwaitQuorum(*BASE, ("etcd1",), candidate=MEMBER)) == "quorum stands; an election was called"
+    )
+    assert notes(bench) == []
+
+
+@pytest.mark.parametrize(
+    ("answer", "why"),
+    [
+        (b"there is no openssl\n", "there is no openssl"),
+        (b"", "no answer"),
+        (failed(1, "no awk"), "etcd1: call-election: no awk"),
+    ],
+)
+def test_an_election_that_could_not_be_called_is_waited_for(bench: Bench, answer: Any, why: str) -> None:
+    bench.transport.script("etcd1", "call-election", answer)
+    assert bench.applier.do(s.AwaitQuorum(*BASE, ("etcd1",), candidate=MEMBER)) == "quorum stands"
+    assert notes(bench) == [f"etcd1: no election could be called ({why}); it comes by itself"]

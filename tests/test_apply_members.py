@@ -24,7 +24,7 @@ from tests.decide import surveys
 from tests.etcd.writers import WalWriter, add
 from tests.fakes.cluster import Cluster, Engine, Listed
 from tests.fakes.nodes import make_container
-from tests.fakes.transport import Reply
+from tests.fakes.transport import Reply, failed
 from tests.test_apply_stages import Conversations, Onlooker
 from tests.test_scrub import Silent
 
@@ -394,3 +394,26 @@ def test_whoever_keeps_a_new_member_out_is_named(bench: Bench, away: list[Listed
         bench.applier.do(ADD)
     assert ("n9 is on no host that answers" in (caught.value.hint or "")) is bool(away)
     assert ("`fleetrecover recover --dead n9`" in (caught.value.hint or "")) is bool(away)
+
+
+def test_where_nobody_is_away_an_unhealthy_cluster_has_no_advice(bench: Bench) -> None:
+    bench.cluster.members.pop()
+    bench.cluster.busy = 10**6
+    bench.applier.sleep = lambda _: bench.sleep(3600)
+    with pytest.raises(CommandFailed, match="unhealthy cluster") as caught:
+        bench.applier.do(ADD)
+    assert caught.value.hint is None
+
+
+def test_a_member_is_given_its_address_though_the_list_cannot_be_had(bench: Bench) -> None:
+    bench.transport.script("etcd1", "member-list", failed(1, "context deadline exceeded"))
+    assert bench.applier.do(UPDATE) == "n2 (7) at https://10.0.0.9:2380"
+    assert bench.cluster.members[1].url == "https://10.0.0.9:2380"
+
+
+def test_a_promotion_is_asked_for_again_where_no_list_tells_what_came_of_it(bench: Bench) -> None:
+    answers = bench.cluster.answers("etcd1")
+    bench.transport.script("etcd1", "member-list", [answers["member-list"], failed(1, "context deadline exceeded")])
+    bench.transport.script("etcd1", "member-promote", [Unreachable("etcd1", "refused"), answers["member-promote"]])
+    assert bench.applier.do(PROMOTE) == "voter 7"
+    assert not bench.cluster.members[1].learner

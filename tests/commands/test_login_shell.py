@@ -202,3 +202,7 @@ def test_what_the_kernel_runs_is_running_whatever_its_engine_says() -> None:
     assert told("exited", "b a ") == {"Status": "running", "Running": True, "Unseen": True, "ExitCode": 128}
     assert told("exited", "b ") == told("exited", "") == {"Status": "exited", "ExitCode": 128}
     assert told("restarting", "a ") == {"Status": "restarting", "ExitCode": 128}
+
+
+def test_of_a_long_complaint_only_the_beginning_goes_on_every_command_line() -> None:
+    assert without_root("x" * 5000) == without_root("x" * 300) != without_root("x" * 299)

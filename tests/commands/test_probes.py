@@ -88,3 +88,34 @@ def test_who_holds_the_node() -> None:
     odd = parse_listing("/d", f"{DATA}hold={{}}\nbeat=3\n").hold
     assert odd is not None
     assert (odd.run, odd.beat) == ("?", "3")
+
+
+@pytest.mark.parametrize(
+    ("said", "unwritable"),
+    [
+        ("unwritable=/srv/", "/srv/"),
+        ("mount=1\nunwritable=/srv/", ""),
+        ("mount=1\nunwritable=/srv/d", "/srv/d"),
+        ("walunwritable=/fast", "/fast"),
+        ("mount=1\nunwritable=/srv/\nwalunwritable=/fast", "/fast"),
+    ],
+)
+def test_a_directory_that_may_not_be_written_counts_where_we_would_write_in_it(said: str, unwritable: str) -> None:
+    assert parse_listing("/srv/d", f"real=/srv/d\n{said}\n").data.unwritable == unwritable
+
+
+@pytest.mark.parametrize(("place", "ours"), [("/big", True), ("../big", False)])
+def test_a_relative_link_to_an_original_is_not_of_our_making(place: str, ours: bool) -> None:
+    run = "r20260101T000000Z-abcd"
+    link = f"{place}/{run}/original"
+    [keep] = parse_listing("/d", f"real=/d\nkeep=/d.fleetrecover/{run}\nelsewhere={link}\n").keeps
+    assert keep.elsewhere == (link if ours else None)
+
+
+def test_the_pin_of_a_restore_tells_what_was_restored() -> None:
+    pin = {"run": "r1", "cluster": "c", "survivor": "n1", "started": "", "kind": "restore"}
+    restored = {"revision": 40, "index": 50, "voters": [1, 2], "raised": 1000, "cluster": 9, "members": [7, 8]}
+    found = parse_pin(json.dumps({**pin, "restored": restored})).restored
+    assert found is not None
+    assert (found.revision, found.index, found.raised, found.cluster) == (40, 50, 1000, 9)
+    assert (found.voters, found.members) == ((1, 2), (7, 8))

@@ -9,6 +9,8 @@ from hypothesis import strategies as st
 
 from fleetrecover.commands import shell
 from fleetrecover.errors import InputError
+from fleetrecover.model import Command
+from tests.commands import shells
 
 WORDS = st.text(st.characters(exclude_characters="\0", categories=["L", "M", "N", "P", "S", "Z", "Cc"]), max_size=40)
 
@@ -81,3 +83,15 @@ def test_write_file_that_fails_leaves_what_was(tmp_path: Path) -> None:
 def test_write_file_refuses_what_is_no_mode() -> None:
     with pytest.raises(InputError, match="mode"):
         shell.write_file("/tmp/x", b"", 0o77777)
+
+
+def test_a_mode_has_twelve_bits() -> None:
+    assert "chmod 7777 " in shell.write_file("/f", b"", 0o7777)
+    with pytest.raises(InputError, match="10000 is not a file mode"):
+        shell.write_file("/f", b"", 0o10000)
+
+
+def test_a_file_without_a_directory_in_its_name_is_flushed_with_the_current_one(tmp_path: Path) -> None:
+    script = f"cd {shell.quote(str(tmp_path))} && {shell.write_file('f', b'x')}"
+    tools = shells.program(tmp_path / "bin", "sync", 'echo "$@"')
+    assert shells.run(["sh"], Command("x", script), tools).stdout == b"f.new\n.\n"

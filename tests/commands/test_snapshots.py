@@ -19,6 +19,7 @@ from fleetrecover.commands.snapshots import PREFIX, Schedule, SchedulePaths
 from fleetrecover.model import Command, Result
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.snapshots.schedule import problem_of
+from tests.commands import shells
 from tests.snapshots.files import rke_zip, snapshot
 
 SHELLS = [shell for shell in (["dash"], ["bash"], ["busybox", "sh"]) if shutil.which(shell[0])]
@@ -391,3 +392,27 @@ def test_a_snapshot_directory_that_looks_like_a_mark(shell: list[str], tmp_path:
     (tmp_path / "@MAX@" / "x").write_bytes(WHOLE)
     probe = commands.listing(str(tmp_path / "@MAX@"))
     assert [file.name for file in probe.parse(run(shell, probe.command)).files] == ["x"]
+
+
+@pytest.mark.parametrize(
+    ("tls", "told"), [((), ""), (("/ca", "/c", "/k"), "ETCDCTL_CACERT=/ca ETCDCTL_CERT=/c ETCDCTL_KEY=/k ")]
+)
+def test_a_hosts_own_etcdctl_is_told_what_there_is_and_nothing_empty(tls: tuple[str, ...], told: str) -> None:
+    ctl = Etcdctl(Containers(), "etcd", "n1:2379", tls)
+    text = commands.schedule_script(commands.ON_HOST, ctl, "etcd", "/x", "/x", SchedulePaths("/s"), Schedule(60, 1))
+    assert f"env ETCDCTL_ENDPOINTS=n1:2379 ETCDCTL_API=3 {told}etcdctl" in text.replace("'", "")
+
+
+@pytest.mark.parametrize(("every", "pause"), [(1, 1), (30, 30), (3600, 60)])
+def test_the_loop_looks_as_often_as_one_is_due_and_at_least_every_minute(every: int, pause: int) -> None:
+    ctl = Etcdctl(Containers(), "etcd", "n1:2379")
+    text = commands.schedule_script("docker", ctl, "etcd", "/x", "/x", SchedulePaths("/s"), Schedule(every, 1))
+    assert f"due; sleep {pause}; done" in text
+
+
+def test_without_systemd_and_cron_a_loop_is_started_and_its_process_written_down(tmp_path: Path) -> None:
+    paths, started = SchedulePaths(str(tmp_path / "snapshots")), tmp_path / "started"
+    install = commands.install_schedule(paths, f'echo "$$ $1" >{started}\n', commands.LOOP, 60).command
+    script = install.script.replace("/etc/", f"{tmp_path}/etc/") + "wait\n"
+    assert shells.run(["sh"], Command("x", script), shells.program(tmp_path / "bin", "sync", "true")).returncode == 0
+    assert started.read_text().split() == [Path(paths.pid).read_text().partition("-")[0], "loop"]

@@ -342,3 +342,19 @@ def test_a_unit_is_seen_with_its_script_and_who_holds_it(world: World, shell: li
     shutil.rmtree(settings)
     [shut] = [each for each in seen(shell, tmp_path, settings) if each.name == UNIT]
     assert not shut.settings
+
+
+@pytest.mark.parametrize(("seen", "code"), [("abc", 0), ("another", units.MADE_ANEW)])
+def test_a_container_that_is_being_destroyed_is_waited_for_and_no_other(world: World, seen: str, code: int) -> None:
+    assert world.hold() == 0
+    once = f'[ ! -e "$WORLD/gone" ] && : >"$WORLD/gone" && echo {seen}'
+    program(world.tools, "docker", f"case $* in *.Id*) {once} ;; *) echo /etcd1 ;; esac")
+    program(world.tools, "sleep", "true")
+    assert world.stop(("abc", "etcd1", False)) == code
+
+
+def test_a_unit_of_which_no_container_is_named_is_started_as_it_was(world: World) -> None:
+    assert world.hold() == 0
+    world.write("state", "inactive")
+    assert world.act(units.release_unit("docker", world.paths, UNIT, "", remakes=False)) == (0, units.STARTED)
+    assert world.read("state") == "active"

@@ -1,0 +1,62 @@
+"""What probes and actions have in common: how their scripts are put together, and what is shown of them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from functools import partial
+from pathlib import Path
+
+import pytest
+
+from fleetrecover.commands import actions, containers, evidence, pods, probes, services, snapshots
+from fleetrecover.commands.base import Action
+from fleetrecover.commands.paths import RunPaths
+from fleetrecover.model import Command
+from tests.commands.shells import program, run
+
+PATHS = RunPaths("/d.fleetrecover", "r1")
+
+
+def test_a_probe_depends_on_the_one_before_it_only_where_that_is_asked() -> None:
+    assert not probes.machine().command.after_good
+    assert probes.machine().after_good().command.after_good
+
+
+@pytest.mark.parametrize(
+    "make",
+    [
+        lambda: Action.of("x", ["mv a b", "sync"]),
+        lambda: pods._action("x", ["mv a b", "sync"]),
+        lambda: services._action("x", "mv a b", "sync"),
+        lambda: snapshots._action("x", ["mv a b", "sync"]),
+    ],
+)
+def test_a_person_is_shown_an_actions_own_lines_and_not_what_every_script_begins_with(
+    make: Callable[[], Action],
+) -> None:
+    assert make().command.display == "mv a b\nsync"
+
+
+@pytest.mark.parametrize(
+    "write",
+    [partial(actions.open_run, PATHS), partial(actions.write_proof, PATHS), partial(snapshots.write_note, PATHS, "n")],
+)
+def test_the_same_record_is_the_same_file_however_it_was_put_together(
+    write: Callable[[Mapping[str, object]], Action],
+) -> None:
+    assert write({"a": 1, "b": 2}) == write({"b": 2, "a": 1})
+
+
+@pytest.mark.parametrize(
+    "make", [lambda: evidence.certificates([]).command, lambda: pods.record(PATHS, [], "/d").command]
+)
+def test_a_script_about_nothing_can_stand_among_others(make: Callable[[], Command]) -> None:
+    assert run(["sh", "-n"], Command("x", f"(\n{make().script})\n")).returncode == 0
+
+
+@pytest.mark.parametrize(("inspect", "made"), [("exit 1", b"set -eu\nexec etcd\n"), ("exit 0", b"")])
+def test_a_container_that_is_not_there_is_made_with_its_own_script_untouched(
+    tmp_path: Path, inspect: str, made: bytes
+) -> None:
+    action = containers.unless_there("docker", "etcd", Action.of("create", ["echo 'set -eu\nexec etcd'"]))
+    assert run(["sh"], action.command, program(tmp_path, "docker", inspect)).stdout == made

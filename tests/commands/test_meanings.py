@@ -1,0 +1,83 @@
+"""What the answers to small probes mean, also where they are bare or have other lines among them."""
+
+from __future__ import annotations
+
+import base64
+from typing import TypeVar
+
+import pytest
+
+from fleetrecover.commands import containers, evidence, login_shell, managers, probes, services, snapshots
+from fleetrecover.commands.base import Probe
+from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
+from fleetrecover.model import Result
+
+T = TypeVar("T")
+
+
+def meant(probe: Probe[T], said: str) -> T:
+    return probe.parse(Result(probe.command, 0, said.encode(), b""))
+
+
+@pytest.mark.parametrize(("said", "image"), [('[{"Id": "sha256:a"}]', "sha256:a"), ("[{}]", None), ("[]", None)])
+def test_an_image_is_there_only_with_an_id(said: str, image: str | None) -> None:
+    assert meant(containers.has_image("docker", "etcd"), said) == image
+
+
+def test_each_of_several_certificates_has_its_own_lines() -> None:
+    wanted = [CertificateFiles(f"/{name}.pem", f"/{name}.key", "") for name in ("client", "peer", "other")]
+    said = "".join(
+        f"cert={base64.b64encode(files.cert.encode()).decode()}\nca=\nkey={files.key}\n" + "state=\n" * 3
+        for files in wanted
+    )
+    found = meant(evidence.certificates(wanted), said)
+    assert found == tuple(CertificateBytes(files, files.cert.encode(), b"", files.key) for files in wanted)
+
+
+def test_a_garbled_certificate_is_not_pieced_together() -> None:
+    probe = evidence.certificates([CertificateFiles("/c", "", "/ca")])
+    [found] = meant(probe, "cert=YW?Jj\nca=YWJj\nkey=\n" + "state=\n" * 3)
+    assert (found.cert, found.ca) == (b"", b"abc")
+
+
+@pytest.mark.parametrize("noise", ["Welcome", "", "OPTIONS=--level=debug"])
+def test_an_offer_is_understood_among_other_lines(noise: str) -> None:
+    assert meant(login_shell.engine_offer("docker"), f"{noise}\nroot=1\n").root
+
+
+def test_a_bare_word_does_not_take_back_a_value() -> None:
+    assert meant(probes.machine(), "hostname=n1\nhostname\n").hostname == "n1"
+
+
+@pytest.mark.parametrize("head", ["units\n", "LANG=C\nunits\n", "units\nId\n", "units\nExecStart=\n"])
+def test_a_unit_is_understood_among_lines_that_say_nothing_of_it(head: str) -> None:
+    plain = "Id=etcd.service\nExecStart=docker start etcd\n"
+    [unit] = meant(managers.starters(), head + plain)
+    assert unit.name == "etcd.service"
+    assert (unit,) == meant(managers.starters(), f"units\n{plain}")
+
+
+def test_a_segment_of_nothing_but_zeros_comes_as_no_bytes() -> None:
+    assert meant(probes.wal_file("/d/0.wal"), "4096 0 plain\n") == b""
+
+
+def test_every_service_is_listed_from_the_first_on() -> None:
+    said = "instance=a.service\nname=a\ninstance=b.service\nname=b\n"
+    assert meant(services.listing("etcd"), said) == ("a.service\nname=a\n", "b.service\nname=b\n")
+
+
+@pytest.mark.parametrize(
+    ("said", "state"),
+    [
+        ("e.service\nrunning\nr1\n", ("e.service", "running", "r1")),
+        ("e.service\n\n\n", ("e.service", "", "")),
+        ("", None),
+    ],
+)
+def test_a_service_is_there_whether_its_status_is_told_or_not(said: str, state: tuple[str, str, str] | None) -> None:
+    assert meant(services.state("etcd"), said) == state
+
+
+@pytest.mark.parametrize("end", ["", "\n", "\n\n"])
+def test_a_hash_may_come_without_a_checksum_behind_it(end: str) -> None:
+    assert meant(snapshots.digest("/s.db", 4096), "a" * 64 + end) == snapshots.Digest("a" * 64, "")

@@ -1,0 +1,29 @@
+"""etcd's programs on a host: whether they are there, and what is sent to another one."""
+
+from __future__ import annotations
+
+import io
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from fleetrecover.commands import programs
+from tests.commands.shells import program, run
+
+
+@pytest.mark.parametrize(
+    ("name", "there"), [("etcd:v3.5.30", True), ("etcd:v3.5.3", False), ("etcd", True), ("other", False)]
+)
+def test_a_program_is_there_in_the_version_that_it_says(tmp_path: Path, name: str, there: bool) -> None:
+    program(tmp_path, "etcd", "echo 'etcd Version: 3.5.30'")
+    reference = f"{tmp_path}/{name}"
+    assert run(["sh"], programs.has(reference).command).stdout.decode().strip() == (reference if there else "")
+
+
+def test_etcd_is_sent_with_the_tools_that_lie_beside_it(tmp_path: Path) -> None:
+    for name in ("etcd", "etcdctl", "kubectl"):
+        program(tmp_path, name, "true")
+    sent = run(["sh"], programs.save(f"{tmp_path}/etcd:v3.5.30")).stdout
+    with tarfile.open(fileobj=io.BytesIO(sent)) as archive:
+        assert archive.getnames() == ["etcd", "etcdctl"]
