@@ -113,6 +113,15 @@ def test_who_was_away_since_an_earlier_reset_is_counted_from_there() -> None:
     assert count(beyond(data(revision=25, term=None), kept(FIRST), run=SECOND)) == (0, 0), "nobody knows that it was"
 
 
+def test_restored_data_that_has_seen_no_election_was_away_too() -> None:
+    """Its log is of the first term, and its database has all that the snapshot had."""
+    assert count(beyond(data(revision=25, commit=3, written=0, term=1), kept(FIRST), run=SECOND)) == (5, 0)
+
+
+def test_no_revision_is_made_up_for_data_without_a_database_or_a_write() -> None:
+    assert count(beyond(data(revision=None, written=0), by=replace(serves(), status=None))) == (0, 0)
+
+
 def test_where_nothing_serves_all_of_it_is_ahead() -> None:
     silent = replace(serves(), status=None)
     assert count(beyond(data(), by=silent)) == (20, 0)

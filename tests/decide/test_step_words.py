@@ -10,7 +10,7 @@ from fleetrecover import limits, single
 from fleetrecover.decide import undo
 from fleetrecover.decide.diagnosis import diagnose
 from fleetrecover.decide.plan import Plan, make_plan
-from fleetrecover.decide.run_names import ENOUGH, LAST, match_run
+from fleetrecover.decide.run_names import ENOUGH, LAST, match_run, nearest
 from fleetrecover.decide.words import Wish
 from fleetrecover.errors import InputError, Undetermined
 from fleetrecover.facts import Keep, Pin, Problem
@@ -115,6 +115,21 @@ def test_an_unknown_run_lists_the_five_nearest() -> None:
     assert hint.index("33ab") < hint.index("00ab") if "00ab" in hint else True
     with pytest.raises(InputError, match="there is no run on this bastion"):
         match_run("x", [], where=WHERE)
+
+
+@pytest.mark.parametrize(
+    ("wanted", "runs", "told"),
+    [("33ab", [], "run 33ab is not known: there is no run"), ("r2026", RUNS, "run r2026 is ambiguous: 7 runs")],
+)
+def test_why_no_run_is_meant(wanted: str, runs: list[str], told: str) -> None:
+    with pytest.raises(InputError, match=told):
+        match_run(wanted, runs, where=WHERE)
+
+
+def test_the_nearest_is_the_one_that_ends_like_it_and_of_equals_the_youngest() -> None:
+    ends, timed = "r20260101T000000Z-1235", "r20260102T123400Z-ffff"
+    assert nearest("1234", [timed, ends]) == (ends, timed)
+    assert nearest("xxxx", RUNS) == tuple(reversed(RUNS[2:]))
 
 
 def keep(run: str, **more: bool) -> Keep:

@@ -506,6 +506,12 @@ def test_what_was_written_since_a_reset_is_read_from_the_members_that_it_has_mad
     assert change_by(seen, RUN, "reset", seen.nodes) == change
 
 
+def test_nothing_was_written_to_a_copy_that_still_lies_ready() -> None:
+    """An etcd that somebody started has begun anew in the survivor's emptied directory: that is no member that joined."""
+    chief = disk(1, 1, keep=its(original=True, proof=PROOF, reset=True))
+    assert change_by(survey(chief), RUN, "reset", [chief]) == Change(0)
+
+
 def test_a_run_that_began_as_a_repair_has_its_survivor_by_what_it_became() -> None:
     """Where quorum was lost under a repair, it goes on as a reset; who was away since says nothing of a survivor."""
     early = bare(disk(2, 1, keep=replace(its(original=True), pin=Pin(RUN, "prod", "", "2026-01-01", "repair"))))
@@ -563,6 +569,14 @@ def test_nobody_is_started_who_could_begin_a_quorum_that_has_forgotten(
     assert found.first == (f"etcd{first}" if first else None)
     assert found.not_these.keys() == {f"etcd{number}" for number in held}
     assert all(found.not_these[f"etcd{number}"].startswith(why) for number, why in held.items())
+
+
+@pytest.mark.parametrize(("entries", "first", "held"), [(0, "etcd1", []), (1, "etcd3", ["etcd1", "etcd2"])])
+def test_a_log_without_an_entry_is_behind_any_that_has_one(entries: int, first: str, held: list[str]) -> None:
+    """Such is that of a joiner to which nothing was sent yet."""
+    seen = survey(disk(1, 1, 0), disk(2, 1, 0), disk(3, 1, entries))
+    found = who_starts(seen, RUN, seen.nodes)
+    assert (found.first, list(found.not_these)) == (first, held)
 
 
 def test_where_the_best_log_does_not_tell_who_votes_nobody_is_called_forgetful() -> None:

@@ -8,9 +8,10 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
+from fleetrecover.commands.snapshots import RestoreState
 from fleetrecover.decide import undo as u
 from fleetrecover.errors import Refused
-from fleetrecover.facts import RESEED, ROLE_LABEL, RUN_LABEL, Container, Keep, NodeFacts, Pin, Problem, Proof
+from fleetrecover.facts import RESEED, ROLE_LABEL, RUN_LABEL, Container, Keep, KeptData, NodeFacts, Pin, Problem, Proof
 from tests.decide.logs import log
 from tests.decide.surveys import container, node, status, survey
 from tests.decide.test_regrown import adopted, gone, ready
@@ -235,6 +236,86 @@ def test_that_the_cluster_works_now_is_said_only_where_it_does() -> None:
     for there, told in ((serving(1, first), True), (node(1, log(1, [(2, 9)]), keeps=(first,)), False)):
         warnings = u.make_undo(survey(there), RUN).warnings
         assert any("works now" in text for text in warnings) is told
+
+
+def test_a_run_is_what_it_became_though_a_host_was_away_since_it_began() -> None:
+    early = replace(kept(), pin=Pin(RUN, "prod", "", "2026-01-01T00:00:00Z", "repair"))
+    plan = u.make_undo(survey(node(2, keeps=(early,)), serving(1, kept(finished=True, original=True))), RUN)
+    assert (plan.kind, plan.survivor, plan.finished) == ("reset", "etcd1", True)
+
+
+def test_the_survivor_of_another_run_that_is_open_is_not_missed() -> None:
+    younger = replace(kept(NEXT, containers=False), pin=Pin(NEXT, "prod", "etcd3", "2026-01-02T00:00:00Z", "reset"))
+    first = node(1, log(1, [(2, 9)]), keeps=(kept(finished=True, original=True), younger))
+    assert u.make_undo(survey(first, adopted(2), AWAY), RUN).hides == ""
+
+
+@pytest.mark.parametrize(("original", "old", "best"), [(True, "etcd1, etcd2", "etcd1"), (False, "etcd2", "etcd2")])
+def test_the_way_back_is_by_the_survivors_data_where_that_is_kept(original: bool, old: str, best: str) -> None:
+    seen = survey(serving(2, kept(original=True)), serving(1, kept(original=original)), serving(3))
+    with pytest.raises(Refused, match=f"beside the old data of {old};") as refused:
+        u.make_undo(seen, RUN)
+    assert f"go back to what {best} had" in (refused.value.hint or "")
+
+
+@pytest.mark.parametrize(
+    "keeps",
+    [(kept(), kept(NEXT, containers=False)), (kept("r20250101T000000Z-0000", finished=True), kept(undone=True))],
+    ids=["it is in the run still", "an older run brought it in"],
+)
+def test_who_was_there_before_has_not_come_in_after(keeps: tuple[Keep, ...]) -> None:
+    assert "etcd1" in u.make_undo(survey(serving(1, kept(original=True)), serving(2, *keeps)), RUN).nodes
+
+
+# --- undo of a repair, and of a restore ---
+
+
+def test_the_undo_of_a_repair_that_was_begun_is_not_refused() -> None:
+    rest = serving(2, kept(kind="repair", original=True))
+    assert u.make_undo(survey(serving(1, kept(kind="repair", undoing=True)), rest), RUN).nodes == ("etcd1", "etcd2")
+    plan = u.make_undo(survey(serving(1, kept(kind="repair", undone=True)), replace(rest, cli_version=None)), RUN)
+    assert (plan.nodes, list(plan.away)) == ((), ["etcd2"])
+
+
+FAILED = KeptData("/k/discarded-1", 99)
+"""It is ahead of what serves, but no undo puts it back."""
+
+
+@pytest.mark.parametrize(
+    ("there", "more", "why"),
+    [
+        (container(labels={RUN_LABEL: RUN, ROLE_LABEL: "joining"}), {}, "has set nothing aside"),
+        (container("exited", name=f"etcd.fleetrecover-{RUN}"), {}, "exchanged by vote"),
+        (OWN, {"partial": True}, "exchanged by vote"),
+        (OWN, {"original": True, "kept": (KeptData("/k/original", 10), FAILED)}, "exchanged by vote"),
+    ],
+    ids=["only a joiner", "a container", "a part of the data", "data that is not ahead"],
+)
+def test_why_a_repair_is_not_undone_depends_on_what_it_has_set_aside(
+    there: Container, more: dict[str, Any], why: str
+) -> None:
+    second = node(2, keeps=(kept(kind="repair", **more),), containers=(there,))
+    with pytest.raises(Refused, match=why) as refused:
+        u.make_undo(survey(serving(1, kept(kind="repair", finished=True)), second), RUN)
+    assert refused.value.hint == "`fleetrecover recover` finishes it"
+
+
+def test_the_undo_of_a_restore_gains_only_what_it_puts_back() -> None:
+    there = kept(kind="restore", original=True, kept=(KeptData("/k/original", 13), FAILED))
+    assert u.make_undo(survey(serving(1, there)), RUN).gains == 3
+
+
+@pytest.mark.parametrize(
+    ("there", "written"),
+    [
+        pytest.param(serving(1, kept(kind="restore", original=True)), 6, id="it serves"),
+        pytest.param(serving(1, kept(kind="restore", undoing=True)), 0, id="the original is back"),
+        pytest.param(node(1, log(1, [(2, 9)]), keeps=(kept(kind="restore", original=True),)), None, id="unreadable"),
+    ],
+)
+def test_what_was_written_since_a_restore_is_read_from_the_restored_data(there: NodeFacts, written: int | None) -> None:
+    states = {"etcd1": RestoreState({"revision": 4}, frozenset({"adopted"}))}
+    assert u.make_undo(survey(there), RUN, states).written_since == written
 
 
 # --- what remains ---

@@ -1,0 +1,195 @@
+"""What an undo stops, puts back and starts on a host: its containers, those that were made meanwhile, and its units."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any, TypeVar
+
+import pytest
+
+from fleetrecover import steps as s
+from fleetrecover.decide.undo import UndoPlan, make_undo
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, KeptData, NodeFacts, Starter
+from tests.decide.logs import log
+from tests.decide.surveys import container, node, survey
+from tests.decide.test_resume import RUN
+from tests.decide.test_undo_exactly import OWN, kept
+from tests.fakes.nodes import Unit, fleeting, make_container
+
+S = TypeVar("S", bound=s.Step)
+
+ASIDE = f"etcd.fleetrecover-{RUN}"
+ANEW = container(id="anew")
+IDLE = container("exited", restart_policy="no")
+OTHER = replace(IDLE, id="other", name="other")
+FLEETING = replace(fleeting(make_container(1, 3)), id=OWN.id)
+"""It is destroyed when it stops."""
+REMAKES, ATTACHES = Unit().starter, Unit(remakes=False).starter
+
+
+def held(unit: Starter) -> Starter:
+    return replace(unit, held_by=RUN, was_active=unit.active)
+
+
+def host(*there: Container, number: int = 1, units: tuple[Starter, ...] = (), **more: Any) -> NodeFacts:
+    """One whose data the run has left in place, unless `more` says otherwise."""
+    return node(number, log(number, [(2, 9)]), containers=there, starters=units, keeps=(kept(**more),))
+
+
+def moved(*there: Container, commit: int = 9, **more: Any) -> NodeFacts:
+    """One whose data the run keeps, which knows so much to be decided."""
+    return host(*there, original=True, kept=(KeptData("/k/original", 30, 20, commit),), **more)
+
+
+def empty(*there: Container, **more: Any) -> NodeFacts:
+    """One that had no data and has none: nothing is moved there, and its etcd is not to run."""
+    return replace(host(*there, no_data=True, **more), log=None, data=node(1).data)
+
+
+def undo(*nodes: NodeFacts) -> UndoPlan:
+    return make_undo(survey(*nodes), RUN)
+
+
+def steps(plan: UndoPlan, kind: type[S]) -> list[S]:
+    return [step for part in plan.stages for step in part.steps if isinstance(step, kind)]
+
+
+def fenced(plan: UndoPlan) -> list[s.FenceTarget]:
+    return [target for step in steps(plan, s.Fence) for target in step.targets]
+
+
+def back(plan: UndoPlan) -> list[tuple[str, str, bool]]:
+    """The name, the policy and whether it starts, of each container that is put back."""
+    return [(step.name, step.restart_policy, step.start) for step in steps(plan, s.PutContainerBack)]
+
+
+# --- what is stopped ---
+
+
+@pytest.mark.parametrize(
+    ("own", "targets"),
+    [
+        pytest.param(OWN, [(ASIDE, False)], id="it runs"),
+        pytest.param(container("paused"), [(ASIDE, True)], id="it is paused"),
+        pytest.param(container(name=f"{ASIDE}-"), [(f"{ASIDE}-", False)], id="it has such a name already"),
+        pytest.param(IDLE, [], id="nothing would start it"),
+        pytest.param(FLEETING, [], id="its unit ends it"),
+    ],
+)
+def test_what_could_run_on_data_that_is_moved_is_set_aside(own: Container, targets: list[tuple[str, bool]]) -> None:
+    plan = undo(moved(own, units=(REMAKES,) if own.vanishes else ()))
+    assert [(target.keep_as, target.paused) for target in fenced(plan)] == targets
+
+
+@pytest.mark.parametrize(
+    ("there", "ids"),
+    [
+        pytest.param(host(replace(IDLE, id="anew")), ["anew"], id="it has the name"),
+        pytest.param(moved(IDLE, replace(OTHER, state="running")), ["other"], id="it runs on what is moved"),
+        pytest.param(host(IDLE, replace(OTHER, state="running")), [], id="nothing is moved"),
+        pytest.param(moved(IDLE, OTHER), [], id="nothing would start it"),
+        pytest.param(moved(replace(FLEETING, id="anew")), [], id="that would destroy it"),
+        pytest.param(moved(ANEW, units=(REMAKES,)), [], id="it ends with its unit"),
+    ],
+)
+def test_what_was_made_meanwhile_is_set_aside_where_it_is_in_the_way(there: NodeFacts, ids: list[str]) -> None:
+    assert [target.id for target in fenced(undo(there))] == ids
+
+
+def test_what_the_run_has_made_is_removed_and_nothing_that_only_bears_its_label() -> None:
+    joiner = container(id="joiner", name="joiner", labels={RUN_LABEL: RUN, ROLE_LABEL: "joining"})
+    plan = undo(moved(IDLE, joiner))
+    assert (len(steps(plan, s.RemoveOurs)), fenced(plan)) == (1, [])
+    assert steps(undo(moved(IDLE, replace(OTHER, labels={RUN_LABEL: RUN}))), s.RemoveOurs) == []
+
+
+@pytest.mark.parametrize(
+    ("unit", "stopped"),
+    [
+        pytest.param(ATTACHES, False, id="its unit has"),
+        pytest.param(replace(ATTACHES, active=False), True, id="its unit does not run"),
+        pytest.param(replace(ATTACHES, commands="docker start -a other"), True, id="the unit is another's"),
+    ],
+)
+def test_what_did_not_run_before_is_stopped_unless_a_unit_has_started_it(unit: Starter, stopped: bool) -> None:
+    assert bool(fenced(undo(host(OWN, OTHER, units=(unit,), ran=frozenset())))) is stopped
+
+
+@pytest.mark.parametrize(
+    ("kind", "original", "quiet"), [("restore", True, ["etcd1", "etcd2"]), ("restore", False, []), ("reset", True, [])]
+)
+def test_what_lives_by_etcd_is_stopped_everywhere_where_restored_data_goes_anywhere(
+    kind: str, original: bool, quiet: list[str]
+) -> None:
+    plan = undo(host(OWN, kind=kind, original=original), host(OWN, number=2, kind=kind))
+    assert [step.node for step in steps(plan, s.StopNeighbours)] == quiet
+
+
+# --- what is put back ---
+
+
+def test_what_was_made_under_another_name_stands_for_nothing() -> None:
+    assert back(undo(moved(IDLE, replace(OTHER, state="running")))) == [("etcd", "always", True)]
+
+
+@pytest.mark.parametrize("own", [OWN, ANEW], ids=["its own", "made anew"])
+@pytest.mark.parametrize("ran", [True, False])
+def test_only_the_member_with_the_most_data_is_waited_for_and_only_if_it_is_started(own: Container, ran: bool) -> None:
+    plan = undo(moved(own), moved(own, number=2, commit=20, ran=frozenset({OWN.id} if ran else ())))
+    assert [(step.node, step.wait) for step in steps(plan, s.PutContainerBack)] == [("etcd2", ran), ("etcd1", False)]
+
+
+def test_a_host_waits_for_the_first_though_not_all_of_its_containers_start() -> None:
+    plan = undo(moved(OWN, OTHER, names={OWN.id: "etcd", OTHER.id: "other"}), moved(OWN, number=2, commit=20))
+    lanes = [{step.node for step in part.steps} for part in plan.stages if part.name.startswith("containers")]
+    assert lanes == [{"etcd2"}, {"etcd1"}]
+
+
+@pytest.mark.parametrize(
+    ("unit", "by_us"),
+    [(ATTACHES, False), (replace(ATTACHES, active=False), True), (replace(ATTACHES, settings=False), True)],
+    ids=["it is given back", "it did not run", "it cannot be held"],
+)
+def test_the_start_is_left_to_a_unit_that_will_be_started(unit: Starter, by_us: bool) -> None:
+    assert back(undo(moved(OWN, units=(unit,)))) == [("etcd", "always", by_us)]
+
+
+@pytest.mark.parametrize(
+    ("unit", "lost"),
+    [(REMAKES, False), (replace(REMAKES, active=False), True), (ATTACHES, True)],
+    ids=["it does", "it is not started", "it only starts one"],
+)
+def test_a_container_that_a_unit_makes_anew_is_not_lost(unit: Starter, lost: bool) -> None:
+    assert undo(moved(units=(unit,))).gone == (("etcd1: container etcd",) if lost else ())
+
+
+# --- units ---
+
+
+def of_units(plan: UndoPlan) -> list[type[s.Step]]:
+    return [type(step) for step in steps(plan, s.Step) if isinstance(step, s.HoldUnit | s.StopUnit | s.ReleaseUnit)]
+
+
+SPARE = replace(ATTACHES, name="spare.service", active=False)
+
+
+@pytest.mark.parametrize(
+    ("there", "done"),
+    [
+        pytest.param(moved(OWN, units=(REMAKES,)), [s.HoldUnit, s.StopUnit, s.ReleaseUnit], id="data is moved"),
+        pytest.param(moved(OWN, units=(held(REMAKES),)), [s.StopUnit, s.ReleaseUnit], id="it is held still"),
+        pytest.param(host(OWN, units=(REMAKES,)), [], id="nothing is moved"),
+        pytest.param(host(OWN, units=(held(REMAKES),)), [s.ReleaseUnit], id="it was only held"),
+        pytest.param(host(ANEW, units=(REMAKES,), no_data=True), [s.HoldUnit, s.StopUnit], id="no data is left"),
+        pytest.param(empty(FLEETING, OTHER, units=(REMAKES,)), [s.HoldUnit, s.StopUnit], id="it is not to run"),
+        pytest.param(empty(replace(FLEETING, state="exited"), units=(SPARE,)), [], id="nor does it"),
+        pytest.param(empty(ANEW, units=(held(REMAKES), SPARE)), [s.ReleaseUnit], id="it has run all the while"),
+    ],
+)
+def test_a_unit_is_held_stopped_and_given_back_as_far_as_needed(there: NodeFacts, done: list[type[s.Step]]) -> None:
+    assert of_units(undo(there)) == done
+
+
+def test_the_unit_of_the_member_with_the_most_data_is_first_and_waited_for() -> None:
+    plan = undo(moved(OWN, units=(REMAKES,)), moved(OWN, number=2, commit=20, units=(REMAKES,)))
+    assert [(step.node, step.waits) for step in steps(plan, s.ReleaseUnit)] == [("etcd2", True), ("etcd1", False)]

@@ -1,0 +1,96 @@
+"""The steps that units add to a plan, on surveys that are said in a line."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from fleetrecover import steps as s
+from fleetrecover.commands.paths import RunPaths
+from fleetrecover.decide.units import Units, unheld
+from fleetrecover.facts import Container, NodeFacts
+from tests.decide.surveys import node, survey
+from tests.decide.test_resume import NEXT, RUN
+from tests.decide.test_undo_exactly import OWN
+from tests.decide.test_undo_steps import ASIDE, FLEETING, IDLE, REMAKES
+
+WHERE = (RunPaths.of(node(1).data, RUN), "/var/lib/etcd")
+ONE, TWO = (node(number, starters=(REMAKES,)) for number in (1, 2))
+FENCE = s.Fence("etcd1", *WHERE, ())
+
+
+def units(*nodes: NodeFacts) -> Units:
+    return Units(survey(*nodes), RUN, lambda _: WHERE)
+
+
+def around(*lane: s.Step, second: NodeFacts = TWO, spared: str = "", alone: str = "") -> list[s.Step]:
+    stages = units(ONE, second).around(
+        [s.stage("x", "X", [lane])], spared=frozenset(spared.split()), alone=frozenset(alone.split()), release=True
+    )
+    return [step for part in stages if part is not None for step in part.steps]
+
+
+@pytest.mark.parametrize(
+    ("step", "second", "spared", "held"),
+    [
+        pytest.param(FENCE, TWO, "", ["etcd1", "etcd2"], id="all"),
+        pytest.param(FENCE, TWO, "etcd1 etcd2", ["etcd1"], id="who is spared only if it is touched"),
+        pytest.param(FENCE, replace(TWO, cli_version=None), "", ["etcd1"], id="not who is out of reach"),
+        pytest.param(s.FinishRun("etcd1", *WHERE), TWO, "", [], id="nobody where nothing is touched"),
+    ],
+)
+def test_who_is_held_and_given_back(step: s.Step, second: NodeFacts, spared: str, held: list[str]) -> None:
+    found = around(step, second=second, spared=spared)
+    for kind in (s.HoldUnit, s.ReleaseUnit):
+        assert [each.node for each in found if isinstance(each, kind)] == held
+
+
+def test_what_could_not_be_held_is_not_given_back() -> None:
+    shut = node(1, starters=(replace(REMAKES, settings=False),))
+    assert units(shut).release(shut, waits=True, held={"etcd1"}) == []
+
+
+@pytest.mark.parametrize(("active", "alone"), [(True, "etcd2"), (False, "")], ids=["left out", "it did not run"])
+def test_nobody_waits_for_an_etcd_that_is_not_to_be_expected(active: bool, alone: str) -> None:
+    found = around(FENCE, second=node(2, starters=(replace(REMAKES, active=active),)), alone=alone)
+    assert {step.node: step.waits for step in found if isinstance(step, s.ReleaseUnit)} == {
+        "etcd1": True,
+        "etcd2": False,
+    }
+
+
+def test_a_unit_is_stopped_once_in_a_lane() -> None:
+    found = around(FENCE, FENCE, spared="etcd2")
+    assert [type(step) for step in found] == [s.HoldUnit, s.StopUnit, s.Fence, s.Fence, s.ReleaseUnit]
+
+
+@pytest.mark.parametrize(
+    ("there", "active", "stops"),
+    [
+        pytest.param((OWN,), True, [[(ASIDE, False)]], id="one that stays"),
+        pytest.param((OWN,), False, [], id="one that stays, without its unit"),
+        pytest.param((FLEETING,), True, [[("etcd", False)]], id="it runs"),
+        pytest.param((replace(FLEETING, state="paused"),), True, [[("etcd", True)]], id="it is paused"),
+        pytest.param((replace(FLEETING, state="created"),), False, [], id="it was never started"),
+        pytest.param(
+            (replace(IDLE, id="twin", name=ASIDE), FLEETING),
+            False,
+            [[(ASIDE, False), ("etcd", False)]],
+            id="without its unit",
+        ),
+    ],
+)
+def test_what_is_destroyed_when_it_stops_keeps_its_name_and_is_stopped_whether_its_unit_runs_or_not(
+    there: tuple[Container, ...], active: bool, stops: list[list[tuple[str, bool]]]
+) -> None:
+    one = node(1, containers=there, starters=(replace(REMAKES, active=active),))
+    found = units(one).stop(one, units(one).aside(one))
+    assert [[(target.keep_as, target.paused) for target in step.targets] for step in found] == stops
+
+
+@pytest.mark.parametrize("by", ["", RUN, NEXT])
+def test_only_steps_on_its_own_host_hold_a_unit(by: str) -> None:
+    one = node(1, starters=(replace(REMAKES, held_by=by),))
+    for name, free in (("etcd1", set[str]()), ("etcd2", {REMAKES.name})):
+        assert unheld(survey(one, TWO), one, [s.HoldUnit(name, *WHERE, REMAKES.name)]) == free
