@@ -430,23 +430,24 @@ def _hold(survey: Survey, node: NodeFacts, run: str, starting: Starting) -> list
 
 
 def _ends_units(node: NodeFacts, run: str, starting: Starting) -> bool:
-    """Whether the node's units are stopped: data is moved, or what is not to run there is a container of theirs alone."""
+    """Whether the node's units are stopped: data is moved, or what runs there is not to, and they would start it again."""
     keep, held = node.keep(run), _held_back(node, run, starting)
     assert keep is not None
-    left = any(c.vanishes and c.running and keep.names.get(c.id) in held for c in node.containers)
+    left = any(c.running and keep.names.get(c.id) in held for c in node.containers)
     return moves(node, keep) or left
 
 
 def _release(survey: Survey, run: str, todo: Sequence[NodeFacts], starting: Starting) -> list[Stage | None]:
     """Give the units back, that of the member with the most data first; who is not to be started stays held.
 
-    One that runs all the while, since nothing was moved there, is only let go.
+    One that runs all the while, since nothing was moved or held back there, is only let go.
     """
     units, stages = _units(survey, run), []
     for node in sorted(todo, key=lambda node: node.name != starting.first):
         keep = node.keep(run)
         moved = keep is not None and moves(node, keep)
-        runs = not moved and any(unit.active for unit, _ in units_of(survey, node).values())
+        ended = moved or bool(_held_back(node, run, starting))
+        runs = not ended and any(unit.active for unit, _ in units_of(survey, node).values())
         if runs or node.name not in starting.not_these:
             held = frozenset({node.name} if moved else ())
             lane = units.release(node, waits=node.name == starting.first, held=held)
@@ -553,6 +554,7 @@ def _put_back(survey: Survey, node: NodeFacts, run: str, starting: Starting) -> 
     moved, held = moves(node, keep), _held_back(node, run, starting)
     # what a unit starts, or makes anew, is left to it: `_release` starts the unit
     by_unit = {about for unit, about in units_of(survey, node).values() if unit.to_run and not cannot_hold(node, unit)}
+    by_unit -= held.keys()
     steps = []
     for c in node.containers:
         if c.id not in keep.names:

@@ -193,3 +193,18 @@ def test_a_unit_is_held_stopped_and_given_back_as_far_as_needed(there: NodeFacts
 def test_the_unit_of_the_member_with_the_most_data_is_first_and_waited_for() -> None:
     plan = undo(moved(OWN, units=(REMAKES,)), moved(OWN, number=2, commit=20, units=(REMAKES,)))
     assert [(step.node, step.waits) for step in steps(plan, s.ReleaseUnit)] == [("etcd2", True), ("etcd1", False)]
+
+
+# --- who is not to run ---
+
+
+@pytest.mark.parametrize(("own", "unit"), [(FLEETING, REMAKES), (OWN, REMAKES), (OWN, ATTACHES)])
+def test_what_is_said_not_to_be_started_is_not_started_by_its_unit(own: Container, unit: Starter) -> None:
+    """Though no data is moved there: given back, or never held, the unit would start what was just stopped."""
+    plan = undo(empty(own, units=(held(unit),)))
+    assert (list(plan.held_back), of_units(plan)) == ([("etcd1", "etcd")], [s.StopUnit])
+    assert of_units(undo(empty(own, units=(unit,)))) == [s.HoldUnit, s.StopUnit]
+
+
+def test_what_is_stopped_with_its_unit_gets_its_name_back() -> None:
+    assert back(undo(empty(container(restart_policy="no"), units=(held(ATTACHES),)))) == [("etcd", "no", False)]
