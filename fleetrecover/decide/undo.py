@@ -433,7 +433,7 @@ def _ends_units(node: NodeFacts, run: str, starting: Starting) -> bool:
     """Whether the node's units are stopped: data is moved, or what runs there is not to, and they would start it again."""
     keep, held = node.keep(run), _held_back(node, run, starting)
     assert keep is not None
-    left = any(c.running and keep.names.get(c.id) in held for c in node.containers)
+    left = any(c.running and keep.names.get(c.id, c.name) in held for c in node.containers)
     return moves(node, keep) or left
 
 
@@ -583,7 +583,9 @@ def _held_back(node: NodeFacts, run: str, starting: Starting) -> dict[str, str]:
     if why is None:
         return {}
     assert keep is not None
-    return {keep.names[c.id]: why for c in node.containers if c.id in keep.ran and c.id in keep.names}
+    # one that was made anew under its name stands for one that is gone
+    there = {keep.names.get(c.id) for c in node.containers} | {c.name for c in _made_meanwhile(node, keep)}
+    return {name: why for cid, name in keep.names.items() if cid in keep.ran and name in there}
 
 
 def _neighbours(survey: Survey, node: NodeFacts, run: str) -> list[Step]:

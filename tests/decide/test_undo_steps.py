@@ -208,3 +208,14 @@ def test_what_is_said_not_to_be_started_is_not_started_by_its_unit(own: Containe
 
 def test_what_is_stopped_with_its_unit_gets_its_name_back() -> None:
     assert back(undo(empty(container(restart_policy="no"), units=(held(ATTACHES),)))) == [("etcd", "no", False)]
+
+
+def test_what_was_made_anew_is_held_back_as_the_one_that_it_stands_for() -> None:
+    """On a host without data it would begin an empty cluster."""
+    plan = undo(host(ANEW, no_data=True))
+    assert (list(plan.held_back), back(plan)) == ([("etcd1", "etcd")], [("etcd", "no", False)])
+    assert of_units(undo(empty(ANEW, units=(ATTACHES,)))) == [s.HoldUnit, s.StopUnit]
+
+
+def test_what_is_gone_or_did_not_run_is_not_said_to_be_held_back() -> None:
+    assert undo(empty()).held_back == undo(empty(IDLE, ran=frozenset())).held_back == {}
