@@ -509,7 +509,6 @@ def _made_meanwhile(node: NodeFacts, keep: Keep) -> list[Container]:
         for c in node.containers
         if c.id not in keep.names
         and c.made_by is None
-        and c.kept_name is None
         and not c.vanishes
         and not made_by_unit(node, c)
         and (c.name in names or (c.armed and moves(node, keep)))

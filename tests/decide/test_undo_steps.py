@@ -219,3 +219,10 @@ def test_what_was_made_anew_is_held_back_as_the_one_that_it_stands_for() -> None
 
 def test_what_is_gone_or_did_not_run_is_not_said_to_be_held_back() -> None:
     assert undo(empty()).held_back == undo(empty(IDLE, ran=frozenset())).held_back == {}
+
+
+def test_what_was_made_meanwhile_and_only_renamed_loses_its_restart_policy() -> None:
+    """An undo was interrupted after the stop of its unit: at the next boot two etcds would start on one directory."""
+    renamed = container("exited", id="anew", name=ASIDE)
+    assert [(target.id, target.keep_as) for target in fenced(undo(moved(IDLE, renamed)))] == [("anew", ASIDE)]
+    assert fenced(undo(moved(IDLE, replace(renamed, restart_policy="no")))) == []
