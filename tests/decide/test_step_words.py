@@ -127,7 +127,7 @@ def test_why_no_run_is_meant(wanted: str, runs: list[str], told: str) -> None:
 
 
 def test_the_nearest_is_the_one_that_ends_like_it_and_of_equals_the_youngest() -> None:
-    ends, timed = "r20260101T000000Z-1235", "r20260102T123400Z-ffff"
+    ends, timed = "r20260101T000000Z-1235", "r20260102T123400Z-12ff"
     assert nearest("1234", [timed, ends]) == (ends, timed)
     assert nearest("xxxx", RUNS) == tuple(reversed(RUNS[2:]))
 

@@ -183,6 +183,7 @@ SPARE = replace(ATTACHES, name="spare.service", active=False)
         pytest.param(host(ANEW, units=(REMAKES,), no_data=True), [s.HoldUnit, s.StopUnit], id="no data is left"),
         pytest.param(empty(FLEETING, OTHER, units=(REMAKES,)), [s.HoldUnit, s.StopUnit], id="it is not to run"),
         pytest.param(empty(replace(FLEETING, state="exited"), units=(SPARE,)), [], id="nor does it"),
+        pytest.param(empty(units=(replace(held(REMAKES), active=False),)), [], id="it was stopped, and stays held"),
         pytest.param(empty(ANEW, units=(held(REMAKES), SPARE)), [s.ReleaseUnit], id="it has run all the while"),
     ],
 )
