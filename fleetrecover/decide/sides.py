@@ -14,7 +14,7 @@ from dataclasses import replace
 from fleetrecover.decide.absent import no_container
 from fleetrecover.decide.by_hand import on_hosts, set_aside, to_restore
 from fleetrecover.decide.finding import Finding, Severity
-from fleetrecover.decide.in_place import moved_by
+from fleetrecover.decide.in_place import adopted, moved_by
 from fleetrecover.decide.moments import iso
 from fleetrecover.decide.own import noun_for, own_container
 from fleetrecover.decide.partings import had_more, had_no_more
@@ -506,11 +506,12 @@ def move_away(survey: Survey, node: NodeFacts, suffix: str) -> str:
     """The command that stops a node's etcd, if it runs, and gives its data another name; without a suffix it only stops it.
 
     Data that a repair keeps gets that name where it lies: the undo of one puts nothing back that a vote has removed.
+    But the data of a survivor whose reset copy is in place is that copy.
     """
     running = next((c.name for c in node.living), None)
     hand = runtime_of(survey.fleet, node.host).hand
     keep = _goes_on_with(node)
-    if suffix and keep is not None:
+    if suffix and keep is not None and not adopted(node, keep.run):
         return f"mv {keep.path}/original {keep.path}/{suffix}"
     words = [] if running is None and suffix else [hand.stop(running or "etcd")]
     words += [set_aside(node.data, suffix)] if suffix else []

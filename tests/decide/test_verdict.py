@@ -357,3 +357,15 @@ def test_the_highest_revision_counts_and_an_alarm_is_told_once() -> None:
     for node in ("n1", "n2"):
         seen = changed(seen, node, alarms=("NOSPACE 1", "CORRUPT 2"))
     assert check("no alarm", seen).detail == "CORRUPT 2, NOSPACE 1"
+
+
+def test_a_survivor_that_differs_gives_up_what_it_serves_and_not_what_the_open_run_keeps() -> None:
+    """That is what an undo puts back; and with it moved, etcd would go on serving what differs."""
+    fleet = FakeFleet.broken(3, 2)
+    finish(fleet, Wish())
+    seen = fleet.survey()
+    for node in seen.nodes:
+        seen = changed(seen, node.name, keeps=tuple(replace(keep, finished=False) for keep in node.keeps))
+    cure = check("same content", seen, Hashes(30, {"n1": (8, 0), "n2": (7, 0), "n3": (7, 0)})).cure
+    assert "docker stop -t 30 etcd && mv /var/lib/etcd/member /var/lib/etcd/member.differs" in cure
+    assert "/original" not in cure
