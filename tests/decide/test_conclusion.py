@@ -9,13 +9,15 @@ from typing import Any, cast
 import pytest
 
 from fleetrecover import recover as flow
-from fleetrecover.decide.conclusion import Conclusion, combine, conclude, fewer
+from fleetrecover.decide.conclusion import Conclusion, absent, by_hand, combine, conclude, fewer, what_next
 from fleetrecover.decide.diagnosis import diagnose
+from fleetrecover.decide.finding import Finding, Severity
 from fleetrecover.decide.open_run import close_stale
 from fleetrecover.decide.verdict import Hashes
-from fleetrecover.decide.words import Remedy, Verdict, Wish
+from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, Wish
 from fleetrecover.errors import Degraded, FleetRecoverError
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role, Survey
+from tests.decide import surveys
 from tests.decide.test_placement import swapped
 from tests.decide.test_plan import degraded, left_behind
 from tests.decide.test_resume import CASES, RUN, all_steps, finish, planned
@@ -180,3 +182,36 @@ def test_what_is_missing_and_what_to_type() -> None:
         "It serves, but on 2 of 3 members: when n3 is back (an empty disk is fine), run `fleetrecover recover`."
     )
     assert fewer(("etcd2", "etcd3"), 3).startswith("It serves, but on one member: when etcd2, etcd3 are back")
+
+
+def test_a_learner_and_one_that_has_not_started_are_missing_yet() -> None:
+    voter, learner, added = surveys.members(1, 2, 3)
+    listed = (voter, replace(learner, is_learner=True), replace(added, name=""))
+    first = surveys.node(1, status=surveys.status(1, healthy=True, leader=1), members=listed)
+    assert absent(surveys.survey(first, surveys.node(2), surveys.node(3))) == ("etcd2", "etcd3")
+
+
+@pytest.mark.parametrize(
+    ("verdict", "advice", "told"),
+    [
+        (Verdict.DEGRADED, "bring it back", "It serves, but something waits for you: bring it back."),
+        (Verdict.UNDETERMINED, "bring it back", "Nothing can be done safely yet; first do what the first arrow says."),
+        (Verdict.UNDETERMINED, "", "Nothing can be done safely yet; see the findings above."),
+    ],
+)
+def test_what_is_next_where_something_blocks(verdict: Verdict, advice: str, told: str) -> None:
+    """It is said to serve only where it does, and no arrow is pointed to that is not there."""
+    cause = Finding(Severity.ERROR, None, "some", "it is away", advice)
+    assert what_next(Diagnosis(verdict, Remedy.BLOCKED, (), (cause,), cause=cause), (), 3) == told
+
+
+def test_what_is_to_be_done_by_hand_is_the_advice_against_what_is_wrong() -> None:
+    seen = serving().survey()
+
+    def of(*found: tuple[Severity, str]) -> Conclusion:
+        findings = tuple(Finding(severity, None, "some", "so it is", advice) for severity, advice in found)
+        return combine(seen, Diagnosis(Verdict.DEGRADED, Remedy.NONE, (), findings))
+
+    mute, aside = (Severity.WARNING, ""), (Severity.INFO, "clean some day")
+    assert by_hand(of((Severity.ERROR, "stop it"), mute, (Severity.WARNING, "disarm"), aside)) == "stop it; disarm"
+    assert by_hand(of(mute, aside)).startswith("`fleetrecover recover` would do nothing about it")

@@ -15,18 +15,22 @@ from fleetrecover.decide.sides import (
     begun_anew,
     best_side,
     beyond,
+    beyond_finding,
     exclude,
     given_up_for,
     histories,
     move_away,
+    never_written,
+    revision_of,
     revisions_fall,
     surely_empty,
     two_clusters,
     two_histories,
+    way_out,
 )
 from fleetrecover.decide.words import Wish
 from fleetrecover.etcd.log import Log
-from fleetrecover.facts import Keep, NodeFacts, Pin
+from fleetrecover.facts import Keep, NodeFacts, Pin, Proof, Restored
 from tests.decide.logs import log
 from tests.decide.surveys import container, database, members, node, status, survey
 
@@ -309,3 +313,145 @@ def test_of_a_side_some_may_tell_less() -> None:
     assert Side((node(3), serves(1))).serves and "no log that can be read" not in Side((node(3), serves(1))).told()
     poor, rich = node(1, db=database(5)), node(2, db=database(9))
     assert Side((poor, rich)).richest is Side((rich, poor)).richest is rich
+
+
+def test_any_database_is_richer_than_none() -> None:
+    assert Side((node(1), node(2, db=database(1)))).richest.name == "etcd2"
+
+
+@pytest.mark.parametrize(("stored", "revision"), [(9, 10), (11, 11)])
+def test_of_what_etcd_says_and_its_database_has_the_greater_counts(stored: int, revision: int) -> None:
+    assert revision_of(node(1, status=status(1), db=database(stored))) == revision
+
+
+@pytest.mark.parametrize(("revision", "empty"), [(1, True), (2, False)])
+def test_one_write_is_data(revision: int, empty: bool) -> None:
+    assert never_written(node(1, status=replace(status(1), revision=revision))) is empty
+
+
+def test_nobody_was_emptied_where_nobody_has_data() -> None:
+    blank = [node(n, log(n, [(1, 3)], writes=0, cluster=n), containers=DOWN) for n in (1, 2)]
+    assert begun_anew(survey(*blank)) == {}
+
+
+def test_a_log_of_which_nothing_is_decided_excludes_nobody() -> None:
+    assert not exclude(node(1, log(1, [(1, 3)], commit=0)), node(2, log(2, [(2, 3)], commit=0)))
+
+
+def test_the_log_or_the_database_alone_is_reason_for_a_second_look() -> None:
+    assert ahead(survey(serves(1), node(3, written(3, 30)))) == {"etcd3": (33, 0)}
+    assert ahead(survey(serves(1), node(3, status=status(3), db=database(11)))) == {"etcd3": (0, 11)}
+
+
+def test_what_serves_is_neither_ahead_of_itself_nor_beyond() -> None:
+    """Not by a log whose entries were not read; and where two that serve exclude each other, that is a split brain."""
+    assert ahead(survey(serves(1, log=log(1, [], snapshot=(2, 10), first=11, commit=25)))) == {}
+    assert beyond(survey(serves(1, log=written(1, 17)), serves(2, log=written(2, 17, term=3)))) == ()
+
+
+def test_a_member_of_another_term_has_not_moved_on_with_what_serves() -> None:
+    other = node(3, written(3, 40, term=3))
+    assert beyond(survey(serves(1), other)) == (other,)
+
+
+# --- beside what runs have done ---
+
+
+PROOF = Proof(8, 1, -1, member_id=1, cluster_id=9, version="3.4.23", ended=2)
+
+
+def kept(survivor: str, kind: str = "reset", **more: Any) -> Keep:
+    """The directory of a run that has set a host's data aside."""
+    return Keep(RUN, "/k", Pin(RUN, "prod", survivor, "2026-01-01T00:00:00Z", kind), original=True, **more)
+
+
+def moved(there: NodeFacts, keep: Keep) -> NodeFacts:
+    """The node, its data in that directory and none in place."""
+    assert there.data is not None
+    return replace(there, keeps=(keep,), data=replace(there.data, has_member=False))
+
+
+def way_from(*nodes: NodeFacts, beside: tuple[NodeFacts, ...] = ()) -> str:
+    """What to type where each of the nodes is a side."""
+    return way_out(survey(*nodes, *beside), [Side((each,)) for each in nodes])
+
+
+def test_what_a_run_keeps_does_not_move_on_with_what_serves_on_its_host() -> None:
+    chief = replace(serves(3, log=written(3, 40)), keeps=(kept("etcd3"),))
+    assert beyond(survey(serves(1), chief)) == (chief,)
+
+
+def test_who_was_away_at_a_reset_is_held_against_what_that_went_on_from() -> None:
+    """That had revision 8; what serves has 10 by now, and 20 entries."""
+    chief = replace(serves(1), members=members(1), keeps=(kept("etcd1", proof=PROOF, finished=True),))
+    longer = node(3, written(3, 40), db=database(8, applied=43), containers=DOWN)
+    assert beyond(survey(chief, longer)) == ()
+    richer = node(3, written(3, 9), db=database(9, applied=12), containers=DOWN)
+    assert beyond(survey(chief, richer)) == (richer,)
+    assert beyond(survey(replace(chief, members=None), richer)) == (), "without a list, it may be a member that lags"
+
+
+def test_it_is_said_who_serves_and_where_the_better_data_lies() -> None:
+    better, aside = node(3, written(3, 40)), moved(node(4, written(4, 40)), kept("", "repair"))
+    assert beyond_finding(survey(serves(1), better), [better]).message.startswith("etcd1 serves, but etcd3's data has")
+    told = beyond_finding(survey(serves(1), serves(2), better, aside), [better, aside]).message
+    assert told.startswith("etcd1, etcd2 serve, but ") and "which a run keeps" in told
+
+
+@pytest.mark.parametrize(("survivor", "behind"), [(None, False), ("etcd3", False), ("etcd1", True)])
+def test_only_a_survivor_that_is_behind_is_to_be_left_out(survivor: str | None, behind: bool) -> None:
+    better = node(3, written(3, 40), containers=DOWN)
+    assert ("leave --survivor out" in beyond_finding(survey(serves(1), better), [better], survivor).advice) is behind
+
+
+@pytest.mark.parametrize(("made", "told"), [(9, "; none is ahead of the other"), (7, "; ahead: etcd3")])
+def test_clusters_are_compared_unless_a_restore_has_made_one_of_them(made: int, told: str) -> None:
+    note = Restored(5, 6, (1, 2, 3), 0, made, (1, 2, 3))
+    keep = Keep(RUN, "/k", Pin(RUN, "prod", "", "2026-01-01T00:00:00Z", "restore", restored=note), finished=True)
+    seen = survey(replace(serves(1), keeps=(keep,)), node(3, log(3, [(1, 30)], cluster=8), containers=DOWN))
+    assert two_clusters(seen, [Side((each,)) for each in seen.nodes]).message.endswith(told)
+
+
+def test_the_one_way_to_keep_the_cluster_that_serves_names_a_healthy_member() -> None:
+    seen = survey(node(1, written(1, 4), containers=DOWN), serves(2), node(3, log(3, [(1, 30)], cluster=8)))
+    told = two_clusters(seen, [Side(seen.nodes[:2]), Side(seen.nodes[2:])]).advice
+    assert "to go on from etcd1, etcd2: `fleetrecover recover --survivor etcd2`" in told
+    assert told.count("to go on from etcd1, etcd2") == 1
+
+
+def test_a_repair_goes_on_from_nobodys_data_who_would_have_to_come_back() -> None:
+    one, away = moved(node(1, written(1, 9)), kept("etcd3", "repair")), node(3, containers=(), reachable=False)
+    assert way_from(one, node(2, written(2, 9, term=3)), beside=(away,)).startswith("decide which stays")
+
+
+@pytest.mark.parametrize(
+    ("there", "typed"),
+    [
+        (moved(node(1, written(1, 9)), kept("etcd1", finished=True, stale=True)), "mv /k/original /k/given-up"),
+        (node(1, written(1, 9), keeps=(kept("etcd1", finished=True),)), "mv /var/lib/etcd/member "),
+        (
+            node(1, written(1, 9), keeps=(kept("etcd1", proof=PROOF, finished=True, stale=True),)),
+            "mv /var/lib/etcd/member ",
+        ),
+    ],
+    ids=["not marked as finished, data aside", "finished", "not marked as finished, the reset copy in place"],
+)
+def test_a_run_that_is_over_is_not_undone_and_the_data_is_given_up_where_it_lies(there: NodeFacts, typed: str) -> None:
+    told = way_from(node(2, written(2, 20, term=3)), there).partition("; to go on from etcd1")[0]
+    assert typed in told and "undo" not in told
+
+
+@pytest.mark.parametrize(("survivor", "undone"), [("etcd1", True), ("etcd2", False)])
+def test_an_empty_side_is_only_stopped_and_a_run_undone_that_goes_on_from_it(survivor: str, undone: bool) -> None:
+    blank = moved(node(1, log(1, [(1, 3)], writes=0)), kept(survivor))
+    told = way_from(blank, node(2, written(2, 9)))
+    assert "docker stop -t 30 etcd" in told and "mv " not in told
+    assert (f"`fleetrecover undo {RUN}`" in told) is undone
+
+
+@pytest.mark.parametrize("writes", [0, 5])
+def test_one_voters_log_is_enough_for_a_side_to_need_no_restore(writes: int) -> None:
+    other = node(3, log(3, [(1, 3), (3, 5)], writes=writes))
+    seen = survey(node(1, db=database(9)), node(2, written(2, 9)), other)
+    told = way_out(seen, [Side(seen.nodes[:2]), Side((other,))])
+    assert "then `fleetrecover recover`" in told and "restore" not in told

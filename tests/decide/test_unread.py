@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.unread import CODE
+from fleetrecover.decide.unread import CODE, made_anew, unread_finding, without_database
 from fleetrecover.decide.words import Remedy, Verdict, Wish
 from fleetrecover.facts import NodeFacts, Problem
 from tests.decide.logs import log
@@ -78,3 +78,35 @@ def test_a_log_that_is_whole_makes_its_database_anew() -> None:
         found = diagnose(survey(damaged, *others), Wish())
         assert found.remedy is Remedy.BLOCKED and found.cause is not None
         assert line in found.cause.advice, found.cause
+
+
+def test_a_host_whose_engine_is_mute_is_not_one_to_go_on_without_by_a_word() -> None:
+    """Its etcd cannot be stopped, and `--survivor` does not help against that."""
+    mute = node(2, cli_version=None, data=None, log_problem=FAILED)
+    assert unread_finding(survey(whole(1), mute), Wish(), "etcd1") is None
+
+
+GONE, DAMAGED = Problem("missing", "no database there"), Problem("corrupt", "no meta page")
+COMPACTED = node(1, log(1, [(2, 20)], first=101, snapshot=(2, 110)), containers=DOWN)
+BEGINS = "etcd1's log begins with the snapshot at 110, and"
+
+
+@pytest.mark.parametrize(
+    ("there", "why"),
+    [
+        (replace(whole(1), db_problem=GONE), ""),
+        (replace(whole(1), db_problem=DAMAGED), "etcd1 has a log, but its database is damaged (no meta page)"),
+        (replace(COMPACTED, db_problem=GONE), f"{BEGINS} there is no database"),
+        (COMPACTED, ""),
+        (replace(COMPACTED, db=database(5, applied=90)), f"{BEGINS} its database has only applied entry 90"),
+        (replace(COMPACTED, db=database(5, applied=90), received=(110,)), ""),
+    ],
+    ids=["made anew", "damaged", "gone", "not read", "behind", "the leader's lies beside it"],
+)
+def test_why_no_etcd_starts_with_a_database(there: NodeFacts, why: str) -> None:
+    assert without_database(there) == (f"{why}: no etcd starts on it" if why else "")
+
+
+def test_a_database_that_is_not_there_is_not_to_be_moved_away() -> None:
+    bare = replace(whole(1), db_problem=GONE)
+    assert made_anew(survey(bare), bare) == ""

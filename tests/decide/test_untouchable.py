@@ -73,7 +73,7 @@ def test_what_forbids_to_look_is_told_once_and_first() -> None:
 def test_another_engine_beside_the_hosts_own_etcd_is_no_mistake_of_the_inventory() -> None:
     _, one = CASES["a container, by the inventory, which is a static pod"]
     quarantine = container(state="exited", labels={ROLE_LABEL: "quarantine"})
-    for there, told in (((container(),), []), ((quarantine,), ["other-runtime"])):
+    for there, told in (((container(),), []), ((container("exited"),), []), ((quarantine,), ["other-runtime"])):
         found = node_kinds(survey(replace(one, containers=there)))
         assert [each.code for each in found if each.code == "other-runtime"] == told
 
@@ -182,3 +182,9 @@ def test_voters_are_counted_without_learners() -> None:
     seen = survey(node(1, two), node(2, containers=(container("exited"),)), node(3, containers=(container("exited"),)))
     judged = diagnose(seen, Wish())
     assert "all 2 voters" in judged.why, judged.why
+
+
+def test_an_etcd_of_the_host_that_only_starts_at_boot_is_warned_of_and_refuses_nothing() -> None:
+    seen = survey(node(1, starters=(replace(UNIT, active=False),)))
+    assert [(each.code, each.severity) for each in node_kinds(seen)] == [("etcd-unit", Severity.WARNING)]
+    assert refusal(seen, [FENCE]) is None

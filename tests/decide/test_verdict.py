@@ -9,8 +9,22 @@ import pytest
 from fleetrecover.decide.seen import Seen
 from fleetrecover.decide.verdict import Check, Expectation, Hashes, judge
 from fleetrecover.decide.words import Wish
-from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, NodeFacts, Problem, Proof, Role, Survey
+from fleetrecover.facts import (
+    ROLE_LABEL,
+    RUN_LABEL,
+    LiveMember,
+    NodeFacts,
+    Problem,
+    Proof,
+    Role,
+    Starter,
+    StarterKind,
+    Survey,
+)
 from fleetrecover.verify import whole_fleet
+from tests.decide import surveys
+from tests.decide.surveys import survey
+from tests.decide.test_placement import swapped
 from tests.decide.test_resume import RUN, finish
 from tests.fakes.nodes import FakeFleet
 
@@ -369,3 +383,76 @@ def test_a_survivor_that_differs_gives_up_what_it_serves_and_not_what_the_open_r
     cure = check("same content", seen, Hashes(30, {"n1": (8, 0), "n2": (7, 0), "n3": (7, 0)})).cure
     assert "docker stop -t 30 etcd && mv /var/lib/etcd/member /var/lib/etcd/member.differs" in cure
     assert "/original" not in cure
+
+
+# --- who is in the member list ---
+
+
+def listing(*members: LiveMember) -> Survey:
+    """Three hosts that serve, and all give this member list."""
+    return survey(*(serving(number, members=members) for number in (1, 2, 3)))
+
+
+def serving(number: int, **more: object) -> NodeFacts:
+    return surveys.node(number, None, status=surveys.status(number, healthy=True, leader=1), **more)
+
+
+def test_a_member_that_was_added_and_has_not_started_is_no_voter() -> None:
+    *two, third = surveys.members(1, 2, 3)
+    found = check("members", listing(*two, replace(third, name="")))
+    assert (found.ok, found.detail) == (False, "not voting: etcd3; neither voter nor expected: etcd3")
+
+
+@pytest.mark.parametrize(
+    ("dead", "good"),
+    [(None, False), (frozenset(), True), (frozenset({"etcd4"}), False)],
+    ids=["no run", "the run was to leave it", "the run was to remove it"],
+)
+def test_a_member_on_a_host_that_the_inventory_lacks(dead: frozenset[str] | None, good: bool) -> None:
+    seen = listing(*surveys.members(1, 2, 3, 4))
+    assert check("members", seen, expected=replace(whole_fleet(seen), dead=dead)).ok is good
+
+
+def test_who_was_left_out_is_to_be_no_member() -> None:
+    two = Expectation(("etcd1", "etcd2"), {"etcd3": "declared dead"})
+    found = check("members", listing(*surveys.members(1, 2, 3)), expected=two)
+    assert (found.ok, found.detail) == (False, "neither voter nor expected: etcd3")
+
+
+# --- what is named, and what to type ---
+
+
+def test_a_member_on_the_wrong_host_is_named() -> None:
+    found = check("members in place", swapped().survey())
+    assert not found.ok
+    assert "n1 runs member etcd-n2 of https://10.0.0.2:2380" in found.detail
+
+
+def test_what_carries_the_force_flag_is_named() -> None:
+    assert check("no force flag", beside(survey(serving(1)), "etcd1", forced=True)).detail == "other on etcd1"
+
+
+def test_the_cure_of_an_alarm_is_that_of_its_kind() -> None:
+    assert "defrag" in check("no alarm", survey(serving(1, alarms=("NOSPACE 1",)))).cure
+
+
+def test_a_login_that_may_read_and_not_write_has_looked_at_everything() -> None:
+    data = serving(1).data
+    assert data is not None
+    reads = replace(data, who="op (uid 1000)", unwritable="/var/lib")
+    for there, told in ((reads, False), (replace(reads, forbidden="/var/lib/etcd"), True)):
+        seen = survey(serving(1, data=there))
+        assert any(each.name == "kept by runs" for each in judge(seen, None, whole_fleet(seen)).checks) is told
+
+
+@pytest.mark.parametrize("policy", ["no", ""])
+def test_what_a_unit_makes_anew_needs_no_restart_policy(policy: str) -> None:
+    line = "/usr/bin/docker run --name etcd etcd:v3.4"
+    unit = Starter(StarterKind.UNIT, "etcd.service", line, active=True, service="simple", settings=True)
+    seen = with_container(survey(serving(1, starters=(unit,))), "etcd1", restart_policy=policy)
+    assert check("restart policies", seen) == Check("restart policies", True, "no on etcd1", cure="")
+
+
+def test_where_there_is_no_policy_to_tell_that_is_said() -> None:
+    bare = survey(surveys.node(1, containers=()))
+    assert check("restart policies", bare, expected=Expectation((), {})).detail == "there is no etcd container"

@@ -18,9 +18,11 @@ from fleetrecover.decide.versions import (
     image_version,
     unknown_flags,
     version_barriers,
+    wrong_tags,
 )
 from fleetrecover.decide.words import Remedy, Wish
 from fleetrecover.etcd.bbolt import DbFacts
+from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import V2Left
 from fleetrecover.facts import RESEED, Container, Sign, Survey
 from fleetrecover.lab import layout, rke
@@ -313,3 +315,47 @@ def test_the_end_of_the_survivors_log_counts_as_its_data() -> None:
 
 def test_before_a_cluster_has_a_version_nothing_is_said() -> None:
     assert codes(lost(dict.fromkeys((1, 2, 3), "etcd:v3.5.16"), of_version("3.0.0"))) == set()
+
+
+def test_data_of_the_oldest_version_is_judged_like_any() -> None:
+    assert codes(lost({1: "etcd:v3.5.16"}, of_version("3.3.0"))) == {IMAGE}
+
+
+def test_the_dead_need_not_read_the_survivors_data() -> None:
+    seen = lost({1: "etcd:v3.6.14", 2: "etcd:v3.5.16", 3: "etcd:v3.5.16"}, of_version("3.6.0"))
+    assert [each.node for each in begun_from(seen, "etcd1", {"etcd3"}, version_barriers(seen), joins=True)] == ["etcd2"]
+
+
+def test_where_the_survivor_tells_no_version_what_other_disks_tell_stands() -> None:
+    own = log(1, [(2, 20)])
+    chief = node(1, replace(own, configuration_at_end=replace(own.configuration_at_end, cluster_version="")))
+    seen = survey(chief, node(2, db=of_version("3.6.0"), containers=()))
+    found = begun_from(seen, "etcd1", (), version_barriers(seen), joins=True)
+    assert [(each.node, each.code) for each in found] == [("etcd1", IMAGE)]
+
+
+@pytest.mark.parametrize(("said", "refused"), [("3.6.14", []), ("", [JOINER])])
+def test_the_tag_counts_where_a_running_etcd_tells_no_version(said: str, refused: list[str]) -> None:
+    chief, other = lost({1: "etcd:v3.6.14", 2: "etcd:v3.5.16"}, of_version("3.5.0")).nodes
+    seen = survey(chief, replace(other, status=replace(status(2), version=said)))
+    assert [each.code for each in begun_from(seen, "etcd1", (), (), joins=True)] == refused
+
+
+@pytest.mark.parametrize(
+    ("tag", "data", "wrong"),
+    [("v3.4.23", "3.5.0", True), ("v3.5.16", "3.5.0", False), ("v3.3.25", "3.3.0", False), ("latest", "3.5.0", False)],
+)
+def test_a_tag_is_wrong_that_says_less_than_what_its_container_wrote(tag: str, data: str, wrong: bool) -> None:
+    ran = node(1, db=of_version(data), containers=(container(image=f"etcd:{tag}"),), signs=(Sign("db", 1767398400),))
+    assert bool(wrong_tags(survey(ran))) is wrong
+
+
+def test_no_flag_is_called_unknown_to_a_version_that_nobody_knows() -> None:
+    assert unknown_flags(commanded("3.6.14", "--feature-gates=LeaseCheckpoint=true"), ()) == ()
+
+
+def test_what_stands_in_a_config_file_is_no_flag() -> None:
+    own = commanded("3.6.14", "--config-file=/etc/etcd.yml")
+    assert own.spec is not None
+    config = EtcdConfig.read(own.spec, "name: etcd1\nenable-v2: true\n")
+    assert unknown_flags(replace(own, config=config), (3, 6)) == ()
