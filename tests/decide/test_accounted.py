@@ -112,3 +112,16 @@ def test_a_quorum_that_runs_may_be_electing() -> None:
     assert not may_be_electing(survey(*three(status=status(2, healthy=True))))
     assert not may_be_electing(survey(*three(containers=(container("exited"),))))
     assert not may_be_electing(survey(*three(db=database(9, applied=21))))
+
+
+def test_a_removed_member_whose_disk_is_at_hand_lives_on_no_silent_host() -> None:
+    there = survey(
+        *(node(n, log(member, [(2, 20)], voters=(1,), removed=(7,))) for n, member in ((1, 1), (2, 7))), off(3)
+    )
+    assert accounted.unaccounted(there, Wish(), seats_of(there, configuration((1,)))) == ()
+
+
+def test_nor_does_one_whose_host_is_known_though_the_inventory_has_other_addresses() -> None:
+    removing = log(1, [(2, 20)], voters=(1, 2), voters_at_end=(1,), removed=(2,))
+    there = survey(node(1, removing, containers=(make_container(8, 3),)), node(2), off(3))
+    assert accounted.unaccounted(there, Wish(), seats_of(there, configuration((1,)))) == ()

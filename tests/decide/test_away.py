@@ -8,13 +8,14 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.decide.away import away_finding, keeps_others_out, missed, outside, silent_survivor
+from fleetrecover.decide.away import Again, away_finding, keeps_others_out, missed, outside, silent_survivor
 from fleetrecover.decide.finding import Finding
 from fleetrecover.decide.membership import Seat, seats_of
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import NodeFacts, Problem, Survey
 from tests.decide.logs import configuration, log
 from tests.decide.surveys import node, status, survey
+from tests.decide.test_dead import named
 from tests.decide.test_diagnosis import off
 
 FIRST = node(1, log(1, [(2, 20)]))
@@ -196,3 +197,39 @@ def test_a_host_that_is_to_come_in_or_was_named_and_is_silent() -> None:
     again = "bring etcd3 back, then run the same command again; or X"
     assert told(silent_survivor(there, off(3), "X")) == ("no-survivor", again, False)
     assert told(silent_survivor(there, CLOSED, "X")) == ("no-survivor", f"{LET_IN}; or X", False)
+
+
+@pytest.mark.parametrize(
+    ("others", "away", "dead", "begins"),
+    [
+        pytest.param([off(3)], ["etcd3", "etcd9"], [], "make etcd3, etcd9 reachable; ", id="asked for once"),
+        pytest.param([node(2)], ["etcd9"], ["etcd2"], NO_HOST_HAS, id="called dead, and seen to hold nothing"),
+        pytest.param([off(2), off(3)], ["etcd9"], ["etcd3"], "bring etcd2 back: ", id="the silent before the dead"),
+        pytest.param([UNREADABLE, off(3)], ["etcd3"], [], "make etcd3 reachable; ", id="its own host first"),
+    ],
+)
+def test_where_a_members_data_is_to_be_looked_for_first(
+    others: list[NodeFacts], away: list[str], dead: list[str], begins: str
+) -> None:
+    there = survey(FIRST, *others)
+    assert away_finding(there, away, seats(there, 1, 3, 9), dead=frozenset(dead)).advice.startswith(begins)
+
+
+def test_a_disk_is_not_given_up_as_unreadable_while_its_hosts_engine_is_down() -> None:
+    there = survey(FIRST, replace(UNREADABLE, cli_version=None))
+    advice = away_finding(there, ["etcd9"], seats(there, 1, 9)).advice
+    assert "etcd9 may be what it holds" in advice and "cannot be read" not in advice
+
+
+def test_a_member_that_has_the_name_of_a_living_one_is_declared_dead_by_its_id() -> None:
+    both = named(log(1, [(2, 20)], voters=(1, 9)), "default", 1, 9)
+    there = survey(node(1, both))
+    assert away_finding(there, ["default"], seats_of(there, both.configuration)).advice.endswith("--dead 9`")
+
+
+@pytest.mark.parametrize(
+    ("silent", "who", "words"), [(["a"], "a is", "--dead a"), (["a", "b"], "a, b are", "--dead a --dead b")]
+)
+def test_what_to_type_if_those_who_are_waited_for_are_gone(silent: list[str], who: str, words: str) -> None:
+    told = Again("recover", frozenset()).if_gone(silent)
+    assert told == f"; if {who} gone for good and switched off: `fleetrecover recover {words}`"

@@ -11,16 +11,17 @@ from fleetrecover.decide.barriers import AUTH, barriers, forbidding, half_undone
 from fleetrecover.decide.diagnosis import diagnose
 from fleetrecover.decide.finding import Severity
 from fleetrecover.decide.plan import make_plan
-from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, Wish
+from fleetrecover.decide.words import Diagnosis, OpenRun, Remedy, Verdict, Wish
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import Refused
-from fleetrecover.facts import Keep, Survey
+from fleetrecover.facts import ROLE_LABEL, Keep, Starter, Survey
 from fleetrecover.recover import refuse
 from fleetrecover.steps import Fence
-from tests.decide.surveys import node, status, survey
+from tests.decide.logs import log
+from tests.decide.surveys import members, node, status, survey
 from tests.decide.test_resume import RUN, finish
 from tests.decide.test_taken_back import database
-from tests.fakes.nodes import FakeFleet
+from tests.fakes.nodes import FakeFleet, Unit, fleeting, make_container
 
 
 def auto_removed(fleet: FakeFleet, *numbers: int) -> FakeFleet:
@@ -144,3 +145,42 @@ def test_of_two_undos_that_have_not_ended_the_younger_is_told_with_its_hosts() -
     )
     assert found is not None and found.node == "etcd2"
     assert "the undo of run r2 was begun and has not ended on etcd2:" in found.message
+
+
+@pytest.mark.parametrize(("cluster", "found"), [("prod", []), ("", []), ("staging", ["other-name"])])
+def test_only_a_run_that_names_another_cluster_is_of_another(cluster: str, found: list[str]) -> None:
+    run = OpenRun("r1", "etcd1", "reset", True, ("etcd1",), "", (), cluster)
+    assert [each.code for each in barriers(survey(node(1)), run)] == found
+
+
+def test_whether_authentication_is_on_is_told_by_who_serves() -> None:
+    old = node(2, db=replace(database(20), auth_enabled=True))
+    serving = node(1, db=database(30), status=status(1, healthy=True))
+    assert AUTH in {each.code for each in barriers(survey(node(1), old), None)}
+    assert AUTH not in {each.code for each in barriers(survey(serving, old), None)}
+
+
+@pytest.mark.parametrize(
+    ("labels", "units", "forbids"),
+    [
+        pytest.param({}, (), True, id="nobody makes it again"),
+        pytest.param({ROLE_LABEL: "joining"}, (), False, id="ours, for a while"),
+        pytest.param({}, (Unit().starter,), False, id="its unit makes it again"),
+        pytest.param({}, (replace(Unit().starter, lasting=False),), True, id="its unit goes with it"),
+    ],
+)
+def test_rm_forbids_only_where_something_would_be_lost(
+    labels: dict[str, str], units: tuple[Starter, ...], forbids: bool
+) -> None:
+    own = replace(fleeting(make_container(1, 3)), labels=labels)
+    found = barriers(survey(node(1, containers=(own,), starters=units)), None)
+    assert ("auto-remove" in {each.code for each in found}) is forbids
+
+
+@pytest.mark.parametrize("serves", [True, False])
+def test_an_undo_that_has_not_ended_is_no_loss_of_quorum_while_the_cluster_serves(serves: bool) -> None:
+    keeps = (Keep("r1", "/k/r1", None, undoing=True),)
+    only = node(1, log(1, [(2, 20)], voters=(1,)), keeps=keeps, status=status(1, healthy=serves), members=members(1))
+    found = diagnose(survey(only), Wish())
+    assert (found.verdict is not Verdict.QUORUM_LOST) is serves
+    assert serves or (found.cause is not None and found.cause.code == "undo-open")

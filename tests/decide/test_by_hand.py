@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import shlex
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from fleetrecover.decide.by_hand import on_host
+from fleetrecover.decide.by_hand import on_host, put_back, to_restore
+from fleetrecover.facts import Keep, Pin
 from fleetrecover.model import Fleet, Host, SshSettings
+from tests.decide.surveys import node, survey
 
 HOST = Host("etcd1", "10.0.0.1")
 ELSEWHERE = SshSettings("root", 2222, Path("/keys/id"), Path("/keys/known hosts"), "ops@gate:22")
@@ -43,3 +46,15 @@ def test_the_login_is_the_inventorys(ssh: SshSettings, host: Host, words: list[s
 @pytest.mark.parametrize("command", ['echo "$HOME"', "sh -c 'a `b` \\ !'", "it's"])
 def test_nothing_is_expanded_on_the_bastion(command: str) -> None:
     assert shlex.split(on_host(Fleet("prod", ()), HOST, command)) == ["ssh", "10.0.0.1", command]
+
+
+@pytest.mark.parametrize(("runtime", "tool"), [("docker", "fleetrecover"), ("static-pod", "etcdutl")])
+def test_a_database_is_restored_by_the_tool_that_can(runtime: str, tool: str) -> None:
+    there = replace(node(1), host=replace(HOST, runtime=runtime))
+    told = to_restore(survey(there), there)
+    assert f"{tool} snapshot restore" in told and "/var/lib/etcd/member/snap/db" in told
+
+
+def test_of_two_runs_that_have_set_data_aside_the_younger_is_undone_first() -> None:
+    keeps = tuple(Keep(run, f"/k/{run}", Pin(run, "prod", "etcd1", "", "reset"), original=True) for run in ("r1", "r2"))
+    assert put_back(node(1, keeps=keeps)).startswith("`fleetrecover undo r2`")

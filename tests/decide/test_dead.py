@@ -7,13 +7,13 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.decide.accounted import unaccounted
-from fleetrecover.decide.dead import living_dead, refuse_living_dead, resolved, word_for
+from fleetrecover.decide.dead import check_wish, living_dead, refuse_living_dead, resolved, word_for
 from fleetrecover.decide.diagnosis import diagnose
 from fleetrecover.decide.leaders import has_just_gone
 from fleetrecover.decide.membership import Seat, seats_of
 from fleetrecover.decide.plan import make_plan
 from fleetrecover.decide.words import Wish
-from fleetrecover.errors import Refused
+from fleetrecover.errors import InputError, Refused
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import Keep, LiveMember, NodeFacts, Pin, Problem
 from fleetrecover.model import Host
@@ -221,3 +221,37 @@ def test_a_disk_that_cannot_be_read_may_be_that_of_who_is_missing() -> None:
         found = diagnose(survey(whole[0], there, whole[1]), Wish()).cause
         assert found is not None
         assert found.advice.startswith(told) and "--dead etcd9" in found.advice
+
+
+def test_of_two_hosts_whose_members_have_one_name_the_silent_one_is_meant() -> None:
+    seen = survey(node(1, named(log(1, [(2, 20)]), "default", 1, 2)), away(2, "unreachable"))
+    assert resolved(seen, Wish(frozenset({"default"}))).dead == {"etcd2"}
+
+
+def test_a_member_that_has_moved_out_of_the_inventory_is_still_called_by_its_name() -> None:
+    moved = LiveMember(2, "two", ("https://10.0.0.9:2380",), (), is_learner=False)
+    seen = survey(node(1, named(log(1, [(2, 20)]), "two", 2), members=(*members(1), moved)), node(2))
+    assert word_for(seen, Seat(2, "two", moved.peer_urls, False, None)) == "two"
+
+
+def test_a_member_is_not_called_by_the_name_of_a_host_that_it_is_not_on() -> None:
+    assert word_for(survey(node(1), node(2)), Seat(0xAB, "etcd2", (), False, None)) == "ab"
+
+
+@pytest.mark.parametrize(
+    ("wish", "said"),
+    [
+        (Wish(frozenset({""})), "--dead : there is no such host"),  # a shell's empty variable is no member's name
+        (Wish(survivor="etcd7"), "--survivor etcd7: there is no such host"),
+        (Wish(frozenset({"etcd1"}), "etcd1"), "etcd1 cannot be both --survivor and --dead"),
+    ],
+)
+def test_wishes_that_cannot_be_meant(wish: Wish, said: str) -> None:
+    with pytest.raises(InputError, match=said):
+        check_wish(survey(node(1)), wish, [Seat(1, "etcd1", (), False, "etcd1"), Seat(9, "", (), True, None)])
+
+
+def test_a_log_as_long_as_the_best_other_is_ahead_by_its_term() -> None:
+    seen = survey(node(1, log(1, [(2, 20)])), node(2, log(2, [(2, 19), (3, 1)])))
+    with pytest.raises(Refused, match="its log ends in term 3, that of etcd1 in term 2"):
+        refuse_living_dead(seen, Wish(frozenset({"etcd2"})))

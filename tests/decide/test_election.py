@@ -7,13 +7,14 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.election import candidate, electable
+from fleetrecover.decide.election import alone, candidate, electable
 from fleetrecover.decide.plan import make_plan
 from fleetrecover.decide.words import Wish
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import RESEED, RESET, NodeFacts, Survey
 from fleetrecover.steps import AwaitQuorum, StartOriginal
+from tests.decide import logs
 from tests.decide.test_reseed import changed, fleet
 
 ALL = ("n1", "n2", "n3")
@@ -112,3 +113,32 @@ def test_a_reseed_of_fewer_hosts_calls_it_too(dead: set[str], votes: int) -> Non
     survey, wish = replace(survey, nodes=nodes), Wish(frozenset(dead), method=RESEED)
     plan = make_plan(survey, diagnose(survey, wish), wish, run="r20260101T000000Z-abcd", started="", tool="")
     assert [s.candidate.votes for s in plan.steps if isinstance(s, AwaitQuorum) and s.candidate] == [votes]
+
+
+@pytest.mark.parametrize(("started", "votes"), [(2, 1), (3, 2), (5, 2)])
+def test_it_waits_for_no_more_votes_than_it_needs_or_can_get(started: int, votes: int) -> None:
+    survey = secured(fleet(5), "n1")
+    found = candidate(survey, survey.node("n1"), 77, [each.name for each in survey.nodes[:started]])
+    assert found is not None and (found.votes, found.sender) == (votes, 2)
+
+
+def test_a_learner_does_not_stand() -> None:
+    survey = changed(secured(fleet(), "n1"), "n1", log=logs.log(1, [(2, 20)], voters=(2, 3), learners=(1,)))
+    assert candidate(survey, survey.node("n1"), 77, ALL) is None
+
+
+def test_one_that_its_peers_know_without_tls_waits() -> None:
+    survey = peer_at(secured(fleet(), "n2"), "http://10.0.0.2:2380")
+    known = survey.node("n1").log
+    assert known is not None
+    survey = changed(survey, "n2", log=replace(known, node_id=2))
+    assert candidate(survey, survey.node("n2"), 77, ALL) is None
+
+
+def test_one_that_listens_without_tls_waits_whatever_files_it_names() -> None:
+    survey = secured(fleet(), "n1")
+    [own] = survey.node("n1").containers
+    assert own.config is not None
+    plain = replace(own, config=replace(own.config, advertise_peer_urls=("http://10.0.0.1:2380",)))
+    survey = changed(survey, "n1", containers=(plain,))
+    assert alone(survey, survey.node("n1")) is None

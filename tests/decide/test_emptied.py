@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
+
 from fleetrecover.decide.conclusion import conclude
+from fleetrecover.decide.emptied import emptied
 from fleetrecover.decide.words import Verdict, Wish
-from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.facts import Keep, NodeFacts, Pin, Proof, Survey
+from tests.decide import surveys
 from tests.golden.fleets import lost, recovered, serving
 
 
@@ -46,3 +50,34 @@ def test_an_empty_cluster_is_said_to_be_empty() -> None:
     empty = conclude(at(survey, 1, writes=0), Wish())
     assert empty.verdict is Verdict.HEALTHY
     assert empty.diagnosis.findings[0].message.endswith("is empty: nothing was ever written to it")
+
+
+ENDED = Keep(
+    "r1", "/k/r1", Pin("r1", "prod", "etcd1", "", "reset"), finished=True, proof=Proof(30, 0, 0, 1, 9, "3.4.23")
+)
+
+
+def told(revisions: list[int], *keeps: Keep) -> str:
+    """What is said of members that serve these revisions."""
+    live = [
+        surveys.node(n, status=replace(surveys.status(n, healthy=True), revision=revision), keeps=keeps)
+        for n, revision in enumerate(revisions, 1)
+    ]
+    found = emptied(surveys.survey(*live), live)
+    return found.message.partition(":")[0] if found else ""
+
+
+@pytest.mark.parametrize(("revisions", "who"), [([29], "etcd1 serves"), ([28, 29], "etcd1, etcd2 serve")])
+def test_who_serves_less_is_named(revisions: list[int], who: str) -> None:
+    assert told(revisions, ENDED) == f"{who} revision 29, and run r1 ended with revision 30"
+
+
+def test_a_member_that_has_yet_to_catch_up_is_no_loss() -> None:
+    assert told([30, 1], ENDED) == ""
+
+
+@pytest.mark.parametrize(
+    "later", [Keep("r2", "/k/r2", None, finished=True), Keep("r2", "/k/r2", Pin("r2", "prod", "", "", "repair"))]
+)
+def test_a_run_without_a_record_or_an_end_hides_no_loss(later: Keep) -> None:
+    assert told([29], ENDED, later).endswith("run r1 ended with revision 30")

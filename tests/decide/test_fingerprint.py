@@ -10,8 +10,8 @@ from fleetrecover.decide.basis import basis, differences
 from fleetrecover.decide.diagnosis import diagnose
 from fleetrecover.decide.plan import Plan, fingerprint, make_plan
 from fleetrecover.decide.words import Remedy, Wish
-from fleetrecover.facts import Hold, Survey
-from fleetrecover.steps import AddMember, KeepData, KeepElsewhere, Step
+from fleetrecover.facts import Hold, Keep, Pin, Survey
+from fleetrecover.steps import AddMember, KeepData, KeepElsewhere, StartOriginal, Step
 from tests.decide.test_plan import changed, degraded
 from tests.decide.test_resume import finish, planned
 from tests.fakes.nodes import FakeFleet, make_log
@@ -173,3 +173,34 @@ def test_what_is_not_there_is_said_to_be_none() -> None:
     fleet = FakeFleet.broken(3, wiped=2)
     told = basis(fleet.survey(), of(fleet))
     assert told["n1", "runs under way"] == "none"
+
+
+def test_it_is_as_long_as_those_in_plans_that_were_saved() -> None:
+    assert len(fingerprint(*reset())) == 16
+
+
+def test_nothing_is_told_but_what_differs() -> None:
+    seen, plan = reset()
+    assert differences(basis(seen, plan), basis(seen, replace(plan, survivor=None))) == (
+        "the survivor: was n1, is none",
+    )
+    keep = Keep("r1", "/k/r1", Pin("r1", "fake", "n1", "", "reset"), original=True, booted=True)
+    begun = changed(seen, "n1", keeps=(keep,))
+    assert differences(basis(seen, plan), basis(begun, plan)) == (
+        "n1: runs under way: was none, is r1 original booted",
+    )
+
+
+def test_steps_that_have_gone_and_steps_that_have_come() -> None:
+    before, after = ({("", "step   1"): "Fence on n1", ("", "step   2"): f"Join on {name}"} for name in ("n2", "n3"))
+    assert differences(before, after) == ("no more to be done: Join on n2", "to be done besides: Join on n3")
+
+
+@pytest.mark.parametrize(
+    ("own", "policy", "counts"), [("own1", "always", False), ("own1", "no", True), ("other", "always", True)]
+)
+def test_a_start_is_in_it_where_it_brings_another_container_or_policy(own: str, policy: str, counts: bool) -> None:
+    seen, plan = reset()
+    start = next(step for step in plan.steps if isinstance(step, StartOriginal) and step.node == "n1")
+    told = basis(seen, altered(plan, start, replace(start, container_id=own, restart_policy=policy)))
+    assert (f"StartOriginal on n1, restart policy {policy}" in told.values()) is counts

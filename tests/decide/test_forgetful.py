@@ -241,3 +241,27 @@ def test_nobody_is_accused_in_the_name_of_no_electorate() -> None:
     assert not _too_many(group, (frozenset(),))
     assert not _too_many([], (frozenset({2}),))
     assert _too_many(group, (frozenset({2}), frozenset()))
+
+
+@pytest.mark.parametrize(("before", "after", "accused"), [(3, 4, True), (4, 5, False), (5, 4, False)])
+def test_a_change_right_before_a_term_tells_who_may_have_elected(before: int, after: int, accused: bool) -> None:
+    """Those before it or those after it, whatever the snapshot hides; five can elect without two, three or four cannot."""
+    change, voters = VoterChange(12, max(before, after), joined=after > before), FIVE[:before]
+    led = log(
+        1,
+        [(2, 2), (5, 1)],
+        first=11,
+        snapshot=(2, 10),
+        commit=11,
+        voters=voters,
+        voters_at_end=FIVE[:after],
+        changes=[change],
+    )
+    ignorant = [log(n, [(2, 2)], first=11, snapshot=(2, 10), commit=11, voters=voters) for n in (2, 3)]
+    assert aside(led, *ignorant) == ({"etcd2": "rolled-back", "etcd3": "rolled-back"} if accused else {})
+
+
+def test_one_entry_that_is_hidden_makes_a_suspicion_of_the_proof() -> None:
+    led = log(1, [(2, 9), (5, 1)], first=2, snapshot=(1, 1), commit=10)
+    ignorant = [log(n, [(2, 9)], first=2, snapshot=(1, 1)) for n in (2, 3)]
+    assert aside(led, *ignorant) == {"etcd2": "unproven", "etcd3": "unproven"}

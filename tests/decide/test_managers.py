@@ -274,3 +274,44 @@ def test_where_a_unit_runs_compose_is_told() -> None:
         "ExecStart={ path=/usr/bin/docker ; argv[]=/usr/bin/docker compose up ; ignore_errors=no }\n"
     )
     assert answered(said)[0].commands.splitlines()[-1] == "WorkingDirectory=/srv/kv"
+
+
+PROGRAM = Starter(StarterKind.UNIT, "etcd.service", "/usr/bin/etcd", active=True)
+
+
+@pytest.mark.parametrize(
+    ("active", "beside", "said", "severity"),
+    [
+        (True, True, "runs now and starts an etcd beside the container's", Severity.ERROR),
+        (False, False, "is started at boot and starts etcd without a container", Severity.WARNING),
+    ],
+)
+def test_when_a_unit_starts_an_etcd_and_beside_what(active: bool, beside: bool, said: str, severity: Severity) -> None:
+    where = node(1, containers=(container(),) if beside else (), starters=(replace(PROGRAM, active=active),))
+    [found] = manager_findings(survey(where))
+    assert (found.message, found.severity) == (f"etcd1: the unit etcd.service {said}", severity)
+
+
+def test_neither_the_nodes_own_service_nor_cron_is_a_unit_to_disable() -> None:
+    assert not list(own_units(node(1, containers=(container(id="etcd.service"),), starters=(PROGRAM,))))
+    assert not list(own_units(node(1, starters=(replace(PROGRAM, kind=StarterKind.CRON),))))
+
+
+@pytest.mark.parametrize(("network", "codes"), [("host", ["managed-by-unit"]), ("none", [])])
+def test_who_manages_a_container_without_network_is_not_told(network: str, codes: list[str]) -> None:
+    where = node(1, containers=(container(name="etcd1", network=network),), starters=answered(UNIT))
+    assert [found.code for found in manager_findings(survey(where))] == codes
+
+
+def test_a_unit_that_is_disabled_was_not_made_a_comment() -> None:
+    where = node(1, status=status(1, healthy=True), starters=(replace(PROGRAM, active=False, enabled=False),))
+    assert manager_findings(survey(where)) == []
+
+
+@pytest.mark.parametrize(("ran", "runs", "start"), [(True, False, True), (True, True, False), (False, False, False)])
+def test_a_unit_that_was_left_held_is_to_be_started_where_we_have_stopped_it(
+    ran: bool, runs: bool, start: bool
+) -> None:
+    where = node(1, starters=(replace(PROGRAM, held_by="r1", was_active=ran, active=runs),))
+    [found] = [each for each in manager_findings(survey(where)) if each.code == "unit-held"]
+    assert ("systemctl start etcd.service" in found.advice) is start

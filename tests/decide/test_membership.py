@@ -175,3 +175,8 @@ def test_a_learner_that_has_a_leader_is_well(seat: dict[str, Any], said: dict[st
     learner = replace(Seat(1, "etcd1", (), True, "etcd1"), **seat)
     assert following(node(1, status=replace(status(1, leader=3), **{"is_learner": True, **said})), learner) is follows
     assert not following(node(1), learner)
+
+
+def test_seats_are_in_the_inventorys_order_and_those_without_a_host_last() -> None:
+    found = seats_of(survey(node(4), node(3)), configuration((1, 2, 3, 4)))
+    assert [seat.id for seat in found] == [4, 3, 1, 2]

@@ -1,0 +1,34 @@
+"""A host whose etcd is gone: after whose a new one is made, and what is typed for it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from fleetrecover.decide.absent import model_for, no_container
+from tests.decide.logs import log
+from tests.decide.surveys import node, survey
+from tests.fakes.nodes import make_container
+
+
+def test_the_model_is_another_host_with_an_etcd_and_rather_one_with_data() -> None:
+    asking, bare = node(1, log(1, [(2, 20)])), node(2, log(2, [(2, 20)]), containers=())
+    wiped, sound = node(3), node(4, log(4, [(2, 20)]))
+    assert model_for(survey(asking, bare), asking) is None
+    assert model_for(survey(asking, bare, wiped), asking) is wiped
+    assert model_for(survey(asking, bare, wiped, sound), asking) is sound
+
+
+@pytest.mark.parametrize(
+    ("mine", "models", "piped"),
+    [("docker", "docker", True), ("podman", "docker", False), ("static-pod", "static-pod", False)],
+)
+def test_only_what_fits_the_host_and_starts_nothing_is_piped_to_its_shell(mine: str, models: str, piped: bool) -> None:
+    bare, model = node(1, containers=()), node(2, containers=(make_container(2, 3),))
+    bare, model = (
+        replace(bare, host=replace(bare.host, runtime=mine)),
+        replace(model, host=replace(model.host, runtime=models)),
+    )
+    told = ' | ssh 10.0.0.1 "sh"` creates one like etcd2' if piped else "` prints the command"
+    assert f"`fleetrecover run-config etcd1{told}" in no_container(survey(bare, model), bare)

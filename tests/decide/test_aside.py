@@ -1,0 +1,31 @@
+"""The names under which containers are set aside."""
+
+from __future__ import annotations
+
+import pytest
+
+from fleetrecover.commands.paths import RunPaths
+from fleetrecover.decide.aside import aside_targets
+from tests.decide.surveys import container, node
+
+PATHS = RunPaths.of(None, "r2")
+
+
+@pytest.mark.parametrize(
+    ("names", "kept"),
+    [
+        (["etcd"], ["etcd.fleetrecover-r2"]),
+        (["etcd.fleetrecover-r1"], ["etcd.fleetrecover-r1"]),
+        (["etcd", "etcd.fleetrecover-r2"], ["etcd.fleetrecover-r2-", "etcd.fleetrecover-r2"]),
+        (["etcd", "etcd"], ["etcd.fleetrecover-r2", "etcd.fleetrecover-r2-"]),
+    ],
+)
+def test_what_lies_aside_keeps_its_name_and_no_two_get_the_same(names: list[str], kept: list[str]) -> None:
+    there = tuple(container(id=str(number), name=name) for number, name in enumerate(names))
+    assert [target.keep_as for target in aside_targets(PATHS, node(1, containers=there), there)] == kept
+
+
+@pytest.mark.parametrize(("state", "paused"), [("paused", True), ("running", False), ("exited", False)])
+def test_the_fence_is_told_which_is_paused(state: str, paused: bool) -> None:
+    there = (container(state),)
+    assert [target.paused for target in aside_targets(PATHS, node(1, containers=there), there)] == [paused]

@@ -1,0 +1,99 @@
+"""What is read of a certificate, when it is accepted, and what follows where it is not."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import datetime, timedelta
+
+import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from cryptography.hazmat.primitives.serialization import Encoding
+
+from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
+from fleetrecover.decide.certificates import file_findings, files_missing, nobody_let_in, read_certificate, validity
+from fleetrecover.facts import Certificate, FileFault
+from tests.decide.surveys import TAKEN, node, survey
+from tests.decide.test_diagnosis import off
+
+NOW, SECOND, DAY = datetime.fromisoformat(TAKEN), timedelta(seconds=1), timedelta(days=1)
+FILES = CertificateFiles("/ssl/n.pem", "/ssl/n-key.pem", "/ssl/ca.pem")
+
+
+def pem(begins: datetime = NOW - 9 * DAY, ends: datetime = NOW + DAY) -> bytes:
+    """All have one name and one key: each is the CA of every other."""
+    key, name = Ed25519PrivateKey.from_private_bytes(bytes(32)), x509.Name.from_rfc4514_string("CN=n")
+    return (
+        x509.CertificateBuilder(name, name, key.public_key(), 1, begins, ends)
+        .sign(key, None)
+        .public_bytes(Encoding.PEM)
+    )
+
+
+def read(cert: bytes, ca: bytes = b"", *, state: str = "there", key: str = "there", at: datetime = NOW) -> Certificate:
+    return read_certificate(CertificateBytes(FILES, cert, ca, None, (state, key, "there")), at)
+
+
+@pytest.mark.parametrize(
+    ("content", "state", "key", "problem"),
+    [
+        (b"", "hidden", "there", "the login user may not read it"),
+        (b"", "missing", "hidden", "the file is not there, or cannot be read"),
+        (b"junk", "foreign", "there", "the file is not there, or cannot be read"),
+    ],
+)
+def test_what_was_not_read_says_why_and_has_not_expired(content: bytes, state: str, key: str, problem: str) -> None:
+    found = read(content, state=state, key=key)
+    assert (found.problem, found.hidden, found.expired) == (problem, state == "hidden", False)
+
+
+def test_it_is_read_though_its_key_is_missing() -> None:
+    found = read(pem(), key="missing")
+    assert (found.subject, found.problem, found.faults) == ("n", None, (FileFault(FILES.key, "is missing"),))
+
+
+@pytest.mark.parametrize(
+    ("at", "expired"), [(NOW - SECOND, True), (NOW, False), (NOW + DAY, False), (NOW + DAY + SECOND, True)]
+)
+def test_it_is_valid_in_its_first_and_its_last_second(at: datetime, expired: bool) -> None:
+    assert read(pem(NOW, NOW + DAY), at=at).expired is expired
+
+
+@pytest.mark.parametrize(("days", "ended"), [([1], ""), ([0], ""), ([-1, 1], ""), ([-2, -1], "2026-01-01T12:00:00Z")])
+def test_a_ca_that_was_renewed_ends_with_its_last_certificate(days: list[int], ended: str) -> None:
+    assert read(pem(), b"".join(pem(ends=NOW + each * DAY) for each in days)).ca_ended == ended
+
+
+@pytest.mark.parametrize(("key", "told"), [(FILES.key, FILES.key), ("", FILES.cert)])
+def test_of_a_pair_that_does_not_match_the_key_is_named_where_it_is_known(key: str, told: str) -> None:
+    odd = replace(read(pem()), key=key, key_matches=False)
+    assert [fault.path for fault in files_missing(node(1, certificates=(odd,)))] == [told]
+
+
+def test_no_file_is_copied_from_a_host_whose_etcd_does_not_name_it() -> None:
+    lacking = node(1, certificates=(read(pem(), key="missing"),))
+    other = node(2, certificates=(replace(read(pem()), key="/ssl/other-key.pem"),))
+    [found] = file_findings(survey(lacking, other), lacking)
+    assert found.advice.startswith("put the matching file back from a backup")
+
+
+def test_a_clock_that_is_behind_is_to_be_set_and_nothing_renewed() -> None:
+    behind = node(1, certificates=(read(pem(NOW - SECOND), at=NOW - DAY),), clock_offset=-DAY.total_seconds())
+    [found] = validity(survey(behind), behind)
+    assert found.message.endswith("is not valid before 2026-01-02T11:59:59Z")
+    assert found.advice.startswith("it is 2026-01-01") and "etcd1's clock: set that" in found.advice
+
+
+def test_a_clock_that_has_reached_its_beginning_meanwhile_is_not_to_be_set() -> None:
+    there = node(1, certificates=(read(pem(NOW), at=NOW - SECOND),))
+    assert not [found for found in validity(survey(there), there) if "clock" in found.advice]
+
+
+@pytest.mark.parametrize(("late", "good", "silent", "told"), [(1, 2, 0, None), (2, 1, 0, "etcd1"), (1, 0, 2, "etcd1")])
+def test_certificates_block_where_too_few_at_hand_are_accepted(
+    late: int, good: int, silent: int, told: str | None
+) -> None:
+    held = [read(pem(ends=NOW - DAY))] * late + [read(pem())] * good
+    there = [node(number, certificates=(each,)) for number, each in enumerate(held, 1)]
+    found = nobody_let_in(survey(*there, *(off(8 + number) for number in range(silent))))
+    assert (found.node if found else None) == told

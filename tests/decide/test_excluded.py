@@ -1,0 +1,35 @@
+"""Why not this host: each has the code of its own reason."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from fleetrecover.decide.excluded import excluded
+from fleetrecover.decide.plan import Plan
+from fleetrecover.decide.survivor import Choice, choose_survivor
+from fleetrecover.decide.words import Diagnosis, Remedy, Verdict
+from fleetrecover.facts import Problem
+from tests.decide.logs import candidate, log
+from tests.decide.surveys import node, survey
+from tests.decide.test_diagnosis import off
+
+
+def test_a_host_that_is_left_out_is_unreachable_only_where_it_is() -> None:
+    seen = survey(node(1), off(2), replace(off(3), problem=Problem("login", "no key fits")), off(4))
+    plan = Plan(
+        "r1", "prod", Remedy.REPAIR, None, (), None, left_out={each.name: "why" for each in seen.nodes}, dead=("etcd4",)
+    )
+    found = excluded(seen, Diagnosis(Verdict.DEGRADED, Remedy.REPAIR, (), ()), plan)
+    assert [each.code for each in found] == ["left-out", "unreachable", "login", "declared-dead"]
+
+
+def test_why_one_log_was_set_aside_is_not_said_of_another() -> None:
+    logs = [log(n, [(2, 21 - n)], commit=9, learners=(4,)) for n in (1, 2, 4)]
+    choice = choose_survivor([candidate(each) for each in logs], {})
+    assert isinstance(choice, Choice)
+    seen, plan = (
+        survey(*(node(each.node_id, each) for each in logs)),
+        Plan("r1", "prod", Remedy.RESET, "etcd1", (), None),
+    )
+    found = excluded(seen, Diagnosis(Verdict.QUORUM_LOST, Remedy.RESET, (), (), choice), plan)
+    assert {each.host: each.code for each in found} == {"etcd2": "shorter-log", "etcd4": "learner-log"}

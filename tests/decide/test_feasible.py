@@ -1,0 +1,67 @@
+"""A diagnosis promises of `recover` only what that would do."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from fleetrecover.decide.diagnosis import diagnose
+from fleetrecover.decide.feasible import feasible, left_out, sober
+from fleetrecover.decide.finding import Finding, Severity
+from fleetrecover.decide.plan import Plan
+from fleetrecover.decide.words import Diagnosis, OpenRun, Remedy, Verdict, Wish
+from tests.decide.test_reseed import changed, fleet
+
+AUTH = Finding(Severity.ERROR, None, "auth-enabled", "authentication is on")
+PROMISE = "`fleetrecover recover` does it"
+
+
+@pytest.mark.parametrize(
+    ("work_dir", "more", "remedy"),
+    [(None, (), Remedy.BLOCKED), ("/big", (), Remedy.RESET), (None, (AUTH,), Remedy.RESET)],
+)
+def test_a_full_disk_blocks_unless_another_is_named_or_a_refusal_comes_first(
+    work_dir: str | None, more: tuple[Finding, ...], remedy: Remedy
+) -> None:
+    seen, wish = fleet(3, 2), Wish(work_dir=work_dir)
+    data = seen.node("n1").data
+    assert data is not None
+    seen = changed(seen, "n1", data=replace(data, free=0))
+    assert feasible(seen, replace(diagnose(seen, wish), findings=more), wish).remedy is remedy
+
+
+@pytest.mark.parametrize(("waits", "advice"), [(True, ""), (False, "make room")])
+def test_a_host_that_is_left_out_gets_advice_unless_it_is_waited_for_already(waits: bool, advice: str) -> None:
+    ill = Finding(Severity.WARNING, "etcd2", "member-unhealthy", "it is ill", waits=waits)
+    plan = Plan("r1", "prod", Remedy.REPAIR, None, (), None, left_out={"etcd2": "make room"})
+    found = left_out(Diagnosis(Verdict.DEGRADED, Remedy.REPAIR, (), (ill,)), plan)
+    assert (found.remedy, found.findings[-1].code, found.findings[-1].advice) == (Remedy.NONE, "left-out", advice)
+
+
+@pytest.mark.parametrize(
+    ("remedy", "more", "promised"),
+    [(Remedy.REPAIR, (), True), (Remedy.REPAIR, (AUTH,), False), (Remedy.BLOCKED, (), False), (Remedy.NONE, (), False)],
+)
+def test_nothing_is_promised_of_a_command_that_would_not_act(
+    remedy: Remedy, more: tuple[Finding, ...], promised: bool
+) -> None:
+    flag = Finding(Severity.ERROR, "etcd1", "force-flag", "it has the flag", PROMISE)
+    assert (flag in sober(Diagnosis(Verdict.DEGRADED, remedy, (), (flag, *more))).findings) is promised
+
+
+@pytest.mark.parametrize(
+    ("code", "advice", "instead"),
+    [
+        ("run-open", PROMISE, "`recover` goes on with it once nothing blocks it; `fleetrecover undo r1` takes it back"),
+        ("force-flag", PROMISE, "`recover` mends it on its way, once nothing blocks it"),
+        ("leftover-container", "remove it by hand", "remove it by hand"),
+    ],
+)
+def test_what_is_said_instead(code: str, advice: str, instead: str) -> None:
+    run, found = (
+        OpenRun("r1", "etcd1", "reset", True, ("etcd1",), "", ()),
+        Finding(Severity.WARNING, None, code, "m", advice),
+    )
+    [told] = sober(Diagnosis(Verdict.UNDETERMINED, Remedy.BLOCKED, (), (found,), open_run=run)).findings
+    assert told.advice == instead

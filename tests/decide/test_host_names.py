@@ -1,0 +1,55 @@
+"""A run is read by the names that this inventory gives the hosts, whatever they were called when it began."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from fleetrecover.decide.host_names import as_called_here, naming_of
+from fleetrecover.facts import Keep, Pin, Proof, Survey
+from tests.decide.surveys import node, survey
+
+
+def begun(survivor: str, *hosts: str, naming: str, dead: tuple[str, ...] = ()) -> Survey:
+    """A run on etcd1, etcd2 and so on, in which they are called `hosts`; its proof lies on etcd1."""
+    pin, proof = Pin("r1", "prod", survivor, "", "reset", dead, naming=naming), Proof(30, 0, 0, 1, 9, "3.4.23")
+    return survey(
+        *(
+            node(n, keeps=(Keep("r1", "/k/r1", replace(pin, host=host), proof=proof if n == 1 else None),))
+            for n, host in enumerate(hosts, 1)
+        )
+    )
+
+
+def pins(seen: Survey) -> set[tuple[str, tuple[str, ...]]]:
+    """Survivor and dead, as the nodes tell them here."""
+    return {
+        (keep.pin.survivor, keep.pin.dead) for each in as_called_here(seen).nodes for keep in each.keeps if keep.pin
+    }
+
+
+def test_the_naming_stays_what_earlier_versions_have_written_on_the_nodes() -> None:
+    assert naming_of(survey(node(2), node(1)).fleet) == "36f3b1a90a9c"
+
+
+@pytest.mark.parametrize("second", ["b", "etcd2"])
+def test_the_survivor_is_the_same_host_under_its_new_name(second: str) -> None:
+    assert pins(begun("a", "a", second, naming="other")) == {("etcd1", ())}
+
+
+def test_who_has_the_name_of_a_dead_host_now_is_not_dead() -> None:
+    assert pins(begun("a", "a", "b", naming="other", dead=("etcd2",))) == {("etcd1", ("etcd2 of run r1",))}
+
+
+def test_disks_that_were_exchanged_rename_nobody() -> None:
+    mine = naming_of(survey(node(1), node(2)).fleet)
+    assert pins(begun("etcd2", "etcd2", "etcd1", naming=mine)) == {("etcd2", ())}
+
+
+def test_of_a_run_that_says_no_names_the_survivor_is_who_has_the_proof() -> None:
+    assert pins(begun("a", "", "", naming="")) == {("etcd1", ())}
+
+
+def test_where_that_one_is_called_as_it_was_so_are_the_others() -> None:
+    assert pins(begun("etcd1", "", "", naming="", dead=("etcd2",))) == {("etcd1", ("etcd2",))}

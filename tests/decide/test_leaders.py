@@ -1,0 +1,31 @@
+"""What follows from whom the members name as their leader."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from fleetrecover.decide.leaders import has_just_gone, led_finding, other_quorum
+from fleetrecover.decide.membership import seats_of
+from tests.decide.logs import configuration, log
+from tests.decide.surveys import node, status, survey
+
+
+@pytest.mark.parametrize(("engine", "gone"), [("20.10", True), (None, False)])
+def test_a_leader_has_not_gone_where_nobody_sees_what_runs(engine: str | None, gone: bool) -> None:
+    leader = node(2, log(2, [(2, 20)]), containers=(), cli_version=engine)
+    assert has_just_gone(survey(node(1, status=status(1, healthy=True, leader=2)), leader)) is gone
+
+
+@pytest.mark.parametrize(("voters", "beside"), [((1,), True), ((1, 2, 3), False), ((), False)])
+def test_only_who_is_known_to_be_no_member_tells_of_another_quorum(voters: tuple[int, ...], beside: bool) -> None:
+    """A member may not have heard of the last election yet."""
+    seen = survey(node(1, status=status(1, healthy=True, leader=1)), node(2, status=status(2, leader=3)))
+    assert (other_quorum(seen, seats_of(seen, configuration(voters))) is not None) is beside
+
+
+def test_why_no_read_came_back_is_told_by_the_first_who_says_it() -> None:
+    denied = replace(status(2, leader=1), problem="permission denied")
+    found = led_finding(survey(node(1, status=status(1, leader=1)), node(2, status=denied)), ())
+    assert found is not None and found.message.endswith("no linearizable read came back: permission denied")

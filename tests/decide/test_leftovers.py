@@ -1,0 +1,26 @@
+"""Which containers of ours stand in the way of the run that goes on."""
+
+from __future__ import annotations
+
+import pytest
+
+from fleetrecover.decide.leftovers import leftovers
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
+from tests.decide.surveys import container, node
+
+
+@pytest.mark.parametrize(
+    ("role", "run", "resets", "left"),
+    [
+        (Role.QUARANTINE, "r1", True, True),
+        (Role.QUARANTINE, "r2", True, False),
+        (Role.QUARANTINE, "r2", False, True),
+        (Role.JOINING, "r2", False, False),
+        (Role.JOINING, None, False, False),
+    ],
+)
+def test_left_over_is_what_a_run_has_made_and_this_one_does_not_need(
+    role: Role, run: str | None, resets: bool, left: bool
+) -> None:
+    made = container(labels={ROLE_LABEL: role.value} | ({RUN_LABEL: run} if run else {}))
+    assert leftovers(node(1, containers=(made,)), "r2", resets=resets) == ((made,) if left else ())
