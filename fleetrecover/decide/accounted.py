@@ -29,7 +29,9 @@ def unaccounted(survey: Survey, wish: Wish, known: Sequence[Seat]) -> tuple[str,
         if seat.among(wish.dead):
             continue
         if seat.host is None or not names[seat.host].accessible:
-            away.append(seat.label if first[seat.label] == seat.id else seat.by_id)
+            # a host at hand may have its name, and is not the one that is away
+            clear = first[seat.label] == seat.id and survey.at_hand(seat.label) is None
+            away.append(seat.label if clear else seat.by_id)
     unseen = [node for node in survey.nodes if not node.accessible and node.name not in wish.dead]
     if voters:
         # a host that is switched on, and does not let us in, may serve by itself, whoever the best log says that the voters

@@ -9,14 +9,17 @@ from typing import Any
 import pytest
 
 from fleetrecover.decide.away import Again, away_finding, keeps_others_out, missed, outside, silent_survivor
+from fleetrecover.decide.diagnosis import diagnose
 from fleetrecover.decide.finding import Finding
 from fleetrecover.decide.membership import Seat, seats_of
+from fleetrecover.decide.words import Wish
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import NodeFacts, Problem, Survey
 from tests.decide.logs import configuration, log
 from tests.decide.surveys import node, status, survey
 from tests.decide.test_dead import named
 from tests.decide.test_diagnosis import off
+from tests.fakes.nodes import make_container
 
 FIRST = node(1, log(1, [(2, 20)]))
 CLOSED = replace(off(2), problem=Problem("login", "it does not let op in", "see its keys"))
@@ -233,3 +236,12 @@ def test_a_member_that_has_the_name_of_a_living_one_is_declared_dead_by_its_id()
 def test_what_to_type_if_those_who_are_waited_for_are_gone(silent: list[str], who: str, words: str) -> None:
     told = Again("recover", frozenset()).if_gone(silent)
     assert told == f"; if {who} gone for good and switched off: `fleetrecover recover {words}`"
+
+
+def test_a_new_host_with_a_lost_members_name_is_not_said_to_be_away() -> None:
+    """It has another address and an empty disk: it answers, and nothing that is done there accounts for the member."""
+    old = named(log(1, [(2, 20)], voters=(1, 9)), "etcd2", 9)
+    there = survey(node(1, old), node(2, containers=(make_container(2, 2),)))
+    found = diagnose(there, Wish()).cause
+    assert found is not None and found.message.startswith("member 9 is on no host of the inventory")
+    assert found.advice.endswith("`fleetrecover recover --dead 9`")
