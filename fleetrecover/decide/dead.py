@@ -49,7 +49,7 @@ def _one(survey: Survey, word: str, known: Iterable[Seat]) -> str | None:
     under_way = dict(_meant(survey, over=False))
     if word in under_way:
         return under_way[word]
-    by_name = _named(survey, word)
+    by_name = _named(survey, word) if word else None  # one that has not started has no name
     seat = by_name or next((seat for seat in known if seat.id == _id(word)), None)
     if seat is None or (seat.host is not None and answers(survey.node(seat.host))):
         past = dict(_meant(survey, over=True)).get(word)

@@ -255,3 +255,10 @@ def test_a_log_as_long_as_the_best_other_is_ahead_by_its_term() -> None:
     seen = survey(node(1, log(1, [(2, 20)])), node(2, log(2, [(2, 19), (3, 1)])))
     with pytest.raises(Refused, match="its log ends in term 3, that of etcd1 in term 2"):
         refuse_living_dead(seen, Wish(frozenset({"etcd2"})))
+
+
+def test_an_empty_word_does_not_declare_a_member_without_a_name_dead() -> None:
+    """As `--dead "$HOST"` gives it where the variable is not set."""
+    seen = survey(node(1, named(log(1, [(2, 20)], voters=(1, 9)), "", 9)))
+    with pytest.raises(InputError, match="--dead : there is no such host"):
+        diagnose(seen, Wish(frozenset({""})))
