@@ -12,6 +12,8 @@ from fleetrecover.etcd.log import Log
 from fleetrecover.facts import NodeFacts
 from tests.decide.logs import log
 from tests.decide.surveys import container, node, status, survey
+from tests.decide.test_open_run import keep
+from tests.fakes.nodes import make_container
 
 EQUAL = log(1, [(2, 20)])
 AHEAD = log(1, [(2, 25)])
@@ -97,3 +99,20 @@ def test_data_that_a_run_has_moved_away_is_in_nobodys_way() -> None:
     assert moved()
     assert not moved(status=status(2))
     assert not same_machine._moved_away(host(2, EQUAL))
+
+
+def test_a_peer_url_that_a_clone_claims_too_is_no_reason() -> None:
+    clone = replace(host(2, EQUAL), containers=(make_container(1, 3),))
+    [found] = same_machine.same_machine(survey(host(1, EQUAL), clone))
+    assert "etcd1 has as much as the other, or more" in found.advice
+
+
+def test_another_history_is_not_moved_away_as_a_further_copy() -> None:
+    found = same_machine.same_machine(survey(host(1, EQUAL), host(2, EQUAL), host(3, log(1, [(2, 20)], salt=1))))[0]
+    assert "10.0.0.2" in found.advice and "10.0.0.3" not in found.advice
+
+
+def test_a_copy_that_a_repair_keeps_is_given_another_name_where_it_lies() -> None:
+    kept = replace(host(2, None), log=EQUAL, keeps=(keep("r1", "repair", original=True),))
+    [found] = same_machine.same_machine(survey(host(1, EQUAL), kept))
+    assert "mv /k/r1/original /k/r1/copy" in found.advice

@@ -14,6 +14,7 @@ from fleetrecover.decide.words import Wish
 from fleetrecover.facts import Keep, NodeFacts, Pin
 from tests.decide.logs import log
 from tests.decide.surveys import container, node, status, survey
+from tests.decide.test_diagnosis import off
 from tests.decide.test_regrown import DEAD, adopted, chief
 
 EARLY, LATE = "2026-01-01T10:00:00Z", "2026-01-02T10:00:00Z"
@@ -109,3 +110,15 @@ def test_a_choice_that_a_run_has_made_claims_no_evidence() -> None:
     assert run is not None
     choice = _pinned_choice(run)
     assert (choice.survivor, choice.logs_needed, choice.logs_read, choice.voters) == ("etcd1", 0, 0, 0)
+
+
+def test_an_undo_that_has_begun_opens_a_finished_run_again() -> None:
+    seen = survey(node(1, keeps=(keep("r1", undoing=True),)), node(2, keeps=(keep("r1", finished=True),)))
+    found = find_open_run(seen)
+    assert found is not None and (found.run, found.nodes) == ("r1", ("etcd1",))
+
+
+@pytest.mark.parametrize(("dead", "over"), [({"etcd2"}, False), ({"etcd2", "etcd3"}, True)])
+def test_a_reset_that_has_lost_its_quorum_again_is_over_when_nobody_is_waited_for(dead: set[str], over: bool) -> None:
+    seen = close_stale(survey(chief(), off(2), off(3)), Wish(frozenset(dead)))
+    assert (find_open_run(seen) is None) is over

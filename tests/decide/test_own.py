@@ -7,11 +7,12 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.own import own_container, own_name, standing_container, unclear
+from fleetrecover.decide.own import files_on_host, own_container, own_name, standing_container, unclear
 from fleetrecover.decide.words import Remedy, Verdict, Wish
 from fleetrecover.docker.argv import from_argv
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Keep, NodeFacts, Pin, Role, settle
+from fleetrecover.systemd.unit import UnitSpec
 from tests.decide.logs import log
 from tests.decide.surveys import container, node, survey
 
@@ -140,3 +141,47 @@ def test_a_word_in_the_inventory_makes_it_clear() -> None:
     assert unclear(survey(said).fleet, said) == ()
     assert own_name(survey(said), said) == "green"
     assert unclear(survey(one).fleet, node(1, containers=(container(), *two()))) == ()
+
+
+def test_only_the_inventorys_name_is_taken_for_set_aside_by_hand() -> None:
+    one = called("blue-old")
+    assert own_name(survey(one), one) == "blue-old"
+
+
+def test_a_node_that_has_changed_is_not_called_as_before() -> None:
+    seen = survey(called("blue"))
+    assert [own_name(seen, each) for each in (seen.nodes[0], called("green"))] == ["blue", "green"]
+
+
+@pytest.mark.parametrize(("role", "name"), [(Role.JOINING, "green"), (Role.MEMBER, "green"), (Role.QUARANTINE, "blue")])
+def test_a_host_without_one_keeps_the_name_under_which_a_run_has_brought_it_in(role: Role, name: str) -> None:
+    two = node(2, containers=(container(name="green", labels={RUN_LABEL: RUN, ROLE_LABEL: role.value}),))
+    assert own_name(survey(called("blue"), two), two) == name
+
+
+@pytest.mark.parametrize(
+    ("others", "name"), [({}, "etcd"), ({1: "etcd1", 3: "blue"}, "etcd"), ({1: "etcd1", 3: "etcd3"}, "etcd2")]
+)
+def test_it_is_called_after_its_member_only_where_all_others_are(others: dict[int, str], name: str) -> None:
+    bare = node(2, log(2, [(2, 20)]), containers=())
+    assert own_name(survey(bare, *(called(each, number) for number, each in others.items())), bare) == name
+
+
+def test_a_log_that_does_not_know_the_members_name_is_passed_over() -> None:
+    found = log(1, [(2, 9)])
+    nameless = replace(found, configuration_at_end=replace(found.configuration_at_end, members=()))
+    bare = node(2, log(2, [(2, 20)]), containers=())
+    assert own_name(survey(replace(called("etcd1"), log=nameless), bare, called("etcd3", 3)), bare) == "etcd2"
+
+
+def test_each_host_with_a_members_data_is_called_after_that_member() -> None:
+    both = [node(number, log(2, [(2, 20)]), containers=()) for number in (2, 4)]
+    seen = survey(called("etcd1"), called("etcd3", 3), *both)
+    assert [own_name(seen, each) for each in both] == ["etcd2", "etcd2"]
+
+
+def test_a_file_that_a_service_does_not_name_is_not_its_working_directory() -> None:
+    seen = survey(node(1))
+    service = container(spec=UnitSpec("etcd", ("/usr/bin/etcd",), directory="/srv"))
+    found = files_on_host(seen.fleet, replace(seen.nodes[0].host, runtime="systemd"), service, "c.pem", "/k.pem", "")
+    assert (found.cert, found.key, found.ca) == ("/srv/c.pem", "/k.pem", "")

@@ -7,17 +7,28 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.membership import Seat
-from fleetrecover.decide.placement import Change, Misplaced, can_elect, changes, displaced, misplaced, on_a_detour
+from fleetrecover.decide.membership import Seat, seats_of
+from fleetrecover.decide.placement import (
+    Change,
+    Misplaced,
+    can_elect,
+    changes,
+    detour,
+    displaced,
+    misplaced,
+    on_a_detour,
+)
 from fleetrecover.decide.plan import Plan
 from fleetrecover.decide.verdict import judge
 from fleetrecover.decide.words import Remedy, Verdict, Wish
+from fleetrecover.docker.argv import from_argv
+from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import NodeFacts, Problem, Survey
 from fleetrecover.steps import AddMember, RemoveMember, UpdateMember
 from fleetrecover.verify import whole_fleet
 from tests.decide import surveys
-from tests.decide.logs import log
+from tests.decide.logs import configuration, log
 from tests.decide.test_resume import all_steps, assert_whole, finish, interrupted_everywhere, planned
 from tests.fakes.nodes import FakeFleet, address, make_container, make_log
 
@@ -353,3 +364,56 @@ def test_one_that_is_on_its_detour_already_takes_no_other() -> None:
     aside = tuple(replace(seat, peer_urls=("https://10.0.0.1:02380",)) if seat.id == 1 else seat for seat in found)
     made, blocked = changes(wrong(aside, 1, 2), aside)
     assert [change.seat.id for change in made] == [2, 1] and not blocked
+
+
+@pytest.mark.parametrize("host", ["10.0.0.1", "[fd00::1]", "etcd.example.org"])
+def test_a_detour_leads_to_the_same_host_and_port(host: str) -> None:
+    assert detour(f"https://{host}:2380") == f"https://{host}:02380"
+
+
+def test_one_that_was_left_on_a_detour_to_its_own_host_is_still_to_be_set_right() -> None:
+    seat = replace(seats(1)[0], peer_urls=(detour(url(1)),))
+    [found] = misplaced(FakeFleet.broken(1).survey(), [seat])
+    assert (found.host, found.named, found.wanted) == ("n1", (address(1),), (url(1),))
+
+
+def test_a_stopped_member_at_localhost_is_where_its_command_says() -> None:
+    local = "http://localhost:2380"
+    config = EtcdConfig.of(from_argv(["docker", "run", "etcd", "etcd", f"--initial-advertise-peer-urls={local}"]))
+    one = surveys.node(1, log(1, [(2, 20)], voters=(1,)), containers=(surveys.container("exited", config=config),))
+    assert misplaced(surveys.survey(one), [Seat(1, "default", (local,), False, "etcd1")]) == ()
+
+
+@pytest.mark.parametrize(("engine", "nowhere"), [("20.10", [1]), (None, [])])
+def test_an_empty_directory_proves_nothing_where_the_engine_is_mute(engine: str | None, nowhere: list[int]) -> None:
+    """Its container may have the data elsewhere."""
+    seen = surveys.survey(surveys.node(1, status=surveys.status(2, healthy=True)), surveys.node(2, cli_version=engine))
+    one, two = seats(1, 2)
+    assert [seat.id for seat in displaced(seen, [replace(one, host=None), replace(two, host="etcd1")])] == nowhere
+
+
+def test_a_member_is_not_in_its_own_way() -> None:
+    found = (replace(seats(1)[0], peer_urls=(url(1), url(9))),)
+    assert changes(wrong(found, 1), found) == ((Change(found[0], "n1", (url(1),)),), ())
+
+
+def test_who_waits_for_one_that_is_blocked_is_blocked_too() -> None:
+    found = seats(1, 2, 3, urls={1: 9, 2: 1, 3: 2})
+    _, blocked = changes(wrong(found, 1, 2), found)
+    assert {(one.seat.id, other.id) for one, other in blocked} == {(1, 2), (2, 3)}
+
+
+@pytest.mark.parametrize(
+    ("first", "third"),
+    [
+        (log(2, [(2, 25)]), log(3, [(2, 20)])),
+        (
+            log(1, [(2, 20)], voters=(2,), voters_at_end=(1, 2, 3)),
+            log(3, [(2, 20)], voters=(2,), voters_at_end=(1, 2, 3)),
+        ),
+    ],
+    ids=["the longest log is on the wrong host", "both are at home, and neither knows the other as decided"],
+)
+def test_two_of_three_that_hear_each_other_elect(first: Log, third: Log) -> None:
+    seen = surveys.survey(surveys.node(1, first), surveys.node(2), surveys.node(3, third))
+    assert can_elect(seen, seats_of(seen, configuration((1, 2, 3))), ["etcd1", "etcd3"])

@@ -11,7 +11,7 @@ from fleetrecover.decide.diagnosis import diagnose
 from fleetrecover.decide.plan import Plan, check_plan, make_plan
 from fleetrecover.decide.words import Remedy, Wish
 from fleetrecover.errors import FleetRecoverError, Refused
-from fleetrecover.steps import AddMember, CopyData, Join, Quarantine, Stage, StartOriginal, Step
+from fleetrecover.steps import AddMember, CopyData, Join, OpenRun, Quarantine, Stage, StartOriginal, Step
 from tests.decide.surveys import node, survey
 from tests.decide.test_diagnosis import off
 from tests.decide.test_places import plan_of
@@ -77,3 +77,12 @@ def test_where_nothing_is_safe_there_is_no_plan() -> None:
     with pytest.raises(Refused) as told:
         make_plan(there, found, Wish(), run="r1", started="2026-01-01T00:00:00Z")
     assert told.value.message == found.why
+
+
+def test_only_the_survivors_start_must_come_before_an_add() -> None:
+    check_plan(FLEET.survey().fleet, of(one(AddMember), one(StartOriginal, "n2")))
+    check_plan(FLEET.survey().fleet, of(one(OpenRun, "n1"), one(AddMember)))
+
+
+def test_a_resumed_plan_may_copy_what_was_moved_aside_before() -> None:
+    check_plan(FLEET.survey().fleet, of(one(CopyData), resumed=True))

@@ -8,13 +8,16 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
+from fleetrecover.decide.diagnosis import diagnose
 from fleetrecover.decide.membership import Seat
+from fleetrecover.decide.plan import make_plan
 from fleetrecover.decide.words import Wish
 from fleetrecover.docker.spec import container_spec
+from fleetrecover.errors import Unsupported
 from fleetrecover.facts import Container, Keep, NodeFacts, Pin, Proof, Survey
 from tests.decide.surveys import database, status
 from tests.decide.test_plan import PATHS, changed, degraded, made, maker
-from tests.decide.test_repairing import made_by, own
+from tests.decide.test_repairing import ILL, OFF, made_by, own, whole
 from tests.decide.test_resume import NEXT, RUN
 from tests.fakes.nodes import CLUSTER, DATA, FakeFleet, make_log
 
@@ -348,3 +351,76 @@ def test_what_another_run_had_joined_is_started_as_the_nodes_own() -> None:
         "RemoveLeftover",
         "StartOriginal",
     ]
+
+
+# --- the plan as a whole ---
+
+
+def test_nothing_is_planned_where_an_etcd_cannot_be_kept_from_starting() -> None:
+    seen = changed(BROKEN, "n3", host=replace(BROKEN.node("n3").host, runtime="systemd"), cli_version="208")
+    with pytest.raises(Unsupported, match=r"n3: systemd 208 knows no .*; nothing was changed"):
+        make_plan(seen, diagnose(BROKEN, Wish()), Wish(), run=RUN, started="")
+
+
+@pytest.mark.parametrize(
+    ("kind", "offered", "run"), [("reset", NEXT, RUN), ("repair", NEXT, NEXT), ("repair", RUN, RUN)]
+)
+def test_a_reset_goes_on_with_the_open_run_unless_that_is_an_earlier_repair(kind: str, offered: str, run: str) -> None:
+    plan = made(changed(BROKEN, "n1", keeps=(Keep(RUN, PATHS.root, replace(PIN, kind=kind)),)), run=offered)
+    assert (plan.run, plan.resumed) == (run, run == RUN)
+
+
+def test_until_data_is_moved_the_best_log_survives_whoever_was_chosen_before() -> None:
+    assert made(changed(BROKEN, "n1", keeps=(Keep(RUN, PATHS.root, replace(PIN, survivor="n2")),))).survivor == "n1"
+
+
+def test_a_reset_that_is_only_to_be_finished_still_names_its_survivor() -> None:
+    seen = changed(whole(), "n1", keeps=(Keep(NEXT, f"/k/{NEXT}", replace(PIN, run=NEXT), containers=True),))
+    assert made(seen).survivor == "n1"
+
+
+def test_a_run_is_closed_only_where_it_was_opened() -> None:
+    closing = made(changed(whole(), "n3", **ILL, containers=(own(),)), run=NEXT).closing
+    assert closing is not None and [step.node for step in closing.steps] == ["n3"]
+
+
+@pytest.mark.parametrize(("facts", "dead"), [(OFF, set()), ({}, {"n3"})], ids=["away", "declared dead, and back"])
+def test_a_start_promises_no_repair_of_who_is_left_out(facts: dict[str, Any], dead: set[str]) -> None:
+    seen = FakeFleet.broken(3, wiped=1).survey()
+    making = replace(maker(seen), survey=changed(seen, "n3", **facts), wish=Wish(frozenset(dead)))
+    assert making.plan().notes == ()
+
+
+@pytest.mark.parametrize(("hosts", "said"), [(["n5"], "Stop n5 first: it"), (["n4", "n5"], "Stop n4, n5 first: they")])
+def test_a_start_says_who_is_stopped_first(hosts: list[str], said: str) -> None:
+    seen = FakeFleet.broken(5, wiped=2).survey()
+    for name in hosts:
+        seen = changed(seen, name, containers=(replace(seen.node(name).containers[0], state="running"),))
+    assert made(seen).stages[0].title == f"{said} could vote without the data"
+
+
+def test_only_the_survivor_needs_space_for_a_copy() -> None:
+    data = BROKEN.node("n3").data
+    assert data is not None
+    seen = changed(BROKEN, "n3", data=replace(data, size=2 * data.free))
+    assert made(seen).joins == ("n2", "n3")
+
+
+def test_a_voter_that_the_survivor_waits_for_comes_in_before_anybody_is_added() -> None:
+    keep = Keep(RUN, PATHS.root, PIN, containers=True, original=True, proof=Proof(20, 1, -1, 1, CLUSTER, "3.3.25"))
+    found = make_log(1, 3, 9)
+    grown = replace(found.configuration, voters=frozenset({1, 3}))
+    seen = changed(BROKEN, "n1", keeps=(keep,), log=replace(found, configuration=grown, configuration_at_end=grown))
+    assert made(seen).joins == ("n3", "n2")
+
+
+def test_without_learners_the_own_containers_take_over_at_the_end() -> None:
+    last = made(FakeFleet.broken(3, wiped=2, version="3.3.25").survey()).stages[-1]
+    assert [(type(step), step.node) for step in last.steps] == [(s.StartOriginal, "n2"), (s.StartOriginal, "n3")]
+
+
+def test_a_survivor_on_anothers_host_gets_the_url_that_the_reset_has_freed() -> None:
+    place = made(changed(BROKEN, "n1", log=make_log(2, 3, 9)), Wish(frozenset({"etcd-n1"}))).stage("place")
+    assert place is not None
+    [step] = place.steps
+    assert isinstance(step, s.UpdateMember) and step.peer_urls == ("https://10.0.0.1:2380",)

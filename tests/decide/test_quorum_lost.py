@@ -18,6 +18,7 @@ from tests.decide.logs import log
 from tests.decide.surveys import container, database, node, survey
 from tests.decide.test_chosen import SOUND
 from tests.decide.test_open_run import keep
+from tests.fakes.nodes import make_container
 
 DOWN = (container("exited"),)
 
@@ -135,3 +136,18 @@ class TestHistories:
         assert told is not None and not told.endswith("(none)")
         for pair in ((less, replace(more, log=None)), (replace(less, log=None), more)):
             assert self.told(*pair, replace(self.empty, host=node(3).host, containers=DOWN)) is None
+
+
+def test_members_that_cannot_be_asked_may_serve_at_addresses_that_nobody_knows() -> None:
+    """Their peer URLs may be those of other network cards."""
+    mute = Problem("command", "endpoint-status: context deadline exceeded")
+    nodes = [
+        node(n + 3, log(n, [(2, 20)]), containers=(make_container(n + 3, 3),), status_problem=mute) for n in (1, 2, 3)
+    ]
+    found = diagnose(survey(*nodes), Wish())
+    assert found.remedy is Remedy.BLOCKED and "could not be asked" in found.why
+
+
+def test_one_that_a_repair_has_given_new_data_survives_on_that() -> None:
+    first = replace(stopped(1), keeps=(keep("r1", "repair", original=True),))
+    assert diagnose(survey(first, node(2, containers=DOWN), node(3, containers=DOWN)), Wish()).remedy is Remedy.RESET

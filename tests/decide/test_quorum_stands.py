@@ -82,3 +82,9 @@ def test_each_verdict_has_its_exit_code() -> None:
 def test_two_words_for_one_host_are_typed_again_as_one() -> None:
     said = frozenset({("etcd-node3", "etcd3"), ("third", "etcd3")})
     assert diagnosis._options(Wish(frozenset({"etcd3"}), spelt=said)) == " --dead etcd-node3"
+
+
+def test_a_host_that_was_declared_dead_is_not_missed_as_a_member() -> None:
+    seen = survey(serves(1, 1), node(2, containers=()))
+    for dead in (frozenset[str](), frozenset({"etcd2"})):
+        assert any(each.code == "host-not-member" for each in diagnose(seen, Wish(dead)).findings) is not bool(dead)

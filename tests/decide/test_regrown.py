@@ -233,3 +233,13 @@ AWAY = replace(node(1), reachable=False, cli_version=None)
 )
 def test_what_is_to_be_done_without_the_survivor(seen: Survey, dead: frozenset[str], method: str, told: str) -> None:
     assert re.search(told, without_survivor(seen, dead, replace(RESEEDS, method=method)))
+
+
+def test_a_survivor_whose_disk_came_back_after_the_run_began_is_not_its_own_heir() -> None:
+    """Its term is that of an earlier reseed."""
+    assert not replaced(survey(adopted(1, original=False, no_data=True), node(2)), RESEEDS)
+
+
+def test_a_survivor_that_has_lost_what_an_undo_put_back_is_not_waited_for() -> None:
+    seen = survey(node(1, keeps=(keep(undone=True),)), ready())
+    assert without_survivor(seen, frozenset(), RESEEDS).startswith("its data lies ready beside that of etcd3")

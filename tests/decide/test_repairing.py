@@ -19,7 +19,7 @@ from tests.decide.logs import log
 from tests.decide.surveys import database
 from tests.decide.test_plan import changed, degraded, made
 from tests.decide.test_resume import NEXT, RUN
-from tests.fakes.nodes import CLUSTER, address, make_log
+from tests.fakes.nodes import CLUSTER, Unit, address, make_log
 
 
 @cache
@@ -408,3 +408,26 @@ def test_nobody_is_added_while_a_voter_is_on_no_host_that_answers() -> None:
     seen = changed(elsewhere, "n4", **BARE, containers=(stopped,))
     assert made(changed(seen, "n5", **OFF), run=NEXT).joins == ()
     assert "n4" in made(changed(seen, "n5", **BARE, containers=()), run=NEXT).joins
+
+
+def test_the_units_of_those_that_serve_are_left_alone() -> None:
+    seen = changed(whole(), "n3", **ILL, containers=(own(),))
+    seen = replace(seen, nodes=tuple(replace(n, starters=(Unit(remakes=False).starter,)) for n in seen.nodes))
+    assert [step.node for step in made(seen, run=NEXT).steps if isinstance(step, s.HoldUnit)] == ["n3"]
+
+
+def test_a_dead_host_is_not_taken_for_that_of_a_member_outside_the_inventory() -> None:
+    seen = changed(changed(whole(5), "n3", **BARE, containers=(own(),)), "n4", **OFF)
+    seen = replace(seen, nodes=seen.nodes[:4], fleet=replace(seen.fleet, hosts=seen.fleet.hosts[:4]))
+    assert made(seen, Wish(frozenset({"n4"})), NEXT).joins == ("n3",)
+
+
+def test_a_rebuilt_one_that_is_down_is_started_and_does_not_join() -> None:
+    both = (replace(ASIDE, forced=True), made_by(NEXT, "member", "exited"))
+    plan = made(changed(whole(), "n3", **ILL, **its(), containers=both), run=NEXT)
+    assert plan.joins == () and [type(step) for step in plan.steps] == [s.StartRebuilt, s.RestorePolicy]
+
+
+def test_a_joiner_that_joins_again_gets_its_restart_policy_again() -> None:
+    seen = changed(whole(), "n3", **ILL, **its(), containers=(ours("exited", restart_policy="always"),))
+    assert told(seen)[-3:] == ["Join n3", "Reopen n3", "RestorePolicy n3 always"]

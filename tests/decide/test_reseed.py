@@ -58,6 +58,7 @@ from fleetrecover.steps import (
     stage,
 )
 from fleetrecover.steps.words import limit_of, name_of
+from tests.decide import test_plan
 from tests.decide.surveys import status
 from tests.fakes.nodes import FakeFleet, make_container, make_log, voters_only
 
@@ -654,3 +655,39 @@ def test_a_log_like_the_survivors_is_told_apart_from_a_shorter_one() -> None:
     assert told == {"n2": "equal-log", "n3": "shorter-log"}
     goes_on = excluded(same, diagnose(same, wish), replace(plan, resumed=True))
     assert {each.code for each in goes_on} == {"run-has-chosen"}
+
+
+def test_one_image_is_one_version_whatever_its_tags_say() -> None:
+    assert isinstance(reseeding(container(fleet(3, 2), "n2", image="etcd:latest"), ALL, "n1"), Reseeding)
+
+
+def test_how_long_each_way_takes_is_told_only_while_there_is_a_choice() -> None:
+    def compared(survey: Survey) -> bool:
+        return any("--method reseed does both" in note for note in test_plan.made(survey).notes)
+
+    large = database(fleet(3, 2), size=2 * 10**9)
+    for node in large.nodes:
+        large = data(large, node.name, free=10**11)
+    moved = Keep("r1", "/k/r1", Pin("r1", "fake", "n1", "2026-01-01T00:00:00Z", "reset"), original=True)
+    assert compared(large)
+    assert not compared(changed(large, "n1", keeps=(moved,)))
+    assert not compared(container(large, "n2", image="etcd:latest", image_id="sha256:other")), "it cannot be reseeded"
+
+
+@pytest.mark.parametrize(("hosts", "who"), [(3, []), (4, ["n4 is"]), (5, ["n4, n5 are"])])
+def test_hosts_that_were_no_members_are_announced(hosts: int, who: list[str]) -> None:
+    survey = fleet(hosts, hosts - 1)
+    plan = test_plan.made(replace(survey, nodes=(*fleet(3, 2).nodes, *survey.nodes[3:])), ALL)
+    assert [note for note in plan.notes if "as new" in note] == [
+        f"when quorum stands, {each} brought in as new" for each in who
+    ]
+
+
+def test_no_plan_gives_data_again_to_one_of_the_quorum_that_serves() -> None:
+    survey = fleet(5, 3)
+    plan = test_plan.made(survey, replace(ALL, writable_first=True))
+    follow = plan.stage("follow")
+    assert follow is not None
+    twice = [replace(step, node="n3") for step in follow.lanes[0]]
+    with pytest.raises(FleetRecoverError, match="n3 would follow with other data"):
+        check_plan(survey.fleet, replace(plan, stages=tuple(replaced(plan, "follow", twice))))

@@ -143,3 +143,12 @@ def test_what_serves_is_as_far_as_its_best_member_and_has_the_voters_that_it_lis
     both = survey(replace(first, members=None), second)
     [data] = kept("r0", ONE, OLD, 61, 0).kept or ()
     assert beyond_served(both, data) == (1, 0)
+
+
+def test_restores_are_followed_back_in_whatever_order_they_are_found() -> None:
+    seen = serving(SECOND, 2100, kept("r2", TWO, FIRST, 1074, 34), kept("r1", ONE, OLD, 57, 67))
+    assert ahead_of_serving(seen, "r1").revisions == 7
+
+
+def test_data_on_which_nothing_was_written_is_beyond_nothing() -> None:
+    assert beyond_served(serving(FIRST, 1090), KeptData("/d/r1/original", 1, cluster_id=77, written=0)) == (0, 0)

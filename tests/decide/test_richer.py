@@ -464,3 +464,20 @@ def test_what_an_earlier_run_left_and_this_one_removes_is_written_down() -> None
     plan = make_plan(seen, diagnose(seen, wish), wish, run=NEXT, started="2026-01-02T00:00:00Z")
     opened = next(step for step in plan.steps if isinstance(step, OpenRun) and step.node == "n3")
     assert "joined" in opened.containers
+
+
+@pytest.mark.parametrize(
+    ("second", "third"),
+    [
+        (node(2, log(2, [(2, 40)])), node(3, db=database(1, applied=30))),
+        (node(2, db=database(9, applied=30)), node(3, log(3, [(1, 1)]), db=database(9, applied=30))),
+    ],
+    ids=["a database of users and roles alone before none", "of equal databases the one with any log"],
+)
+def test_of_two_richer_disks_the_one_with_more_to_restore_from_is_named(second: NodeFacts, third: NodeFacts) -> None:
+    first = log(1, [(2, 20)])
+    choice = choose_survivor([candidate(first)], {})
+    assert isinstance(choice, Choice)
+    choice = replace(choice, beyond=("etcd2",) if second.log else ())
+    found = beyond_choice(survey(node(1, first), second, third), Wish(), choice)
+    assert found is not None and found.node == "etcd3"

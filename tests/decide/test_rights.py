@@ -17,11 +17,11 @@ from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.commands.probes import parse_listing
 from fleetrecover.decide.certificates import read_certificate
 from fleetrecover.decide.finding import Severity
-from fleetrecover.decide.rights import lacking, refuse_without_rights, what_to_add
+from fleetrecover.decide.rights import engine_advice, lacking, refuse_without_rights, what_to_add
 from fleetrecover.decide.surroundings import surroundings
 from fleetrecover.decide.verdict import Expectation, judge
 from fleetrecover.errors import Refused
-from fleetrecover.facts import DataDir, NodeFacts, Problem
+from fleetrecover.facts import DataDir, NodeFacts, Problem, Starter, StarterKind
 from fleetrecover.model import Fleet, Host, Result
 from fleetrecover.report.console import print_survey
 from fleetrecover.snapshots.listing import list_snapshots
@@ -182,3 +182,14 @@ def test_the_survey_says_that_data_may_not_be_read_and_what_to_add() -> None:
     out = Console(record=True, width=200)
     print_survey(out, survey(node(1)))
     assert "NOPASSWD" not in out.export_text()
+
+
+def test_a_login_that_is_not_known_is_not_blamed() -> None:
+    assert lacking(replace(data(forbidden="/var/lib/etcd"), who="")) == ""
+
+
+@pytest.mark.parametrize("active", [True, False])
+def test_only_a_unit_that_runs_explains_a_mute_engine(active: bool) -> None:
+    unit = Starter(StarterKind.UNIT, "etcd.service", "/usr/bin/etcd", active=active)
+    one = node(1, cli_version=None, containers=(), starters=(unit,))
+    assert ("no container but the unit etcd.service" in engine_advice(survey(one), one)) is active

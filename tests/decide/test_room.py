@@ -236,3 +236,8 @@ def test_a_work_directory_takes_the_data_and_leaves_a_segment_to_be_free(
     assert (step.work, step.need) == (work.real, SIZE)
     begun = site.keep_elsewhere(there, its(elsewhere=f"/other/{RUN}/original"), site.paths(there), "/var/lib/etcd")
     assert begun.work == "/other", "the run has chosen its place"
+
+
+def test_an_empty_wal_directory_takes_no_space() -> None:
+    one = disk(SIZE + M, wal="/w", wal_shared=True)
+    assert room(one).need(one) == (SIZE, False)

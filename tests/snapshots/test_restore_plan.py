@@ -14,13 +14,19 @@ from fleetrecover.decide import restore as r
 from fleetrecover.decide.diagnosis import diagnose
 from fleetrecover.decide.open_run import find_open_run
 from fleetrecover.decide.words import Wish
-from fleetrecover.errors import FleetRecoverError, Refused, Undetermined
+from fleetrecover.docker.argv import from_argv
+from fleetrecover.docker.spec import container_spec
+from fleetrecover.errors import FleetRecoverError, Refused, Undetermined, Unsupported
+from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import EtcdStatus, Keep, Pin, Problem, Survey
 from fleetrecover.runtime.containers import Containers
 from tests.decide import surveys
 from tests.decide.logs import log
-from tests.fakes.nodes import FakeFleet
+from tests.decide.test_plan import changed as otherwise
+from tests.decide.test_repairing import made_by
+from tests.decide.test_reseed import container, data
+from tests.fakes.nodes import FakeFleet, Unit
 
 CHOSEN = r.Chosen("snap", "a" * 64, "b" * 64, 1 << 20, 77)
 OLD, NEW = Tool("etcdctl", False), Tool("etcdutl", True)
@@ -351,3 +357,117 @@ def test_a_restart_policy_stays_what_it_was(policy: str) -> None:
         node.container = replace(node.container, restart_policy=policy)
     plan = make(fleet.survey())
     assert {step.restart_policy for step in plan.steps if isinstance(step, s.StartOriginal)} == {policy}
+
+
+THREE = FakeFleet.broken(3).survey()
+OPEN = with_keep(THREE, r.KIND, original=True)
+HALF = {"n1": state("original", "adopted"), "n2": state("restored")}
+"""It has begun on two hosts, and the first has its new data in place."""
+
+
+def test_nothing_is_stopped_or_started_on_a_host_that_is_away() -> None:
+    plan = make(otherwise(OPEN, "n3", cli_version=None), states=HALF, neighbours={"n3": ("kube-apiserver",)})
+    assert kinds(plan, "n3") == []
+
+
+@pytest.mark.parametrize("serves", [True, False])
+def test_the_unit_of_one_that_runs_already_is_spared_only_when_it_serves(serves: bool) -> None:
+    running = container(OPEN, "n1", state="running")
+    survey = otherwise(running, "n1", starters=(Unit(remakes=False).starter,), status=surveys.status(1, healthy=serves))
+    assert ("HoldUnit" in kinds(make(survey, states=HALF), "n1")) is not serves
+
+
+@pytest.mark.parametrize("name", ["n2", "n3"], ids=["restored on", "only stopped"])
+def test_a_record_of_the_run_that_is_missing_is_written_again(name: str) -> None:
+    plan = make(otherwise(OPEN, name, keeps=(Keep("r0", "/x", None, containers=True),)), states=HALF)
+    assert [step.node for step in plan.steps if isinstance(step, s.OpenRun)] == [name]
+
+
+@pytest.mark.parametrize("environment", [(), ("ETCD_UNSUPPORTED_ARCH=arm64",)])
+def test_the_trial_is_allowed_the_architecture_that_the_member_is(environment: tuple[str, ...]) -> None:
+    argv = container_spec(THREE.nodes[0].containers[0].spec).argv
+    spec = from_argv(["docker", "run", *(f"--env={each}" for each in environment), "etcd", *argv])
+    [trial] = [step for step in make(container(THREE, "n1", spec=spec)).steps if isinstance(step, s.TrialBoot)]
+    assert trial.environment == environment
+
+
+@pytest.mark.parametrize(("exists", "owner"), [(True, "52:52"), (False, "")])
+def test_new_data_has_the_owner_of_a_directory_that_is_there(exists: bool, owner: str) -> None:
+    plan = make(data(FakeFleet.broken(1, wiped=1).survey(), "n1", exists=exists, owner="52:52"))
+    assert [step.owner for step in plan.steps if isinstance(step, s.RestoreData)] == [owner]
+
+
+def test_one_that_was_declared_dead_is_stopped_though_it_has_the_new_data() -> None:
+    note = next(step.note for step in make(THREE).steps if isinstance(step, s.NoteRestore))
+    states = {node.name: state("original", "adopted", note=note) for node in OPEN.nodes}
+    assert kinds(make(OPEN, states=states, dead=("n3",)), "n3") == ["Fence"]
+
+
+def test_what_is_discarded_again_gets_the_next_number() -> None:
+    survey = otherwise(OPEN, "n2", keeps=(replace(OPEN.node("n2").keeps[0], discarded=("discarded-1",)),))
+    plan = make(survey, states=HALF | {"n2": state("original", "restored")})
+    assert [step.part for step in plan.steps if isinstance(step, s.KeepData)] == ["discarded-2"]
+
+
+def test_the_own_container_replaces_only_what_a_run_has_made() -> None:
+    aside = replace(OPEN.nodes[0].containers[0], name="etcd.fleetrecover-r0")
+    plan = make(otherwise(OPEN, "n1", containers=(aside, made_by("r0", "member", "running"))), states=HALF)
+    assert {step.node: step.replaces for step in plan.steps if isinstance(step, s.StartOriginal)} == {
+        "n1": "etcd",
+        "n2": None,
+    }
+
+
+def test_no_new_container_carries_the_force_flag() -> None:
+    plan = make(otherwise(THREE, "n3", containers=()))
+    [new] = [step for step in plan.steps if isinstance(step, s.StartNew)]
+    forced = replace(new, spec=from_argv(["docker", "run", "etcd", "etcd", "--force-new-cluster"]))
+    with pytest.raises(FleetRecoverError, match="force-new-cluster"):
+        r.check_restore(THREE.fleet, replace(plan, stages=(s.Stage("start", "", ((forced,),)),)))
+
+
+def test_other_steps_are_not_what_was_agreed_to() -> None:
+    more = make(THREE, neighbours={"n2": ("kube-apiserver",)})
+    assert r.fingerprint(THREE, make(THREE)) == r.fingerprint(THREE, make(THREE)) != r.fingerprint(THREE, more)
+
+
+def test_without_a_host_to_restore_on_it_is_told_why() -> None:
+    with pytest.raises(Refused, match="there is no node left to restore on"):
+        make(THREE, dead=("n1", "n2", "n3"))
+    with pytest.raises(Refused, match="run r0 restores on a, b, and none of them can be reached"):
+        make(OPEN, states={"n1": state("original", note={**(state().note or {}), "hosts": ["a", "b"]})})
+
+
+def test_an_etcd_whose_settings_are_hidden_is_not_restored_by_guess() -> None:
+    config = replace(EtcdConfig.of(container_spec(THREE.nodes[1].containers[0].spec)), opaque="a script starts it")
+    with pytest.raises(Unsupported, match="n2: container etcd: a script starts it"):
+        make(container(THREE, "n2", config=config, spec_problem="a script starts it"))
+
+
+def test_a_container_that_cannot_be_reproduced_is_passed_over_as_a_model() -> None:
+    survey = otherwise(container(THREE, "n1", spec=None, config=None), "n3", containers=())
+    assert "StartNew" in kinds(make(survey, dead=("n1",)), "n3")
+
+
+def test_members_that_a_note_does_not_list_are_taken_from_the_hosts() -> None:
+    begun = state(note={**(state().note or {}), "cluster": None})
+    step, _ = [step for step in make(OPEN, states={"n1": begun, "n2": begun}).steps if isinstance(step, s.RestoreData)]
+    assert [name for name, _ in step.identity.cluster] == ["etcd-n1", "etcd-n2"]
+
+
+def test_a_learner_of_the_snapshot_is_not_noted_as_a_voter() -> None:
+    plan = make(THREE, chosen=replace(CHOSEN, members=(Member(1), Member(2), Member(3, learner=True))))
+    noted = next(step.pin.restored for step in plan.steps if isinstance(step, s.OpenRun))
+    assert noted is not None and noted.voters == (1, 2)
+
+
+def test_a_raised_revision_is_told_and_none_is_raised_half_way() -> None:
+    tools = dict.fromkeys(("n1", "n2", "n3"), NEW)
+    assert any(note.startswith(f"the revision is raised by {r.BUMP} ") for note in make(THREE, tools=tools).notes)
+    assert make(OPEN, states=HALF, tools=tools).bump == 0
+
+
+def test_a_snapshot_is_known_by_a_member_that_only_a_database_names() -> None:
+    members = (Member(0x77, "x", ("https://192.0.2.1:2380",)),)
+    survey = surveys.survey(surveys.node(1, db=replace(surveys.database(9), members=members)))
+    assert not r.is_of_another(survey, situation(survey, chosen=replace(CHOSEN, members=members)))

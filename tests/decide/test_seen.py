@@ -1,0 +1,25 @@
+"""Which revision a recovery must not end behind, and which was given up with open eyes."""
+
+from __future__ import annotations
+
+import pytest
+
+from fleetrecover.decide.diagnosis import diagnose
+from fleetrecover.decide.open_run import find_open_run
+from fleetrecover.decide.seen import Seen, best_seen, given_up
+from fleetrecover.decide.words import Wish
+from tests.decide.logs import log
+from tests.decide.surveys import database, node, survey
+from tests.decide.test_open_run import keep
+
+
+@pytest.mark.parametrize(("kind", "hosts"), [("reset", {"etcd2"}), ("repair", set())])
+def test_only_a_reset_gives_up_what_it_sets_aside(kind: str, hosts: set[str]) -> None:
+    seen = survey(node(1), node(2, keeps=(keep("r1", kind, original=True),)))
+    assert given_up(seen, find_open_run(seen)) == hosts
+
+
+def test_before_a_run_has_moved_data_a_poorer_survivor_is_the_operators_word() -> None:
+    poorer = node(1, log(1, [(2, 20)]), db=database(10), keeps=(keep("r1"),))
+    seen = survey(poorer, node(2, log(2, [(2, 25)]), db=database(15)), node(3))
+    assert best_seen(seen, diagnose(seen, Wish(survivor="etcd1"))) == Seen(10, "etcd1")
