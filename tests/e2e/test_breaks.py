@@ -152,7 +152,6 @@ def test_7_a_stale_copy_on_one_and_another_wiped(fleet: Fleet) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.slow
 def test_8_two_emptied_and_a_forced_container_made_by_hand(fleet: Fleet) -> None:
     """Its start cuts off what was not known to be decided, which then is in one database only: who joins would lack it."""
     lab, tool = fleet()

@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable
 from multiprocessing import Pool
 
+from fleetrecover.start import collect_seldom
 from tests.worlds.hosts import Host
 from tests.worlds.judge import Count, judge_world
 from tests.worlds.known import is_known, stale, unknown
@@ -55,7 +56,7 @@ def many(first: int, worlds: int, jobs: int, some: Callable[[range], Count] = so
         for batch in batches:
             count.merge(some(batch))
         return count
-    with Pool(jobs) as pool:
+    with Pool(jobs, collect_seldom) as pool:
         for part in pool.imap_unordered(some, batches):
             count.merge(part)
     return count
