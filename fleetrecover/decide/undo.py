@@ -27,7 +27,7 @@ from fleetrecover.decide.taken_back import Change, Starting, change_by, moves, w
 from fleetrecover.decide.units import RELEASE, Units, made_by_unit, units_of
 from fleetrecover.decide.words import Remedy
 from fleetrecover.errors import Refused, Undetermined
-from fleetrecover.facts import RESEED, RESTORE, Container, Keep, NodeFacts, Survey
+from fleetrecover.facts import RESEED, RESTORE, Container, Keep, NodeFacts, Survey, set_aside_by
 from fleetrecover.frozen import frozen
 from fleetrecover.runtime import remakes
 from fleetrecover.steps import (
@@ -433,7 +433,7 @@ def _ends_units(node: NodeFacts, run: str, starting: Starting) -> bool:
     """Whether the node's units are stopped: data is moved, or what runs there is not to, and they would start it again."""
     keep, held = node.keep(run), _held_back(node, run, starting)
     assert keep is not None
-    left = any(c.running and keep.names.get(c.id, c.name) in held for c in node.containers)
+    left = any(c.running and keep.names.get(c.id, c.given_name) in held for c in node.containers)
     return moves(node, keep) or left
 
 
@@ -498,21 +498,33 @@ def _stop(survey: Survey, node: NodeFacts, run: str, starting: Starting) -> list
     return steps
 
 
-def _made_meanwhile(node: NodeFacts, keep: Keep) -> list[Container]:
-    """What somebody has made while the run was under way, and that stands where its own containers go, or runs on the data.
+def _newcomers(node: NodeFacts, keep: Keep) -> list[Container]:
+    """What somebody else has made since the run began, and that stays when it is stopped.
 
     What a unit makes anew at each start is none: it stands for the one that the run has seen, and ends with its unit.
     """
-    names = set(keep.names.values())
     return [
         c
         for c in node.containers
-        if c.id not in keep.names
-        and c.made_by is None
-        and not c.vanishes
-        and not made_by_unit(node, c)
-        and (c.name in names or (c.armed and moves(node, keep)))
+        if c.id not in keep.names and c.made_by is None and not c.vanishes and not made_by_unit(node, c)
     ]
+
+
+def _made_meanwhile(node: NodeFacts, keep: Keep) -> list[Container]:
+    """The newcomers that stand where the node's own containers go, or run on the data."""
+    return [c for c in _newcomers(node, keep) if c.name in keep.names.values() or (c.armed and moves(node, keep))]
+
+
+def _stand_ins(node: NodeFacts, keep: Keep) -> dict[str, Container]:
+    """What was made anew in the place of a container that is gone, by the id of that one: it is the node's own now.
+
+    It has the name; or else it is the youngest that had it until this run, or its undo, set it aside, and that resets nothing.
+    """
+    new = sorted(_newcomers(node, keep), key=lambda c: c.created)
+    named = {c.given_name: c for c in new if set_aside_by(c.name) == keep.run and not c.forced}
+    named |= {c.name: c for c in new}
+    there, was = {c.id for c in node.containers}, {name: cid for cid, name in keep.names.items()}
+    return {cid: named[name] for name, cid in was.items() if cid not in there and name in named}
 
 
 def started(survey: Survey, node: NodeFacts, keep: Keep, container: Container) -> bool:
@@ -564,15 +576,12 @@ def _put_back(survey: Survey, node: NodeFacts, run: str, starting: Starting) -> 
         if moved or not _back(node, c, policy, runs=c.running if name in by_unit else ran):
             wait = ran and node.name == starting.first
             steps.append(PutContainerBack(node.name, paths, data, c.id, name, policy, ran, wait))
-    # one that was made anew since, in the place of the one that is gone, is the node's own now
-    there, was = {c.id for c in node.containers}, {name: cid for cid, name in keep.names.items()}
-    for c in _made_meanwhile(node, keep):
-        old = was.get(c.name, "")
-        if old and old not in there:
-            ran = old in keep.ran and c.name not in held
-            policy = "no" if c.name in held else keep.policies.get(old, "no")
-            wait = ran and node.name == starting.first
-            steps.append(PutContainerBack(node.name, paths, data, c.id, c.name, policy, ran, wait))
+    for old, c in _stand_ins(node, keep).items():
+        name = keep.names[old]
+        ran = old in keep.ran and name not in held
+        policy = "no" if name in held else keep.policies.get(old, "no")
+        wait = ran and node.name == starting.first
+        steps.append(PutContainerBack(node.name, paths, data, c.id, name, policy, ran, wait))
     return steps
 
 
@@ -583,7 +592,7 @@ def _held_back(node: NodeFacts, run: str, starting: Starting) -> dict[str, str]:
         return {}
     assert keep is not None
     # one that was made anew under its name stands for one that is gone
-    there = {keep.names.get(c.id) for c in node.containers} | {c.name for c in _made_meanwhile(node, keep)}
+    there = {keep.names.get(c.id) for c in node.containers} | {keep.names[old] for old in _stand_ins(node, keep)}
     return {name: why for cid, name in keep.names.items() if cid in keep.ran and name in there}
 
 

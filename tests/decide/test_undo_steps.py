@@ -12,7 +12,7 @@ from fleetrecover.decide.undo import UndoPlan, make_undo
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, KeptData, NodeFacts, Starter
 from tests.decide.logs import log
 from tests.decide.surveys import container, node, survey
-from tests.decide.test_resume import RUN
+from tests.decide.test_resume import NEXT, RUN
 from tests.decide.test_undo_exactly import OWN, kept
 from tests.fakes.nodes import Unit, fleeting, make_container
 
@@ -227,3 +227,31 @@ def test_what_was_made_meanwhile_and_only_renamed_loses_its_restart_policy() -> 
     renamed = container("exited", id="anew", name=ASIDE)
     assert [(target.id, target.keep_as) for target in fenced(undo(moved(IDLE, renamed)))] == [("anew", ASIDE)]
     assert fenced(undo(moved(IDLE, replace(renamed, restart_policy="no")))) == []
+
+
+# --- what was made anew ---
+
+FENCED = replace(IDLE, id="anew", name=ASIDE)
+YOUNGER = replace(FENCED, id="younger", name=f"{ASIDE}-", created="2026-01-02T00:00:00Z")
+
+
+def test_what_was_made_anew_comes_back_though_the_undo_was_interrupted_after_its_stop() -> None:
+    for there in (moved(FENCED, undoing=True), host(FENCED, undoing=True)):
+        assert back(undo(there)) == [("etcd", "always", True)]
+    plan = undo(empty(FENCED, undoing=True))
+    assert (list(plan.held_back), back(plan)) == ([("etcd1", "etcd")], [("etcd", "no", False)])
+    assert of_units(undo(empty(replace(ANEW, name=ASIDE), units=(held(ATTACHES),)))) == [s.StopUnit]
+
+
+@pytest.mark.parametrize(
+    ("there", "ids"),
+    [
+        pytest.param((YOUNGER, FENCED), ["younger"], id="the youngest"),
+        pytest.param((ANEW, YOUNGER), ["anew"], id="the one that has it"),
+        pytest.param((IDLE, FENCED), [OWN.id], id="its own is there"),
+        pytest.param((replace(FENCED, forced=True),), [], id="it would reset the old data"),
+        pytest.param((replace(FENCED, name=f"etcd.fleetrecover-{NEXT}"),), [], id="another run keeps it"),
+    ],
+)
+def test_at_most_one_container_gets_the_name(there: tuple[Container, ...], ids: list[str]) -> None:
+    assert [step.container_id for step in steps(undo(moved(*there)), s.PutContainerBack)] == ids
