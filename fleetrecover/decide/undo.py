@@ -506,7 +506,7 @@ def _newcomers(node: NodeFacts, keep: Keep) -> list[Container]:
     return [
         c
         for c in node.containers
-        if c.id not in keep.names and c.made_by is None and not c.vanishes and not made_by_unit(node, c)
+        if c.id not in keep.names and c.made_by != keep.run and not c.vanishes and not made_by_unit(node, c)
     ]
 
 

@@ -255,3 +255,9 @@ def test_what_was_made_anew_comes_back_though_the_undo_was_interrupted_after_its
 )
 def test_at_most_one_container_gets_the_name(there: tuple[Container, ...], ids: list[str]) -> None:
     assert [step.container_id for step in steps(undo(moved(*there)), s.PutContainerBack)] == ids
+
+
+def test_what_a_repair_has_made_that_was_cleaned_since_is_set_aside_like_any_other() -> None:
+    rebuilt = replace(ANEW, labels={RUN_LABEL: NEXT, ROLE_LABEL: "member"}, settled=True)
+    plan = undo(moved(rebuilt))
+    assert ([target.id for target in fenced(plan)], back(plan)) == (["anew"], [("etcd", "always", True)])
