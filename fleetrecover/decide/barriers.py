@@ -55,7 +55,7 @@ def barriers(survey: Survey, run: RunNamed | None) -> Iterator[Finding]:
     yield from _authentication(survey)
     yield from version_barriers(survey)
     for node in survey.nodes:
-        yield from _auto_remove(survey, node)
+        yield from auto_remove(survey, node)
 
 
 def _other_name(survey: Survey, run: RunNamed) -> Finding:
@@ -91,7 +91,8 @@ def _authentication(survey: Survey) -> Iterator[Finding]:
         )
 
 
-def _auto_remove(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def auto_remove(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+    """One for each of the node's own containers that a stop destroys, and that no unit makes anew."""
     for container in node.containers:
         if container.role is None and container.vanishes and not made_anew(node, container):
             name = container.name

@@ -10,11 +10,12 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import field
+from dataclasses import field, replace
 
 from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.commands.snapshots import RestoreState
 from fleetrecover.decide.aside import aside_targets
+from fleetrecover.decide.barriers import auto_remove
 from fleetrecover.decide.by_hand import to_restore
 from fleetrecover.decide.dead import answers
 from fleetrecover.decide.kept import ahead_of_serving
@@ -212,6 +213,8 @@ def make_undo(survey: Survey, run: str, states: Mapping[str, RestoreState] | Non
     todo = [node for node in survey.nodes if node.name in kept and node.accessible and not kept[node.name].undone]
     if kind == Remedy.RESET:
         _refuse_beside(survey, run, todo)
+    for node in todo:
+        _refuse_fleeting(survey, node, kept[node.name])
     away = {node.name: _why_away(node) for node in survey.nodes if not node.accessible}
     pinned = [keep.pin for keep in kept.values() if keep.pin]
     survivor = next((pin.survivor for pin in pinned if pin.kind == kind), "")
@@ -345,6 +348,16 @@ def _refuse_beside(survey: Survey, run: str, todo: Sequence[NodeFacts]) -> None:
             f"{names} came in after run {run}, and would go on beside the old data of {old}; nothing was changed",
             hint=_back_to(survey, run),
         )
+
+
+def _refuse_fleeting(survey: Survey, node: NodeFacts, keep: Keep) -> None:
+    """What a stop would destroy is not stopped; but no data is moved under it, and no other one can have its name."""
+    wanted = {keep.names.get(c.id) for c in node.containers}
+    new = [c for c in node.containers if c.id not in keep.names and c.made_by != keep.run]
+    in_the_way = tuple(c for c in new if c.name in wanted or (c.running and moves(node, keep)))
+    forbids = next(auto_remove(survey, replace(node, containers=in_the_way)), None)
+    if forbids is not None:
+        raise Refused(f"{forbids.message}; nothing was changed", hint=forbids.advice)
 
 
 def _since(node: NodeFacts, run: str) -> bool:

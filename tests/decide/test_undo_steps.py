@@ -9,6 +9,7 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.decide.undo import UndoPlan, make_undo
+from fleetrecover.errors import Refused
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, KeptData, NodeFacts, Starter
 from tests.decide.logs import log
 from tests.decide.surveys import container, node, survey
@@ -88,7 +89,7 @@ def test_what_could_run_on_data_that_is_moved_is_set_aside(own: Container, targe
         pytest.param(moved(IDLE, replace(OTHER, state="running")), ["other"], id="it runs on what is moved"),
         pytest.param(host(IDLE, replace(OTHER, state="running")), [], id="nothing is moved"),
         pytest.param(moved(IDLE, OTHER), [], id="nothing would start it"),
-        pytest.param(moved(replace(FLEETING, id="anew")), [], id="that would destroy it"),
+        pytest.param(host(replace(FLEETING, id="anew")), [], id="that would destroy it"),
         pytest.param(moved(ANEW, units=(REMAKES,)), [], id="it ends with its unit"),
     ],
 )
@@ -261,3 +262,26 @@ def test_what_a_repair_has_made_that_was_cleaned_since_is_set_aside_like_any_oth
     rebuilt = replace(ANEW, labels={RUN_LABEL: NEXT, ROLE_LABEL: "member"}, settled=True)
     plan = undo(moved(rebuilt))
     assert ([target.id for target in fenced(plan)], back(plan)) == (["anew"], [("etcd", "always", True)])
+
+
+BY_HAND = replace(FLEETING, id="anew")
+
+
+@pytest.mark.parametrize("there", [moved(BY_HAND), host(replace(IDLE, name=ASIDE), BY_HAND)], ids=["data", "name"])
+def test_nothing_is_begun_where_what_a_stop_destroys_is_in_the_way(there: NodeFacts) -> None:
+    with pytest.raises(Refused, match=r"etcd1: container etcd was started with --rm.*nothing was changed") as refused:
+        undo(there)
+    assert "take --rm out of it" in str(refused.value.hint)
+
+
+@pytest.mark.parametrize(
+    "there",
+    [
+        pytest.param(moved(BY_HAND, units=(REMAKES,)), id="its unit ends it"),
+        pytest.param(moved(replace(BY_HAND, state="created")), id="it does not run"),
+        pytest.param(host(FLEETING), id="it has run all the while"),
+        pytest.param(moved(replace(BY_HAND, labels={RUN_LABEL: RUN, ROLE_LABEL: "member"}, settled=True)), id="ours"),
+    ],
+)
+def test_what_a_stop_destroys_hinders_nothing_otherwise(there: NodeFacts) -> None:
+    assert steps(undo(there), s.MarkUndone)
