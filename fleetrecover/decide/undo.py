@@ -385,7 +385,7 @@ def _refuse_repair(survey: Survey, run: str, kind: str) -> None:
         return
     aside = [c for node in survey.nodes for c in node.containers if c.run == run and c.kept_name]
     keeps = [keep for node in survey.nodes if (keep := node.keep(run)) is not None]
-    closed = all(keep.finished for keep in keeps)
+    closed = any(keep.finished for keep in keeps)
     if not aside and not any(keep.original or keep.partial for keep in keeps):
         raise Refused(
             "that run has set nothing aside, so there is nothing to put back; nothing was changed",

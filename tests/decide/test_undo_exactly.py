@@ -291,13 +291,16 @@ FAILED = KeptData("/k/discarded-1", 99)
     ],
     ids=["only a joiner", "a container", "a part of the data", "data that is not ahead"],
 )
+@pytest.mark.parametrize(
+    ("finished", "hint"), [(False, "`fleetrecover recover` finishes it"), (True, "`fleetrecover verify`")]
+)
 def test_why_a_repair_is_not_undone_depends_on_what_it_has_set_aside(
-    there: Container, more: dict[str, Any], why: str
+    there: Container, more: dict[str, Any], why: str, finished: bool, hint: str
 ) -> None:
     second = node(2, keeps=(kept(kind="repair", **more),), containers=(there,))
     with pytest.raises(Refused, match=why) as refused:
-        u.make_undo(survey(serving(1, kept(kind="repair", finished=True)), second), RUN)
-    assert refused.value.hint == "`fleetrecover recover` finishes it"
+        u.make_undo(survey(serving(1, kept(kind="repair", finished=finished)), second), RUN)
+    assert str(refused.value.hint).startswith(hint), "a run that is finished on any node is finished"
 
 
 def test_the_undo_of_a_restore_gains_only_what_it_puts_back() -> None:
