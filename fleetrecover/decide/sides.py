@@ -454,9 +454,9 @@ def _from_database(survey: Survey, side: Side) -> str | None:
 
 def _leaves(survey: Survey, others: Sequence[Side]) -> str:
     """What is to be typed so that these sides are out of the way."""
-    keep = next((keep for side in others for node in side.nodes if (keep := _goes_on_with(node)) is not None), None)
-    if keep is not None and keep.pin is not None and keep.pin.kind != Remedy.REPAIR and not keep.stale:
-        return f"`fleetrecover undo {keep.run}`, which goes on from the other, and look again"
+    for keep in (_goes_on_with(node) for side in others for node in side.nodes):
+        if keep is not None and keep.pin is not None and keep.pin.kind != Remedy.REPAIR and not keep.stale:
+            return f"`fleetrecover undo {keep.run}`, which goes on from the other, and look again"
     return _each(survey, others, "given-up")
 
 

@@ -455,3 +455,11 @@ def test_one_voters_log_is_enough_for_a_side_to_need_no_restore(writes: int) -> 
     seen = survey(node(1, db=database(9)), node(2, written(2, 9)), other)
     told = way_out(seen, [Side(seen.nodes[:2]), Side((other,))])
     assert "then `fleetrecover recover`" in told and "restore" not in told
+
+
+@pytest.mark.parametrize("older", [kept("etcd2", "repair"), kept("etcd2", finished=True, stale=True)])
+def test_an_open_reset_is_undone_whatever_a_host_before_its_survivor_keeps(older: Keep) -> None:
+    first = moved(node(1, written(1, 9)), replace(older, run="r0"))
+    chief, other = moved(node(2, written(2, 9)), kept("etcd2")), node(3, written(3, 20, term=3))
+    told = way_out(survey(first, chief, other), [Side((first, chief)), Side((other,))])
+    assert f"to go on from etcd3 (ahead): `fleetrecover undo {RUN}`" in told
