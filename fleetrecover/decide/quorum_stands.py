@@ -53,6 +53,8 @@ def with_quorum(
     restoring = restore_open(run, known, found)
     if restoring is not None:
         return replace(restoring, verdict=Verdict.DEGRADED)
+    if not known:
+        return blocked(_UNLISTED, known, None, found, run)
     whole = not any(finding.code in _MEMBERSHIP and not finding.waits for finding in ill)
     lacking = None if whole else unlogged_finding(live)
     if lacking is not None:
@@ -92,6 +94,11 @@ def _forced(survey: Survey, known: Sequence[Seat]) -> bool:
     """Whether a healthy member runs in a container that carries --force-new-cluster: it is rebuilt without."""
     own = [in_place(survey, survey.node(seat.host)) for seat in known if seat.host is not None]
     return any(each is not None and each.forced and each.role is None and each.running for each in own)
+
+
+_UNLISTED = Finding(
+    Severity.ERROR, None, "no-member-list", "no healthy member gives a member list", "look again in a minute"
+)
 
 
 _MEMBERSHIP = frozenset(

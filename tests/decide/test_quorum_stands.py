@@ -88,3 +88,12 @@ def test_a_host_that_was_declared_dead_is_not_missed_as_a_member() -> None:
     seen = survey(serves(1, 1), node(2, containers=()))
     for dead in (frozenset[str](), frozenset({"etcd2"})):
         assert any(each.code == "host-not-member" for each in diagnose(seen, Wish(dead)).findings) is not bool(dead)
+
+
+def test_nothing_is_called_healthy_finished_or_repaired_without_a_member_list() -> None:
+    """It is asked for after the health, and the quorum may be gone in between."""
+    cases: list[dict[str, Any]] = [{}, {"keeps": (keep("r1"),)}, {"containers": (container(name="etcd-old"),)}]
+    for more in cases:
+        found = judged(serves(1, 1, 2, 3, members=None, **more), serves(2, 1, 2, 3, members=None), node(3))
+        assert (found.verdict, found.remedy) == (Verdict.UNDETERMINED, Remedy.BLOCKED)
+        assert found.why == "no healthy member gives a member list"
