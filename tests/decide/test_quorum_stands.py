@@ -97,3 +97,8 @@ def test_nothing_is_called_healthy_finished_or_repaired_without_a_member_list() 
         found = judged(serves(1, 1, 2, 3, members=None, **more), serves(2, 1, 2, 3, members=None), node(3))
         assert (found.verdict, found.remedy) == (Verdict.UNDETERMINED, Remedy.BLOCKED)
         assert found.why == "no healthy member gives a member list"
+
+
+def test_a_run_that_is_open_is_told_though_all_is_well() -> None:
+    found = judged(serves(1, 1, keeps=(keep("r1"),)))
+    assert found.remedy is Remedy.FINISH and "run-open" in {each.code for each in found.findings}

@@ -342,3 +342,9 @@ def test_what_is_not_as_it_was_is_named() -> None:
     assert remains(no_data=True) == [], "its etcd ran there, and has begun anew by itself"
     away = replace(node(1, keeps=(kept(original=True),)), cli_version=None)
     assert u.remains(survey(away), RUN) == []
+
+
+def test_a_repair_is_undone_where_what_it_has_set_aside_is_ahead_of_what_serves() -> None:
+    second = node(2, keeps=(kept(kind="repair", original=True, kept=(KeptData("/k/original", 99),)),))
+    plan = u.make_undo(survey(serving(1, kept(kind="repair")), second), RUN)
+    assert [step.node for part in plan.stages for step in part.steps if isinstance(step, s.PutDataBack)] == ["etcd2"]
