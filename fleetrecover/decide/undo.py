@@ -531,10 +531,10 @@ def _made_meanwhile(node: NodeFacts, keep: Keep) -> list[Container]:
 def _stand_ins(node: NodeFacts, keep: Keep) -> dict[str, Container]:
     """What was made anew in the place of a container that is gone, by the id of that one: it is the node's own now.
 
-    It has the name; or else it is the youngest that had it until this run, or its undo, set it aside, and that resets nothing.
+    It resets nothing, and has the name; or else it is the youngest that had it until this run, or its undo, set it aside.
     """
-    new = sorted(_newcomers(node, keep), key=lambda c: c.created)
-    named = {c.given_name: c for c in new if set_aside_by(c.name) == keep.run and not c.forced}
+    new = sorted((c for c in _newcomers(node, keep) if not c.forced), key=lambda c: c.created)
+    named = {c.given_name: c for c in new if set_aside_by(c.name) == keep.run}
     named |= {c.name: c for c in new}
     there, was = {c.id for c in node.containers}, {name: cid for cid, name in keep.names.items()}
     return {cid: named[name] for name, cid in was.items() if cid not in there and name in named}

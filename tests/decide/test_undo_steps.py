@@ -251,6 +251,7 @@ def test_what_was_made_anew_comes_back_though_the_undo_was_interrupted_after_its
         pytest.param((ANEW, YOUNGER), ["anew"], id="the one that has it"),
         pytest.param((IDLE, FENCED), [OWN.id], id="its own is there"),
         pytest.param((replace(FENCED, forced=True),), [], id="it would reset the old data"),
+        pytest.param((replace(ANEW, forced=True),), [], id="so it would, and has the name"),
         pytest.param((replace(FENCED, name=f"etcd.fleetrecover-{NEXT}"),), [], id="another run keeps it"),
     ],
 )
