@@ -85,12 +85,13 @@ def _blocked_by_voters(
     run: OpenRun,
 ) -> Diagnosis:
     """Voters that were added since the reset are away: the survivor has no quorum without them."""
-    labels = [seat.label for seat in away]
+    # a host at hand may have the name of one, and is not the one that is away
+    labels = [seat.label if survey.at_hand(seat.label) is None else seat.by_id for seat in away]
     names = ", ".join(labels)
     so = f"{run.survivor} was reset and {names} added as a voter since: without {names} there is no quorum"
     if run.method == RESEED:
         so = f"{names} has the data of {run.survivor}, and votes: without {names} there is no quorum"
-    cause = away_finding(survey, labels, known, so)
+    cause = away_finding(survey, labels, away, so)
     kept = f"{cause.advice}; what was written since the {run.method} is kept"
     return blocked(replace(cause, node=None, advice=kept), known, choice, found, run)
 

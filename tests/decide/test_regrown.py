@@ -8,13 +8,16 @@ from typing import Any
 
 import pytest
 
+from fleetrecover.decide.diagnosis import diagnose
 from fleetrecover.decide.regrown import heirs, inherited, regrown, replaced, undone_and_lost, without_survivor
-from fleetrecover.decide.words import OpenRun
+from fleetrecover.decide.words import OpenRun, Wish
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import RESEED, RESET, Keep, NodeFacts, Pin, Proof, Survey
 from tests.decide.logs import log
 from tests.decide.surveys import node, status, survey
+from tests.decide.test_dead import named
 from tests.decide.test_resume import RUN
+from tests.fakes.nodes import make_container
 
 PROOF = Proof(20, 1, -1, member_id=1, cluster_id=9, version="3.4.23")
 RESEEDS = OpenRun(RUN, "etcd1", "reset", True, ("etcd1", "etcd2", "etcd3"), "", (), method=RESEED)
@@ -243,3 +246,19 @@ def test_a_survivor_whose_disk_came_back_after_the_run_began_is_not_its_own_heir
 def test_a_survivor_that_has_lost_what_an_undo_put_back_is_not_waited_for() -> None:
     seen = survey(node(1, keeps=(keep(undone=True),)), ready())
     assert without_survivor(seen, frozenset(), RESEEDS).startswith("its data lies ready beside that of etcd3")
+
+
+@pytest.mark.parametrize(("name", "called", "word"), [("etcd2", "member 9", "9"), ("old", "old", "old")])
+@pytest.mark.parametrize(
+    ("method", "so"),
+    [(RESET, "etcd1 was reset and {} added as a voter since"), (RESEED, "{} has the data of etcd1, and votes")],
+)
+def test_a_new_host_is_not_taken_for_the_lost_voter_whose_name_it_has(
+    name: str, called: str, word: str, method: str, so: str
+) -> None:
+    """It has another address and an empty disk, and it answers."""
+    first = replace(chief(method=method), log=named(log(1, [(2, 9)], voters=(1, 9)), name, 9))
+    found = diagnose(survey(first, node(2, containers=(make_container(2, 2),))), Wish()).cause
+    assert found is not None and found.node is None
+    assert found.message == f"{so.format(called)}: without {called} there is no quorum"
+    assert found.advice.endswith(f"`fleetrecover recover --dead {word}`; what was written since the {method} is kept")
