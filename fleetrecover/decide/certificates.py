@@ -34,6 +34,8 @@ def read_certificate(found: CertificateBytes, now: datetime) -> Certificate:
     if not found.cert or any(fault.path == path for fault in faults):
         if found.states[0] == "hidden":
             return replace(_unread(found, "the login user may not read it", faults), hidden=True)
+        if found.states[0] == "foreign":
+            return _unread(found, "holds no certificate in PEM", faults)
         return _unread(found, "the file is not there, or cannot be read", faults)
     try:
         cert = x509.load_pem_x509_certificate(found.cert)
@@ -184,8 +186,8 @@ def validity(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
         where = f"{node.name}: certificate {found.path}"
         if found.problem:
             continue
-        if found.expired:
-            begins = seconds(found.not_before) or 0.0
+        begins, ends = seconds(found.not_before) or 0.0, seconds(found.not_after) or 0.0
+        if found.expired and not begins <= now < ends:  # it may have become valid since it was read
             word = f"is not valid before {found.not_before}" if now < begins else f"expired {found.not_after}"
             clock = f"it is {iso(now)} by {node.name}'s clock: set that (chrony, timedatectl), then give the same command again"
             yield Finding(Severity.ERROR, node.name, EXPIRED, f"{where} {word}", clock if now < begins else RENEW)

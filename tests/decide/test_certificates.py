@@ -39,7 +39,7 @@ def read(cert: bytes, ca: bytes = b"", *, state: str = "there", key: str = "ther
     [
         (b"", "hidden", "there", "the login user may not read it"),
         (b"", "missing", "hidden", "the file is not there, or cannot be read"),
-        (b"junk", "foreign", "there", "the file is not there, or cannot be read"),
+        (b"junk", "foreign", "there", "holds no certificate in PEM"),
     ],
 )
 def test_what_was_not_read_says_why_and_has_not_expired(content: bytes, state: str, key: str, problem: str) -> None:
@@ -84,9 +84,16 @@ def test_a_clock_that_is_behind_is_to_be_set_and_nothing_renewed() -> None:
     assert found.advice.startswith("it is 2026-01-01") and "etcd1's clock: set that" in found.advice
 
 
-def test_a_clock_that_has_reached_its_beginning_meanwhile_is_not_to_be_set() -> None:
+def test_one_that_has_become_valid_since_it_was_read_is_accepted() -> None:
     there = node(1, certificates=(read(pem(NOW), at=NOW - SECOND),))
-    assert not [found for found in validity(survey(there), there) if "clock" in found.advice]
+    assert not list(validity(survey(there), there))
+
+
+@pytest.mark.parametrize("begins", [NOW - DAY, NOW])
+def test_one_that_has_ended_within_the_second_of_the_survey_is_to_be_renewed(begins: datetime) -> None:
+    there = node(1, certificates=(read(pem(begins, NOW), at=NOW + SECOND / 2),))
+    [found] = validity(survey(there), there)
+    assert found.message.endswith("expired 2026-01-02T12:00:00Z") and found.advice.startswith("renew it")
 
 
 @pytest.mark.parametrize(("late", "good", "silent", "told"), [(1, 2, 0, None), (2, 1, 0, "etcd1"), (1, 0, 2, "etcd1")])
