@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from fleetrecover.decide.finding import Finding, Severity
 from fleetrecover.decide.sides import never_written, revision_of
+from fleetrecover.decide.words import Remedy
 from fleetrecover.facts import Keep, NodeFacts, Survey
 
 EMPTY = "nothing-written"
@@ -34,6 +35,7 @@ def emptied(survey: Survey, live: Sequence[NodeFacts]) -> Finding | None:
 
 
 def _last_run(survey: Survey) -> Keep | None:
-    """The youngest run that was finished and not taken back, as the node says that has its proof."""
-    over = [keep for node in survey.nodes for keep in node.keeps if keep.pin and keep.finished and not keep.undone]
+    """The youngest reset or restore that was finished and not taken back, as the node says that has its proof."""
+    keeps = [keep for node in survey.nodes for keep in node.keeps if keep.pin and keep.pin.kind != Remedy.REPAIR]
+    over = [keep for keep in keeps if keep.finished and not keep.undone]
     return max(over, key=lambda keep: (keep.run, keep.proof is not None), default=None)

@@ -77,7 +77,23 @@ def test_a_member_that_has_yet_to_catch_up_is_no_loss() -> None:
 
 
 @pytest.mark.parametrize(
-    "later", [Keep("r2", "/k/r2", None, finished=True), Keep("r2", "/k/r2", Pin("r2", "prod", "", "", "repair"))]
+    "later",
+    [
+        Keep("r2", "/k/r2", None, finished=True),
+        Keep("r2", "/k/r2", Pin("r2", "prod", "", "", "repair")),
+        Keep("r2", "/k/r2", Pin("r2", "prod", "etcd1", "", "reset")),
+    ],
 )
 def test_a_run_without_a_record_or_an_end_hides_no_loss(later: Keep) -> None:
     assert told([29], ENDED, later).endswith("run r1 ended with revision 30")
+
+
+@pytest.mark.parametrize(("kind", "warned"), [("repair", True), ("restore", False), ("reset", False)])
+def test_only_a_later_run_that_may_go_back_accounts_for_less(kind: str, warned: bool) -> None:
+    """A repair has no proof; that of the others may lie on a host that is away."""
+    later = Keep("r2", "/k/r2", Pin("r2", "prod", "" if kind == "repair" else "etcd2", "", kind), finished=True)
+    assert bool(told([29], ENDED, later)) is warned
+
+
+def test_the_host_that_has_the_proof_of_a_run_speaks_for_it() -> None:
+    assert told([29], replace(ENDED, proof=None), ENDED).endswith("run r1 ended with revision 30")
