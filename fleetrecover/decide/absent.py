@@ -8,7 +8,7 @@ from fleetrecover.decide.by_hand import on_host
 from fleetrecover.decide.managers import makers_of
 from fleetrecover.decide.own import own_container, wanted_name
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.runtime import named_by_unit, runtime_of
+from fleetrecover.runtime import kind_of, named_by_unit, runtime_of
 
 
 def no_container(survey: Survey, node: NodeFacts, *, needed: bool = True) -> str:
@@ -37,6 +37,7 @@ def no_container(survey: Survey, node: NodeFacts, *, needed: bool = True) -> str
 
 
 def model_for(survey: Survey, node: NodeFacts) -> NodeFacts | None:
-    """The host after whose etcd that of a host without one can be made: one with data, if there is one."""
+    """The host after whose etcd that of a host without one can be made: rather one of its runtime, then one with data."""
     able = [other for other in survey.nodes if other is not node and own_container(survey, other) is not None]
-    return min(able, key=lambda other: other.data is not None and not other.data.has_member, default=None)
+    alike = [other for other in able if kind_of(survey.fleet, other.host) == kind_of(survey.fleet, node.host)]
+    return min(alike or able, key=lambda other: other.data is not None and not other.data.has_member, default=None)

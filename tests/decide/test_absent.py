@@ -32,3 +32,10 @@ def test_only_what_fits_the_host_and_starts_nothing_is_piped_to_its_shell(mine: 
     )
     told = ' | ssh 10.0.0.1 "sh"` creates one like etcd2' if piped else "` prints the command"
     assert f"`fleetrecover run-config etcd1{told}" in no_container(survey(bare, model), bare)
+
+
+@pytest.mark.parametrize("runtime", ["podman", "systemd", "static-pod"])
+def test_the_model_is_rather_one_that_is_run_the_same_way_though_it_has_no_data(runtime: str) -> None:
+    bare, other, alike = node(1, containers=()), node(2, log(2, [(2, 20)])), node(3)
+    other = replace(other, host=replace(other.host, runtime=runtime))
+    assert model_for(survey(bare, other, alike), bare) is alike
