@@ -204,7 +204,8 @@ class _Tree:
         self.loaded = 0
 
     def fail(self, message: str, offset: int) -> FormatError:
-        return FormatError(message, source=self.source, offset=offset)
+        """No page of a tree stands at 0: that is for a place that is not known, as in an inline bucket."""
+        return FormatError(message, source=self.source, offset=offset or None)
 
     def load(self, ids: Sequence[int], most: int | None = None) -> Plan[list[_Page]]:
         """Read pages by id, with their overflow. No page is part of two trees, so all of them fit in the file.
@@ -264,7 +265,7 @@ class _Tree:
         middle = start + key_size
         end = middle + value_size
         if end > len(page.data):
-            raise self.fail("an element reaches over the end of its page", page.offset + at)
+            raise self.fail("an element reaches over the end of its page", page.offset + at if page.offset else 0)
         return flags, page.data[start:middle], page.data[middle:end]
 
     def pairs(self, page: _Page) -> Iterator[tuple[int, bytes, bytes]]:

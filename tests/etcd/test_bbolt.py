@@ -463,5 +463,15 @@ def test_reader_that_answers_too_little() -> None:
 def test_an_inline_bucket_that_claims_too_much_is_damage_at_no_page_of_its_own() -> None:
     head = struct.Struct("<QQQHHI")
     data = etcd_db().replace(head.pack(0, 0, 0, 0x02, 3, 0), head.pack(0, 0, 0, 0x02, 999, 0))
-    with pytest.raises(FormatError, match="at offset 0: the page claims 999 elements"):
+    with pytest.raises(FormatError, match=r"^db: the page claims 999 elements"):
         bbolt.read_facts(Recorder(data))
+
+
+@pytest.mark.parametrize("inline", [True, False])
+def test_a_damaged_element_is_told_at_its_place_in_the_file_or_at_none(inline: bool) -> None:
+    data = bytearray(DbWriter(inline=inline).build({b"key": {}, b"meta": {b"only": b"one"}}))
+    element = data.index(b"onlyone") - 16
+    struct.pack_into("<I", data, element + 12, 9999)
+    with pytest.raises(FormatError, match="reaches over the end") as caught:
+        bbolt.read_facts(Recorder(bytes(data)))
+    assert caught.value.offset == (None if inline else element)
