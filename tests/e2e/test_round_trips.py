@@ -23,8 +23,9 @@ MOST = 30
 """Of a reseed. What is asked again until it is so counts once: how often that is, is etcd's affair."""
 
 
-def test_a_reseed(fleet: Fleet, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    lab, tool = fleet(3, "3.4.23")
+@pytest.mark.parametrize("members", [3, pytest.param(5, marks=pytest.mark.slow)])
+def test_a_reseed(fleet: Fleet, members: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    lab, tool = fleet(members, "3.4.23")
     acknowledged, _, _ = lose_most(lab)
     monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))
     inventory = load_fleet(lab.inventory)
