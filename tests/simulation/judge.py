@@ -4,7 +4,7 @@ Where nobody has tampered with a disk, nothing may go wrong. Where somebody has,
 can tell of: it is counted apart (`outside`), and only if an omniscient judge agrees that nothing was there to be seen:
 
 - no readable disk, whosever it is, knows the write to be decided, or the chosen one has a snapshot that stands for all that
-  such a disk knows; and
+  such a disk knows, or would read just the same if it had that disk's entries behind its snapshot; and
 - of the voters that truly decided the first entry that the chosen log lacks, n − q + 1 have disks that were read, rank no
   higher than the chosen one, and do not show that they forgot (they are not bare, and nobody whose disk was read voted
   for them in a term unknown to them): so one of them held the entry, and has lost every trace of it; or
@@ -17,7 +17,8 @@ from __future__ import annotations
 import random
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field, fields
+from copy import copy
+from dataclasses import dataclass, field, fields, replace
 from itertools import combinations
 from typing import Any
 
@@ -193,6 +194,7 @@ class Subset:
         ack = self.cluster.acks[write]
         shown = chosen.disk.first if chosen.disk.first <= len(chosen.disk.log) else chosen.disk.snap
         tell = [node for node in self.disks if knows(node, ack) and node.disk.state.commit >= shown]
+        tell = [node for node in tell if not looks_alike(chosen, node, ack)]
         if not self.cluster.tampered or tell:
             return False
         if ack.branch != chosen.branch or self.decided_otherwise(ack, chosen):
@@ -230,6 +232,21 @@ class Subset:
                 for other in self.disks
             )
         ]
+
+
+def looks_alike(chosen: Node, other: Node, ack: Ack) -> bool:
+    """Whether the chosen disk would read just the same if its snapshot stood for the other's entries, that write among them.
+
+    etcd takes a leader's entries after its own commit unseen; emptied members may have decided others up to there.
+    """
+    hidden = chosen.disk.first - 1
+    if not ack.index <= hidden < min(len(chosen.disk.log), len(other.disk.log)):
+        return False
+    if any(mine != its for mine, its in zip(chosen.disk.log[hidden:], other.disk.log[hidden:], strict=False)):
+        return False
+    twin = copy(chosen)
+    twin.disk = replace(chosen.disk, log=[*other.disk.log[:hidden], *chosen.disk.log[hidden:]])
+    return log_of(twin) == log_of(chosen)
 
 
 def rank(node: Node) -> tuple[int, int]:

@@ -47,6 +47,16 @@ def test_histories_that_once_went_wrong(seed: str) -> None:
     assert count.failures == []
 
 
+def test_a_seam_behind_a_snapshot_is_told_by_no_log() -> None:
+    """Two emptied disks of three have decided anew, and the third went on with them right where its entries begin.
+
+    Writes are lost whoever is chosen, and it is called complete: a limit of the proof, which docs/evidence.md names.
+    """
+    count = Count()
+    history("20261225-75029", count)
+    assert (count.failures, count.outside) == ([], 4)
+
+
 def test_the_old_electorates_lose_writes_in_the_same_histories(counted: Count) -> None:
     """So the histories can tell a good rule from a bad one."""
     assert counted.old_complete > 8000
