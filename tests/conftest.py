@@ -41,7 +41,9 @@ MORE_OF_THE_SAME = re.compile(
     r"|remote/test_ssh_worlds\.py|simulation/test_simulation\.py::test_(?:logs_that_are_read_by|the_old_electorates|disks_that_were)"
     r"|language/test_catalogue\.py::test_little"
     r"|site/test_pages\.py"  # every page is made for it
-    r"|commands/test_snapshots\.py::test_(?:a_clock_that_was_ahead|ages_mean)"
+    r"|commands/test_snapshots\.py::test_(?:a_clock_that_was_ahead|ages_mean|it_removes_nothing_when|it_goes_on_where)"
+    r"|worlds/test_worlds\.py::test_lives|report/test_in_a_browser\.py|mutation/test_(?:run\.py|equivalent\.py::test_every_entry)"
+    r"|remote/test_script\.py::test_what_a_login|etcd/test_outcomes\.py.*wal, 3\.[67].*resealed"
 )
 """What `make check` leaves to `make test`, to stay under a minute: tests whose like in small it has."""
 
