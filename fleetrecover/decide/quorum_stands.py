@@ -64,18 +64,19 @@ def with_quorum(
         found.append(run_finding(run))
     if not ill:
         remedy = Remedy.FINISH if run else Remedy.NONE
-        why = (
-            f"all {len(known)} members are voters, healthy and agree"
-            if len(known) != 1
-            else "its only member is healthy"
-        )
-        return Diagnosis(Verdict.HEALTHY, remedy, known, ranked(found), open_run=run, why=why)
+        return Diagnosis(Verdict.HEALTHY, remedy, known, ranked(found), open_run=run, why=_healthy(known))
     remedy = Remedy.REPAIR if not whole else Remedy.FINISH if run else Remedy.NONE
     vain = _named_in_vain(survey, wish) if remedy is Remedy.REPAIR else None
     if vain is not None:
         return replace(blocked(vain, known, None, found, run), verdict=Verdict.DEGRADED)
     why = "quorum stands, but " + "; ".join(finding.message for finding in ranked(ill)[:3])
     return Diagnosis(Verdict.DEGRADED, remedy, known, ranked(found), open_run=run, why=why)
+
+
+def _healthy(known: Sequence[Seat]) -> str:
+    return (
+        f"all {len(known)} members are voters, healthy and agree" if len(known) != 1 else "its only member is healthy"
+    )
 
 
 def _named_in_vain(survey: Survey, wish: Wish) -> Finding | None:
