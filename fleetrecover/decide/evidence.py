@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from fleetrecover.decide.dead import resolved
 from fleetrecover.decide.membership import Seat, quorum, seats_of, seats_of_list, voting
@@ -53,11 +54,13 @@ def known_seats(survey: Survey, candidates: Sequence[Candidate]) -> tuple[Seat, 
 def may_be_electing(survey: Survey) -> bool:
     """Whether enough sound voters run to make a quorum though none has a leader yet: worth another look in a moment.
 
-    A member whose log a peer's log proves to be forgetful does not count: an emptied one must not be waited for.
+    A member whose log a peer's log proves to be forgetful does not count: an emptied one must not be waited for. One
+    whose database is ahead of its log does: that is read later, and its election may have ended in between.
     """
     if survey.healthy:
         return False
-    candidates = candidates_of(survey, Wish())
+    nodes = tuple(replace(node, db=None) if behind_its_database(node) else node for node in survey.nodes)
+    candidates = candidates_of(replace(survey, nodes=nodes), Wish())
     known = known_seats(survey, candidates)
     choice = choose_survivor(candidates, {})
     aside = {found.host for found in choice.aside}

@@ -111,7 +111,9 @@ def test_a_quorum_that_runs_may_be_electing() -> None:
     assert may_be_electing(survey(*three()))
     assert not may_be_electing(survey(*three(status=status(2, healthy=True))))
     assert not may_be_electing(survey(*three(containers=(container("exited"),))))
-    assert not may_be_electing(survey(*three(db=database(9, applied=21))))
+    # it has found its leader, and written, between the reading of its log and that of its database
+    assert may_be_electing(survey(*three(db=database(9, applied=21))))
+    assert not may_be_electing(survey(*three(db=database(9, applied=21), containers=(container("exited"),))))
 
 
 def test_a_removed_member_whose_disk_is_at_hand_lives_on_no_silent_host() -> None:
