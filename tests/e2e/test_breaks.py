@@ -148,7 +148,14 @@ def test_7_a_stale_copy_on_one_and_another_wiped(fleet: Fleet) -> None:
     shutil.copytree(stale, lab.host("etcd2").path(MEMBER))
     lab.wipe("etcd3")
     lab.power_on(*HOSTS)
-    assert_brought_back(lab, tool, keys)
+    done = recover(lab, tool)
+    if done.code == 12:  # the two without data were up first, and have elected one of them: as in break 14
+        assert "stop the empty side" in done.err and "ahead: etcd1" in done.err, done.err
+        for name in ("etcd2", "etcd3"):
+            lab.shell(name, "docker stop etcd")
+        done = recover(lab, tool)
+    assert done.code == 0, done.err
+    assert_all_there(lab, tool, keys)
 
 
 @pytest.mark.slow

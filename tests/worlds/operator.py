@@ -180,6 +180,7 @@ class Operator:
     def best_move(self, answer: Answer) -> Move | None:
         moves = list(self.moves(answer))
         moves.sort(key=lambda move: move.command is not None and move.command.verb in ("undo", "clean"))
+        moves.sort(key=lambda move: not _comes_first(move))
         for move in moves:
             if not self.was_tried(move.name):
                 return move
@@ -380,6 +381,11 @@ class Operator:
         else:
             command = self.command(verb, run)
         yield Move(str(command), text, command)
+
+
+def _comes_first(move: Move) -> bool:
+    """Whether it is the undo without which the `recover` of its hint has no data to go on from."""
+    return move.hint.startswith(f"`fleetrecover {move.name}`") and "puts the data back" in move.hint
 
 
 def _named(words: list[str], option: str) -> list[str]:
