@@ -176,8 +176,8 @@ def _advice(
         names = ", ".join(label for label in labels if _nobody_answers(label, of.get(label), alive))
         if not any(node.log is not None for node in survey.nodes):
             told.append(
-                f"make {names} reachable: no other member's log can be read; if gone for good, a snapshot is all that is left: "
-                "`fleetrecover snapshot list`"
+                f"make {names} reachable: no other member's log can be read; if gone for good, what is left is data that "
+                "was moved aside, or a snapshot: `fleetrecover snapshot list`"
             )
             return "; ".join(told)
         unread = ", ".join(

@@ -50,7 +50,7 @@ def _reachable_findings(survey: Survey, node: NodeFacts) -> list[Finding]:
                 node.name,
                 "no-container",
                 f"{node.name} has no etcd {noun_for(survey, node)}",
-                no_container(survey, node, needed=node.log is not None),
+                no_container(survey, node, needed=node.log is not None or not any(each.log for each in survey.nodes)),
             )
         )
     if node.log_problem is not None and node.log_problem.kind == "corrupt":

@@ -306,7 +306,9 @@ def beyond_finding(survey: Survey, better: Sequence[NodeFacts], survivor: str | 
         "emptied or rolled back, or an earlier reset has forked the cluster"
     )
     advice, best = way_out(survey, (live, other)), best_side((live, other))
-    if survivor is not None and best is not None and survivor not in {node.name for node in best.nodes}:
+    # without a log it is restored, which takes no --survivor: the word may still be needed for the other way
+    able = best.nodes if best is not None and _from_database(survey, best) is None else ()
+    if able and survivor not in {None, *(node.name for node in able)}:
         advice += f"; leave --survivor out: {survivor} is behind"
     return Finding(Severity.ERROR, better[0].name, "forgotten", message, advice)
 

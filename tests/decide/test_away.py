@@ -78,8 +78,8 @@ def seats(there: Survey, *voters: int) -> tuple[Seat, ...]:
             ["etcd3"],
             (1, 3),
             [],
-            "make etcd3 reachable: no other member's log can be read; if gone for good, a snapshot is all that is left: "
-            "`fleetrecover snapshot list`",
+            "make etcd3 reachable: no other member's log can be read; if gone for good, what is left is data that "
+            "was moved aside, or a snapshot: `fleetrecover snapshot list`",
         ),
         (
             [off(1), replace(off(2), problem=Problem("x", "y", "try getent"))],

@@ -286,10 +286,12 @@ def test_a_removed_container_is_told_with_a_model() -> None:
     seen = survey(bare, node(2, None, containers=DOWN))
     [told_of] = [f for f in diagnose(seen, Wish()).findings if f.code == "no-container"]
     assert "`fleetrecover run-config etcd1` prints" in told_of.advice, "it has data, and may be the one to start"
-    [wiped] = [node(1, None, containers=())]
-    [told_of] = [
-        f for f in diagnose(survey(wiped, node(2, None, containers=DOWN)), Wish()).findings if f.code == "no-container"
-    ]
+    wiped = node(1, None, containers=())
+    seen = survey(wiped, node(2, None, containers=DOWN))
+    [told_of] = [f for f in diagnose(seen, Wish()).findings if f.code == "no-container"]
+    assert "fleetrecover recover" not in told_of.advice, "nobody has a log: it would refuse"
+    seen = survey(wiped, node(2, log(2, [(2, 20)]), containers=DOWN))
+    [told_of] = [f for f in diagnose(seen, Wish()).findings if f.code == "no-container"]
     assert told_of.advice.endswith("`fleetrecover recover` makes one like etcd2's")
 
 

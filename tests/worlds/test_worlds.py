@@ -134,7 +134,6 @@ MENDED = {
     21009133: "a named survivor without data, and a repair that was interrupted",
     21040722: "a member whose log ends before what its database has applied, beside emptied ones that serve",
     21066203: "two emptied disks of members that were removed, which had acknowledged a write among themselves",
-    44010950: "the side that was chosen burns, and two undos bring back what the others had",
     21073490: "a host that was reset by hand, on the disk of another one's member",
     21094535: "the data of one, which the others had begun without, and an interruption",
     21096324: "a member that was reset by hand and is cut off, and a copy of its disk on another one's host",
@@ -147,6 +146,22 @@ MENDED = {
 def test_what_was_wrong_once(product: None, seed: int) -> None:
     night, failures = judge_world(str(seed))
     assert (night.end, failures) == ("done", [])
+
+
+BEYOND_A_LOG = {
+    44010950: "the side that was chosen burns, and another host during the undo that is to bring back what it had",
+    44029720: "the only host with data burns, and another has no container",
+    44033945: "two clusters, and the most of the one that serves in a database without a log",
+    44034199: "the same, where the other cluster has one host",
+}
+"""Worlds that once ended wrongly, and in which the best that is left has no log: hints lead to a snapshot or a restore."""
+
+
+@pytest.mark.parametrize("seed", BEYOND_A_LOG)
+def test_what_was_wrong_once_where_no_log_leads_on(product: None, seed: int) -> None:
+    night, failures = judge_world(str(seed))
+    assert (night.end, failures) == ("escalated", [])
+    assert "fleetrecover snapshot" in night.why
 
 
 def test_a_world_can_be_had_again(product: None) -> None:
