@@ -10,6 +10,7 @@ import ipaddress
 import json
 import posixpath
 import re
+from collections.abc import Mapping
 from typing import Any
 
 _UNSAFE = r"\x7f-\x9f\u061c\u200b-\u200f\u2028-\u202e\u2060-\u2069\ufeff\ud800-\udfff"
@@ -79,6 +80,15 @@ def counted(number: int, noun: str, plural: str = "") -> str:
         return f"1 {noun}"
     many = plural or (noun[:-1] + "ies" if noun.endswith("y") and noun[-2:-1] not in "aeiou" else noun + "s")
     return f"{number:,} {many}"
+
+
+def by_host(said: Mapping[str, str]) -> str:
+    """What is said of each host, behind its name, which the message of an error may begin with already.
+
+    >>> by_host({"n1": "n1: no answer", "n2": "declared dead"})
+    'n1: no answer; n2: declared dead'
+    """
+    return "; ".join(f"{name}: {why.removeprefix(f'{name}: ')}" for name, why in said.items())
 
 
 def clean_path(path: str) -> str:

@@ -21,6 +21,7 @@ from fleetrecover.decide.dead import answers, refuse_living_dead, resolved
 from fleetrecover.decide.diagnosis import diagnose
 from fleetrecover.decide.excluded import Excluded, excluded
 from fleetrecover.decide.feasible import LEFT_OUT, left_out
+from fleetrecover.decide.last_look import reads_all
 from fleetrecover.decide.leaders import election_timeout, followers, has_just_gone, leading
 from fleetrecover.decide.membership import Seat
 from fleetrecover.decide.open_run import close_stale, find_open_run
@@ -29,7 +30,6 @@ from fleetrecover.decide.seen import Seen, best_seen
 from fleetrecover.decide.sides import ahead
 from fleetrecover.decide.survivor import Choice, ProofKind
 from fleetrecover.decide.units import HOLD
-from fleetrecover.decide.upgrade import FIRST, running_version
 from fleetrecover.decide.verdict import Expectation, Judgement
 from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, Wish
 from fleetrecover.errors import (
@@ -46,7 +46,7 @@ from fleetrecover.frozen import frozen
 from fleetrecover.journal import now
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.outcome import Outcome, Report
-from fleetrecover.plain import counted
+from fleetrecover.plain import by_host, counted
 from fleetrecover.report.document import diagnosis_document, plan_document, report_document
 from fleetrecover.report.files import Saved
 from fleetrecover.session import Flow, Grip, Look, Settled, carry_out, hold_nodes, new_run, unless_held
@@ -448,8 +448,7 @@ class _Run:
             known = expectation(survey, hosts, away, proof_of(seen, plan))
             return replace(known, before=self.seen, dead=self.wish.dead)
 
-        # logs and databases, too, where these tell what `verify` would find: what our joins left in them
-        seen, judgement = self.verify(wanted, logs=running_version(survey) >= FIRST)
+        seen, judgement = self.verify(wanted, logs=reads_all(survey, plan))
         if not judgement.ok:
             gone = [seen.node(name) for name in hosts if not seen.node(name).accessible]
             away |= {node.name: trouble.message for node in gone if (trouble := node.problem or node.cli_problem)}
@@ -519,7 +518,7 @@ def judged(report: Report) -> Report:
     judgement = report.judgement
     bad = "; ".join(f"{c.name}: {c.detail}" for c in (judgement.checks if judgement else ()) if not c.ok)
     if report.outcome == "partial":
-        rest = "; ".join(f"{name}: {why}" for name, why in report.left_out.items())
+        rest = by_host(report.left_out)
         count = len(judgement.members) if judgement else 0
         stands = (
             f"the cluster serves again with {counted(count, 'member')}" if count else "the cluster does not serve yet"

@@ -34,6 +34,7 @@ from fleetrecover.journal import Journal
 from fleetrecover.kept import look_at_kept
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.outcome import Outcome
+from fleetrecover.plain import by_host
 from fleetrecover.remote import look_at
 from fleetrecover.session import Flow, Grip, Look, Settled, carry_out, run_paths, unless_held
 from fleetrecover.steps.document import stages_document
@@ -238,8 +239,7 @@ def _rest(plan: u.UndoPlan) -> str:
 def _nothing_left(plan: u.UndoPlan) -> Undone:
     if plan.away:
         raise StoppedPartWay(
-            f"run {plan.run} is undone on every node that can be reached; what remains: "
-            + "; ".join(f"{name}: {why}" for name, why in plan.away.items()),
+            f"run {plan.run} is undone on every node that can be reached; what remains: " + by_host(plan.away),
             hint=_rest(plan),
         )
     return Undone(plan.run, "nothing", ())
@@ -250,7 +250,7 @@ def _judge_undo(means: Means, plan: u.UndoPlan, worker: Undoer) -> Undone:
     if away:
         raise StoppedPartWay(
             f"run {plan.run} is undone on {', '.join(n for n in plan.nodes if n not in away) or 'no node'}; what remains: "
-            + "; ".join(f"{name}: {why}" for name, why in away.items()),
+            + by_host(away),
             hint=_rest(plan),
         )
     wrong = u.remains(take_survey(means.fleet, means.transport, logs=False), plan.run, plan.held_back)

@@ -50,7 +50,7 @@ from fleetrecover.frozen import frozen
 from fleetrecover.journal import now
 from fleetrecover.model import Command, Fleet, Result, Transport
 from fleetrecover.outcome import Outcome
-from fleetrecover.plain import counted
+from fleetrecover.plain import by_host, counted
 from fleetrecover.remote import look_at, wait_until
 from fleetrecover.runtime import LOOPBACK, Runtime, runtime_of
 from fleetrecover.session import CHANGED, Flow, Grip, Look, carry_out, new_run, run_paths, unless_held
@@ -160,7 +160,7 @@ class _Restore(Flow[r.RestorePlan, Report]):
                 hint="`fleetrecover verify` looks again; the same command again goes on where something is missing",
             )
         if result.failures:
-            rest = "; ".join(f"{name}: {error.message}" for name, error in result.failures.items())
+            rest = by_host({name: error.message for name, error in result.failures.items()})
             raise StoppedPartWay(
                 f"the cluster serves again with {counted(len(result.judgement.members), 'member')}; what remains: {rest}",
                 hint="when that is mended, run the same command again",

@@ -1,0 +1,85 @@
+"""When the end of a run reads logs, databases and surroundings again."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from fleetrecover.decide.diagnosis import diagnose
+from fleetrecover.decide.last_look import reads_all
+from fleetrecover.decide.plan import Plan, make_plan
+from fleetrecover.decide.words import Wish
+from fleetrecover.etcd.log import V2Left
+from fleetrecover.facts import Certificate, FileFault, Problem, Survey
+from fleetrecover.steps import AddMember, SeedData, Stage, Step
+from tests.decide.test_reseed import ALL, UNIT, changed, database, log
+from tests.fakes.nodes import FakeFleet
+
+RESET = Wish(method="reset")
+GOOD = Certificate("/c.pem", "", "", "", False, (), None, None)
+
+
+def broken(version: str = "3.5.16") -> Survey:
+    seen = replace(FakeFleet.broken(3, 2, version=version), databases=True).survey()
+    chief = seen.node("n1").log
+    assert chief is not None
+    return database(seen, members=chief.configuration_at_end.members)
+
+
+def planned(seen: Survey, wish: Wish = ALL) -> Plan:
+    return make_plan(seen, diagnose(seen, wish), wish, run="r1", started="now")
+
+
+@pytest.mark.parametrize(
+    ("version", "wish", "reads"),
+    [("3.4.23", ALL, False), ("3.4.23", RESET, False), ("3.5.16", ALL, False), ("3.5.16", RESET, True)],
+)
+def test_only_joins_leave_something_in_a_database(version: str, wish: Wish, reads: bool) -> None:
+    seen = changed(broken(version), "n2", certificates=(GOOD,))
+    assert reads_all(seen, planned(seen, wish)) is reads
+
+
+@pytest.mark.parametrize(
+    "around",
+    [
+        {"starters": (UNIT,)},
+        {"starters_problem": Problem("format", "no answer")},
+        {"certificates": (GOOD, replace(GOOD, expired=True))},
+        {"certificates": (replace(GOOD, ca_matches=False),)},
+        {"certificates": (replace(GOOD, ca_ended="2020-01-01T00:00:00Z"),)},
+        {"certificates": (replace(GOOD, faults=(FileFault("/c.pem", "is empty"),)),)},
+    ],
+)
+def test_what_was_found_around_an_etcd_is_looked_at_again(around: dict[str, Any]) -> None:
+    seen = broken("3.4.23")
+    assert reads_all(changed(seen, "n2", **around), planned(seen))
+
+
+def test_a_flaw_of_the_survivor_is_in_every_copy() -> None:
+    seen = broken()
+    plan, chief = planned(seen), seen.node("n1").log
+    assert chief is not None
+    first, *rest = chief.configuration_at_end.members
+    for odd in (replace(first, learner=True), replace(first, id=99), replace(first, peer_urls=("https://old:2380",))):
+        assert reads_all(database(seen, members=(odd, *rest)), plan)
+    learns = replace(chief.configuration_at_end, members=(replace(first, learner=True), *rest), learners=frozenset({1}))
+    assert reads_all(log(database(seen, members=learns.members), "n1", configuration_at_end=learns), plan)
+    assert reads_all(log(seen, "n1", v2=V2Left(kept=True)), plan)
+    assert reads_all(changed(seen, "n1", log=None), plan)
+    assert reads_all(changed(changed(seen, "n2", db=seen.node("n1").db), "n1", db=None), plan)
+
+
+def test_members_that_change_and_hosts_that_get_no_copy() -> None:
+    seen = broken()
+    plan = planned(seen)
+
+    def reads(*steps: Step) -> bool:
+        return reads_all(seen, replace(plan, stages=(Stage("all", "all", (steps,)),)))
+
+    seeds = [step for step in plan.steps if isinstance(step, SeedData)]
+    assert not reads(*seeds)
+    assert reads(*seeds[1:])
+    assert reads(*seeds, next(step for step in planned(seen, RESET).steps if isinstance(step, AddMember)))
+    assert reads(*(replace(step, seed=replace(step.seed, removed=(9,))) for step in seeds))
