@@ -228,9 +228,9 @@ class LiveMember:
 class Proof:
     """What the reset's quarantine answered: what the recovered cluster must have, at least.
 
-    `hash` is hashkv's at `revision`, comparable where `compact_revision` is equal. Of a reseed, `term` and `index` are those
-    in which every host's log ends: the new term, and the commit. `ended`: the term in which the log had ended that it was made
-    of; 0 where that was not noted.
+    `hash` is hashkv's at `revision`, comparable where `compact_revision` is equal; 0 where none could be had. Of a reseed,
+    `term` and `index` are those in which every host's log ends: the new term, and the commit. `ended`: the term in which the log
+    had ended that it was made of; 0 where that was not noted.
     """
 
     revision: int

@@ -52,8 +52,8 @@ from fleetrecover.report.files import Saved
 from fleetrecover.session import Flow, Grip, Look, Settled, carry_out, hold_nodes, new_run, unless_held
 from fleetrecover.snapshots import advice
 from fleetrecover.steps import FinishRun, Stage
-from fleetrecover.survey import Memory, Reader, take_survey, when_it_serves
-from fleetrecover.verify import expectation, take_hashes, verify
+from fleetrecover.survey import Memory, Reader, take_survey
+from fleetrecover.verify import expectation, foretell, take_hashes, verify
 
 Confirm = Callable[[Survey, Diagnosis, Plan], None]
 
@@ -441,14 +441,14 @@ class _Run:
         )
         away = dict(plan.left_out) | {name: error.message for name, error in self.failures.items()}
         self.means.events.note("checking the result with a fresh survey")
-        for name in hosts:
-            self.means.memory.foretell(name, when_it_serves(survey, name))
+        logs = reads_all(survey, plan)
+        foretell(self.means.memory, survey, () if logs else hosts)
 
         def wanted(seen: Survey) -> Expectation:
             known = expectation(survey, hosts, away, proof_of(seen, plan))
             return replace(known, before=self.seen, dead=self.wish.dead)
 
-        seen, judgement = self.verify(wanted, logs=reads_all(survey, plan))
+        seen, judgement = self.verify(wanted, logs=logs)
         if not judgement.ok:
             gone = [seen.node(name) for name in hosts if not seen.node(name).accessible]
             away |= {node.name: trouble.message for node in gone if (trouble := node.problem or node.cli_problem)}
@@ -487,7 +487,9 @@ class _Run:
         """Verify; what is only not yet so (a member still publishing itself) is looked at again for a while."""
         for attempt in range(limits.VERIFY_LOOKS):
             fleet, transport, memory = self.means.fleet, self.means.transport, self.means.memory
-            seen, judgement = verify(fleet, transport, wanted, take_survey(fleet, transport, logs=logs, memory=memory))
+            seen, judgement = verify(
+                fleet, transport, wanted, take_survey(fleet, transport, logs=logs, memory=memory), memory
+            )
             if judgement.ok or attempt == limits.VERIFY_LOOKS - 1:
                 break
             self.means.sleep(limits.VERIFY_PAUSE)

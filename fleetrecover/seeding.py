@@ -19,8 +19,9 @@ from fleetrecover.commands import actions, probes
 from fleetrecover.commands import seed as commands
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.errors import CommandFailed, FormatError
+from fleetrecover.etcd.etcdctl import EndpointStatus
 from fleetrecover.etcd.log import HardState, Position
-from fleetrecover.etcd.seed import HEAD, Piece, Seed, segments
+from fleetrecover.etcd.seed import HEAD, Piece, Seed, leases_ended, segments
 from fleetrecover.etcd.wal import Log, compare_logs
 from fleetrecover.frozen import frozen
 from fleetrecover.reading import Reader
@@ -29,12 +30,14 @@ from fleetrecover.survey import read_remote_log
 if TYPE_CHECKING:
     from fleetrecover.apply import Applier
 
-__all__ = ["Heritage", "adopt", "boot", "make", "prove"]
+__all__ = ["Booted", "Heritage", "adopt", "boot", "make", "prove"]
 
 AHEAD = 16 * bounds.MIB
 """By so much bbolt makes a database's file longer than it needs (`DefaultAllocSize`)."""
 TORN = bounds.MIB // 4
 """Bytes behind its last page that a transaction which was cut off has mostly kept within."""
+WRITTEN = 1 << 16
+"""Bytes of what a booted copy has added to its log that are looked at: some 500 entries."""
 WORTH_TRYING = 16 * bounds.MIB
 """Less is sent as it is: to try would take as long as it could save."""
 SAVING = 0.7
@@ -78,6 +81,19 @@ class Legacy:
         return tuple(found)
 
 
+@frozen
+class Booted:
+    """A copy that is thrown away: the `index` at which its log ended, and what reads what it has `written` since."""
+
+    index: int
+    written: Probe[list[bytes]]
+
+    def revision(self, reader: Reader, status: EndpointStatus) -> int:
+        """One that the new data has, too. Leases end in the copy while the data is sent, and each may make one of its own."""
+        [written] = reader.read(self.written)
+        return status.header.revision - leases_ended(written, status.raft_index - self.index)
+
+
 @dataclass
 class Heritage:
     """Reads what everybody gets, once. `whole` are the hosts whose new data was compared and lies ready."""
@@ -85,6 +101,7 @@ class Heritage:
     found: dict[str, Legacy] = field(default_factory=dict)
     whole: dict[str, Seed] = field(default_factory=dict)
     lock: threading.Lock = field(default_factory=threading.Lock)
+    booted: Booted | None = None
     packed: bool | None = None
     trying: threading.Lock = field(default_factory=threading.Lock)
 
@@ -273,14 +290,19 @@ def boot(applier: Applier, step: s.BootSeed) -> str:
         return step.container
     legacy = applier.heritage.of(applier, step, step.node)
     begin = commands.begin(step.paths, "booted", ("booted",), need=step.need)
-    before = [*_cleared(applier, step), begin, *_copied(step, legacy, legacy.pieces(step.seed), "booted")]
+    *_, last = pieces = legacy.pieces(step.seed)
+    before = [*_cleared(applier, step), begin, *_copied(step, legacy, pieces, "booted")]
     applier.launch(step, step.container, step.spec, before=before)
+    segment, end = posixpath.join(step.paths.at("booted"), last.path), len(last.head) + last.size + len(last.behind)
+    applier.heritage.booted = Booted(step.seed.end, probes.ranges(segment, [(end, WRITTEN)]))
     return step.container
 
 
 def prove(applier: Applier, step: s.ProveSeed) -> str:
     """What the new data answers that was booted is the proof."""
-    proof = replace(applier.interrogate(step), term=step.term, index=step.index, ended=step.ended)
+    proof = replace(
+        applier.interrogate(step, applier.heritage.booted), term=step.term, index=step.index, ended=step.ended
+    )
     remove = applier.rt(step.node).remove(step.container, step.paths.run)
     applier.act_all(step, [remove, step.afterwards(), actions.write_proof(step.paths, asdict(proof))])
     return f"revision {proof.revision}, hash {proof.hash}, etcd {proof.version}"

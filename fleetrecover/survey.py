@@ -345,14 +345,14 @@ def _soon(fleet: Fleet, reader: Reader, node: NodeFacts, places: tuple[str, str]
 
 
 def when_it_serves(survey: Survey, name: str) -> tuple[Probe[Any], ...]:
-    """What a node and its own etcd will be asked when that runs again; nothing where none is known."""
+    """What a node and its own etcd will be asked when that runs again, its hash last; nothing where none is known."""
     node = survey.node(name)
     own = own_of(survey.fleet, node)
     if own is None:
         return ()
     rt = runtime_of(survey.fleet, node.host)
     ctl = rt.ctl(own)
-    return rt.version(), ctl.status(), *_with_a_leader(ctl)
+    return rt.version(), ctl.status(), *_with_a_leader(ctl), ctl.hashkv(0).after_good()
 
 
 def _of_the_living(fleet: Fleet, node: NodeFacts) -> tuple[Probe[Any], ...]:

@@ -2,23 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Literal
 
+from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.decide.policies import expectation, whole_fleet
 from fleetrecover.decide.verdict import Expectation, Hashes, Judgement, judge
 from fleetrecover.errors import FormatError, RemoteError
 from fleetrecover.etcd.etcdctl import HashKV
-from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.facts import NodeFacts, Proof, Survey
 from fleetrecover.model import Fleet, Host, Result, Transport
 from fleetrecover.remote import look_at
 from fleetrecover.runtime import runtime_of
-from fleetrecover.survey import Reader, running_container, take_survey
+from fleetrecover.survey import Memory, Reader, running_container, take_survey, when_it_serves
 
 FUTURE = "future revision"
 """In what etcd says to who asks for a revision that it does not have (mvcc.ErrFutureRev)."""
+COMPACTED = "has been compacted"
+"""… and for one that was compacted (mvcc.ErrCompacted), even if it is its present one: that it hashes when asked for 0."""
 
-__all__ = ["expectation", "take_hashes", "verify", "whole_fleet"]
+__all__ = ["expectation", "foretell", "take_hashes", "verify", "whole_fleet"]
 
 
 def verify(
@@ -26,17 +29,29 @@ def verify(
     transport: Transport,
     expected: Callable[[Survey], Expectation] | None = None,
     seen: Survey | None = None,
+    memory: Memory | None = None,
 ) -> tuple[Survey, Judgement]:
     """Look at the cluster afresh and judge it by what is expected of what is seen: else every host must be a member.
 
-    `seen` is a survey that was just taken, to be judged instead.
+    `seen` is a survey that was just taken, to be judged instead; its `memory` may have the hashes, too.
     """
     survey = seen if seen is not None else take_survey(fleet, transport, logs=False)
     wanted = (expected or whole_fleet)(survey)
-    return survey, judge(survey, take_hashes(survey, transport), wanted)
+    return survey, judge(survey, take_hashes(survey, transport, wanted.proof, memory), wanted)
 
 
-def take_hashes(survey: Survey, transport: Transport) -> Hashes | None:
+def foretell(memory: Memory, before: Survey, hosts: Sequence[str]) -> None:
+    """Have the next look without logs ask each of these hosts all at once, for the hash at its present revision, too."""
+    memory.along = ()
+    for name in hosts:
+        asked = when_it_serves(before, name)
+        memory.foretell(name, asked)
+        memory.along += asked[-1:]
+
+
+def take_hashes(
+    survey: Survey, transport: Transport, proof: Proof | None = None, memory: Memory | None = None
+) -> Hashes | None:
     """hashkv of every healthy member at the highest revision that any of them had when they were surveyed.
 
     Who does not have it is asked again after a linearizable read, by which it has applied all that was decided: who does not
@@ -47,12 +62,28 @@ def take_hashes(survey: Survey, transport: Transport) -> Hashes | None:
         return None
     revision = max(said.revision for said in survey.serving)
 
+    then: list[HashKV | Literal[False] | None] = [None]
+
     def one(host: Host) -> HashKV | Literal[False] | None:
-        return _hash(survey.fleet, asked[host.name], Reader(host, transport), revision)
+        node, reader = asked[host.name], Reader(host, transport, memory.by_the_way(host.name) if memory else {})
+        now = _hash(survey.fleet, node, reader, revision)
+        if proof is not None and node.status is not None and node.status.member_id == proof.member_id:
+            then.append(now if proof.revision == revision else _hash(survey.fleet, node, reader, proof.revision))
+        return now
 
     found = look_at([node.host for node in asked.values()], one)
-    pairs = {name: (h.hash, h.compact_revision) if isinstance(h, HashKV) else None for name, h in found.items()}
-    return Hashes(revision, pairs, tuple(name for name, hashed in found.items() if hashed is False))
+    behind = tuple(name for name, hashed in found.items() if hashed is False)
+    return Hashes(revision, {name: _pair(hashed) for name, hashed in found.items()}, behind, _pair(then[-1]))
+
+
+def _pair(hashed: object) -> tuple[int, int] | None:
+    return (hashed.hash, hashed.compact_revision) if isinstance(hashed, HashKV) else None
+
+
+def _present(reader: Reader, ctl: Etcdctl, revision: int) -> HashKV | None:
+    """The hash at the member's present revision, if it is that one."""
+    found, _ = reader.attempt(ctl.hashkv(0), reader.batch([ctl.hashkv(0)])[0])
+    return found if found is not None and found.header.revision == revision else None
 
 
 def _beyond(hashed: Result) -> bool:
@@ -68,7 +99,11 @@ def _hash(fleet: Fleet, node: NodeFacts, reader: Reader, revision: int) -> HashK
     ctl = runtime_of(fleet, node.host).ctl(container)
     read_probe, hash_probe = ctl.health(), ctl.hashkv(revision)
     try:
+        if ctl.hashkv(0).command in reader.ahead and (known := _present(reader, ctl, revision)):
+            return known
         [hashed] = reader.batch([hash_probe])
+        if COMPACTED in hashed.error_text + hashed.text:
+            return _present(reader, ctl, revision)
         if _beyond(hashed):
             read, hashed = reader.batch([read_probe, hash_probe])
             if _beyond(hashed) and reader.parse(read_probe, read):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gzip
 import json
 from dataclasses import replace
 from pathlib import Path
@@ -12,12 +13,15 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.apply import Applier
 from fleetrecover.apply import applier as steps_done
+from fleetrecover.commands import probes
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.errors import CommandFailed, FleetRecoverError
 from fleetrecover.journal import Journal
+from fleetrecover.seeding import Booted
 from tests.decide import surveys
 from tests.decide.logs import log
+from tests.etcd.test_seed import REVOKE, written
 from tests.fakes.transport import FakeTransport, failed
 from tests.test_scrub import Silent
 
@@ -39,9 +43,9 @@ def members(**urls: str) -> bytes:
     return json.dumps({"header": {"cluster_id": 9}, "members": rows}).encode()
 
 
-def hashed() -> bytes:
+def hashed(compacted: int = 0) -> bytes:
     return json.dumps(
-        [{"Endpoint": "e", "HashKV": {"header": {"revision": 41}, "hash": 7, "compact_revision": 0}}]
+        [{"Endpoint": "e", "HashKV": {"header": {"revision": 41}, "hash": 7, "compact_revision": compacted}}]
     ).encode()
 
 
@@ -81,6 +85,19 @@ def test_a_quarantine_with_less_or_with_others_is_no_proof(tmp_path: Path, more:
         applier(
             tmp_path, {"etcd1": answers(**{key.replace("_", "-"): value for key, value in more.items()})}
         ).interrogate(QUARANTINE)
+
+
+@pytest.mark.parametrize(
+    ("ended", "least", "compacted", "proven"),
+    [(0, 30, 41, (41, 7)), (2, 30, 38, (39, 7)), (2, 30, 39, (39, 0)), (2, 40, 0, (40, 7)), (50, 0, 0, (1, 7))],
+)
+def test_what_leases_made_of_a_copy_is_no_part_of_the_proof(
+    tmp_path: Path, ended: int, least: int, compacted: int, proven: tuple[int, int]
+) -> None:
+    said = answers(ranges=gzip.compress(written(b"", *[REVOKE] * ended)).hex().encode(), hashkv=hashed(compacted))
+    copy = Booted(59 - ended, probes.ranges("/booted.wal", [(0, 1 << 16)]))
+    proof = applier(tmp_path, {"etcd1": said}).interrogate(replace(QUARANTINE, min_revision=least), copy)
+    assert (proof.revision, proof.hash) == proven
 
 
 def test_a_revision_that_is_just_reached_is_enough(tmp_path: Path) -> None:

@@ -9,9 +9,10 @@ from typing import Any
 import pytest
 
 from fleetrecover.decide.verdict import judge
-from fleetrecover.facts import Survey
+from fleetrecover.facts import Proof, Survey
 from fleetrecover.model import Command, Host, Result
-from fleetrecover.verify import take_hashes, whole_fleet
+from fleetrecover.reading import Memory
+from fleetrecover.verify import foretell, take_hashes, whole_fleet
 from tests.decide.test_verdict import whole
 
 REVISIONS = {"n1": 41, "n2": 40, "n3": 41}
@@ -82,3 +83,42 @@ def test_only_who_answers_a_linearizable_read_is_said_to_lack_something(reads: b
     found = hashes(REVISIONS, Etcds(REVISIONS, reads=reads))
     assert found.behind == (("n2",) if reads else ())
     assert found.found["n2"] is None
+
+
+@pytest.mark.parametrize(("member", "revision", "asked"), [(True, 41, 1), (True, 30, 2), (False, 30, 1)])
+def test_who_gave_the_proof_is_asked_for_its_revision(member: bool, revision: int, asked: int) -> None:
+    etcds: Any = Etcds(dict.fromkeys(REVISIONS, 41))
+    survey = seen(etcds.revisions)
+    who = survey.serving[-1].member_id if member else 0
+    found = take_hashes(survey, etcds, Proof(revision, 7, -1, who, 9, "3.4.23"))
+    assert found is not None
+    assert found.then == ((7, -1) if member else None)
+    assert sorted(name for name, _ in etcds.asked) == ["n1", "n2", *["n3"] * asked]
+
+
+class Compacted(Etcds):
+    def answer(self, name: str, command: Command) -> Result:
+        if "--rev=0" in command.script:
+            return super().answer(name, command)
+        return Result(
+            command, 1, b"", b"Failed to get the hash (etcdserver: mvcc: required revision has been compacted)"
+        )
+
+
+@pytest.mark.parametrize(("surveyed", "found"), [(41, (7, -1)), (40, None)])
+def test_a_compacted_revision_is_hashed_while_it_is_the_present_one(surveyed: int, found: object) -> None:
+    assert hashes(dict.fromkeys(REVISIONS, surveyed), Compacted(REVISIONS)).found["n1"] == found
+
+
+@pytest.mark.parametrize(("surveyed", "more"), [(41, 0), (40, 3)])
+def test_hashes_come_with_the_look_unless_something_was_written_meanwhile(surveyed: int, more: int) -> None:
+    survey, memory = seen(dict.fromkeys(REVISIONS, surveyed)), Memory()
+    etcds: Any = Etcds(dict.fromkeys(REVISIONS, 41))
+    foretell(memory, survey, list(REVISIONS))
+    for node in survey.nodes:
+        reader = memory.reader(node.host, etcds)
+        reader.expect(memory.likely(node.name, logs=False)[-1:])
+        memory.note(reader, logs=False)
+    found = take_hashes(survey, etcds, None, memory)
+    assert found is not None
+    assert (set(found.found.values()), len(etcds.asked)) == ({(7, -1)}, 3 + more)

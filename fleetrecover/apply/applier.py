@@ -71,11 +71,11 @@ class Applier(Membership):
         self.act_all(step, [*end, actions.rename_part(step.paths, "booted", "reset"), remove])
         return f"revision {proof.revision}, hash {proof.hash}, etcd {proof.version}"
 
-    def interrogate(self, step: s.Quarantine | s.ProveSeed) -> Proof:
+    def interrogate(self, step: s.Quarantine | s.ProveSeed, copy: seeding.Booted | None = None) -> Proof:
         """Wait until the quarantined etcd answers, and check that it is what it must be."""
         ctl = Etcdctl(self.rt(step.node), step.container, LOOPBACK)
 
-        soon = (ctl.status(), ctl.members(), ctl.hashkv(0))
+        soon = (ctl.status(), ctl.members(), ctl.hashkv(0), *([copy.written] if copy else []))
         reader = self.wait(
             self.answers_alone(step.node, step.container, ctl, "the reset ended", soon),
             what="the reset to answer in quarantine",
@@ -97,7 +97,9 @@ class Applier(Membership):
                 f"after the reset the revision is {revision}; its database was at {step.min_revision} before",
                 exit_code=0,
             )
-        return self.proof(step.node, ctl, status, reader)
+        if copy is not None:
+            revision = max(step.min_revision, copy.revision(reader, status), 1)
+        return self.proof(reader, ctl, status, revision)
 
     @do.register
     def _(self, step: s.SeedData) -> str:

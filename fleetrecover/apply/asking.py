@@ -76,16 +76,17 @@ class Asking(Driver):
 
         return answers
 
-    def proof(self, node: str, ctl: Etcdctl, status: EndpointStatus, reader: Reader | None = None) -> Proof:
-        """What a copy in quarantine answers, its content's hash too. Raises FormatError, RemoteError.
+    def proof(self, reader: Reader, ctl: Etcdctl, status: EndpointStatus, revision: int) -> Proof:
+        """What a copy in quarantine answers, and its content's hash at that revision. Raises FormatError, RemoteError.
 
-        `reader` may have the hash of what was the latest revision a moment after the status: a lease may have ended between.
+        It is mostly the present one, which alone can be hashed when it was compacted; a lease may have ended since.
         """
-        content = reader.read(ctl.hashkv(0)) if reader is not None else None
-        if content is None or content.header.revision != status.header.revision:
-            content = self.read(node, ctl.hashkv(status.header.revision))
+        content = reader.read(ctl.hashkv(0))
+        if content.header.revision != revision:
+            gone = revision <= content.compact_revision
+            content = replace(content, hash=0) if gone else reader.read(ctl.hashkv(revision))
         return Proof(
-            revision=status.header.revision,
+            revision=revision,
             hash=content.hash,
             compact_revision=content.compact_revision,
             member_id=status.header.member_id,

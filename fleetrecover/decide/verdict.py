@@ -47,12 +47,14 @@ class Expectation:
 class Hashes:
     """hashkv of every member at one revision: host → (hash, compact revision); None where it could not be had.
 
-    `behind`: those who answer linearizable reads and do not have that revision.
+    `behind`: those who answer linearizable reads and do not have that revision. `then`: what the member that gave a proof
+    says now of the proof's revision.
     """
 
     revision: int
     found: Mapping[str, tuple[int, int] | None]
     behind: tuple[str, ...] = ()
+    then: tuple[int, int] | None = None
 
 
 @frozen
@@ -212,9 +214,20 @@ def _not_behind(survey: Survey, hashes: Hashes | None, expected: Expectation) ->
     if proof is not None and revision < proof.revision:
         return Check("revision", False, f"revision {revision}; the survivor had {proof.revision}")
     if proof is not None:
-        return Check("revision", True, f"revision {revision}, not behind the survivor's {proof.revision}")
+        return _as_proven(revision, proof, hashes.then if hashes else None)
     told = f", not behind the {before.revision} that {before.host} had" if before is not None else ""
     return Check("revision", True, f"revision {revision}{told}")
+
+
+def _as_proven(revision: int, proof: Proof, then: tuple[int, int] | None) -> Check:
+    """Members may all agree on other content than the survivor's. After a compaction nobody can tell, and it is not said."""
+    if then is None or then[1] != proof.compact_revision or not proof.hash:
+        return Check("revision", True, f"revision {revision}, not behind the survivor's {proof.revision}")
+    if then[0] != proof.hash:
+        return Check(
+            "revision", False, f"the hash at revision {proof.revision} is {then[0]}; the survivor's was {proof.hash}"
+        )
+    return Check("revision", True, f"revision {revision}; up to {proof.revision} it has the survivor's hash")
 
 
 def _returned(survey: Survey, expected: Expectation) -> Check:

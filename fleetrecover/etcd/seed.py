@@ -23,7 +23,7 @@ from contextlib import suppress
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.crc import crc32c
-from fleetrecover.etcd.entries import ENTRY_CONF_CHANGE
+from fleetrecover.etcd.entries import ENTRY_CONF_CHANGE, kind_name, parse_entry
 from fleetrecover.etcd.frames import (
     CRC,
     ENTRY,
@@ -134,6 +134,24 @@ def segments(log: Log, begins: Mapping[str, bytes], sizes: Mapping[str, int], se
         length = max(sizes[name], len(head) + size + len(behind))
         found.append(Piece(name, begin, size, length, head, behind))
     return tuple(found)
+
+
+def leases_ended(written: bytes, entries: int) -> int:
+    """At most so many leases have ended in a booted copy, whose log has grown by so many `entries`.
+
+    `written` is the beginning of what stands behind the seed's end. Each entry that is not seen in it may be such an end.
+    """
+    kinds, offset = [], 0
+    with suppress(struct.error, Damage, FormatError):  # it may end in the middle of a record
+        while frame := FRAME.unpack_from(written, offset)[0]:
+            start, end, offset = span_of(frame, offset)
+            if end > len(written):
+                break
+            kind, _, at, size = parse_record(written, start, end, "booted")
+            if kind == ENTRY:
+                *_, first, last = parse_entry("booted", written, at, at + size)
+                kinds.append(first < last and kind_name(written[first]) == "lease-revoke")
+    return sum(kinds) + max(0, entries - len(kinds))
 
 
 HEAD = 512

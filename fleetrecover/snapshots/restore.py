@@ -513,7 +513,8 @@ class RestoreApplier(Applier):
             describe=lambda: self.describe(step.node, step.container),
             sleep=self.sleep,
         )
-        return self.proof(step.node, ctl, self.read(step.node, ctl.status()))
+        status = self.read(step.node, ctl.status())
+        return self.proof(self.reader(step.node), ctl, status, status.header.revision)
 
     def start_new(self, step: s.StartNew) -> str:
         """Start a container that was made from another one; it is not waited for."""

@@ -456,3 +456,22 @@ def test_what_a_unit_makes_anew_needs_no_restart_policy(policy: str) -> None:
 def test_where_there_is_no_policy_to_tell_that_is_said() -> None:
     bare = survey(surveys.node(1, containers=()))
     assert check("restart policies", bare, expected=Expectation((), {})).detail == "there is no etcd container"
+
+
+@pytest.mark.parametrize(
+    ("proven", "then", "good", "said"),
+    [
+        (7, (7, 3), True, "revision 30; up to 20 it has the survivor's hash"),
+        (7, (8, 3), False, "the hash at revision 20 is 8; the survivor's was 7"),
+        (7, (8, 4), True, "revision 30, not behind the survivor's 20"),
+        (7, None, True, "revision 30, not behind the survivor's 20"),
+        (0, (8, 3), True, "revision 30, not behind the survivor's 20"),
+    ],
+)
+def test_the_content_is_held_against_the_proof(
+    proven: int, then: tuple[int, int] | None, good: bool, said: str
+) -> None:
+    expected = Expectation(("n1", "n2", "n3"), {}, proof=Proof(20, proven, 3, 1, 9, "3.4.23"))
+    found = check("revision", whole(), replace(SAME, then=then), expected)
+    assert (found.ok, found.detail) == (good, said)
+    assert check("revision", whole(), None, expected).ok

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import seed
 from fleetrecover.etcd.crc import crc32c
-from fleetrecover.etcd.frames import CRC, METADATA, frame_record
+from fleetrecover.etcd.frames import CRC, ENTRY, METADATA, STATE, frame_record
 from fleetrecover.etcd.log import HardState, Log, Position
 from fleetrecover.etcd.seed import (
     HEAD,
@@ -209,3 +209,35 @@ def test_a_segment_may_end_with_its_member() -> None:
     assert seed._record("0.wal", whole, 16, METADATA) == ((b"me", 7), len(whole))
     with pytest.raises(FormatError, match="does not begin with its checksum and its member"):
         seed._record("0.wal", whole[:-1], 16, METADATA)
+
+
+def written(*payloads: bytes) -> bytes:
+    """Frames as a booted copy adds them: each entry, and a state."""
+    entries = (b"\x08\x00\x10\x02\x18\x05" + (bytes([0x22, len(each)]) + each if each else b"") for each in payloads)
+    return b"".join(frame_record(STATE, seed.hard_state(2, 5), 1) + frame_record(ENTRY, entry, 1) for entry in entries)
+
+
+REVOKE, ALARMS = b"\x4a\x02\x08\x07", b"\x52\x00"
+
+
+@pytest.mark.parametrize(
+    ("payloads", "entries", "ended"),
+    [
+        ((b"", ALARMS), 2, 0),
+        ((b"", REVOKE, ALARMS, REVOKE), 4, 2),
+        ((b"", REVOKE), 1, 1),
+        ((ALARMS, b""), 5, 3),
+        ((), 2, 2),
+    ],
+)
+def test_leases_that_ended_in_a_copy(payloads: tuple[bytes, ...], entries: int, ended: int) -> None:
+    assert seed.leases_ended(written(*payloads) + bytes(64), entries) == ended
+    assert seed.leases_ended(written(*payloads).rstrip(b"\0"), entries) >= ended
+
+
+def test_what_is_cut_off_or_no_record_may_be_the_end_of_a_lease() -> None:
+    whole = written(b"", REVOKE, b"").rstrip(b"\0")
+    assert seed.leases_ended(whole, 3) == 1
+    assert all(seed.leases_ended(whole[:length], 3) >= 2 for length in range(len(whole)))
+    for odd in (frame_record(ENTRY, b"\xff", 1), b"\x08" + bytes(7) + b"\xff" * 8):
+        assert seed.leases_ended(written(b"") + odd, 2) == 1

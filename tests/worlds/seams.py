@@ -30,7 +30,7 @@ from fleetrecover.decide.survivor import Choice
 from fleetrecover.decide.verdict import Hashes, Judgement
 from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, Wish
 from fleetrecover.errors import FleetRecoverError
-from fleetrecover.facts import RESEED, NodeFacts, Survey
+from fleetrecover.facts import RESEED, NodeFacts, Proof, Survey
 from fleetrecover.outcome import Report
 from fleetrecover.reading import Memory
 from tests.worlds.disks import WRITE, Disk, db_of, log_of
@@ -106,7 +106,7 @@ def survey_of(_fleet: object, transport: World, *, logs: bool = True, **_: objec
     return as_called_here(transport.survey(logs))
 
 
-def hashes_of(_survey: Survey, transport: World) -> Hashes | None:
+def hashes_of(_survey: Survey, transport: World, proof: Proof | None = None, _memory: object = None) -> Hashes | None:
     """What hashkv of each member says at the highest revision of all, once each has applied what is decided."""
     asked = [host for host in transport.hosts if host.reachable and _healthy(transport, host.name)]
     if not asked:
@@ -118,7 +118,13 @@ def hashes_of(_survey: Survey, transport: World) -> Hashes | None:
     revision = max(len(writes) for writes in content.values())
     behind = tuple(name for name, writes in content.items() if len(writes) < revision)
     found = {name: (hash(tuple(writes)) & 0xFFFFFFFF, -1) for name, writes in content.items()}
-    return Hashes(revision + 1, {name: None if name in behind else hashed for name, hashed in found.items()}, behind)
+    then = None
+    for host in asked:
+        if proof is not None and host.disk is not None and host.disk.member == proof.member_id:
+            then = hash(frozenset(content[host.name][: proof.revision - 1])) & 0xFFFFFFFF, -1
+    return Hashes(
+        revision + 1, {name: None if name in behind else hashed for name, hashed in found.items()}, behind, then
+    )
 
 
 def _healthy(world: World, name: str) -> bool:

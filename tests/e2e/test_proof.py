@@ -1,0 +1,102 @@
+"""What a copy has answered in quarantine, held against what serves afterwards: with leases, and after a compaction."""
+
+from __future__ import annotations
+
+import time
+from contextlib import closing
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from fleetrecover import limits, seeding
+from fleetrecover.apply import Applier
+from fleetrecover.commands.etcdctl import Etcdctl
+from fleetrecover.decide.words import Wish
+from fleetrecover.errors import CheckFailed
+from fleetrecover.inventory import load_fleet
+from fleetrecover.lab import Lab
+from fleetrecover.outcome import Report
+from fleetrecover.recover import Recovery, recover
+from fleetrecover.remote import open_transport
+from fleetrecover.runtime import LOOPBACK
+from fleetrecover.steps import ProveSeed
+from tests.e2e.conftest import Fleet
+from tests.test_seeding import Quiet
+
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
+
+VERSIONS = ["3.4.23", *(pytest.param(each, marks=pytest.mark.slow) for each in ("3.3.25", "3.5.16", "3.6.14", "3.7.1"))]
+
+
+def leave_the_first(lab: Lab) -> None:
+    """All stop, so that no lease ends any more, and two disks are lost."""
+    for name in ("etcd3", "etcd2", "etcd1"):
+        lab.shell(name, "docker kill etcd")
+    lab.wipe("etcd2")
+    lab.wipe("etcd3")
+
+
+def reseeded(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Report:
+    monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path / "runs"))
+    inventory = load_fleet(lab.inventory)
+    with closing(open_transport(inventory)) as transport:
+        return recover(Recovery(inventory, transport, Quiet(), lambda *_: None), Wish(method="reseed"))  # type: ignore[arg-type]
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+def test_a_lease_that_ends_in_quarantine_is_no_write_of_the_survivor(
+    fleet: Fleet, version: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The copy runs while the data is sent, and every kube-apiserver has a key with a lease of 15 s."""
+    lab, _ = fleet(3, version)
+    lease = lab.etcdctl("etcd1", "lease", "grant", "15").stdout.split()[1]
+    lab.etcdctl("etcd1", "put", "/registry/masterleases/a", "x", f"--lease={lease}")
+    lab.etcdctl("etcd1", "lease", "keep-alive", "--once", lease)
+    revision = lab.client().put("/last", "x", "etcd1")
+    leave_the_first(lab)
+    prove = seeding.prove
+
+    def late(applier: Applier, step: ProveSeed) -> str:
+        ctl = Etcdctl(applier.rt(step.node), step.container, LOOPBACK)
+        answers = applier.answers_alone(step.node, step.container, ctl, "it ended")
+        while not answers() or applier.read(step.node, ctl.status()).header.revision == revision:
+            time.sleep(1)
+        return prove(applier, step)
+
+    monkeypatch.setattr(seeding, "prove", late)
+    report = reseeded(lab, tmp_path, monkeypatch)
+    assert report.revision_before == revision
+    assert report.judgement is not None
+    [check] = [each for each in report.judgement.checks if each.name == "revision"]
+    assert f"up to {revision} it has the survivor's hash" in check.detail
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+def test_a_cluster_that_was_compacted_up_to_its_last_write(fleet: Fleet, version: str) -> None:
+    """As the cure of NOSPACE leaves it: etcd then refuses a hash at that revision, unless it is called 0."""
+    lab, tool = fleet(3, version)
+    revision = lab.client().put("/last", "x", "etcd1")
+    assert lab.etcdctl("etcd1", "compact", "--physical", str(revision)).returncode == 0
+    assert tool.run("verify").code == 0
+    leave_the_first(lab)
+    assert tool.recover(lab.name).document["hash_equal"] is True
+
+
+@pytest.mark.slow
+def test_members_that_agree_on_something_else_than_was_proven(
+    fleet: Fleet, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lab, _ = fleet(3, "3.4.23")
+    lab.client().put("/last", "x", "etcd1")
+    leave_the_first(lab)
+    proof = Applier.proof
+
+    def other(*given: Any) -> Any:
+        return replace(proof(*given), hash=1)
+
+    monkeypatch.setattr(Applier, "proof", other)
+    monkeypatch.setattr(limits, "VERIFY_LOOKS", 2)
+    with pytest.raises(CheckFailed, match="the survivor's was 1"):
+        reseeded(lab, tmp_path, monkeypatch)
