@@ -88,7 +88,7 @@ TOOL = 60.0
 PORT = 2
 """For one connection to a peer's port."""
 PORTS = 10.0
-"""For the command that tries them, beside PORT for each."""
+"""For the command that tries them all at once, beside PORT."""
 
 # --- etcdctl ---
 

@@ -161,27 +161,31 @@ def _plain(text: str) -> bytes:
 def ports(targets: Sequence[tuple[str, str, int]]) -> Probe[tuple[PeerPort, ...]]:
     """Whether the node reaches these (name, address, port) over TCP: open, refused, silent, or not known.
 
-    bash's /dev/tcp does it where there is bash, else nc; nothing is sent.
+    bash's /dev/tcp does it where there is bash, else nc; nothing is sent. All at once: in a partition each takes its time.
     """
     timed = f"timeout {limits.PORT}"
     lines = [
         "try() {\n"
         "  if command -v bash >/dev/null && command -v timeout >/dev/null; then\n"
         f'    {timed} bash -c \'exec 3<>"/dev/tcp/$0/$1"\' "$1" "$2" 2>/dev/null\n'
-        "    case $? in 0) echo open ;; 124) echo silent ;; *) echo refused ;; esac\n"
+        '    case $? in 0) echo "$3 open" ;; 124) echo "$3 silent" ;; *) echo "$3 refused" ;; esac\n'
         "  elif command -v nc >/dev/null; then\n"
-        f'    if nc -z -w {limits.PORT} "$1" "$2" >/dev/null 2>&1; then echo open; else echo unknown; fi\n'
-        "  else echo unknown; fi\n"
+        f'    if nc -z -w {limits.PORT} "$1" "$2" >/dev/null 2>&1; then echo "$3 open"; else echo "$3 unknown"; fi\n'
+        '  else echo "$3 unknown"; fi\n'
         "}\n"
     ]
-    lines += [f"try {quote(address)} {port}\n" for _, address, port in targets]
+    lines += [
+        "(\n",
+        *(f"try {quote(address)} {port} {n} &\n" for n, (_, address, port) in enumerate(targets)),
+        "wait\n)\n",
+    ]
 
     def parse(result: Result) -> tuple[PeerPort, ...]:
-        answers = result.text.split()
+        answers = dict(line.partition(" ")[::2] for line in result.text.splitlines())
         return tuple(
             PeerPort(name, address, port, answer)
-            for (name, address, port), answer in zip(targets, answers, strict=False)
-            if answer in ("open", "refused", "silent", "unknown")
+            for number, (name, address, port) in enumerate(targets)
+            if (answer := answers.get(str(number))) in ("open", "refused", "silent", "unknown")
         )
 
-    return Probe(Command("peer-ports", "".join(lines), timeout=limits.PORTS + limits.PORT * len(targets)), parse)
+    return Probe(Command("peer-ports", "".join(lines), timeout=limits.PORTS + limits.PORT), parse)

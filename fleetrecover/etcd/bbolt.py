@@ -306,7 +306,7 @@ class _Tree:
         while ids:
             seen.update(ids)
             if len(seen) > MAX_PAGES:
-                raise self.fail(f"a bucket of more than {MAX_PAGES} pages that should be small", ids[0])
+                raise self.fail(f"a bucket of more than {MAX_PAGES} pages that should be small", 0)
             below: list[int] = []
             for page in (yield from self.load(ids)):
                 if page.flags == BRANCH:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import socket
+import subprocess
 from datetime import UTC, datetime, timedelta
 
 from cryptography import x509
@@ -246,7 +248,18 @@ def test_probes_take_what_they_know() -> None:
     signs = evidence.signs("/var/lib/etcd/member")
     assert signs.parse(Result(signs.command, 0, b"100 db\njunk\n", b"")) == (Sign("db", 100),)
     ports = evidence.ports([("etcd2", "10.0.0.2", 2380)])
-    assert ports.parse(Result(ports.command, 0, b"silent\n", b"")) == (PeerPort("etcd2", "10.0.0.2", 2380, "silent"),)
+    assert ports.parse(Result(ports.command, 0, b"0 silent\n", b"")) == (PeerPort("etcd2", "10.0.0.2", 2380, "silent"),)
+
+
+def test_ports_are_tried_by_a_real_shell() -> None:
+    with socket.create_server(("127.0.0.1", 0)) as listens, socket.socket() as deaf:
+        deaf.bind(("127.0.0.1", 0))
+        probe = evidence.ports([("a", *deaf.getsockname()), ("b", *listens.getsockname())])
+        said = subprocess.run(["sh", "-c", probe.command.script], capture_output=True, check=True).stdout
+        assert probe.parse(Result(probe.command, 0, said, b"")) == (
+            PeerPort("a", "127.0.0.1", deaf.getsockname()[1], "refused"),
+            PeerPort("b", "127.0.0.1", listens.getsockname()[1], "open"),
+        )
 
 
 def test_the_last_sign_is_told_in_our_time_not_in_the_hosts() -> None:

@@ -164,8 +164,8 @@ def _evidence() -> Iterator[Asked]:
     yield "certificates", two, one.format(pem, "", "ab12") + one.format("not base64!", pem, "")
     yield "certificates cut off", two, one.format(pem, pem, "ab12") + "cert=\nca=\n"
     ports = evidence.ports([("n1", "10.0.0.1", 2380), ("n2", "10.0.0.2", 2380), ("n3", "10.0.0.3", 2380)])
-    yield "ports", ports, "open\nrefused\nsilent\n"
-    yield "ports odd", ports, "what\nunknown\n"
+    yield "ports", ports, "1 refused\n0 open\n2 silent\n"
+    yield "ports odd", ports, "0 what\n1 unknown\nopen\n7 open\n"
     yield "starters", managers.starters(), UNITS
     yield "starters none", managers.starters(), ""
 

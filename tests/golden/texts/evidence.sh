@@ -78,15 +78,18 @@ for f in /fast/wal/*.wal snap/*.snap snap/db; do
 done
 
 === ports
-peer-ports: at most 14.0 s, 8388608 bytes, exit codes 0
+peer-ports: at most 12.0 s, 8388608 bytes, exit codes 0
 try() {
   if command -v bash >/dev/null && command -v timeout >/dev/null; then
     timeout 2 bash -c 'exec 3<>"/dev/tcp/$0/$1"' "$1" "$2" 2>/dev/null
-    case $? in 0) echo open ;; 124) echo silent ;; *) echo refused ;; esac
+    case $? in 0) echo "$3 open" ;; 124) echo "$3 silent" ;; *) echo "$3 refused" ;; esac
   elif command -v nc >/dev/null; then
-    if nc -z -w 2 "$1" "$2" >/dev/null 2>&1; then echo open; else echo unknown; fi
-  else echo unknown; fi
+    if nc -z -w 2 "$1" "$2" >/dev/null 2>&1; then echo "$3 open"; else echo "$3 unknown"; fi
+  else echo "$3 unknown"; fi
 }
-try 10.0.0.1 2380
-try ::1 2380
+(
+try 10.0.0.1 2380 0 &
+try ::1 2380 1 &
+wait
+)
 
