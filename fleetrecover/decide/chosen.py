@@ -9,6 +9,7 @@ from fleetrecover.decide.candidates import LOG_LOST
 from fleetrecover.decide.finding import Finding, Severity
 from fleetrecover.decide.loss import may_miss
 from fleetrecover.decide.membership import Seat
+from fleetrecover.decide.reseed import version_of
 from fleetrecover.decide.richer import restored
 from fleetrecover.decide.survivor import Aside, Candidate, Choice, NoChoice, ProofKind, choose_survivor
 from fleetrecover.decide.unread import made_anew
@@ -93,7 +94,24 @@ def choice_findings(survey: Survey, choice: Choice | NoChoice) -> list[Finding]:
             "if the disk of a member whose log is missing still exists, bring it back before you recover; if not, go on"
         )
         found += [Finding(Severity.WARNING, None, "may-be-missing", text, advice) for text in choice.may_miss]
+        found += _may_have_skipped(survey, choice.survivor)
     return found
+
+
+SKIPPING = ("3.5.0", "3.5.1", "3.5.2")
+"""Killed under load, these may have saved a consistent index without its write (etcd issue 13766; read, not tried)."""
+
+
+def _may_have_skipped(survey: Survey, survivor: str) -> list[Finding]:
+    """The proof is of logs. What the survivor's database has left out of its own, every member lacks afterwards, alike."""
+    version = version_of(survey, survey.node(survivor))
+    if version not in SKIPPING:
+        return []
+    message = (
+        f"{survivor} has etcd {version}, whose database may lack a write of its log after a crash; no check sees that"
+    )
+    advice = "go on, keep what the run sets aside, and then upgrade to the latest 3.5"
+    return [Finding(Severity.WARNING, survivor, "may-have-skipped", message, advice)]
 
 
 def _aside_finding(survey: Survey, aside: Aside) -> Finding:

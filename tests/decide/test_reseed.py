@@ -691,3 +691,12 @@ def test_no_plan_gives_data_again_to_one_of_the_quorum_that_serves() -> None:
     twice = [replace(step, node="n3") for step in follow.lanes[0]]
     with pytest.raises(FleetRecoverError, match="n3 would follow with other data"):
         check_plan(survey.fleet, replace(plan, stages=tuple(replaced(plan, "follow", twice))))
+
+
+@pytest.mark.parametrize("version", ["3.5.0", "3.5.1", "3.5.2", "3.5.3", "3.5.21"])
+def test_a_survivor_whose_etcd_may_have_skipped_a_write_is_warned_of(version: str) -> None:
+    seen = container(fleet(wiped=2), "n1", image=f"rancher/mirrored-coreos-etcd:v{version}")
+    found = [
+        (each.node, each.severity.value) for each in diagnose(seen, ALL).findings if each.code == "may-have-skipped"
+    ]
+    assert found == ([] if version in ("3.5.3", "3.5.21") else [("n1", "warning")])
