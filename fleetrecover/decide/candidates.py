@@ -252,24 +252,15 @@ def _unconnected(voting: Sequence[Candidate], everybody: Sequence[Candidate]) ->
 
 
 def lived_on(chosen: Candidate, everybody: Sequence[Candidate], possible: Electorates) -> tuple[str, ...]:
-    """Hosts of members that the chosen log has removed, which may have decided something among themselves since; best first.
+    """Hosts of members that the chosen log has removed, which may have decided something since; best first.
 
-    No quorum can have changed the voters that they know without one of them, and none has it in its log. So either they were
-    removed by force, or their disks were emptied and begun anew under their old ids. What they have decided cannot be compared
-    where the chosen log begins behind it. One that has no client's write has nothing to lose.
+    Their disks may have been emptied and begun anew under their old ids. One such log is enough: those that made a quorum with
+    it may have been filled by a leader's snapshot since. What it has cannot be compared where the chosen log begins behind it.
+    One that has no client's write has nothing to lose.
     """
     seated = frozenset[int]().union(*possible)
-    parted = [
-        each
-        for each in everybody
-        if each.log.node_id not in seated and each.log.from_the_beginning and not _meet(each.log, chosen.log)
-    ]
-    left: dict[frozenset[int], list[Candidate]] = {}
-    for each in parted:
-        left.setdefault(each.log.configuration_at_end.voters, []).append(each)
-    return tuple(
-        each.host for voters, group in left.items() if _too_many(group, (voters,)) for each in group if not each.blank
-    )
+    parted = (each for each in everybody if each.log.node_id not in seated and each.log.from_the_beginning)
+    return tuple(each.host for each in parted if not each.blank and not _meet(each.log, chosen.log))
 
 
 def _meet(one: Log, other: Log) -> bool:

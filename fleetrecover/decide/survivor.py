@@ -271,9 +271,8 @@ def _doubts(case: _Case) -> list[str]:
     if case.lived_on:
         hosts = ", ".join(case.lived_on)
         doubts.append(
-            f"{hosts}: no longer members, but enough to decide without the others, and their logs end before "
-            f"{case.chosen.host}'s begins: they were removed by force, or emptied and begun anew, and may have acknowledged "
-            "writes since that only they have"
+            f"{hosts}: removed, with a log that ends before {case.chosen.host}'s begins: it cannot be told whether that is old, "
+            "or was begun anew and has acknowledged writes that are nowhere else"
         )
     if case.cut:
         gone = counted(len(case.chosen.log.expelled), "voter")

@@ -109,7 +109,7 @@ def test_removed_members_whose_logs_the_chosen_one_has_have_nothing_of_their_own
 
 def test_voters_that_were_emptied_are_not_called_removed() -> None:
     led = log(1, [(5, 6000)], snapshot=(4, 5000), first=5001)
-    assert not any("no longer members" in doubt for doubt in chosen(led, removed(2), removed(3)).doubts)
+    assert not any("removed, with a log" in doubt for doubt in chosen(led, removed(2), removed(3)).doubts)
 
 
 # --- what clients wrote beyond another log ---

@@ -78,17 +78,15 @@ def test_removed_members_that_may_have_decided_among_themselves() -> None:
     led = [log(n, [(5, 6000)], snapshot=(4, 5000), first=5001, voters=(1, 12), removed=(2, 3)) for n in (1, 12)]
     both = chosen(*led, *(log(n, [(1, 3), (2, 9)]) for n in (2, 3)))
     assert (both.survivor, both.proof) == ("etcd1", ProofKind.BEST)
-    assert any(doubt.startswith("etcd2, etcd3: no longer members, but enough to decide") for doubt in both.doubts)
+    assert any(doubt.startswith("etcd2, etcd3: removed, with a log that ends") for doubt in both.doubts)
+    one = log(2, [(1, 3), (2, 9)])
+    assert chosen(*led, one).proof is ProofKind.BEST, "who decided with it may have been filled by a snapshot since"
+    assert chosen(*led, one, log(3, [(1, 3), (2, 10)], voters=(1, 3, 4), removed=(2,))).proof is ProofKind.BEST
 
 
 @pytest.mark.parametrize(
     "others",
     [
-        pytest.param([log(2, [(1, 3), (2, 9)])], id="one alone decides nothing"),
-        pytest.param(
-            [log(2, [(1, 3), (2, 9)]), log(3, [(1, 3), (2, 10)], voters=(1, 3, 4), removed=(2,))],
-            id="the second has the removal of the first",
-        ),
         pytest.param([log(n, [(1, 3), (2, 9)], writes=0) for n in (2, 3)], id="they have no write"),
         pytest.param(
             [log(n, [(3, 9)], snapshot=(3, 700), first=701) for n in (2, 3)], id="they were there when it was old"

@@ -134,6 +134,7 @@ MENDED = {
     21009133: "a named survivor without data, and a repair that was interrupted",
     21040722: "a member whose log ends before what its database has applied, beside emptied ones that serve",
     21066203: "two emptied disks of members that were removed, which had acknowledged a write among themselves",
+    44059180: "one such disk, and those that had acknowledged with it were filled by a snapshot",
     21073490: "a host that was reset by hand, on the disk of another one's member",
     21094535: "the data of one, which the others had begun without, and an interruption",
     21096324: "a member that was reset by hand and is cut off, and a copy of its disk on another one's host",
