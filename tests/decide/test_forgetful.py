@@ -75,7 +75,7 @@ def test_one_that_meets_them_by_way_of_another_log_has_not() -> None:
 
 def test_removed_members_that_may_have_decided_among_themselves() -> None:
     """Two of the first three: without one of them nobody can have removed the other, and neither has that in its log."""
-    led = [log(n, [(5, 6000)], snapshot=(4, 5000), first=5001, voters=(1, 12), removed=(2, 3)) for n in (1, 12)]
+    led = [log(n, [(5, 6000)], snapshot=(4, 5000), first=5001, voters=(1, 12), removed=(2, 3, 4)) for n in (1, 12)]
     both = chosen(*led, *(log(n, [(1, 3), (2, 9)]) for n in (2, 3)))
     assert (both.survivor, both.proof) == ("etcd1", ProofKind.BEST)
     assert any(doubt.startswith("etcd2, etcd3: removed, with a log that ends") for doubt in both.doubts)
