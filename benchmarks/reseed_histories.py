@@ -17,6 +17,7 @@ from __future__ import annotations
 import argparse
 import itertools
 import random
+import shlex
 import shutil
 import signal
 import subprocess
@@ -347,6 +348,7 @@ def main() -> int:
             wrong += bool(error) + bool(count.lost)
             print(f"{number} {case[0]} x{case[1]}{' control' if case[2] else ''}: {error or count}", flush=True)
     command = f"python -m benchmarks.reseed_histories --histories {arguments.histories} --seed {arguments.seed}"
+    command += f" --versions {shlex.join(arguments.versions)}" if arguments.versions else ""
     text = (
         f"`{command}`: {time.monotonic() - begun:,.0f} s; wrong in any way: {wrong}.\n\n{table(counts, control=False)}\n\n"
         f"The control, one log fewer than needed:\n\n{table(counts, control=True)}"
