@@ -262,6 +262,17 @@ def test_an_error_quotes_the_last_five_lines_of_a_container(bench: Bench) -> Non
 # --- an election ---
 
 
+def test_a_survivor_that_starts_alone_is_told_to_stand(bench: Bench) -> None:
+    bench.transport.script("etcd1", "call-election", election.CALLED.encode())
+    bench.applier.do(s.StartOriginal(*BASE, "own1", "etcd", "always", candidate=MEMBER))
+    assert bench.names().index("start") < bench.names().index("call-election") < bench.names().index("endpoint-health")
+
+
+def test_a_question_runs_in_place(bench: Bench) -> None:
+    bench.applier.healthy("etcd1")
+    assert {asked.command.in_place for asked in bench.transport.asked} == {True}
+
+
 def test_an_election_that_was_called_is_told(bench: Bench) -> None:
     bench.transport.script("etcd1", "call-election", f"{election.CALLED}\n".encode())
     assert (

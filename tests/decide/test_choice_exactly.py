@@ -221,6 +221,8 @@ def test_a_log_of_two_histories_is_a_doubt() -> None:
         each.startswith("etcd2's log has entries of two histories")
         for each in chosen(log(1, [(2, 20)]), grafted).doubts
     )
+    enough = log(1, [(2, 20)]), log(3, [(2, 20)])
+    assert (chosen(*enough).proof, chosen(*enough, grafted).proof) == (ProofKind.COMPLETE, ProofKind.BEST)
 
 
 def test_the_electorate_that_lacks_most_is_told_of() -> None:

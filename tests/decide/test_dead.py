@@ -156,6 +156,11 @@ def test_a_voter_that_no_log_names_is_accounted_for_all_the_same() -> None:
     assert unaccounted(seen, Wish(frozenset({"etcd3"})), known) == ()
 
 
+def test_the_second_of_two_missing_members_of_one_name_is_called_by_its_id() -> None:
+    known = [Seat(n, "twin", (), False, None) for n in (7, 8)]
+    assert unaccounted(survey(node(1)), Wish(), known) == ("twin", known[1].by_id)
+
+
 def test_of_two_members_of_one_name_the_one_is_meant_that_no_host_has() -> None:
     """A copy of a member's disk lies on another host, under whose name it has come back."""
     both = named(log(1, [(1, 3)], voters=(1, 2, 9)), "etcd7", 2, 9)
