@@ -293,8 +293,8 @@ def boot(applier: Applier, step: s.BootSeed) -> str:
     *_, last = pieces = legacy.pieces(step.seed)
     before = [*_cleared(applier, step), begin, *_copied(step, legacy, pieces, "booted")]
     applier.launch(step, step.container, step.spec, before=before)
-    segment, end = posixpath.join(step.paths.at("booted"), last.path), len(last.head) + last.size + len(last.behind)
-    applier.heritage.booted = Booted(step.seed.end, probes.ranges(segment, [(end, WRITTEN)]))
+    segment = posixpath.join(step.paths.at("booted"), last.path)
+    applier.heritage.booted = Booted(step.seed.end, probes.ranges(segment, [(last.filled, WRITTEN)]))
     return step.container
 
 

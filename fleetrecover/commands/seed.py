@@ -172,7 +172,7 @@ def _made(root: str, piece: Piece, body: str) -> Iterator[str]:
     target = quote(posixpath.join(root, piece.path))
     before, after = (f"{printf(data)}; " if data else "" for data in (piece.head, piece.behind))
     yield f"{{ {before}{body}; {after}}} > {target}"
-    if piece.length > len(piece.head) + piece.size + len(piece.behind):
+    if piece.length > piece.filled:
         yield f"truncate -s {piece.length} {target}"
 
 

@@ -118,6 +118,11 @@ class Piece:
     head: bytes = b""
     behind: bytes = b""
 
+    @property
+    def filled(self) -> int:
+        """Bytes before the zeros."""
+        return len(self.head) + self.size + len(self.behind)
+
 
 def segments(log: Log, begins: Mapping[str, bytes], sizes: Mapping[str, int], seed: Seed) -> tuple[Piece, ...]:
     """The new log's segments, oldest first. `begins` has the first HEAD bytes of each old one, `sizes` its length in bytes.

@@ -2,22 +2,17 @@
 
 from __future__ import annotations
 
-from contextlib import closing
 from pathlib import Path
 
 import pytest
 
 from benchmarks.fault_matrix import picture
 from fleetrecover import seeding
-from fleetrecover.decide.words import Wish
-from fleetrecover.inventory import load_fleet
-from fleetrecover.recover import Recovery, recover
-from fleetrecover.remote import open_transport
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import some_cells
+from tests.e2e.test_proof import reseeded
 from tests.e2e.test_recover import assert_whole, lose_most
 from tests.e2e.tool import Tool, original_containers, tree_hash
-from tests.test_seeding import Quiet
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
@@ -141,12 +136,8 @@ def test_data_that_is_sent_packed(fleet: Fleet, tmp_path: Path, monkeypatch: pyt
     """As over a narrow line; whether this one is narrow is a matter of the clock, and is not asked."""
     lab, tool = fleet(3, "3.5.16")
     acknowledged, _, _ = lose_most(lab)
-    monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path / "runs"))
     monkeypatch.setattr(seeding, "WORTH_TRYING", 0)
     monkeypatch.setattr(seeding, "SAVING", float("inf"))
-    inventory = load_fleet(lab.inventory)
-    with closing(open_transport(inventory)) as transport:
-        means = Recovery(inventory, transport, Quiet(), lambda *_: None)  # type: ignore[arg-type]
-        assert recover(means, Wish(method="reseed")).outcome == "recovered"
+    assert reseeded(lab, tmp_path, monkeypatch).outcome == "recovered"
     assert any("gzip -d" in journal.read_text() for journal in (tmp_path / "runs").rglob("*.jsonl"))
     assert_whole(lab, tool, acknowledged)

@@ -241,3 +241,7 @@ def test_what_is_cut_off_or_no_record_may_be_the_end_of_a_lease() -> None:
     assert all(seed.leases_ended(whole[:length], 3) >= 2 for length in range(len(whole)))
     for odd in (frame_record(ENTRY, b"\xff", 1), b"\x08" + bytes(7) + b"\xff" * 8):
         assert seed.leases_ended(written(b"") + odd, 2) == 1
+
+
+def test_a_piece_is_filled_to_the_end_of_what_stands_behind() -> None:
+    assert seed.Piece("0.wal", 7, 100, 1000, b"head", b"behind").filled == 110
