@@ -40,7 +40,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
-from itertools import product
+from itertools import cycle, product
 from pathlib import Path
 from statistics import median
 
@@ -206,13 +206,12 @@ def lose_most(lab: Lab, data: int = 0, *, killed: bool = False) -> tuple[dict[st
 
 
 def first_write(lab: Lab, begun: float, ended: threading.Event) -> float:
-    """Seconds until a member acknowledges a write; all are asked in turn, without a pause."""
-    client = lab.client(timeout=0.5)
+    """Seconds until a member acknowledges a write; all are asked in turn, fifty a second however many they are."""
+    client, hosts = lab.client(timeout=0.5), cycle(lab.hosts)
     while not ended.is_set():
-        for host in lab.hosts:
-            with suppress(Exception):  # whatever it is that a member answers: it has not taken the write
-                client.put("/bench-after", "x", host.name)
-                return time.monotonic() - begun
+        with suppress(Exception):  # whatever it is that a member answers: it has not taken the write
+            client.put("/bench-after", "x", next(hosts).name)
+            break
         time.sleep(0.02)
     return time.monotonic() - begun
 

@@ -59,7 +59,7 @@ class Journal:
         line = dumps({"at": now(), "run": self.run, "event": event, **fields})
         with self._lock:
             os.write(self._fd, line.encode() + b"\n")
-            os.fsync(self._fd)
+        os.fsync(self._fd)  # outside of the lock: the lanes of all nodes share one flush
 
     def close(self) -> None:
         """Close the file."""

@@ -1,7 +1,7 @@
 """How the steps of a reseed are done: every host gets the survivor's data as it lies there, and its log a head of its own.
 
-The data goes from the survivor to each host through this machine, which holds none of it. Nothing counts as made before the
-reader that chose has read the survivor's, and all others have the same, by the SHA-256 of what is in common.
+The data goes from the survivor to each host through this machine, which holds a few megabytes of it at most. Nothing counts as
+made before the reader that chose has read the survivor's, and all others have the same, by the SHA-256 of what is in common.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ import posixpath
 import threading
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
+from io import BytesIO
 from typing import TYPE_CHECKING, Any
 
 from fleetrecover import bounds
@@ -38,6 +39,8 @@ TORN = bounds.MIB // 4
 """Bytes behind its last page that a transaction which was cut off has mostly kept within."""
 WRITTEN = 1 << 16
 """Bytes of what a booted copy has added to its log that are looked at: some 500 entries."""
+LITTLE = 4 * bounds.MIB
+"""So much is fetched once for all hosts: a stream for each takes a login for each."""
 WORTH_TRYING = 16 * bounds.MIB
 """Less is sent as it is: to try would take as long as it could save."""
 SAVING = 0.7
@@ -50,7 +53,7 @@ class Legacy:
 
     `sizes` are those of its files, bytes, by their paths there; `begins` has the first bytes of each segment of the log;
     `hashes` are the SHA-256 of the database and of what all logs have in common, by path. The database ends with
-    so many `zeros`, which are not sent.
+    so many `zeros`, which are not sent. `content` is all that is sent, where that is LITTLE.
     """
 
     place: str
@@ -59,6 +62,7 @@ class Legacy:
     begins: Mapping[str, bytes]
     hashes: Mapping[str, str]
     zeros: int = 0
+    content: bytes = field(default=b"", repr=False)
 
     @property
     def size(self) -> int:
@@ -138,15 +142,19 @@ def _read(applier: Applier, step: s.SeedData | s.BootSeed, source: str) -> Legac
     if commands.DATABASE not in sizes:
         raise CommandFailed(source, f"there is no database at {posixpath.join(place, commands.DATABASE)}", exit_code=0)
     found = Legacy(place, log, sizes, dict(zip(log.segments, reader.read(_begins(place, log)), strict=True)), {})
-    same = commands.common(found.size, found.pieces(step.seed))
+    pieces = found.pieces(step.seed)
+    same = commands.common(found.size, pieces)
     db = applier.survey.node(source).db
     spare = min(AHEAD, max(0, found.size - db.size - TORN)) if db is not None else 0
-    *hashes, end = reader.read(commands.contents(place, (), [*same, (commands.DATABASE, found.size - spare, spare)]))
-    return replace(
-        found,
-        hashes={path: str(each) for (path, _, _), each in zip(same, hashes, strict=True)},
-        zeros=spare if end == hashlib.sha256(bytes(spare)).hexdigest() else 0,
-    )
+    hashed = commands.contents(place, (), [*same, (commands.DATABASE, found.size - spare, spare)])
+    sent = commands.common(found.size - spare, pieces)
+    fetched = [commands.fetch(place, sent)] if sum(size for _, _, size in sent) <= LITTLE else []
+    reader.foresee([hashed, *fetched])
+    *hashes, end = reader.read(hashed)
+    found = replace(found, hashes={path: str(each) for (path, _, _), each in zip(same, hashes, strict=True)})
+    if end != hashlib.sha256(bytes(spare)).hexdigest():
+        return found
+    return replace(found, zeros=spare, content=b"".join(map(reader.read, fetched)))
 
 
 def _begins(place: str, log: Log) -> Probe[tuple[Any, ...]]:
@@ -216,6 +224,9 @@ def _bring(applier: Applier, step: s.SeedData, legacy: Legacy, pieces: Sequence[
     """What all have in common, from the survivor's host to this one."""
     ranges = commands.common(legacy.sent, pieces)
     size = sum(most for _, _, most in ranges)
+    if legacy.content:
+        applier.push(step, commands.receive(step.paths, "partial", size), lambda: BytesIO(legacy.content))
+        return
     packed = size >= WORTH_TRYING and applier.heritage.packs(applier, step.source, legacy.place, ranges)
     packed = packed and applier.read(step.node, commands.has_gzip())
     action = commands.receive(step.paths, "partial", size, packed=packed)

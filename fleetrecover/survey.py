@@ -31,7 +31,7 @@ from fleetrecover.decide.own import files_on_host, own_of
 from fleetrecover.decide.rights import what_to_add
 from fleetrecover.errors import FormatError, OddAnswer, RemoteError, TooMuch
 from fleetrecover.etcd import stores, wal
-from fleetrecover.etcd.etcdctl import EndpointStatus
+from fleetrecover.etcd.etcdctl import EndpointStatus, tells_alarms
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import (
     FORBIDDEN,
@@ -344,7 +344,7 @@ def _soon(fleet: Fleet, reader: Reader, node: NodeFacts, places: tuple[str, str]
     return begin if known else (*begin, *_of_the_living(fleet, node))
 
 
-def when_it_serves(survey: Survey, name: str) -> tuple[Probe[Any], ...]:
+def when_it_serves(survey: Survey, name: str, version: str) -> tuple[Probe[Any], ...]:
     """What a node and its own etcd will be asked when that runs again, its hash last; nothing where none is known."""
     node = survey.node(name)
     own = own_of(survey.fleet, node)
@@ -352,11 +352,12 @@ def when_it_serves(survey: Survey, name: str) -> tuple[Probe[Any], ...]:
         return ()
     rt = runtime_of(survey.fleet, node.host)
     ctl = rt.ctl(own)
-    return rt.version(), ctl.status(), *_with_a_leader(ctl), ctl.hashkv(0).after_good()
+    alarms = () if tells_alarms(version) else (ctl.alarms().after_good(),)
+    return rt.version(), ctl.status(), *_with_a_leader(ctl), *alarms, ctl.hashkv(0).after_good()
 
 
 def _of_the_living(fleet: Fleet, node: NodeFacts) -> tuple[Probe[Any], ...]:
-    """What a member that has a leader is asked: a linearizable read, and if that succeeds who the members are, and alarms.
+    """What a member that has a leader is asked: a linearizable read, and if that succeeds who the members are.
 
     Without a leader no such read can succeed, and etcdctl takes 8 s to find that out: right after its status it is only asked
     where that names one.
@@ -366,7 +367,7 @@ def _of_the_living(fleet: Fleet, node: NodeFacts) -> tuple[Probe[Any], ...]:
 
 
 def _with_a_leader(ctl: Etcdctl) -> tuple[Probe[Any], ...]:
-    return ctl.health().after_good(), ctl.members().after_good(), ctl.alarms().after_good()
+    return ctl.health().after_good(), ctl.members().after_good()
 
 
 def _second_look(
@@ -428,7 +429,11 @@ def _live(fleet: Fleet, reader: Reader, node: NodeFacts, status: Result) -> tupl
     """What is asked of a member with that status, if it has a leader."""
     asked = _status_probe(fleet, node)
     said = reader.attempt(asked, status)[0] if asked is not None else None
-    return _of_the_living(fleet, node) if said is not None and said.leader else ()
+    container = running_container(fleet, node)
+    if said is None or not said.leader or container is None:
+        return ()
+    ctl = runtime_of(fleet, node.host).ctl(container)
+    return *_with_a_leader(ctl), *(() if said.calm else (ctl.alarms().after_good(),))
 
 
 def _with_status(
@@ -461,9 +466,9 @@ def _with_status(
     node = replace(node, status=status)
     if not healthy:
         return node
-    listed, alarms = reader.batch([ctl.members(), ctl.alarms()])
+    listed, *alarms = reader.batch([ctl.members(), *([] if said.calm else [ctl.alarms()])])
     members, _ = reader.attempt(ctl.members(), listed)
-    raised, _ = reader.attempt(ctl.alarms(), alarms)
+    raised = reader.attempt(ctl.alarms(), alarms[0])[0] if alarms else ()
     return replace(node, members=live_members(members) if members is not None else None, alarms=raised)
 
 

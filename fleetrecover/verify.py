@@ -7,6 +7,7 @@ from typing import Literal
 
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.decide.policies import expectation, whole_fleet
+from fleetrecover.decide.reseed import version_of
 from fleetrecover.decide.verdict import Expectation, Hashes, Judgement, judge
 from fleetrecover.errors import FormatError, RemoteError
 from fleetrecover.etcd.etcdctl import HashKV
@@ -44,7 +45,7 @@ def foretell(memory: Memory, before: Survey, hosts: Sequence[str]) -> None:
     """Have the next look without logs ask each of these hosts all at once, for the hash at its present revision, too."""
     memory.along = ()
     for name in hosts:
-        asked = when_it_serves(before, name)
+        asked = when_it_serves(before, name, version_of(before, before.node(name)))
         memory.foretell(name, asked)
         memory.along += asked[-1:]
 

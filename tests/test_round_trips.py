@@ -114,3 +114,21 @@ def test_a_survey_that_was_begun_is_the_next_one() -> None:
     asked = len(transport.asked)
     take_survey(fleet, transport, memory=memory)
     assert len(transport.asked) > asked
+
+
+@pytest.mark.parametrize(
+    ("version", "errors", "asked"),
+    [("3.3.25", [], True), ("", [], True), ("3.4.0", [], False), ("3.10.1", [], False), ("3.5.16", ["alarm"], True)],
+)
+def test_alarms_are_asked_for_unless_the_status_shows_that_there_is_none(
+    version: str, errors: list[str], asked: bool
+) -> None:
+    answers = sound(1) | live(1)
+    [said] = json.loads(str(answers["endpoint-status"]))
+    said["Status"] |= {"version": version, "errors": errors}
+    document = inspected("etcd", "--data-dir=/data", binds={"/var/lib/etcd": "/data"})
+    document["State"]["Status"] = "running"
+    answers["endpoint-status"], answers["containers"] = json.dumps([said]), json.dumps([document])
+    answers["alarm-list"] = json.dumps({"header": said["Status"]["header"], "alarms": [{"memberID": 1, "alarm": 1}]})
+    [node] = take_survey(Fleet("prod", HOSTS[:1]), FakeTransport({HOSTS[0].name: answers}), logs=False).nodes
+    assert node.alarms == (("NOSPACE 1",) if asked else ())

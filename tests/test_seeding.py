@@ -14,6 +14,7 @@ from typing import IO
 
 import pytest
 
+from fleetrecover import seeding
 from fleetrecover import steps as s
 from fleetrecover.apply import Applier
 from fleetrecover.commands import actions, probes
@@ -59,7 +60,8 @@ class LocalTransport:
     def upload(
         self, host: Host, command: Command, source: IO[bytes], progress: Callable[[int], None] | None = None
     ) -> Result:
-        return self.run(host, command, source.read())
+        self.given[host.name] = source.read()
+        return self.run(host, command, self.given[host.name])
 
     def download(
         self, host: Host, command: Command, sink: IO[bytes], progress: Callable[[int], None] | None = None
@@ -241,10 +243,19 @@ def test_every_host_gets_it_as_its_own_members_and_it_is_adopted(
         assert oct((made.data(f"etcd{number}") / "member").stat().st_mode)[-3:] == "700"
 
 
-def test_everybody_is_sent_the_same_and_the_survivors_own_host_nothing(tmp_path: Path) -> None:
+@pytest.fixture(params=[False, True], ids=["little", "streamed"])
+def streamed(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> bool:
+    """Both ways that data takes."""
+    if request.param:
+        monkeypatch.setattr(seeding, "LITTLE", 0)
+    return bool(request.param)
+
+
+def test_everybody_is_sent_the_same_and_the_survivors_own_host_nothing(tmp_path: Path, streamed: bool) -> None:
     made = world(tmp_path)
     carrier = LocalTransport(made.shell, made.path)
-    made.do(made.all_steps(), carrier)
+    assert made.do(made.all_steps(), carrier).count("seed-send") == (2 if streamed else 1)
+    made.assert_made()
     assert set(carrier.given) == {"etcd2", "etcd3"}
     assert carrier.given["etcd2"] == carrier.given["etcd3"], "what differs is made there"
 
@@ -365,6 +376,7 @@ FEW = [pytest.param(25, marks=pytest.mark.long), pytest.param(1, marks=pytest.ma
 
 @pytest.mark.parametrize("stride", FEW)
 @pytest.mark.parametrize("before", [True, False], ids=["before", "after"])
+@pytest.mark.usefixtures("streamed")
 def test_the_connection_lost_at_every_command(before: bool, stride: int, tmp_path: Path) -> None:
     """At whatever command the connection is lost, in this run it is looked at again, and the end is the same."""
     whole = world(tmp_path / "whole")

@@ -126,15 +126,21 @@ def clear_stale(keep_root: str, hold: str) -> list[str]:
 
 
 WITH_THE_CONNECTION: Sequence[str] = (
+    "kin() {",
+    '  { read -r stat <"/proc/$1/stat"; } 2>/dev/null || stat=',
+    "  # shellcheck disable=SC2086",
+    '  set -- ${stat##*") "}',
+    "  parent=${2:-1} group=${3:-}",
+    "}",
     # the process group of this script is its own (setsid); the ssh server's process of our connection is its ancestor
     # (of a shell that the container engine gave, that of its client is)
     f"sshd=${{{LOGIN}:-$$}}",
     'while [ "$sshd" -gt 1 ]; do',
-    '  case $(cat "/proc/$sshd/comm" 2>/dev/null) in sshd*) break ;; esac',
-    '  sshd=$(sed -e "s/.*) //" "/proc/$sshd/stat" 2>/dev/null | cut -d" " -f2)',
-    "  sshd=${sshd:-1}",
+    '  kin "$sshd"',
+    '  case $stat in "$sshd (sshd"*) break ;; esac',
+    "  sshd=$parent",
     "done",
-    'group=$(sed -e "s/.*) //" /proc/$$/stat 2>/dev/null | cut -d" " -f3)',
+    "kin $$",
     "watcher=",
     'if [ "$sshd" -gt 1 ] && [ "$group" = $$ ]; then',
     '  since=$(born "$sshd")',

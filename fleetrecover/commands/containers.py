@@ -17,7 +17,7 @@ from fleetrecover.answers import json_object
 from fleetrecover.commands import wal_dir
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
-from fleetrecover.commands.environment import HELPER_LABEL
+from fleetrecover.commands.environment import HELPER_LABEL, ONE_THREAD
 from fleetrecover.commands.inspect import inspected
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import join, quote, synced
@@ -29,7 +29,7 @@ from fleetrecover.model import Command, Result
 def cli_version(cli: str) -> Probe[str]:
     """The version of the container engine; fails where its daemon does not answer."""
     side = "Client" if posixpath.basename(cli).startswith("podman") else "Server"
-    script = f"{quote(cli)} version --format '{{{{.{side}.Version}}}}'\n"
+    script = f"{ONE_THREAD} {quote(cli)} version --format '{{{{.{side}.Version}}}}'\n"
     return Probe(Command("cli-version", script, timeout=limits.PEEK), lambda r: r.text.strip())
 
 
@@ -51,13 +51,14 @@ def containers(cli: str, name: str) -> Probe[tuple[Mapping[str, Any], ...]]:
     # labels are written differently by each engine, and each writes the whole name of one
     template = quote("{{.ID}} {{.Image}} {{.Names}} {{.Command}} {{.Labels}}")
     script = (
+        f"export {ONE_THREAD}\n"
         f"listed=$({quote(cli)} ps -a --no-trunc --format {template}) || exit 1\n"
         f"ids=$(printf '%s\\n' \"$listed\" | grep -i -F -e etcd -e {quote(name)} -e {RUN_LABEL}"
         " | sed -n 's/^\\([0-9a-f][0-9a-f]*\\) .*/\\1/p')\n"
         f"[ -n \"$ids\" ] || {{ echo '[]'; exit 0; }}\n"
         f"{quote(cli)} inspect --type container $ids && code=0 || code=$?\n"
-        # a line behind the documents: those that the kernel runs
-        "runs=$(grep -ohsE '(/|docker-|libpod-)[0-9a-f]{64}' /proc/[0-9]*/cgroup | sort -u | tr '\\n' ' ') || :\n"
+        # behind the documents: those that the kernel runs
+        "runs=$(grep -ohsE '(/|docker-|libpod-)[0-9a-f]{64}' /proc/[0-9]*/cgroup | sort -u) || :\n"
         f"printf '%s\\n' \"{RUNS}$runs\"\n"
         'exit "$code"\n'
     )
@@ -93,7 +94,7 @@ def _lends_rights(doc: Mapping[str, Any]) -> bool:
 def images(cli: str, ids: Sequence[str]) -> Probe[dict[str, Mapping[str, Any]]]:
     """`inspect` of the images that containers were made from, by id; one that is gone is left out."""
     wanted = " ".join(quote(image) for image in ids)
-    script = f"{quote(cli)} inspect --type image {wanted} 2>/dev/null\n" if ids else "echo '[]'\n"
+    script = f"{ONE_THREAD} {quote(cli)} inspect --type image {wanted} 2>/dev/null\n" if ids else "echo '[]'\n"
 
     def parse(result: Result) -> dict[str, Mapping[str, Any]]:
         found = inspected(_listed(result), "image inspect")
@@ -158,12 +159,13 @@ def ask_inside(
     process = f"{quote(cli)} inspect --type container --format '{{{{.State.Pid}}}}' {quote(name)} 2>/dev/null"
     if _FULL_ID.fullmatch(name):
         # so each engine names the control group; that of its watcher has the id, too, with another word before it
-        process = f"grep -lsE '/(docker-|libpod-)?{name}' /proc/[0-9]*/cgroup | sed -n '1s/[^0-9]//gp'"
+        process = f"grep -lsE '/(docker-|libpod-)?{name}' /proc/[0-9]*/cgroup"
     given = join(f"{key}={value}" for key, value in environment if value)
-    return f"""p=$({process})
+    return f"""p=$({process}) || :
+p=${{p#/proc/}}; p=${{p%%/*}}
 n=$(command -v nsenter) || n=
 if [ "${{p:-0}}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root{program}" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i {given} "$n" -t "$p" -m -n -r -- {program} {join(words[1:])}
+  exec env -i {ONE_THREAD} {given} "$n" -t "$p" -m -n -r -- {program} {join(words[1:])}
 fi
 exec {by_engine}
 """
@@ -228,9 +230,8 @@ def _started(cli: str, name: str, how: str = "start") -> str:
 def _minding(name: str, lines: Sequence[str], *, timeout: float, undo: str = "") -> Action:
     """An action of lines with `UNSEEN`, of which a person is shown in one what it is for."""
     told = "# unseen: ends what runs of a container though its engine says that it does not"
-    return Action.of(
-        name, lines, timeout=timeout, undo=undo, shown="\n".join(told if line is UNSEEN else line for line in lines)
-    )
+    shown = "\n".join(told if line is UNSEEN else line for line in lines)
+    return Action.of(name, [f"export {ONE_THREAD}", *lines], timeout=timeout, undo=undo, shown=shown)
 
 
 def fence(cli: str, container_id: str, name: str, kept_name: str, *, paused: bool = False) -> Action:

@@ -12,6 +12,9 @@ NO_ENGINE = "FLEETRECOVER_NO_ENGINE"
 HELPER_LABEL = "fleetrecover.helper"
 """Of a container that only lends us its rights while a script runs: never an etcd, whatever image it has."""
 
+ONE_THREAD = "GOMAXPROCS=1"
+"""For a program in Go that asks one thing and ends, as docker and etcdctl do: a fifth of its time goes into threads otherwise."""
+
 WHO = f"""\
 printf 'who=%s (uid %s)\\n' "$(id -un 2>/dev/null)" "$(id -u)"
 echo "no-engine=${{{NO_ENGINE}:-}}"

@@ -49,10 +49,17 @@ def _bytes_of(root: str, wanted: Range) -> str:
     return f"tail -c +{first + 1} {quote(posixpath.join(root, path))} | head -c {size}"
 
 
+def _hash_of(root: str, wanted: Range) -> str:
+    """A pipe costs more than the hash: what is a whole file is read in place."""
+    path, first, size = wanted
+    file, piped = quote(posixpath.join(root, path)), f"{_bytes_of(root, wanted)} | sha"
+    return piped if first else f'if [ "$(stat -c %s {file})" = {size} ]; then sha < {file}; else {piped}; fi'
+
+
 def contents(root: str, read: Sequence[Range], hashed: Sequence[Range]) -> Probe[tuple[bytes | str, ...]]:
     """What some ranges of files below `root` hold, and the SHA-256 of others, in that order."""
     lines = [f"{_bytes_of(root, each)} | od -An -v -tx1 | tr -d ' \\n'; echo" for each in read]
-    lines += [f"{_bytes_of(root, each)} | sha" for each in hashed]
+    lines += [_hash_of(root, each) for each in hashed]
 
     def parse(result: Result) -> tuple[bytes | str, ...]:
         said = result.text.splitlines()
@@ -90,6 +97,11 @@ def send(source: str, ranges: Sequence[Range], *, packed: bool = False) -> Comma
         lines, size = ["{", *lines, "} | gzip -1"], size + size // 1000  # what cannot be made smaller grows
     script = "\n".join(["set -eu", *lines, ""])
     return Command("seed-send", script, timeout=limits.for_line(size), most=size + bounds.MIB, shown="\n".join(lines))
+
+
+def fetch(source: str, ranges: Sequence[Range]) -> Probe[bytes]:
+    """What `send` gives, as an answer."""
+    return Probe(send(source, ranges), lambda result: result.stdout)
 
 
 def sample(source: str, ranges: Sequence[Range], *, packed: bool) -> Probe[int]:

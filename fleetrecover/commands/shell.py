@@ -7,6 +7,7 @@ A NUL byte cannot stand in a shell script, so every function refuses it rather t
 from __future__ import annotations
 
 import posixpath
+import re
 import shlex
 from collections.abc import Iterable
 
@@ -68,14 +69,15 @@ def write_file(path: str, data: bytes, mode: int = 0o600) -> str:
     # what is made under that umask is 0600
     given = "" if mode == 0o600 else f'chmod {mode:04o} "$t" && '
     return (
-        f"(umask 077; t={target}.new; trap 'rm -f \"$t\"' EXIT; trap 'exit 143' HUP INT TERM; rm -f \"$t\"\n"
+        f"(umask 077; t={target}.new; trap 'rm -f \"$t\"' EXIT; trap 'exit 143' HUP INT TERM\n"
+        'if [ -e "$t" ] || [ -L "$t" ]; then rm -f "$t"; fi\n'
         f'{{ {printf(data)}; }} >"$t" && {given}{{ sync "$t" 2>/dev/null || sync; }} && mv -f "$t" {target}'
-        f" && {{ sync {above} 2>/dev/null || sync; }})"
+        f" && trap - EXIT && {{ sync {above} 2>/dev/null || sync; }})"
     )
 
 
 def _refuse(text: str) -> None:
-    if not text.isascii() and any("\ud800" <= char <= "\udfff" for char in text):
+    if not text.isascii() and re.search("[\ud800-\udfff]", text):
         raise InputError(
             f"half of a surrogate pair cannot be put on a shell's command line: {text!r}",
             hint="look where this value comes from: no name, path or setting that was read as UTF-8 holds one",

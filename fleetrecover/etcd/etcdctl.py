@@ -72,6 +72,16 @@ class EndpointStatus:
     is_learner: bool
     errors: tuple[str, ...]
 
+    @property
+    def calm(self) -> bool:
+        """Whether it shows that no alarm is raised."""
+        return tells_alarms(self.version) and not self.errors
+
+
+def tells_alarms(version: str) -> bool:
+    """Whether that etcd has each alarm among the errors of its status (v3rpc/maintenance.go)."""
+    return re.match(r"3\.([4-9]|\d\d)\.", version) is not None
+
 
 @frozen
 class EndpointHealth:

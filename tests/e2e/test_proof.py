@@ -84,6 +84,20 @@ def test_a_cluster_that_was_compacted_up_to_its_last_write(fleet: Fleet, version
     assert tool.recover(lab.name).document["hash_equal"] is True
 
 
+@pytest.mark.parametrize("version", VERSIONS)
+def test_an_alarm_is_seen_on_every_member(fleet: Fleet, version: str) -> None:
+    """From 3.4 on the list is asked for only where the status has an error."""
+    lab, tool = fleet(3, version)
+    client = lab.client()
+    assert [node["alarms"] for node in tool.run("survey", "--json").document["nodes"]] == [[]] * 3
+    with closing(client.connect("etcd1")) as first:
+        first.request("POST", f"{client.api}/maintenance/alarm", {"action": 1, "memberID": 10, "alarm": 1})
+    for host in lab.hosts:
+        client.get("/applied", host.name)
+    assert [node["alarms"] for node in tool.run("survey", "--json").document["nodes"]] == [["NOSPACE a"]] * 3
+    assert tool.run("verify").code != 0
+
+
 @pytest.mark.slow
 def test_members_that_agree_on_something_else_than_was_proven(
     fleet: Fleet, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -136,6 +136,7 @@ def test_data_that_is_sent_packed(fleet: Fleet, tmp_path: Path, monkeypatch: pyt
     """As over a narrow line; whether this one is narrow is a matter of the clock, and is not asked."""
     lab, tool = fleet(3, "3.5.16")
     acknowledged, _, _ = lose_most(lab)
+    monkeypatch.setattr(seeding, "LITTLE", 0)
     monkeypatch.setattr(seeding, "WORTH_TRYING", 0)
     monkeypatch.setattr(seeding, "SAVING", float("inf"))
     assert reseeded(lab, tmp_path, monkeypatch).outcome == "recovered"

@@ -218,6 +218,7 @@ def _seed() -> Iterator[Made]:
     yield "send", seed.send("/from", seed.common(3_000_000, PIECES))
     yield "send packed", seed.send("/from", seed.common(3_000_000, PIECES), packed=True)
     yield "receive packed", seed.receive(paths, "partial", 3_000_000, packed=True)
+    yield "fetch", seed.fetch("/from", [("a", 0, 30), ("b", 100, 10)])
     yield "sample", seed.sample("/from", [("a", 0, 30 << 20), ("b", 100, 10 << 20)], packed=False)
     yield "has_gzip", seed.has_gzip()
 

@@ -44,6 +44,8 @@ def report(count: Count) -> None:
     print(f"acknowledged writes: {count.acknowledged:,}; histories with disks tampered with: {count.tampered:,}")
     print(f"provably complete: {count.complete:,} choices, {count.complete_lost} lost a write")
     print(f"  and {count.outside:,} lost one of which, after a tamper, no readable disk could tell")
+    print(f"    of them beside a log that shows an earlier reset, though not what that lost: {count.reset_shown:,}")
+    print(f"  were it said only where every disk is read: {count.all_read:,}, and {count.all_read_outside:,} lose one")
     print(f"best available:    {count.best:,} choices, {count.best_lost:,} lost a write")
     print(f"  of them because a young snapshot hides who voted before: {count.hidden:,}")
     print(

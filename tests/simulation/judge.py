@@ -26,7 +26,7 @@ from fleetrecover.decide.candidates import FORGETFUL
 from fleetrecover.decide.membership import logs_needed, quorum
 from fleetrecover.decide.survivor import Candidate, Choice, NoChoice, ProofKind, choose_survivor
 from tests.simulation.old_rule import old_choice
-from tests.simulation.raft import TAMPERS, WRITE, Ack, Cluster, Node, log_of, writes_on
+from tests.simulation.raft import EXPEL, TAMPERS, WRITE, Ack, Cluster, Node, log_of, writes_on
 
 MOST_SUBSETS = 12
 
@@ -50,6 +50,9 @@ class Count:
     complete: int = 0
     complete_lost: int = 0
     outside: int = 0
+    all_read: int = 0
+    all_read_outside: int = 0
+    reset_shown: int = 0
     best: int = 0
     best_lost: int = 0
     nobody: int = 0
@@ -159,9 +162,13 @@ class Subset:
 
     def judge_complete(self, chosen: Node, lost: set[int]) -> None:
         count = self.count
+        all_read = len(self.disks) == len(self.cluster.nodes)
         count.complete += 1
+        count.all_read += all_read
         if lost and all(self.untold(write, chosen) for write in lost):
             count.outside += 1
+            count.all_read_outside += all_read
+            count.reset_shown += any(e.kind == EXPEL for n in self.disks for e in n.disk.log[n.disk.first - 1 :])
         elif lost:
             count.complete_lost += 1
             self.fail(f"etcd{chosen.id} lacks {sorted(lost)}")

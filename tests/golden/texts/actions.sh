@@ -948,12 +948,13 @@ if [ -e /d.keep/r1/undone ]; then
   rm -f no-data stopped finished undoing; sync; rm -f undone
   cd /
 fi
-(umask 077; t=/d.keep/r1/run.json.new; trap 'rm -f "$t"' EXIT; trap 'exit 143' HUP INT TERM; rm -f "$t"
+(umask 077; t=/d.keep/r1/run.json.new; trap 'rm -f "$t"' EXIT; trap 'exit 143' HUP INT TERM
+if [ -e "$t" ] || [ -L "$t" ]; then rm -f "$t"; fi
 { printf '«{
  "run": "r1",
  "survivor": "n1"
 }
-»'; } >"$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /d.keep/r1/run.json && { sync /d.keep/r1 2>/dev/null || sync; })
+»'; } >"$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /d.keep/r1/run.json && trap - EXIT && { sync /d.keep/r1 2>/dev/null || sync; })
 undo: the directory stays, as the record of the run
 
 === probe_reflink
@@ -1050,11 +1051,13 @@ if ! said=$(LC_ALL=C mkdir /d.keep/hold 2>&1); then
   [ "$(cat /d.keep/hold/token 2>/dev/null)" = token ] && exit 0 || exit 75
 fi
 trap 'rm -rf /d.keep/hold' EXIT
-(umask 077; t=/d.keep/hold/holder.json.new; trap 'rm -f "$t"' EXIT; trap 'exit 143' HUP INT TERM; rm -f "$t"
+(umask 077; t=/d.keep/hold/holder.json.new; trap 'rm -f "$t"' EXIT; trap 'exit 143' HUP INT TERM
+if [ -e "$t" ] || [ -L "$t" ]; then rm -f "$t"; fi
 { printf '«{"run": "r1"}
-»'; } >"$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /d.keep/hold/holder.json && { sync /d.keep/hold 2>/dev/null || sync; })
-(umask 077; t=/d.keep/hold/token.new; trap 'rm -f "$t"' EXIT; trap 'exit 143' HUP INT TERM; rm -f "$t"
-{ printf '\164\157\153\145\156'; } >"$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /d.keep/hold/token && { sync /d.keep/hold 2>/dev/null || sync; })
+»'; } >"$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /d.keep/hold/holder.json && trap - EXIT && { sync /d.keep/hold 2>/dev/null || sync; })
+(umask 077; t=/d.keep/hold/token.new; trap 'rm -f "$t"' EXIT; trap 'exit 143' HUP INT TERM
+if [ -e "$t" ] || [ -L "$t" ]; then rm -f "$t"; fi
+{ printf '\164\157\153\145\156'; } >"$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /d.keep/hold/token && trap - EXIT && { sync /d.keep/hold 2>/dev/null || sync; })
 trap - EXIT
 undo: -
 
@@ -1063,9 +1066,10 @@ write-proof: at most 60.0 s, 8388608 bytes, exit codes 0
 shown: write /d.keep/r1/proof.json
 set -eu
 umask 077
-(umask 077; t=/d.keep/r1/proof.json.new; trap 'rm -f "$t"' EXIT; trap 'exit 143' HUP INT TERM; rm -f "$t"
+(umask 077; t=/d.keep/r1/proof.json.new; trap 'rm -f "$t"' EXIT; trap 'exit 143' HUP INT TERM
+if [ -e "$t" ] || [ -L "$t" ]; then rm -f "$t"; fi
 { printf '«{"revision": 30}
-»'; } >"$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /d.keep/r1/proof.json && { sync /d.keep/r1 2>/dev/null || sync; })
+»'; } >"$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /d.keep/r1/proof.json && trap - EXIT && { sync /d.keep/r1 2>/dev/null || sync; })
 undo: nothing to take back
 
 === guarded
@@ -1201,13 +1205,19 @@ until ln "$busy.$$" "$busy" 2>/dev/null; do
   oust "$busy" "$found"
 done
 holder=; { read -r holder </d.keep/hold/token; } 2>/dev/null || true; [ "$holder" = token ] || { rm -f "$busy" "$busy.$$"; exit 97; }
+kin() {
+  { read -r stat <"/proc/$1/stat"; } 2>/dev/null || stat=
+  # shellcheck disable=SC2086
+  set -- ${stat##*") "}
+  parent=${2:-1} group=${3:-}
+}
 sshd=${FLEETRECOVER_LOGIN:-$$}
 while [ "$sshd" -gt 1 ]; do
-  case $(cat "/proc/$sshd/comm" 2>/dev/null) in sshd*) break ;; esac
-  sshd=$(sed -e "s/.*) //" "/proc/$sshd/stat" 2>/dev/null | cut -d" " -f2)
-  sshd=${sshd:-1}
+  kin "$sshd"
+  case $stat in "$sshd (sshd"*) break ;; esac
+  sshd=$parent
 done
-group=$(sed -e "s/.*) //" /proc/$$/stat 2>/dev/null | cut -d" " -f3)
+kin $$
 watcher=
 if [ "$sshd" -gt 1 ] && [ "$group" = $$ ]; then
   since=$(born "$sshd")

@@ -34,6 +34,7 @@ unseen docker c1 || :
 [ "${3#/}" = etcd.kept ] || docker rename c1 etcd.kept
 set -eu
 umask 077
+export GOMAXPROCS=1
 docker update --restart=no c1 >/dev/null
 said=$(docker inspect -f '{{.RestartCount}} {{.State.Status}} {{.Name}}' c1)
 set -- $said
@@ -70,6 +71,7 @@ unseen docker c1 || :
 [ "${3#/}" = etcd.kept ] || docker rename c1 etcd.kept
 set -eu
 umask 077
+export GOMAXPROCS=1
 docker update --restart=no c1 >/dev/null
 docker unpause c1 >/dev/null
 said=$(docker inspect -f '{{.RestartCount}} {{.State.Status}} {{.Name}}' c1)
@@ -150,6 +152,7 @@ docker update --restart=always c1 >/dev/null
 { docker start c1 >/dev/null || { unseen docker c1 && docker start c1 >/dev/null; }; }
 set -eu
 umask 077
+export GOMAXPROCS=1
 said=$(docker inspect --type container -f '{{.Id}} {{.Name}} {{.State.Paused}} {{.State.Restarting}}' c1 etcd 2>/dev/null) || true
 set -- $said
 for holder in ${1:-} ${5:-}; do [ "$holder" = c1 ] || exit 68; done
@@ -177,6 +180,7 @@ undo: -
 put-container-back: at most 90.0 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
+export GOMAXPROCS=1
 said=$(docker inspect --type container -f '{{.Id}} {{.Name}} {{.State.Paused}} {{.State.Restarting}}' c1 etcd 2>/dev/null) || true
 set -- $said
 for holder in ${1:-} ${5:-}; do [ "$holder" = c1 ] || exit 68; done
@@ -209,6 +213,7 @@ unseen docker "$its" || :
 docker rm "$its" >/dev/null
 set -eu
 umask 077
+export GOMAXPROCS=1
 said=$(docker inspect --type container -f '{{.Id}} {{.HostConfig.RestartPolicy.Name}} {{index .Config.Labels "fleetrecover.run"}}' etcd-q 2>/dev/null) || exit 0
 its=${said%% *} said=${said#* }
 [ "${said#* }" = r1 ] || exit 68
@@ -248,6 +253,7 @@ shown: # unseen: ends what runs of a container though its engine says that it do
 { docker restart -t 30 etcd >/dev/null || { unseen docker etcd && docker start etcd >/dev/null; }; }
 set -eu
 umask 077
+export GOMAXPROCS=1
 unseen() {
   id=$2
   [ "${#id}" = 64 ] || id=$("$1" inspect --type container -f '{{.Id}}' "$2" 2>/dev/null) || return 1
@@ -302,6 +308,7 @@ shown: # unseen: ends what runs of a container though its engine says that it do
 { docker start etcd >/dev/null || { unseen docker etcd && docker start etcd >/dev/null; }; }
 set -eu
 umask 077
+export GOMAXPROCS=1
 unseen() {
   id=$2
   [ "${#id}" = 64 ] || id=$("$1" inspect --type container -f '{{.Id}}' "$2" 2>/dev/null) || return 1
@@ -332,6 +339,7 @@ docker update --restart=always c1 >/dev/null
 if [ "$4" = true ]; then docker restart -t 30 c1 >/dev/null; else { docker start c1 >/dev/null || { unseen docker c1 && docker start c1 >/dev/null; }; }; fi
 set -eu
 umask 077
+export GOMAXPROCS=1
 said=$(docker inspect --type container -f '{{.Id}} {{.Name}} {{.State.Paused}} {{.State.Restarting}}' c1 etcd 2>/dev/null) || true
 set -- $said
 for holder in ${1:-} ${5:-}; do [ "$holder" = c1 ] || exit 68; done
@@ -363,6 +371,7 @@ docker stop -t 30 etcd >/dev/null
 unseen docker etcd || :
 set -eu
 umask 077
+export GOMAXPROCS=1
 unseen() {
   id=$2
   [ "${#id}" = 64 ] || id=$("$1" inspect --type container -f '{{.Id}}' "$2" 2>/dev/null) || return 1
@@ -383,11 +392,11 @@ undo: -
 
 === cli_version
 cli-version: at most 20.0 s, 8388608 bytes, exit codes 0
-docker version --format '{{.Server.Version}}'
+GOMAXPROCS=1 docker version --format '{{.Server.Version}}'
 
 === cli_version of podman
 cli-version: at most 20.0 s, 8388608 bytes, exit codes 0
-/usr/bin/podman version --format '{{.Client.Version}}'
+GOMAXPROCS=1 /usr/bin/podman version --format '{{.Client.Version}}'
 
 === container_logs
 container-logs: at most 20.0 s, 8388608 bytes, exit codes 0,1,125
@@ -399,11 +408,12 @@ docker inspect --type container etcd 2>/dev/null
 
 === containers
 containers: at most 40.0 s, 8388608 bytes, exit codes 0,1,125
+export GOMAXPROCS=1
 listed=$(docker ps -a --no-trunc --format '{{.ID}} {{.Image}} {{.Names}} {{.Command}} {{.Labels}}') || exit 1
 ids=$(printf '%s\n' "$listed" | grep -i -F -e etcd -e etcd -e fleetrecover.run | sed -n 's/^\([0-9a-f][0-9a-f]*\) .*/\1/p')
 [ -n "$ids" ] || { echo '[]'; exit 0; }
 docker inspect --type container $ids && code=0 || code=$?
-runs=$(grep -ohsE '(/|docker-|libpod-)[0-9a-f]{64}' /proc/[0-9]*/cgroup | sort -u | tr '\n' ' ') || :
+runs=$(grep -ohsE '(/|docker-|libpod-)[0-9a-f]{64}' /proc/[0-9]*/cgroup | sort -u) || :
 printf '%s\n' "runs: $runs"
 exit "$code"
 
@@ -417,7 +427,7 @@ docker inspect --type image reg/etcd:v3 2>/dev/null
 
 === images
 images: at most 30.0 s, 8388608 bytes, exit codes 0,1,125
-docker inspect --type image sha256:1 sha256:2 2>/dev/null
+GOMAXPROCS=1 docker inspect --type image sha256:1 sha256:2 2>/dev/null
 
 === images none
 images: at most 30.0 s, 8388608 bytes, exit codes 0,1,125

@@ -1,35 +1,39 @@
 === Etcdctl.question
 get: at most 15.0 s, 8388608 bytes, exit codes 0
-p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null)
+p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null) || :
+p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
 if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=5s get 'it'"'"'s $HOME; a b' -w json
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=5s get 'it'"'"'s $HOME; a b' -w json
 fi
 exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=5s get 'it'"'"'s $HOME; a b' -w json
 
 === Etcdctl.question no json
 get: at most 17.0 s, 8388608 bytes, exit codes 0
-p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null)
+p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null) || :
+p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
 if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=7s get k
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=7s get k
 fi
 exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=7s get k
 
 === Etcdctl.status
 endpoint-status: at most 13.0 s, 8388608 bytes, exit codes 0,3
 shown: docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=3s endpoint status -w json
-said=$(p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null)
+said=$(p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null) || :
+p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
 if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=0.3s --command-timeout=0.3s endpoint status -w json
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=0.3s --command-timeout=0.3s endpoint status -w json
 fi
 exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=0.3s --command-timeout=0.3s endpoint status -w json) || {
   { ! grep -qi ':094B [0-9A-F]*:0000 0A [0-9A-F]*:0*[1-9A-F]' /proc/net/tcp /proc/net/tcp6 2>/dev/null || grep -qiE ':094B [0-9A-F]*:[0-9A-F]* 01 ([^ ]+ +){5}[1-9]' /proc/net/tcp /proc/net/tcp6 2>/dev/null; } || exit 1
-  said=$(p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null)
+  said=$(p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null) || :
+p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
 if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=3s endpoint status -w json
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=3s endpoint status -w json
 fi
 exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=3s endpoint status -w json) || exit 1
 }
@@ -38,19 +42,21 @@ case $said in *'"leader":'[1-9]*) ;; *) exit 3 ;; esac
 
 === Etcdctl.health
 endpoint-health: at most 13.0 s, 8388608 bytes, exit codes 0,1
-said=$({ p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null)
+said=$({ p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null) || :
+p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
 if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=3s endpoint health
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=3s endpoint health
 fi
 exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=3s endpoint health
 } 2>&1)
 code=$?
 case $said in *'shadowed by corresponding command-line flag'*)
-  said=$({ p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null)
+  said=$({ p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null) || :
+p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
 if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=3s get health --keys-only
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=3s get health --keys-only
 fi
 exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=3s get health --keys-only
 } 2>&1)
@@ -62,36 +68,40 @@ exit "$code"
 
 === Etcdctl.question plain
 get: at most 15.0 s, 8388608 bytes, exit codes 0
-p=$(podman inspect --type container --format '{{.State.Pid}}' etcd-1 2>/dev/null)
+p=$(podman inspect --type container --format '{{.State.Pid}}' etcd-1 2>/dev/null) || :
+p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
 if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i ETCDCTL_API=3 ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=5s get 'it'"'"'s $HOME; a b' -w json
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=5s get 'it'"'"'s $HOME; a b' -w json
 fi
 exec podman exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 -e ETCDCTL_CACERT= -e ETCDCTL_CERT= -e ETCDCTL_KEY= etcd-1 etcdctl --dial-timeout=3s --command-timeout=5s get 'it'"'"'s $HOME; a b' -w json
 
 === Etcdctl.question no json plain
 get: at most 17.0 s, 8388608 bytes, exit codes 0
-p=$(podman inspect --type container --format '{{.State.Pid}}' etcd-1 2>/dev/null)
+p=$(podman inspect --type container --format '{{.State.Pid}}' etcd-1 2>/dev/null) || :
+p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
 if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i ETCDCTL_API=3 ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=7s get k
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=7s get k
 fi
 exec podman exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 -e ETCDCTL_CACERT= -e ETCDCTL_CERT= -e ETCDCTL_KEY= etcd-1 etcdctl --dial-timeout=3s --command-timeout=7s get k
 
 === Etcdctl.status plain
 endpoint-status: at most 13.0 s, 8388608 bytes, exit codes 0,3
 shown: podman exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 -e ETCDCTL_CACERT= -e ETCDCTL_CERT= -e ETCDCTL_KEY= etcd-1 etcdctl --dial-timeout=3s --command-timeout=3s endpoint status -w json
-said=$(p=$(podman inspect --type container --format '{{.State.Pid}}' etcd-1 2>/dev/null)
+said=$(p=$(podman inspect --type container --format '{{.State.Pid}}' etcd-1 2>/dev/null) || :
+p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
 if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i ETCDCTL_API=3 ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=0.3s --command-timeout=0.3s endpoint status -w json
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=0.3s --command-timeout=0.3s endpoint status -w json
 fi
 exec podman exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 -e ETCDCTL_CACERT= -e ETCDCTL_CERT= -e ETCDCTL_KEY= etcd-1 etcdctl --dial-timeout=0.3s --command-timeout=0.3s endpoint status -w json) || {
   { ! grep -qi ':094B [0-9A-F]*:0000 0A [0-9A-F]*:0*[1-9A-F]' /proc/net/tcp /proc/net/tcp6 2>/dev/null || grep -qiE ':094B [0-9A-F]*:[0-9A-F]* 01 ([^ ]+ +){5}[1-9]' /proc/net/tcp /proc/net/tcp6 2>/dev/null; } || exit 1
-  said=$(p=$(podman inspect --type container --format '{{.State.Pid}}' etcd-1 2>/dev/null)
+  said=$(p=$(podman inspect --type container --format '{{.State.Pid}}' etcd-1 2>/dev/null) || :
+p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
 if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i ETCDCTL_API=3 ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=3s endpoint status -w json
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=3s endpoint status -w json
 fi
 exec podman exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 -e ETCDCTL_CACERT= -e ETCDCTL_CERT= -e ETCDCTL_KEY= etcd-1 etcdctl --dial-timeout=3s --command-timeout=3s endpoint status -w json) || exit 1
 }
@@ -100,19 +110,21 @@ case $said in *'"leader":'[1-9]*) ;; *) exit 3 ;; esac
 
 === Etcdctl.health plain
 endpoint-health: at most 13.0 s, 8388608 bytes, exit codes 0,1
-said=$({ p=$(podman inspect --type container --format '{{.State.Pid}}' etcd-1 2>/dev/null)
+said=$({ p=$(podman inspect --type container --format '{{.State.Pid}}' etcd-1 2>/dev/null) || :
+p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
 if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i ETCDCTL_API=3 ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=3s endpoint health
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=3s endpoint health
 fi
 exec podman exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 -e ETCDCTL_CACERT= -e ETCDCTL_CERT= -e ETCDCTL_KEY= etcd-1 etcdctl --dial-timeout=3s --command-timeout=3s endpoint health
 } 2>&1)
 code=$?
 case $said in *'shadowed by corresponding command-line flag'*)
-  said=$({ p=$(podman inspect --type container --format '{{.State.Pid}}' etcd-1 2>/dev/null)
+  said=$({ p=$(podman inspect --type container --format '{{.State.Pid}}' etcd-1 2>/dev/null) || :
+p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
 if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i ETCDCTL_API=3 ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=3s get health --keys-only
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=3s get health --keys-only
 fi
 exec podman exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 -e ETCDCTL_CACERT= -e ETCDCTL_CERT= -e ETCDCTL_KEY= etcd-1 etcdctl --dial-timeout=3s --command-timeout=3s get health --keys-only
 } 2>&1)
@@ -125,17 +137,19 @@ exit "$code"
 === Etcdctl.status patient
 endpoint-status: at most 19.0 s, 8388608 bytes, exit codes 0,3
 shown: docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=9s endpoint status -w json
-said=$(p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null)
+said=$(p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null) || :
+p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
 if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=0.3s --command-timeout=0.3s endpoint status -w json
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=0.3s --command-timeout=0.3s endpoint status -w json
 fi
 exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=0.3s --command-timeout=0.3s endpoint status -w json) || {
   { ! grep -qi ':094B [0-9A-F]*:0000 0A [0-9A-F]*:0*[1-9A-F]' /proc/net/tcp /proc/net/tcp6 2>/dev/null || grep -qiE ':094B [0-9A-F]*:[0-9A-F]* 01 ([^ ]+ +){5}[1-9]' /proc/net/tcp /proc/net/tcp6 2>/dev/null; } || exit 1
-  said=$(p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null)
+  said=$(p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null) || :
+p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
 if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=9s endpoint status -w json
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=9s endpoint status -w json
 fi
 exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=9s endpoint status -w json) || exit 1
 }
@@ -144,19 +158,21 @@ case $said in *'"leader":'[1-9]*) ;; *) exit 3 ;; esac
 
 === Etcdctl.health patient
 endpoint-health: at most 19.0 s, 8388608 bytes, exit codes 0,1
-said=$({ p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null)
+said=$({ p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null) || :
+p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
 if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=9s endpoint health
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=9s endpoint health
 fi
 exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=9s endpoint health
 } 2>&1)
 code=$?
 case $said in *'shadowed by corresponding command-line flag'*)
-  said=$({ p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null)
+  said=$({ p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null) || :
+p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
 if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=9s get health --keys-only
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=9s get health --keys-only
 fi
 exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=9s get health --keys-only
 } 2>&1)
@@ -171,19 +187,21 @@ endpoint-health: at most 15.0 s, 8388608 bytes, exit codes 0,1
 end=$(($(date +%s) + 2))
 while :; do
 { said=$({ out=$(
-said=$({ p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null)
+said=$({ p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null) || :
+p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
 if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=3s endpoint health
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=3s endpoint health
 fi
 exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=3s endpoint health
 } 2>&1)
 code=$?
 case $said in *'shadowed by corresponding command-line flag'*)
-  said=$({ p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null)
+  said=$({ p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null) || :
+p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
 if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=3s get health --keys-only
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=3s get health --keys-only
 fi
 exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=3s get health --keys-only
 } 2>&1)
@@ -205,37 +223,41 @@ exit "$code"
 
 === Etcdctl.members
 member-list: at most 15.0 s, 8388608 bytes, exit codes 0
-p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null)
+p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null) || :
+p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
 if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=5s member list -w json
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=5s member list -w json
 fi
 exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=5s member list -w json
 
 === Etcdctl.alarms
 alarm-list: at most 15.0 s, 8388608 bytes, exit codes 0
-p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null)
+p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null) || :
+p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
 if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=5s alarm list -w json
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=5s alarm list -w json
 fi
 exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=5s alarm list -w json
 
 === Etcdctl.hashkv
 hashkv: at most 130.0 s, 8388608 bytes, exit codes 0
-p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null)
+p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null) || :
+p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
 if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=120s endpoint hashkv --rev=30 -w json
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=120s endpoint hashkv --rev=30 -w json
 fi
 exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=120s endpoint hashkv --rev=30 -w json
 
 === Etcdctl.key_count
 key-count: at most 70.0 s, 8388608 bytes, exit codes 0
-p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null)
+p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null) || :
+p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
 if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=60s get '' --prefix --limit=1 --keys-only -w json
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=60s get '' --prefix --limit=1 --keys-only -w json
 fi
 exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=60s get '' --prefix --limit=1 --keys-only -w json
 

@@ -206,6 +206,12 @@ gzip -d > /d.keep/r1/partial/files
 size=$(stat -c %s /d.keep/r1/partial/files); [ "$size" = 3000000 ] || { echo "$size of 3000000 bytes came" >&2; exit 70; }
 undo: only the copy is changed
 
+=== fetch
+seed-send: at most 120.00004 s, 1048616 bytes, exit codes 0
+set -eu
+head -c 30 /from/a
+tail -c +101 /from/b | head -c 10
+
 === sample
 seed-send: at most 122.097152 s, 3145728 bytes, exit codes 0
 set -eu

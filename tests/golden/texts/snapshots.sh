@@ -335,8 +335,9 @@ shown: write /opt/rke/fleetrecover/snapshot.sh and have systemd run it
 set -eu
 mkdir -p /opt/rke/fleetrecover /opt/rke/etcd-snapshots
 chmod 700 /opt/rke/fleetrecover
-(umask 077; t=/opt/rke/fleetrecover/snapshot.sh.new; trap 'rm -f "$t"' EXIT; trap 'exit 143' HUP INT TERM; rm -f "$t"
-{ printf '\145\143\150\157\012'; } >"$t" && chmod 0700 "$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /opt/rke/fleetrecover/snapshot.sh && { sync /opt/rke/fleetrecover 2>/dev/null || sync; })
+(umask 077; t=/opt/rke/fleetrecover/snapshot.sh.new; trap 'rm -f "$t"' EXIT; trap 'exit 143' HUP INT TERM
+if [ -e "$t" ] || [ -L "$t" ]; then rm -f "$t"; fi
+{ printf '\145\143\150\157\012'; } >"$t" && chmod 0700 "$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /opt/rke/fleetrecover/snapshot.sh && trap - EXIT && { sync /opt/rke/fleetrecover 2>/dev/null || sync; })
 if [ -f /opt/rke/fleetrecover/state ]; then sed -i /^most=/d /opt/rke/fleetrecover/state; fi
 if [ -e /etc/systemd/system/fleetrecover-snapshot.timer ]; then systemctl disable --now fleetrecover-snapshot.timer >/dev/null 2>&1 || true;
   rm -f /etc/systemd/system/fleetrecover-snapshot.timer /etc/systemd/system/fleetrecover-snapshot.service; systemctl daemon-reload || true; fi
@@ -344,14 +345,16 @@ rm -f /etc/cron.d/fleetrecover-snapshot
 other=$(cat /opt/rke/fleetrecover/loop.pid 2>/dev/null) || other=""
 if [ -n "$other" ] && [ "$(sed -e "s/.*) //" "/proc/${other%%-*}/stat" 2>/dev/null | cut -d" " -f20)" = "${other##*-}" ]; then kill "${other%%-*}"; fi
 rm -f /opt/rke/fleetrecover/loop.pid
-(umask 077; t=/etc/systemd/system/fleetrecover-snapshot.service.new; trap 'rm -f "$t"' EXIT; trap 'exit 143' HUP INT TERM; rm -f "$t"
+(umask 077; t=/etc/systemd/system/fleetrecover-snapshot.service.new; trap 'rm -f "$t"' EXIT; trap 'exit 143' HUP INT TERM
+if [ -e "$t" ] || [ -L "$t" ]; then rm -f "$t"; fi
 { printf '«[Unit]
 Description=Snapshot of etcd
 [Service]
 Type=oneshot
 ExecStart=/bin/sh /opt/rke/fleetrecover/snapshot.sh due
-»'; } >"$t" && chmod 0644 "$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /etc/systemd/system/fleetrecover-snapshot.service && { sync /etc/systemd/system 2>/dev/null || sync; })
-(umask 077; t=/etc/systemd/system/fleetrecover-snapshot.timer.new; trap 'rm -f "$t"' EXIT; trap 'exit 143' HUP INT TERM; rm -f "$t"
+»'; } >"$t" && chmod 0644 "$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /etc/systemd/system/fleetrecover-snapshot.service && trap - EXIT && { sync /etc/systemd/system 2>/dev/null || sync; })
+(umask 077; t=/etc/systemd/system/fleetrecover-snapshot.timer.new; trap 'rm -f "$t"' EXIT; trap 'exit 143' HUP INT TERM
+if [ -e "$t" ] || [ -L "$t" ]; then rm -f "$t"; fi
 { printf '«[Unit]
 Description=Snapshots of etcd
 [Timer]
@@ -360,7 +363,7 @@ OnUnitInactiveSec=60s
 AccuracySec=1s
 [Install]
 WantedBy=timers.target
-»'; } >"$t" && chmod 0644 "$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /etc/systemd/system/fleetrecover-snapshot.timer && { sync /etc/systemd/system 2>/dev/null || sync; })
+»'; } >"$t" && chmod 0644 "$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /etc/systemd/system/fleetrecover-snapshot.timer && trap - EXIT && { sync /etc/systemd/system 2>/dev/null || sync; })
 systemctl daemon-reload
 systemctl enable --now fleetrecover-snapshot.timer >/dev/null 2>&1
 systemctl is-active fleetrecover-snapshot.timer >/dev/null
@@ -372,8 +375,9 @@ shown: write /opt/rke/fleetrecover/snapshot.sh and have cron run it
 set -eu
 mkdir -p /opt/rke/fleetrecover /opt/rke/etcd-snapshots
 chmod 700 /opt/rke/fleetrecover
-(umask 077; t=/opt/rke/fleetrecover/snapshot.sh.new; trap 'rm -f "$t"' EXIT; trap 'exit 143' HUP INT TERM; rm -f "$t"
-{ printf '\145\143\150\157\012'; } >"$t" && chmod 0700 "$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /opt/rke/fleetrecover/snapshot.sh && { sync /opt/rke/fleetrecover 2>/dev/null || sync; })
+(umask 077; t=/opt/rke/fleetrecover/snapshot.sh.new; trap 'rm -f "$t"' EXIT; trap 'exit 143' HUP INT TERM
+if [ -e "$t" ] || [ -L "$t" ]; then rm -f "$t"; fi
+{ printf '\145\143\150\157\012'; } >"$t" && chmod 0700 "$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /opt/rke/fleetrecover/snapshot.sh && trap - EXIT && { sync /opt/rke/fleetrecover 2>/dev/null || sync; })
 if [ -f /opt/rke/fleetrecover/state ]; then sed -i /^most=/d /opt/rke/fleetrecover/state; fi
 if [ -e /etc/systemd/system/fleetrecover-snapshot.timer ]; then systemctl disable --now fleetrecover-snapshot.timer >/dev/null 2>&1 || true;
   rm -f /etc/systemd/system/fleetrecover-snapshot.timer /etc/systemd/system/fleetrecover-snapshot.service; systemctl daemon-reload || true; fi
@@ -381,10 +385,11 @@ rm -f /etc/cron.d/fleetrecover-snapshot
 other=$(cat /opt/rke/fleetrecover/loop.pid 2>/dev/null) || other=""
 if [ -n "$other" ] && [ "$(sed -e "s/.*) //" "/proc/${other%%-*}/stat" 2>/dev/null | cut -d" " -f20)" = "${other##*-}" ]; then kill "${other%%-*}"; fi
 rm -f /opt/rke/fleetrecover/loop.pid
-(umask 077; t=/etc/cron.d/fleetrecover-snapshot.new; trap 'rm -f "$t"' EXIT; trap 'exit 143' HUP INT TERM; rm -f "$t"
+(umask 077; t=/etc/cron.d/fleetrecover-snapshot.new; trap 'rm -f "$t"' EXIT; trap 'exit 143' HUP INT TERM
+if [ -e "$t" ] || [ -L "$t" ]; then rm -f "$t"; fi
 { printf '«# Written by fleetrecover
 * * * * * root /bin/sh /opt/rke/fleetrecover/snapshot.sh due >/dev/null 2>&1
-»'; } >"$t" && chmod 0644 "$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /etc/cron.d/fleetrecover-snapshot && { sync /etc/cron.d 2>/dev/null || sync; })
+»'; } >"$t" && chmod 0644 "$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /etc/cron.d/fleetrecover-snapshot && trap - EXIT && { sync /etc/cron.d 2>/dev/null || sync; })
 undo: snapshot unschedule
 
 === last_written
@@ -615,10 +620,11 @@ WantedBy=timers.target
 write-restore.json: at most 60.0 s, 8388608 bytes, exit codes 0
 shown: write /d.keep/r1/restore.json
 set -eu
-(umask 077; t=/d.keep/r1/restore.json.new; trap 'rm -f "$t"' EXIT; trap 'exit 143' HUP INT TERM; rm -f "$t"
+(umask 077; t=/d.keep/r1/restore.json.new; trap 'rm -f "$t"' EXIT; trap 'exit 143' HUP INT TERM
+if [ -e "$t" ] || [ -L "$t" ]; then rm -f "$t"; fi
 { printf '«{
  "token": "t"
 }
-»'; } >"$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /d.keep/r1/restore.json && { sync /d.keep/r1 2>/dev/null || sync; })
+»'; } >"$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /d.keep/r1/restore.json && trap - EXIT && { sync /d.keep/r1 2>/dev/null || sync; })
 undo: a record
 
