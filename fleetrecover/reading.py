@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 from fleetrecover import bounds, limits
 from fleetrecover.answers import understood
 from fleetrecover.commands import evidence, probes
-from fleetrecover.commands.base import NOT_RUN, Probe
+from fleetrecover.commands.base import NOT_RUN, TIMED_OUT, Probe
 from fleetrecover.errors import FormatError, OddAnswer
 from fleetrecover.etcd import bbolt
 from fleetrecover.facts import NodeFacts, Problem, Survey
@@ -20,6 +20,8 @@ from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.remote import LOOK_POLICY
 
 T = TypeVar("T")
+SIGNALLED = 128
+"""A shell's exit code is this and the number of the signal that ended it."""
 
 
 @frozen
@@ -75,7 +77,9 @@ class Reader:
         """Make sense of a result; raises OddAnswer where the command failed, or its answer cannot be read."""
         try:
             if not result.ok:
-                said = result.error_text or result.text.strip()
+                # what was cut off is an answer, not a reason: a container's variables, it may be
+                cut = result.exit_code == TIMED_OUT or result.exit_code > SIGNALLED
+                said = result.error_text or ("" if cut or probe.command.name in DATA else result.text.strip())
                 raise FormatError(f"exit code {result.exit_code}: {said[-300:]}", source=probe.command.name)
             return probe.parse(result)
         except FormatError as error:
@@ -233,6 +237,8 @@ STEADY = (*BESIDE, "starters")
 """What a second look, within a moment after the first, takes from that."""
 CONTENTS = (IMAGES, "wal-file", "ranges")
 """What is asked of things that have mostly not changed since."""
+DATA = ("wal-file", "ranges", "seed-contents", "seed-send")
+"""What prints a cluster's data, with its secrets: never quoted."""
 AROUND = (
     *("endpoint-status", "endpoint-health", "member-list", "alarm-list"),
     *("stamps", "signs", "made", "certificates", "peer-ports", "starters"),

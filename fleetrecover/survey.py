@@ -658,6 +658,7 @@ def read_remote_log(reader: Reader, files: Sequence[probes.WalFile]) -> wal.Log:
                 [result] = reader.batch([probe])
             with _READING:
                 yield name, reader.parse(probe, result)
+            del result  # before the next one comes
 
     with ExitStack() as asked:
 

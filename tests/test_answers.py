@@ -14,13 +14,17 @@ import pytest
 
 from fleetrecover import answers, bounds
 from fleetrecover.answers import load_json, understood, unzipped
-from fleetrecover.commands import probes
+from fleetrecover.commands import probes, seed
+from fleetrecover.commands.base import TIMED_OUT, Probe
 from fleetrecover.errors import FormatError, Refused, Unreachable
 from fleetrecover.etcd import wal
 from fleetrecover.etcd.membership import MAX_STORE, members_from_v2store
 from fleetrecover.etcd.wal import Needed
+from fleetrecover.model import Host, Result
+from fleetrecover.reading import Reader
 from fleetrecover.survey import check_log_size
 from tests.etcd import fuzz
+from tests.fakes.transport import FakeTransport
 from tests.odd import answer
 
 
@@ -125,12 +129,12 @@ class TestUnzipped:
 
     def test_a_segment_is_bounded_by_its_size(self) -> None:
         probe = probes.wal_file("/wal/0.wal")
-        assert probe.parse(answer(probe, b"100 3 gzip\n" + gzip.compress(b"abc"))) == b"abc"
+        assert probe.parse(Result(probe.command, 0, gzip.compress(b"abc"), b"a warning\n100 3 gzip\n")) == b"abc"
         for header in (f"{bounds.SEGMENT + 1} 3", f"{bounds.SEGMENT * 4} {bounds.SEGMENT * 4}", "3 4", "-1 -1"):
             with pytest.raises(FormatError, match="not those of a WAL segment"):
-                probe.parse(answer(probe, f"{header} raw\n".encode()))
+                probe.parse(Result(probe.command, 0, b"", f"{header} raw\n".encode()))
         with pytest.raises(FormatError, match="more than the 3 bytes"):
-            probe.parse(answer(probe, b"100 3 gzip\n" + gzip.compress(bytes(9_000_000))))
+            probe.parse(Result(probe.command, 0, gzip.compress(bytes(9_000_000)), b"100 3 gzip\n"))
         assert probe.command.most <= bounds.SEGMENT + bounds.MIB
         assert probes.wal_file("/snap/0.snap").command.most <= bounds.SNAP + bounds.MIB
 
@@ -149,7 +153,7 @@ def test_a_segment_is_read_alike_with_few_of_its_zeros() -> None:
             broken += chance.randbytes(chance.randrange(100))
         probe = probes.wal_file("/wal/0.wal")
         sent = bytes(broken) + bytes(bounds.ZEROS)
-        cut = probe.parse(answer(probe, f"{size} {len(sent)} raw\n".encode() + sent))
+        cut = probe.parse(Result(probe.command, 0, sent, f"{size} {len(sent)} raw\n".encode()))
         said = [_read(data) for data in (bytes(broken).ljust(size, b"\0"), cut)]
         assert said[0] == said[1]
         seen.add(said[0].partition(" ")[0])
@@ -183,3 +187,20 @@ class TestLogSize:
         check_log_size(Needed(("0.wal",), None, 1), {"0.wal": bounds.SEGMENT})
         with pytest.raises(FormatError, match="more than"):
             check_log_size(Needed(("0.wal",), None, 1), {"0.wal": bounds.SEGMENT + 1})
+
+
+@pytest.mark.parametrize(
+    ("probe", "code"),
+    [
+        (probes.wal_file("/f"), 1),
+        (probes.ranges("/f", [(0, 6)]), 1),
+        (seed.fetch("/d", []), 1),
+        (seed.contents("/d", [], []), 1),
+        (probes.data_listing("/d"), TIMED_OUT),
+        (probes.data_listing("/d"), 137),
+    ],
+)
+def test_data_that_was_cut_off_is_in_no_message(probe: Probe[object], code: int) -> None:
+    reader = Reader(Host("etcd1", "10.0.0.1"), FakeTransport({}))
+    _, problem = reader.attempt(probe, Result(probe.command, code, b"a secret", b""))
+    assert problem is not None and f"exit code {code}" in problem.message and "secret" not in problem.message

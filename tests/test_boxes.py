@@ -28,7 +28,7 @@ from fleetrecover.survey import take_survey
 from tests.commands.shells import NAMES, SHELLS
 from tests.etcd.writers import WalWriter, put
 from tests.fakes.nodes import FakeFleet
-from tests.fakes.transport import Answer, FakeTransport, failed
+from tests.fakes.transport import Answer, FakeTransport, Reply, failed
 from tests.test_odd_nodes import sound
 
 
@@ -147,7 +147,7 @@ def test_the_wal_of_its_own_is_what_is_listed() -> None:
     old = "file=64 /var/lib/etcd/d/member/wal/0000000000000000-0000000000000000.wal\n"
     listing = f"real=/var/lib/etcd/d\nexists=1\nmember=1\n{old}wal=/var/lib/etcd/w\n"
     listing += f"walfile={len(content)} /var/lib/etcd/w/{name}\n"
-    sent = f"{len(content)} {len(content)} raw\n".encode() + content
+    sent = Reply(content, f"{len(content)} {len(content)} raw\n".encode())
     transport, node = surveyed(containers=document, data_listing=listing, wal_file=sent)
     [asked] = [each for each in transport.asked if each.name == "data-listing"]
     assert "/var/lib/etcd/w" in asked.command.script

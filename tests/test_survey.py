@@ -102,7 +102,7 @@ def test_one_segment_at_a_time_is_asked_for_and_held() -> None:
     from fleetrecover.model import Command, Host, Result
     from fleetrecover.survey import Reader, read_remote_log
     from tests.etcd.writers import WalWriter, put
-    from tests.fakes.transport import FakeTransport
+    from tests.fakes.transport import FakeTransport, Reply
 
     writer = WalWriter(node_id=1, cluster_id=9).open()
     for index in range(1, 30):
@@ -118,9 +118,9 @@ def test_one_segment_at_a_time_is_asked_for_and_held() -> None:
             batches.append(len(commands))
             return super().batch(host, commands)
 
-    def answer(_host: Host, command: Command) -> bytes:
+    def answer(_host: Host, command: Command) -> Reply:
         data = next(data for name, data in files.items() if name in command.script)
-        return f"{len(data)} {len(data)} raw\n".encode() + data
+        return Reply(data, f"{len(data)} {len(data)} raw\n".encode())
 
     reader = Reader(Host("etcd1", "10.0.0.1"), Counting({"etcd1": {"wal-file": answer}}))
     listing = [WalFile(f"/d/member/wal/{name}", len(data)) for name, data in files.items()]

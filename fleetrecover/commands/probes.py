@@ -609,9 +609,9 @@ packs() {
   [ "$end" -le 1048576 ] || [ "$(head -c 262144 "$f" | gzip -1 -c | wc -c)" -lt 131072 ]
 }
 if packs; then
-  echo "$size $end gzip"; head -c "$end" "$f" | gzip -1 -c
+  head -c "$end" "$f" | gzip -1 -c && echo "$size $end gzip" >&2
 else
-  echo "$size $end raw"; head -c "$end" "$f"
+  head -c "$end" "$f" && echo "$size $end raw" >&2
 fi
 """
 
@@ -636,7 +636,8 @@ def wal_file(path: str) -> Probe[bytes]:
 
 
 def _unpack(path: str, result: Result) -> bytes:
-    header, _, body = result.stdout.partition(b"\n")
+    # the sizes come last on the other stream: to cut them off the content would be to copy it
+    header, body = result.stderr.rstrip().rpartition(b"\n")[2], result.stdout
     try:
         size_word, end_word, encoding = header.decode("ascii").split()
         size, end = int(size_word), int(end_word)

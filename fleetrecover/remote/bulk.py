@@ -251,7 +251,7 @@ class RelayPipe:
     It is the `sink` of a download and the `source` of an upload.
     """
 
-    def __init__(self, depth: int = 16) -> None:
+    def __init__(self, depth: int = 2) -> None:
         self._chunks: queue.Queue[bytes] = queue.Queue(depth)
         self._ended = False
         self._broken = False

@@ -35,6 +35,7 @@ import math
 import re
 import secrets
 from collections.abc import Callable, Sequence
+from io import BytesIO
 
 from fleetrecover import bounds, limits
 from fleetrecover.commands.base import NOT_RUN, TIMED_OUT
@@ -207,7 +208,7 @@ class Cutter:
         self._limits = None if most is None else [bounds.NOISE, *most]
         self._size = 0
         self._tail = b""
-        self._parts: list[bytes] = []
+        self._piece = BytesIO()  # which gives its content away without a copy
         self.done = 0
         self.pieces: list[bytes] = []
         self.codes: list[int] = []
@@ -239,7 +240,7 @@ class Cutter:
 
     def rest(self) -> bytes:
         """What came after the last separator: the output of a command that did not end, or sh's last words."""
-        return b"".join(self._parts) + self._tail
+        return self._piece.getvalue() + self._tail
 
     def _take(self, data: bytes) -> None:
         if not data:
@@ -252,11 +253,10 @@ class Cutter:
         if self._sink is not None and self.done:
             self._sink(data)
         else:
-            self._parts.append(data)
+            self._piece.write(data)
 
     def _cut(self, code: int) -> None:
-        piece = b"".join(self._parts)
-        self._parts.clear()
+        piece, self._piece = self._piece.getvalue(), BytesIO()
         self._size = 0
         if self.done:
             self.pieces.append(piece)

@@ -58,7 +58,8 @@ def test_a_unit_is_understood_among_lines_that_say_nothing_of_it(head: str) -> N
 
 
 def test_a_segment_of_nothing_but_zeros_comes_as_no_bytes() -> None:
-    assert meant(probes.wal_file("/d/0.wal"), "4096 0 plain\n") == b""
+    probe = probes.wal_file("/d/0.wal")
+    assert probe.parse(Result(probe.command, 0, b"", b"4096 0 plain\n")) == b""
 
 
 def test_every_service_is_listed_from_the_first_on() -> None:

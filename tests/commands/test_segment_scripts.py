@@ -54,6 +54,6 @@ def test_all_that_was_written_comes(tmp_path: Path, kind: str, tool: str, shell:
     done = run(shell, probe.command, path)
     assert done.returncode == 0, done.stderr
     assert len(done.stdout) < len(content) + MIB + 100
-    found = probe.parse(Result(probe.command, 0, done.stdout, b""))
+    found = probe.parse(Result(probe.command, 0, done.stdout, done.stderr))
     assert found.rstrip(b"\0") == content
     assert len(found) >= min(len(content) + bounds.ZEROS, SIZE)

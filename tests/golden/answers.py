@@ -206,10 +206,11 @@ def _probes() -> Iterator[Asked]:
     yield "data_listing unwritable", p.data_listing("/d"), "real=/d\nunwritable=/d\nwalunwritable=/w\n"
     yield "work_dir", p.work_dir("/w"), "real=/srv/w\nfree=10\n"
     yield "work_dir bad", p.work_dir("/w"), "problem=is no directory\n"
-    yield "wal_file", p.wal_file("/f"), b"8 3 plain\nabc"
-    yield "wal_file packed", p.wal_file("/f"), b"16 15 gzip\n" + PACKED
-    for data in (b"8 4 plain\nabc", b"3 8 plain\nabc", b"x 3 plain\nabc", b"8 3\nabc", b"-1 -1 plain\n", b""):
-        yield f"wal_file {data!r}", p.wal_file("/f"), data
+    yield "wal_file", p.wal_file("/f"), b"abc", 0, "8 3 plain\n"
+    yield "wal_file packed", p.wal_file("/f"), PACKED, 0, "16 15 gzip\n"
+    yield "wal_file empty", p.wal_file("/f"), b"", 0, "4096 0 plain\n"
+    for header in ("8 4 plain", "3 8 plain", "x 3 plain", "8 3", "-1 -1 plain", ""):
+        yield f"wal_file {header!r}", p.wal_file("/f"), b"abc", 0, header
     ranges = p.ranges("/f", [(0, 15), (15, 15)])
     yield "ranges", ranges, f"{PACKED.hex()}\n{gzip.compress(b'', mtime=0).hex()}\n"
     yield "ranges too few", ranges, f"{PACKED.hex()}\n"

@@ -477,9 +477,9 @@ packs() {
   [ "$end" -le 1048576 ] || [ "$(head -c 262144 "$f" | gzip -1 -c | wc -c)" -lt 131072 ]
 }
 if packs; then
-  echo "$size $end gzip"; head -c "$end" "$f" | gzip -1 -c
+  head -c "$end" "$f" | gzip -1 -c && echo "$size $end gzip" >&2
 else
-  echo "$size $end raw"; head -c "$end" "$f"
+  head -c "$end" "$f" && echo "$size $end raw" >&2
 fi
 
 === work_dir
