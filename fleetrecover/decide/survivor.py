@@ -224,8 +224,13 @@ class _Case:
         A reset by hand cuts the log at its commit, which may be less than what was acknowledged, and what the members that it
         has expelled held is nowhere in it. Once as many members as before have come in again, it is what clients have seen.
         """
+        return len(self.chosen.log.configuration_at_end.voters) <= len(self.expelled)
+
+    @property
+    def expelled(self) -> frozenset[int]:
+        """The voters that a reset has taken from the chosen one's cluster: another log may tell what its snapshot hides."""
         log = self.chosen.log
-        return len(log.configuration_at_end.voters) <= len(log.expelled)
+        return log.expelled.union(*(each.log.expelled & log.configuration_at_end.removed for each in self.everybody))
 
 
 def _explain(case: _Case, names: Mapping[int, str]) -> Choice:
@@ -275,7 +280,7 @@ def _doubts(case: _Case) -> list[str]:
             "or was begun anew and has acknowledged writes that are nowhere else"
         )
     if case.cut:
-        gone = counted(len(case.chosen.log.expelled), "voter")
+        gone = counted(len(case.expelled), "voter")
         doubts.append(
             f"{case.chosen.host}'s log was reset (--force-new-cluster), which has expelled {gone}: what they had acknowledged is "
             "not known from it"

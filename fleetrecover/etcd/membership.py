@@ -278,7 +278,7 @@ class Roster:
         voted = change.member_id in self.voters
         self._take(change)
         votes = change.member_id in self.voters
-        if voted != votes and change.term > BOOTSTRAP_TERM:
+        if voted != votes and not _founds(change):
             self.voter_changes.append(VoterChange(change.index, change.member_id, votes, forced=change.forced))
         return change
 
@@ -338,6 +338,11 @@ class Roster:
             self._owners[url].discard(member.id)
 
 
+def _founds(change: ConfChange) -> bool:
+    """Whether a cluster begins with it. The reset of an emptied member that has had no leader is of that term, too."""
+    return change.term <= BOOTSTRAP_TERM and not change.forced
+
+
 def removals_behind(roster: Roster, changes: Iterable[Change]) -> dict[int, int]:
     """By which index each removed id was removed: `roster`'s own knowledge, and what entries behind its snapshot tell."""
     removals = (change for change in changes if isinstance(change, ConfChange) and change.action == "remove")
@@ -357,7 +362,7 @@ def changes_behind(voters: Iterable[int], changes: Sequence[Change]) -> tuple[Vo
     for change in changes:
         if not isinstance(change, ConfChange) or change.action == "update":
             continue
-        if change.term > BOOTSTRAP_TERM:
+        if not _founds(change):
             told.append((change, roles.get(change.member_id, "")))
         roles[change.member_id] = change.action
     now = set(voters)

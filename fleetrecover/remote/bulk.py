@@ -33,6 +33,8 @@ _NO_SLOW_KEY_EXCHANGE = "-sntrup761*"
 connections have, or from 9.9 on mlkem768, which is as safe from tomorrow's computers, and quick."""
 _CIPHERS = "aes128-gcm@openssh.com,aes256-gcm@openssh.com,aes128-ctr,aes256-ctr,chacha20-poly1305@openssh.com"
 _PIPE_SIZE = 1 << 20
+_READ = 1 << 17
+"""Bytes at a time: a stream holds a dozen of these on its way, and there is one for each host."""
 _HEARD = 1 << 16
 """Bytes of noise that are kept: what a login shell says before ours starts may be long."""
 _FAMILIES: dict[int, str] = {socket.AF_INET: "inet", socket.AF_INET6: "inet6"}
@@ -178,7 +180,7 @@ class ProcessWire:
         """Yield what has come."""
         for descriptor, stream in list(self._streams.items()):
             try:
-                data = os.read(descriptor, _PIPE_SIZE)
+                data = os.read(descriptor, _READ)
             except BlockingIOError:
                 continue
             except OSError:
@@ -251,7 +253,7 @@ class RelayPipe:
     It is the `sink` of a download and the `source` of an upload.
     """
 
-    def __init__(self, depth: int = 2) -> None:
+    def __init__(self, depth: int = 4) -> None:
         self._chunks: queue.Queue[bytes] = queue.Queue(depth)
         self._ended = False
         self._broken = False

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from fleetrecover.decide.survivor import Candidate, Choice, ProofKind, choose_survivor
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, etcdctl, snapshot
 from fleetrecover.etcd.frames import ENTRY, FRAME, span_of
@@ -286,3 +287,19 @@ def test_a_downgrade_that_is_enabled_is_read(version: str, tmp_path: Path) -> No
             db = inspect(cluster.nodes[0].data).db
             assert isinstance(db, bbolt.DbFacts)
             assert db.downgrade == expected
+
+
+def test_the_reset_of_a_member_that_was_emptied_and_never_had_a_leader(version: str, tmp_path: Path) -> None:
+    """Its removals are of term 1, as the entries are with which a cluster begins."""
+    with Cluster(version, tmp_path / "cluster", size=3, flags=("--election-timeout=50000",)) as cluster:
+        emptied = cluster.nodes[0]
+        cluster.start(emptied)
+        while not any(emptied.data.glob("member/wal/*.wal")) or not getattr(inspect(emptied.data).log, "commit", 0):
+            time.sleep(0.05)
+        cluster.kill_all()
+    with reset(version, emptied.data, tmp_path / "forced", None) as (cluster, node):
+        cluster.ctl("put", "after", "the reset")
+        cluster.stop(node)
+    choice = choose_survivor([Candidate("etcd1", read(tmp_path / "forced"))], {})
+    assert isinstance(choice, Choice) and choice.proof is ProofKind.BEST
+    assert "expelled 2 voters" in " ".join(choice.doubts)

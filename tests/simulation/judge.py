@@ -3,6 +3,7 @@
 Where nobody has tampered with a disk, nothing may go wrong. Where somebody has, a write can be lost that no readable log
 can tell of: it is counted apart (`outside`), and only if an omniscient judge agrees that nothing was there to be seen:
 
+- no readable disk shows a reset from which the cluster has not grown back (docs/decisions/0047); and
 - no readable disk, whosever it is, knows the write to be decided, or the chosen one has a snapshot that stands for all that
   such a disk knows, or would read just the same if it had that disk's entries behind its snapshot; and
 - of the voters that truly decided the first entry that the chosen log lacks, n − q + 1 have disks that were read, rank no
@@ -26,7 +27,7 @@ from fleetrecover.decide.candidates import FORGETFUL
 from fleetrecover.decide.membership import logs_needed, quorum
 from fleetrecover.decide.survivor import Candidate, Choice, NoChoice, ProofKind, choose_survivor
 from tests.simulation.old_rule import old_choice
-from tests.simulation.raft import EXPEL, TAMPERS, WRITE, Ack, Cluster, Node, log_of, writes_on
+from tests.simulation.raft import EXPEL, TAMPERS, WRITE, Ack, Cluster, Node, log_of, members_of, writes_on
 
 MOST_SUBSETS = 12
 
@@ -165,7 +166,7 @@ class Subset:
         all_read = len(self.disks) == len(self.cluster.nodes)
         count.complete += 1
         count.all_read += all_read
-        if lost and all(self.untold(write, chosen) for write in lost):
+        if lost and not self.shows_a_reset(chosen) and all(self.untold(write, chosen) for write in lost):
             count.outside += 1
             count.all_read_outside += all_read
             count.reset_shown += any(e.kind == EXPEL for n in self.disks for e in n.disk.log[n.disk.first - 1 :])
@@ -195,6 +196,19 @@ class Subset:
             self.fail(f"etcd{chosen.id}: called certainly not acknowledged, and was: {sorted(wrong)}")
 
     # --- what could be seen ---
+
+    def shows_a_reset(self, chosen: Node) -> bool:
+        """Whether a disk shows that voters were expelled from the chosen one's cluster, and not as many have come in since."""
+        now = members_of(chosen.disk.log)
+        expelled = {
+            entry.value
+            for node in self.disks
+            for index, entry in enumerate(node.disk.log, 1)
+            if entry.kind == EXPEL
+            and index >= node.disk.first
+            and entry.value in members_of(node.disk.log[: index - 1]).voters & now.removed
+        }
+        return len(now.voters) <= len(expelled)
 
     def untold(self, write: int, chosen: Node) -> bool:
         """Whether nobody could tell, from these disks, that a write was acknowledged and is not in the chosen log."""

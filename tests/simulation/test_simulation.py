@@ -47,6 +47,13 @@ def test_histories_that_once_went_wrong(seed: str) -> None:
     assert count.failures == []
 
 
+@pytest.mark.parametrize("seed", ["20261225-10041", "20261225-18441"])
+def test_a_reset_that_only_another_log_shows_or_that_is_of_the_first_term(seed: str) -> None:
+    count = Count()
+    history(seed, count)
+    assert count.failures == []
+
+
 def test_a_seam_behind_a_snapshot_is_told_by_no_log() -> None:
     """Two emptied disks of three have decided anew, and the third went on with them right where its entries begin.
 
