@@ -204,7 +204,7 @@ class _Case:
     def complete(self) -> bool:
         """Whether it is proven that the chosen log holds all that was acknowledged."""
         sound = not self.chosen.blank and not self.known.unknown and not self.cut
-        one_life = not self.two_lives and not self.lived_on
+        one_life = not self.two_lives and not self.lived_on and not self.strangers
         return self.enough and sound and one_life and not _decided_beyond(self.chosen, self.everybody)
 
     @property
@@ -216,6 +216,17 @@ class _Case:
     def lived_on(self) -> tuple[str, ...]:
         """Removed members that may have decided something among themselves, where the chosen log tells of nothing."""
         return lived_on(self.chosen, self.everybody, self.possible)
+
+    @property
+    def strangers(self) -> tuple[str, ...]:
+        """Whose log is of a member that the chosen one has never heard of, or has voted for one.
+
+        Nobody is sent an entry, or asks for a vote, before its addition is decided: so the chosen log lacks a decided entry.
+        """
+        known = self.chosen.log.configuration_at_end
+        heard_of = known.voters | known.learners | known.removed | {0}  # 0: it has not voted
+        joined = (each for each in self.everybody if each.log.last.index)
+        return tuple(each.host for each in joined if {each.log.node_id, each.log.hard_state.vote} - heard_of)
 
     @property
     def cut(self) -> bool:
@@ -279,6 +290,8 @@ def _doubts(case: _Case) -> list[str]:
             f"{hosts}: removed, with a log that ends before {case.chosen.host}'s begins: it cannot be told whether that is old, "
             "or was begun anew and has acknowledged writes that are nowhere else"
         )
+    for host in case.strangers:
+        doubts.append(f"{host}'s disk tells of a member that {case.chosen.host}'s log has never heard of")
     if case.cut:
         gone = counted(len(case.expelled), "voter")
         doubts.append(

@@ -173,15 +173,17 @@ def test_undecided_entries_that_another_log_knows_to_be_decided_do() -> None:
 @pytest.mark.parametrize("role", ["removed", "learner", "stranger"])
 def test_whatever_any_log_knows_to_be_decided_is_held_against_the_choice(role: str) -> None:
     """etcd4 does not count, but it knows entry 14 to be decided; the log that would be chosen ends at 11."""
-    voters = [log(n, [(2, end)], commit=10, removed=(4,) if role == "removed" else ()) for n, end in ((1, 11), (2, 11))]
     learners = (4,) if role == "learner" else ()
+    voters = [
+        log(n, [(2, 11)], commit=10, learners=learners, removed=(4,) if role == "removed" else ()) for n in (1, 2)
+    ]
     knows = log(4, [(2, 14)], commit=14, learners=learners, removed=(4,) if role == "removed" else ())
     assert chosen(*voters).proof is ProofKind.COMPLETE
     choice = chosen(*voters, knows)
     assert (choice.survivor, choice.proof) == ("etcd1", ProofKind.BEST)
     assert "etcd4 knows entry 14 to be decided, and etcd1's log ends at 11" in choice.doubts
     less = log(4, [(2, 14)], commit=11, learners=learners, removed=(4,) if role == "removed" else ())
-    assert chosen(*voters, less).proof is ProofKind.COMPLETE
+    assert chosen(*voters, less).proof is (ProofKind.BEST if role == "stranger" else ProofKind.COMPLETE)
 
 
 def test_another_entry_in_the_place_of_a_decided_one_is_held_against_it_too() -> None:

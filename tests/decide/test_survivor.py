@@ -238,6 +238,15 @@ def test_what_those_had_acknowledged_whom_a_reset_has_expelled_is_not_known() ->
     assert "was reset" in choice.doubts[0] and "expelled 2 voters" in choice.doubts[0]
 
 
+@pytest.mark.parametrize(("vote", "proof"), [(0, ProofKind.COMPLETE), (3, ProofKind.COMPLETE), (9, ProofKind.BEST)])
+def test_a_vote_for_a_stranger_shows_that_its_addition_is_missing(vote: int, proof: ProofKind) -> None:
+    second = log(2, [(2, 9)])
+    second = replace(second, hard_state=replace(second.hard_state, vote=vote))
+    choice = chosen([candidate(log(1, [(2, 10)])), candidate(second)])
+    assert choice.proof is proof
+    assert ("etcd2's disk tells of a member that etcd1's log has never heard of" in choice.doubts) == (vote == 9)
+
+
 def test_members_that_were_asked_to_leave_are_no_reset() -> None:
     asked = tuple(replace(change, forced=False) for change in EXPELLED)
     left = log(1, [(2, 13)], commit=13, voters=(1,), removed=(2, 3), voters_before=(1, 3), changes=asked)

@@ -3,7 +3,8 @@
 Where nobody has tampered with a disk, nothing may go wrong. Where somebody has, a write can be lost that no readable log
 can tell of: it is counted apart (`outside`), and only if an omniscient judge agrees that nothing was there to be seen:
 
-- no readable disk shows a reset from which the cluster has not grown back (docs/decisions/0047); and
+- no readable disk shows a reset from which the cluster has not grown back (docs/decisions/0047), or a member of which the
+  chosen one has never heard; and
 - no readable disk, whosever it is, knows the write to be decided, or the chosen one has a snapshot that stands for all that
   such a disk knows, or would read just the same if it had that disk's entries behind its snapshot; and
 - of the voters that truly decided the first entry that the chosen log lacks, n − q + 1 have disks that were read, rank no
@@ -166,7 +167,8 @@ class Subset:
         all_read = len(self.disks) == len(self.cluster.nodes)
         count.complete += 1
         count.all_read += all_read
-        if lost and not self.shows_a_reset(chosen) and all(self.untold(write, chosen) for write in lost):
+        shown = bool(lost) and (self.shows_a_reset(chosen) or self.shows_a_stranger(chosen))
+        if lost and not shown and all(self.untold(write, chosen) for write in lost):
             count.outside += 1
             count.all_read_outside += all_read
             count.reset_shown += any(e.kind == EXPEL for n in self.disks for e in n.disk.log[n.disk.first - 1 :])
@@ -209,6 +211,11 @@ class Subset:
             and entry.value in members_of(node.disk.log[: index - 1]).voters & now.removed
         }
         return len(now.voters) <= len(expelled)
+
+    def shows_a_stranger(self, chosen: Node) -> bool:
+        """Whether a disk is of a member, or has voted for one, that no entry of the chosen one has added."""
+        named = {member for node in self.disks if node.disk.log for member in (node.id, node.disk.state.vote)}
+        return bool(named.difference({0}, *members_of(chosen.disk.log)))
 
     def untold(self, write: int, chosen: Node) -> bool:
         """Whether nobody could tell, from these disks, that a write was acknowledged and is not in the chosen log."""

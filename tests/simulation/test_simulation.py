@@ -47,8 +47,9 @@ def test_histories_that_once_went_wrong(seed: str) -> None:
     assert count.failures == []
 
 
-@pytest.mark.parametrize("seed", ["20261225-10041", "20261225-18441"])
-def test_a_reset_that_only_another_log_shows_or_that_is_of_the_first_term(seed: str) -> None:
+@pytest.mark.parametrize("seed", ["20261225-10041", "20261225-18441", "20261225-81", "20261225-2113"])
+def test_traces_that_the_judge_had_overlooked_too(seed: str) -> None:
+    """A reset that only another log shows, one of the first term; a stranger's disk, a vote for a stranger."""
     count = Count()
     history(seed, count)
     assert count.failures == []
