@@ -129,3 +129,12 @@ def json_object(text: str, source: str) -> dict[str, Any]:
     if not isinstance(value, dict):
         raise FormatError("not a JSON object", source=source)
     return value
+
+
+LAST_MOMENT = float(1 << 35)
+"""Seconds since 1970, in the year 3058: sums and differences of such moments still have a date."""
+
+
+def moment(seconds: float) -> float:
+    """A time that a node tells, in seconds since 1970; the nearest that can be reckoned with."""
+    return min(LAST_MOMENT, max(0.0, seconds))

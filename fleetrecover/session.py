@@ -15,7 +15,7 @@ import secrets
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from datetime import UTC, datetime, timedelta
 from typing import Any, Generic, Protocol, TypeVar
 
@@ -201,10 +201,11 @@ def new_run(survey: Survey | None = None) -> str:
 
     It comes after those that the nodes know, though another bastion's clock may have been ahead.
     """
-    known = max((keep.run for node in survey.nodes for keep in node.keeps), default="") if survey is not None else ""
-    moment, last = datetime.now(UTC), _BEGUN.match(known)
-    if last is not None:
-        moment = max(moment, datetime.strptime(last[1], _ID).replace(tzinfo=UTC) + timedelta(seconds=1))
+    known = (keep.run for node in survey.nodes for keep in node.keeps) if survey is not None else ()
+    moment = datetime.now(UTC)
+    for begun in filter(None, map(_BEGUN.match, known)):
+        with suppress(ValueError, OverflowError):  # a name that is no date, or the last one, is no run's of ours
+            moment = max(moment, datetime.strptime(begun[1], _ID).replace(tzinfo=UTC) + timedelta(seconds=1))
     return f"r{moment:{_ID}}-{secrets.token_hex(2)}"
 
 

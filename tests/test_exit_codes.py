@@ -10,10 +10,11 @@ import pytest
 
 from fleetrecover import answers, cli
 from fleetrecover.errors import RemoteError, Unreachable
-from fleetrecover.facts import Problem
+from fleetrecover.facts import Keep, Problem
 from fleetrecover.report.document import log_document
+from fleetrecover.session import new_run
 from tests.decide.logs import log
-from tests.decide.surveys import node
+from tests.decide.surveys import node, survey
 from tests.fakes.transport import FakeTransport
 from tests.test_odd_nodes import odd, sound
 
@@ -157,3 +158,16 @@ def test_the_commands_are_mounted_once(run: Any) -> None:
         run(*NOBODY, "run-config", "etcd1")
     mounted = [group.typer_instance for group in cli.app.registered_groups]
     assert len(mounted) == len(set(map(id, mounted)))
+
+
+@pytest.mark.parametrize("moment", ["9" * 20, "9" * 12, "-" + "9" * 20])
+@pytest.mark.parametrize("words", [["diagnose"], ["snapshot", "list"]])
+def test_a_clock_beyond_every_calendar_ends_no_command(run: Any, words: list[str], moment: str) -> None:
+    late = {"machine": f"hostname=etcd2\nclock={moment}\n", "signs": f"{moment} db\n", "made": moment}
+    assert run(sound(1), sound(2) | late, *words)[0] == run(sound(1), sound(2), *words)[0]
+
+
+@pytest.mark.parametrize("name", ["r99999999T999999Z-0000", "r99991231T235959Z-0000"])
+def test_nor_does_a_run_that_is_named_so(name: str) -> None:
+    keeps = (Keep(name, "/d", None), Keep("r30000101T000000Z-0000", "/d", None))
+    assert new_run(survey(node(1, log(1, [(1, 3)]), keeps=keeps))).startswith("r30000101T000001Z-")

@@ -7,6 +7,7 @@ import binascii
 from collections.abc import Sequence
 
 from fleetrecover import limits
+from fleetrecover.answers import moment
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.probes import WalFile, files_of_member
 from fleetrecover.commands.shell import quote
@@ -29,7 +30,7 @@ def signs(member: str, wal: str = "") -> Probe[tuple[Sign, ...]]:
 
     def parse(result: Result) -> tuple[Sign, ...]:
         rows = (line.partition(" ") for line in result.text.splitlines())
-        return tuple(Sign(name, int(when)) for when, found, name in rows if found and when.isdecimal())
+        return tuple(Sign(name, int(moment(float(when)))) for when, found, name in rows if found and when.isdecimal())
 
     return Probe(Command("signs", script, timeout=limits.PEEK), parse)
 
@@ -68,7 +69,7 @@ def made(member: str, wal: str = "") -> Probe[float | None]:
 
     def parse(result: Result) -> float | None:
         said = result.text.strip()
-        return float(said) if said.isdigit() and said != "0" else None
+        return moment(float(said)) if said.isdigit() and said != "0" else None
 
     return Probe(Command("made", script, timeout=limits.PEEK, ok_codes=(0, 1)), parse)
 

@@ -13,7 +13,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from fleetrecover import bounds, limits
-from fleetrecover.answers import json_object, understood, unzipped
+from fleetrecover.answers import json_object, moment, understood, unzipped
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.environment import THROUGH, WHO
 from fleetrecover.commands.inspect import inspected, is_up, restart_policy
@@ -54,7 +54,7 @@ def machine() -> Probe[Machine]:
         return Machine(
             values.get("hostname", ""),
             values.get("machine", ""),
-            _number(clock),
+            moment(_number(clock)),
             int(_number(values.get("uid", "0"))),
             values.get("boot", ""),
             values.get("through", ""),

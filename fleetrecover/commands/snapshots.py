@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from fleetrecover import bounds, limits
-from fleetrecover.answers import load_json
+from fleetrecover.answers import load_json, moment
 from fleetrecover.commands import wal_dir
 from fleetrecover.commands.actions import DIFFERS, NAME_TAKEN, NO_SPACE, OCCUPIED
 from fleetrecover.commands.base import Action, Probe
@@ -144,7 +144,7 @@ def _file(real: str, value: str) -> SnapshotFile:
     try:
         name = bytes.fromhex(words[0]).decode("utf-8", "surrogateescape")
         head = bytes.fromhex(words[4]) if len(words) > 4 else b""
-        size, mtime, ok = int(words[1]), float(words[2]), words[3] == "1"
+        size, mtime, ok = int(words[1]), moment(float(words[2])), words[3] == "1"
     except (ValueError, IndexError) as error:
         raise FormatError(f"not a file's line: {value[:80]!r}", source="snapshot listing") from error
     return SnapshotFile(posixpath.join(real, name), name, size, mtime, head, ok)

@@ -11,6 +11,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from fleetrecover import bounds
+from fleetrecover.answers import moment
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.probes import ranges
 from fleetrecover.decide.diagnosis import diagnose
@@ -210,7 +211,7 @@ def best_of(survey: Survey, transport: Transport) -> Best | None:
             seconds = Reader(chosen.host, transport).read(commands.last_written(chosen.log_path, chosen.log_wal or ""))
         except (FormatError, RemoteError):
             seconds = None
-        written = datetime.fromtimestamp(seconds, UTC) if seconds else None
+        written = datetime.fromtimestamp(moment(seconds), UTC) if seconds else None
     return Best(chosen.name, known.revision if known else None, written)
 
 
