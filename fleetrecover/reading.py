@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 from fleetrecover import bounds, limits
 from fleetrecover.answers import understood
 from fleetrecover.commands import evidence, probes
-from fleetrecover.commands.base import NOT_RUN, TIMED_OUT, Probe
+from fleetrecover.commands.base import NOT_RUN, SIGNALLED, TIMED_OUT, Probe
 from fleetrecover.errors import FormatError, OddAnswer
 from fleetrecover.etcd import bbolt
 from fleetrecover.facts import NodeFacts, Problem, Survey
@@ -20,8 +20,6 @@ from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.remote import LOOK_POLICY
 
 T = TypeVar("T")
-SIGNALLED = 128
-"""A shell's exit code is this and the number of the signal that ended it."""
 
 
 @frozen

@@ -22,6 +22,8 @@ T_co = TypeVar("T_co", covariant=True)
 
 TIMED_OUT = 124
 """Exit code of a command that the node itself has ended at its time limit (as coreutils' timeout gives it)."""
+SIGNALLED = 128
+"""A shell's exit code is this and the number of the signal that ended it."""
 LOST_HOLD = 97
 """Exit code of an Action whose run no longer holds the node; nothing was done."""
 BUSY = 98

@@ -21,7 +21,7 @@ import paramiko
 from fabric import Config, Connection
 
 from fleetrecover import limits
-from fleetrecover.commands.base import TIMED_OUT
+from fleetrecover.commands.base import SIGNALLED, TIMED_OUT
 from fleetrecover.commands.login_shell import LoginShell
 from fleetrecover.errors import RemoteError
 from fleetrecover.model import Command, Fleet, Host, Result
@@ -45,8 +45,6 @@ _AT_ONCE = 3
 _RECEIVE = 1 << 20
 _AHEAD = 1 << 16
 _NEVER = 1 << 62
-_SIGNALLED = 128
-"""Exit code of what was ended by a signal: by which one Paramiko does not tell."""
 _GLOBAL_REQUEST = b"\x50"  # RFC 4254, 4
 _CIPHERS = ("aes128-gcm@openssh.com", "aes256-gcm@openssh.com")
 
@@ -636,7 +634,7 @@ class _ChannelWire:
         # The exit status may come a moment after the end of the output.
         self._channel.status_event.wait(limits.CLOSE)
         if self._channel.exit_status == -1:
-            return _SIGNALLED if self._channel.eof_received else None
+            return SIGNALLED if self._channel.eof_received else None
         return int(self._channel.exit_status)
 
     def finish(self) -> None:
