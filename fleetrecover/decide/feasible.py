@@ -5,6 +5,7 @@ A command that is advised and then refused, or finds nothing to do, leads round 
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 
 from fleetrecover.decide.finding import Finding, Severity, ranked
@@ -15,7 +16,7 @@ from fleetrecover.facts import Survey
 
 REFUSED = "refused"
 LEFT_OUT = "left-out"
-_PROMISE = "`fleetrecover recover`"
+_PROMISE = re.compile(r"`fleetrecover recover(?: --dead [^`]+)?`")
 _OURS = frozenset(
     {"run-open", "force-flag", "leftover-container", "renamed-container", "returned-member", "wrong-host"}
 )
@@ -63,7 +64,7 @@ def sober(diagnosis: Diagnosis) -> Diagnosis:
 
 
 def _sober(diagnosis: Diagnosis, found: Finding) -> Finding:
-    if found.code not in _OURS or _PROMISE not in found.advice:
+    if found.code not in _OURS or not _PROMISE.search(found.advice):
         return found
     run = diagnosis.open_run
     if found.code == "run-open" and run is not None:

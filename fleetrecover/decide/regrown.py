@@ -137,11 +137,8 @@ def without_survivor(survey: Survey, dead: frozenset[str], run: OpenRun) -> str:
     if undone and not given:
         return f"`fleetrecover undo {run.run}` ends its undo on the others; then `fleetrecover recover`"
     if not given and (gone or any(node.name == run.survivor and not node.accessible for node in survey.nodes)):
-        wait = "" if gone else f"bring {run.survivor} back; or, if it is gone for good: "
-        return (
-            f"{wait}`fleetrecover undo {run.run} --accept-loss unknown` goes back to what the others had, and what "
-            f"{run.survivor} had beyond that is lost"
-        )
+        undo = undo_without(run.run, run.survivor)
+        return undo if gone else f"bring {run.survivor} back; or, if it is gone for good: {undo}"
     if not given:
         return f"bring {run.survivor} back, or `fleetrecover undo {run.run}` and start again with another survivor"
     names = ", ".join(node.name for node in given)
@@ -152,6 +149,14 @@ def without_survivor(survey: Survey, dead: frozenset[str], run: OpenRun) -> str:
         )
     moves = ", ".join(_put_in_place(survey, node, run.run) for node in given if _ready(node, run.run))
     return f"its data lies ready beside that of {names}: {moves}; then `fleetrecover recover`"
+
+
+def undo_without(run: str, survivor: str) -> str:
+    """What takes a run back whose survivor cannot be asked, and what that costs."""
+    return (
+        f"`fleetrecover undo {run} --accept-loss unknown` goes back to what the others had, and what {survivor} had "
+        "beyond that is lost"
+    )
 
 
 def _put_in_place(survey: Survey, node: NodeFacts, run: str) -> str:

@@ -18,6 +18,7 @@ from fleetrecover.decide.in_place import adopted, moved_by
 from fleetrecover.decide.moments import iso
 from fleetrecover.decide.own import noun_for, own_container
 from fleetrecover.decide.partings import had_more, had_no_more
+from fleetrecover.decide.regrown import undo_without
 from fleetrecover.decide.restores import restores
 from fleetrecover.decide.words import Remedy
 from fleetrecover.etcd.membership import hex_id
@@ -424,10 +425,13 @@ def way_out(survey: Survey, sides: Sequence[Side]) -> str:
 def go_on_from(survey: Survey, sides: Sequence[Side], able: Sequence[Side]) -> str:
     """What leads on from each of the sides that are `able`, the one that is ahead first: on all others the data is moved away."""
     keeps = [keep for side in sides for node in side.nodes if (keep := _goes_on_with(node)) is not None]
-    chiefs = {keep.pin.survivor for keep in keeps if keep.pin is not None and keep.pin.kind != Remedy.REPAIR}
+    chiefs = {keep.pin.survivor: keep.run for keep in keeps if keep.pin is not None and keep.pin.kind != Remedy.REPAIR}
     silent = next((node.name for node in survey.nodes if node.name in chiefs and not node.accessible), None)
-    if silent is not None:  # nobody knows what it has, so an undo would be refused
-        return f"bring {silent} back: the run that is open goes on from its data; then `fleetrecover recover`"
+    if silent is not None:  # nobody knows what it has, so a plain undo would be refused
+        return (
+            f"bring {silent} back: the run that is open goes on from its data; then `fleetrecover recover`; or, if it is gone "
+            f"for good: {undo_without(chiefs[silent], silent)}"
+        )
     best = best_side(sides) if len(able) > 1 else None
     ways = []
     for side in sorted(able, key=lambda side: side is not best):

@@ -15,6 +15,7 @@ from tests.decide.test_reseed import changed, fleet
 
 AUTH = Finding(Severity.ERROR, None, "auth-enabled", "authentication is on")
 PROMISE = "`fleetrecover recover` does it"
+MENDS = "`recover` mends it on its way, once nothing blocks it"
 
 
 @pytest.mark.parametrize(
@@ -54,7 +55,9 @@ def test_nothing_is_promised_of_a_command_that_would_not_act(
     ("code", "advice", "instead"),
     [
         ("run-open", PROMISE, "`recover` goes on with it once nothing blocks it; `fleetrecover undo r1` takes it back"),
-        ("force-flag", PROMISE, "`recover` mends it on its way, once nothing blocks it"),
+        ("force-flag", PROMISE, MENDS),
+        ("force-flag", "`fleetrecover recover --dead a --dead b` does it", MENDS),
+        ("force-flag", "`fleetrecover recover --survivor a` does it", "`fleetrecover recover --survivor a` does it"),
         ("leftover-container", "remove it by hand", "remove it by hand"),
     ],
 )

@@ -151,7 +151,9 @@ def test_a_run_is_not_taken_back_while_its_survivor_is_silent() -> None:
     one = replace(one, data=replace(one.data, has_member=False))
     other, away = node(2, log(2, [(1, 3), (3, 9)])), node(3, containers=(), reachable=False)
     sides = (Side((one,)), Side((other,)))
-    assert "bring etcd3 back" in two_histories(survey(one, other, away), sides).advice
+    wait, gone = two_histories(survey(one, other, away), sides).advice.split("; or, if it is gone for good: ")
+    assert "bring etcd3 back" in wait and "undo" not in wait
+    assert gone.startswith(f"`fleetrecover undo {RUN} --accept-loss unknown`") and "what etcd3 had" in gone
     assert f"undo {RUN}" in two_histories(survey(one, other, node(3)), sides).advice
 
 

@@ -139,6 +139,7 @@ MENDED = {
     21094535: "the data of one, which the others had begun without, and an interruption",
     21096324: "a member that was reset by hand and is cut off, and a copy of its disk on another one's host",
     22031739: "of two sides one was moved away by hand, and the host that had the other has burned",
+    45002127: "a reseed's survivor that has burned, and a host that serves alone without what the run keeps on another",
 }
 """Worlds that once ended wrongly, and what they have."""
 
