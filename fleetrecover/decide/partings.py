@@ -116,7 +116,12 @@ def begun_anew_since(survey: Survey) -> str | None:
         return None
     term = max(said.raft_term for said in survey.serving)
     revision = max(said.revision for said in survey.serving)
-    for each in partings(survey, survey.serving[0].cluster_id):
-        if each.stands and (max(each.term, each.ended) > term or each.revision > revision):
+    standing = [each for each in partings(survey, survey.serving[0].cluster_id) if each.stands]
+    for each in standing:
+        # a later reseed raises the term again; where its survivor's log had ended tells what it was before, unless that
+        # is where this one's had: then nobody was elected between the two
+        since = [x for x in standing if x.run > each.run and (x.ended, x.revision) != (each.ended, each.revision)]
+        lowest = min([term, *(later.ended for later in since if later.ended)])
+        if max(each.term, each.ended) > lowest or each.revision > revision:
             return each.run
     return None

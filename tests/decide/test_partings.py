@@ -199,5 +199,21 @@ def test_what_serves_cannot_come_from_a_run_that_had_more(
     assert begun_anew_since(survey(*nodes, node(2, keeps=(keep,)))) == run
 
 
+@pytest.mark.parametrize(
+    ("second", "run"),
+    [
+        pytest.param(kept(SECOND, replace(AT, ended=NEW - 1)), FIRST, id="it had fallen"),
+        pytest.param(kept(SECOND, replace(AT, revision=21)), FIRST, id="writes in the term of before"),
+        pytest.param(kept(SECOND, replace(AT, ended=NEW)), None, id="it had gone on"),
+        pytest.param(kept(SECOND), None, id="nobody was elected in between"),
+        pytest.param(kept(SECOND, replace(AT, ended=0)), None, id="it was not noted"),
+        pytest.param(kept(SECOND, replace(AT, ended=3), undone=True), None, id="it was undone"),
+    ],
+)
+def test_a_later_reset_does_not_hide_that_the_term_had_fallen(second: Keep, run: str | None) -> None:
+    """A snapshot was restored by hand between two reseeds, and the second has raised the term above the first's again."""
+    assert begun_anew_since(survey(serving(3 * MARGIN, 21), node(2, keeps=(kept(FIRST), second)))) == run
+
+
 def test_where_nothing_serves_nothing_has_begun_anew() -> None:
     assert begun_anew_since(beside(away())) is None

@@ -98,6 +98,7 @@ MENDED_WITH_PEOPLE = {
     7100012: "a copy of a reseed that was never put in place, and emptied members that began again without its last write",
     7102878: "a run whose survivor has burned, and a quorum that serves",
     5021930: "a run that was to reset, had moved nothing, and has exchanged members by vote since",
+    46102955: "a restore by hand between two reseeds, and a repair whose original seemed to be ahead of the first of them",
 }
 
 
