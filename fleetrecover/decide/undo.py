@@ -691,17 +691,16 @@ def remains(survey: Survey, run: str, held_back: Collection[tuple[str, str]] = (
         if keep is None or not node.accessible:
             continue
         wrong += [f"{node.name}: {called(survey, node, c)} of the run is still there" for c in _ours(node, run)]
-        for container in node.containers:
-            if container.id not in keep.names:
-                continue
-            name = keep.names[container.id]
-            was = (name, "no" if (node.name, name) in held_back else keep.policies.get(container.id, "no"))
+        own = {c.id: c for c in node.containers if c.id in keep.names} | _stand_ins(node, keep)
+        for old, container in own.items():
+            name = keep.names[old]
+            was = (name, "no" if (node.name, name) in held_back else keep.policies.get(old, "no"))
             now = (container.name, container.restart_policy)
             if was != now:
                 wrong.append(
                     f"{node.name}: {called(survey, node, container)}, restart {now[1]}, was {was[0]}, restart {was[1]}"
                 )
-            elif started(survey, node, keep, container):
+            elif started(survey, node, keep, replace(container, id=old)):
                 wrong.append(f"{node.name}: {noun_for(survey, node)} {name} runs, and did not before the run")
         if keep.original:
             wrong.append(f"{node.name}: its original data still lies in {keep.path}")

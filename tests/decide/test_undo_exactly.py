@@ -331,6 +331,11 @@ def remains(*there: Container, has_member: bool = True, **more: Any) -> list[str
 
 def test_what_is_not_as_it_was_is_named() -> None:
     assert remains() == []
+    assert remains(container(id="anew")) == [], "it stands for the one that is gone, and is held to what that was"
+    assert remains(container(id="anew", restart_policy="no")) == [
+        "etcd1: container etcd, restart no, was etcd, restart always"
+    ]
+    assert remains(container(id="anew"), ran=frozenset()) == ["etcd1: container etcd runs, and did not before the run"]
     ours = container("exited", id="j", name="j", labels={RUN_LABEL: RUN, ROLE_LABEL: "joining"})
     assert remains(OWN, ours) == ["etcd1: container j of the run is still there"]
     assert remains(original=True) == [f"etcd1: its original data still lies in /k/{RUN}"]
