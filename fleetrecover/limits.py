@@ -241,6 +241,8 @@ REDRAW = 0.2
 
 HEARTBEAT = 3.0
 """Between two signs of life of a run, in its hold on each node."""
+BY_THE_WAY = 1.0
+"""For how long a sign of life and another batch wait for each other's connection, before one more login is made."""
 WATCH = 15.0
 """For how long another's hold is watched before it is taken for dead: five of its beats."""
 TELL_HOLD = 9.0

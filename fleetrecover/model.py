@@ -112,7 +112,7 @@ class Command:
     `timeout`, seconds, is enforced on the node too, so that nothing of ours outlives it. `most` is how many bytes are
     taken from each of its output streams. `after_good`: it is run only if the one before it in its batch had exit code 0, and
     has exit code 99 otherwise. `in_place`: it only reads, and needs no process number (`$$`) that is nobody else's, so it is
-    run without a `sh` of its own. Every Probe is.
+    run without a `sh` of its own. Every Probe is. `by_the_way`: it takes no time and is in no hurry, so it is not worth a login.
     """
 
     name: str
@@ -123,6 +123,7 @@ class Command:
     most: int = bounds.ANSWER
     after_good: bool = field(default=False, compare=False)
     in_place: bool = field(default=False, compare=False)
+    by_the_way: bool = field(default=False, compare=False)
 
     @property
     def display(self) -> str:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import posixpath
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 
 from fleetrecover import limits
 from fleetrecover.commands import busy, wal_dir
@@ -555,8 +556,5 @@ def still_held() -> Action:
 def beat(paths: RunPaths, token: str, count: int) -> Action:
     """Show that the holder lives."""
     target = quote(posixpath.join(paths.hold, "beat"))
-    return Action.of(
-        "beat",
-        [f'[ "$(cat {quote(paths.token)} 2>/dev/null)" = {quote(token)} ] || exit 0', f"echo {count} > {target}"],
-        timeout=limits.BEAT,
-    )
+    lines = [f'[ "$(cat {quote(paths.token)} 2>/dev/null)" = {quote(token)} ] || exit 0', f"echo {count} > {target}"]
+    return Action(replace(Action.of("beat", lines, timeout=limits.BEAT).command, by_the_way=True))

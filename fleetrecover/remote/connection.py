@@ -17,8 +17,11 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
-import paramiko
-from fabric import Config, Connection
+from fleetrecover.remote.put_off import put_off
+
+with put_off():
+    import paramiko
+    from fabric import Config, Connection
 
 from fleetrecover import limits
 from fleetrecover.commands.base import SIGNALLED, TIMED_OUT
@@ -126,7 +129,7 @@ class SshTransport(Carrier):
         if host.name in self._greetings:
             self._greetings[host.name].answered()
         target = self._settings.target(host)
-        link = self._claim(target)
+        link = self._claim(target, by_the_way=all(command.by_the_way for command in commands))
         try:
             if streams.get("source") is not None:
                 return self._alone(host, link, commands, shell, streams)
@@ -175,19 +178,25 @@ class SshTransport(Carrier):
             **streams,
         )
 
-    def _claim(self, target: Target) -> _Link:
-        """Return a link whose `busy` is held for the caller: a free one, else one more, else the next that becomes free."""
-        first = self._link(target)
+    def _claim(self, target: Target, *, by_the_way: bool = False) -> _Link:
+        """Return a link whose `busy` is held for the caller: a free one, else one more, else the next that becomes free.
+
+        Where the caller has only something to say `by_the_way`, or who is in its way, a link is waited for a moment first.
+        """
+        first, patience = self._link(target), time.monotonic() + limits.BY_THE_WAY
         with self._freed:
             links = self._links[target]
             while True:
                 for link in links:
                     if link.busy.acquire(blocking=False):
+                        link.by_the_way = by_the_way
                         return link
-                if len(links) < _AT_ONCE:
+                soon = (by_the_way or any(link.by_the_way for link in links)) and time.monotonic() < patience
+                if len(links) < _AT_ONCE and not soon:
                     links.append(first.another())
                 else:
-                    self._freed.wait(limits.LISTEN)  # a link that is being closed tells nobody
+                    # a link that is being closed tells nobody
+                    self._freed.wait(patience - time.monotonic() if soon else limits.LISTEN)
 
     def _release(self, link: _Link) -> None:
         with self._freed:
@@ -266,6 +275,7 @@ class _Link:
     ) -> None:
         self.target = target
         self.busy = threading.Lock()
+        self.by_the_way = False  # of what it was last claimed for
         self._trust = trust
         self._keys = keys
         self._gateway = gateway

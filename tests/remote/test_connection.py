@@ -54,6 +54,7 @@ PARAMIKO_ONLY = {
     "test_the_default_identities_are_tried_when_no_key_is_configured": "ssh(1) knows no other home than root's",
     "test_one_host_that_is_silent_holds_up_nobody": "see test_openssh",
     "test_a_server_that_freezes_is_noticed_long_before_the_commands_own_end": "ServerAliveInterval: see test_openssh",
+    "test_what_is_said_by_the_way_costs_no_login": "ssh(1) has all its sessions in one login",
     "test_nothing_global_is_changed": "of Paramiko's own",
     "test_nothing_secret_is_logged": "Paramiko's log",
 }
@@ -461,20 +462,39 @@ def test_a_connection_that_is_cut_in_the_middle(make_sshd: Callable[..., Sshd], 
 
 
 @lab
-def test_a_long_batch_holds_up_no_other(sshd: Sshd, tmp_path: Path) -> None:
+@pytest.mark.parametrize("by_the_way", [True, False])
+def test_a_long_batch_holds_up_no_other(sshd: Sshd, tmp_path: Path, by_the_way: bool) -> None:
     """A sign of life must go through while a copy takes an hour; it is given a connection of its own."""
     fleet = sshd.fleet()
     end = tmp_path / "end"
     with transport(fleet) as carrier:
         begun = tmp_path / "begun"
         long = Command("long", f"touch {begun}; until [ -e {end} ]; do sleep 0.05; done", timeout=60)
+        sign = Command("end", f"echo hello; touch {end}", by_the_way=by_the_way)
         thread = threading.Thread(target=carrier.batch, args=(fleet.hosts[0], [long]))
         thread.start()
         while not begun.exists():
             pass
-        assert carrier.batch(fleet.hosts[0], [HELLO, Command("end", f"touch {end}")])[0].text == "hello\n"
+        assert carrier.batch(fleet.hosts[0], [sign])[0].text == "hello\n"
         thread.join(30)
         assert not thread.is_alive()
+
+
+@lab
+@pytest.mark.parametrize("first_by_the_way", [True, False])
+def test_what_is_said_by_the_way_costs_no_login(
+    sshd: Sshd, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, first_by_the_way: bool
+) -> None:
+    """A sign of life that met another batch was given a connection of its own, or the other one was."""
+    monkeypatch.setattr("fleetrecover.limits.BY_THE_WAY", 60.0)
+    fleet, begun = sshd.fleet(), tmp_path / "begun"
+    first = Command("first", f"touch {begun}; sleep 0.5; echo $SSH_CONNECTION", by_the_way=first_by_the_way)
+    second = Command("second", "echo $SSH_CONNECTION", by_the_way=not first_by_the_way)
+    with transport(fleet) as carrier, ThreadPoolExecutor(1) as pool:
+        asked = pool.submit(carrier.batch, fleet.hosts[0], [first])
+        while not begun.exists() and not asked.done():
+            pass
+        assert carrier.batch(fleet.hosts[0], [second])[0].text == asked.result()[0].text
 
 
 @lab
