@@ -401,6 +401,7 @@ _NAMING_FLAG = re.compile(
 """The flags of etcd whose value can hold a member's or a host's name; elsewhere (`--initial-cluster-state=new`,
 `--log-level=info`) a word that is somebody's name is just that word."""
 
+_DOMAIN = r"(?:\.[0-9A-Za-z-]{1,63}){0,8}"
 _CERTIFICATE = r"(?:-key|-cert|-peer|-client|-server)?\.(?:pem|crt|key|cert|cer|csr|p12)"
 
 
@@ -444,7 +445,7 @@ class _Exchange:
             parts.append(rf"(?<![0-9])(?<![0-9]-){re.escape(dashed)}(?!-?[0-9])(?!-[0-9])(?![A-Za-z])")
         for name in sorted(names, key=len, reverse=True):
             if in_path:
-                after = rf"(?=$|[/:,\s]|{_CERTIFICATE})"
+                after = rf"(?=$|[/:,\s]|{_DOMAIN}{_CERTIFICATE})"
                 parts.append(rf"(?<![0-9A-Za-z_.]){re.escape(name)}{after}")
             else:
                 parts.append(rf"(?<![0-9A-Za-z_.\-])(?<![^/]/){re.escape(name)}(?![0-9A-Za-z_\-])(?!\.[0-9A-Za-z])")

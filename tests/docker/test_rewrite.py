@@ -419,6 +419,21 @@ def test_a_host_name_is_exchanged_before_its_domain(there: str, old: str, new: s
     assert exchange_identity(replace(BASE, hostname=there), before, other)[0].hostname == after
 
 
+@pytest.mark.parametrize(
+    ("there", "after"),
+    [
+        ("/ssl/node1.example.com.pem", "/ssl/node2.example.com.pem"),
+        ("/ssl/member-node1.eu-1.example.com-key.pem", "/ssl/member-node2.eu-1.example.com-key.pem"),
+        ("/ssl/node10.example.com.pem", "/ssl/node10.example.com.pem"),
+        ("/node1.d/peer.pem", "/node1.d/peer.pem"),
+    ],
+)
+def test_so_it_is_in_the_name_of_a_certificate(there: str, after: str) -> None:
+    """Where all hosts have all certificates, the new one had started with the other's."""
+    spec, _ = exchange_identity(replace(BASE, env=(f"ETCD_CERT_FILE={there}",)), OLD, NEW)
+    assert spec.env == (f"ETCD_CERT_FILE={after}",)
+
+
 def test_files_may_be_named_by_another_form_of_the_address() -> None:
     old, new = replace(OLD, dashed=("10_0_0_1",)), replace(NEW, dashed=("10_0_0_2",))
     assert exchanged("/ssl/kube-10_0_0_1.pem", "cert-file", old, new) == "/ssl/kube-10_0_0_2.pem"
