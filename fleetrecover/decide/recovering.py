@@ -231,7 +231,8 @@ class Recovering(Site):
         if own.forced:
             definition = self.spec(node, own)
             plain = self.rt(node).plain(definition, name=self.name(node), run=self.run, role=Role.MEMBER)
-            if there is not None and there.role is Role.MEMBER and there.running:
+            runs = there is not None and there.role is Role.MEMBER and there.running
+            if runs and (node.healthy or waits_for == "nothing"):
                 return []
             reason = f"{own.name} carries --force-new-cluster: its next start would expel every other member"
             start = StartRebuilt(node.name, paths, data, plain, self.name(node), policy, reason)

@@ -262,6 +262,16 @@ def test_a_nodes_own_container_is_started_unless_it_stands_as_it_should(
     assert [type(step).__name__ for step in maker(seen).start_own(node, waits_for="nothing")] == steps
 
 
+def test_one_that_was_rebuilt_and_runs_is_waited_for_until_it_answers() -> None:
+    """As the node's own is: a run that was interrupted right after its start went on as if it served."""
+    kept = Keep(RUN, PATHS.root, PIN, containers=True, policies={own().id: "always"}, names={own().id: "etcd"})
+    seen, node = third(
+        replace(ASIDE, forced=True), ours("member", restart_policy="always"), has_member=True, keeps=(kept,)
+    )
+    assert not node.healthy
+    assert [type(step) for step in maker(seen).start_own(node)] == [s.StartRebuilt]
+
+
 def test_what_is_discarded_gets_a_place_of_its_own() -> None:
     node = BROKEN.node("n1")
     for taken, part in (
