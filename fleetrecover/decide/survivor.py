@@ -51,6 +51,7 @@ from fleetrecover.frozen import frozen
 from fleetrecover.plain import counted
 
 __all__ = [
+    "CONDITION",
     "Aside",
     "Candidate",
     "Choice",
@@ -71,6 +72,10 @@ class ProofKind(StrEnum):
 
     COMPLETE = "provably-complete"
     BEST = "best-available"
+
+
+CONDITION = "if disks honour fsync, and none is an older copy, was refilled after a wipe, or was reset by force"
+"""On which COMPLETE is so; no disk need show that it does not hold (docs/decisions/0047)."""
 
 
 @frozen

@@ -12,7 +12,7 @@ from rich.console import Console
 from fleetrecover.decide.conclusion import absent, what_next
 from fleetrecover.decide.finding import Finding, Severity
 from fleetrecover.decide.plan import Plan
-from fleetrecover.decide.survivor import Choice, ProofKind
+from fleetrecover.decide.survivor import CONDITION, Choice, ProofKind
 from fleetrecover.decide.words import Diagnosis, Remedy, Verdict
 from fleetrecover.facts import Survey
 from fleetrecover.plain import counted
@@ -156,8 +156,7 @@ def choice_lines(choice: Choice, remedy: Remedy) -> list[str]:
         lines.append(
             f"Provably complete: {counted(choice.logs_read, 'log')} {'was' if choice.logs_read == 1 else 'were'} read and "
             f"{choice.logs_needed} {'is' if choice.logs_needed == 1 else 'are'} enough for {counted(choice.voters, 'voter')}, "
-            "so every acknowledged write is in the chosen one (if disks honour fsync, and none is an older copy, "
-            "was refilled after a wipe, or was reset by force)."
+            f"so every acknowledged write is in the chosen one ({CONDITION})."
         )
     elif choice.logs_needed:  # a run that goes on has chosen before
         lines.append(f"Best available, not proven complete: {_logs_read(choice)}.")

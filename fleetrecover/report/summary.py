@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+from fleetrecover.decide.survivor import CONDITION
 from fleetrecover.report.outcomes import outcome_name
 from fleetrecover.report.story import Session, Story
 
@@ -48,7 +49,7 @@ def _lost(choice: Mapping[str, Any], remedy: str) -> str:
     loses = [str(choice["loses"])] if choice.get("loses") else []
     if choice.get("proof") == "provably-complete" and not loses:
         read, needed = choice.get("logs_read"), choice.get("logs_needed")
-        return f"nothing: provably complete, {read} logs read of {needed} needed"
+        return f"nothing: provably complete, {read} logs read of {needed} needed ({CONDITION})"
     missing = ", ".join(choice.get("missing") or ())
     told = [*loses, f"writes that only {missing} held" if missing else "", *(choice.get("may_miss") or ())]
     return "best available, not proven complete: " + (
