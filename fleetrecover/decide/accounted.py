@@ -8,7 +8,7 @@ from fleetrecover.decide.by_hand import by_etcdctl, to_stop
 from fleetrecover.decide.dead import ANSWERED
 from fleetrecover.decide.evidence import candidates_of
 from fleetrecover.decide.finding import Finding, Severity
-from fleetrecover.decide.membership import Seat, host_of_url, quorum, seats_of, voting
+from fleetrecover.decide.membership import Seat, homes_of, host_of_url, quorum, seats_of, voting
 from fleetrecover.decide.sides import begun_anew
 from fleetrecover.decide.survivor import rank
 from fleetrecover.decide.words import Wish
@@ -43,12 +43,14 @@ def unaccounted(survey: Survey, wish: Wish, known: Sequence[Seat]) -> tuple[str,
 
 
 def _once_members(survey: Survey) -> frozenset[str]:
-    """The hosts that any log at hand has as a voter, though a better one may have removed them since."""
+    """The hosts that any log at hand has as a voter, though a better one may have removed them since.
+
+    By its disk and by its address: where disks were exchanged, these are two hosts.
+    """
     logs = [node.log for node in survey.nodes if node.log is not None]
-    known = [
-        seat for log in logs for c in (log.configuration, log.configuration_at_end) for seat in seats_of(survey, c)
-    ]
-    return frozenset(seat.host for seat in known if seat.host is not None and not seat.learner)
+    told = [each for log in logs for each in (log.configuration, log.configuration_at_end)]
+    seated = {seat.host for each in told for seat in voting(seats_of(survey, each)) if seat.host is not None}
+    return frozenset(seated).union(*(homes_of(survey, each) for each in told))
 
 
 def _others_removed(survey: Survey) -> bool:

@@ -203,6 +203,22 @@ def seats_of(survey: Survey, configuration: Configuration) -> tuple[Seat, ...]:
     return seats(survey, members, configuration.learners)
 
 
+def homes_of(survey: Survey, configuration: Configuration) -> frozenset[str]:
+    """The hosts on which the voters of a configuration may belong, wherever their disks lie now.
+
+    Where a disk lies on a host that is not its member's, and its own is not known, that may be any that cannot be looked at.
+    """
+    addresses = [(node, addresses_of(node)) for node in survey.nodes]
+    found: set[str] = set()
+    for member in (each for each in configuration.members if each.id in configuration.voters):
+        home = _by_address(addresses, member) or _by_name(survey, member)
+        if home is not None:
+            found.add(home.name)
+        elif any(own_id(node) == member.id and _elsewhere(node, member) for node in survey.nodes):
+            found |= {node.name for node in survey.nodes if not node.accessible}
+    return frozenset(found)
+
+
 def _by_address(addresses: Sequence[tuple[NodeFacts, frozenset[str]]], member: Member) -> NodeFacts | None:
     hosts = {host_of_url(url) for url in member.peer_urls} - {""}
     matching = [node for node, at in addresses if hosts & at]

@@ -12,6 +12,7 @@ from fleetrecover.decide.evidence import candidates_of, may_be_electing
 from fleetrecover.decide.membership import seats_of
 from fleetrecover.decide.words import Wish
 from fleetrecover.facts import NodeFacts, Problem
+from fleetrecover.model import Host
 from tests.decide.logs import configuration, log
 from tests.decide.surveys import container, database, node, status, survey
 from tests.decide.test_diagnosis import off
@@ -21,6 +22,16 @@ from tests.fakes.nodes import make_container
 def test_a_learner_was_never_one_who_could_serve_by_itself() -> None:
     there = survey(node(1, log(1, [(2, 20)], voters=(1, 2), learners=(3,))), node(2), off(3))
     assert accounted._once_members(there) == {"etcd1", "etcd2"}
+
+
+@pytest.mark.parametrize("address", ["10.0.0.3", "node3.example.com"])
+def test_a_disk_on_another_host_tells_not_that_its_own_host_runs_nothing(address: str) -> None:
+    """The disks were exchanged, and the silent host serves alone on the other one, by its force flag."""
+    holder = node(2, log(3, [(2, 20)]), containers=(make_container(2, 3),))
+    silent = replace(off(3), host=Host("third", address))
+    spare = replace(off(4), host=Host("spare", "10.0.0.4"))
+    found = accounted._once_members(survey(node(1, log(1, [(2, 20)])), holder, silent, spare))
+    assert ("third" in found, "spare" in found) == (True, address != "10.0.0.3")
 
 
 @pytest.mark.parametrize(
