@@ -38,13 +38,30 @@ def beside_a_reset(survey: Survey, choice: Choice | NoChoice) -> Choice | NoChoi
     if given_up is not None and not chosen.has_member:
         text = f"run {given_up}, which had set {chosen.name}'s data aside, did so by a quorum that stood without it"
         return replace(choice, proof=ProofKind.BEST, may_miss=(*choice.may_miss, text))
-    pins = {keep.pin for node in survey.nodes for keep in node.keeps if keep.pin and not keep.undone}
-    resets = sorted((pin.run, pin.survivor) for pin in pins if pin.kind == Remedy.RESET)
+    resets = _resets_before(survey, choice.survivor)
     if not resets or resets[-1][1] == choice.survivor or _came_in_after(survey.node(choice.survivor), *resets[-1]):
         return choice
     run, survivor = resets[-1]
     text = f"what was written since run {run} has reset {survivor}'s data: it is not in the log of {choice.survivor}"
     return replace(choice, proof=ProofKind.BEST, may_miss=(*choice.may_miss, text))
+
+
+def _resets_before(survey: Survey, chosen: str) -> list[tuple[str, str]]:
+    """The resets that may have served, as (run, survivor), the oldest first; not the one that is under way for who is chosen.
+
+    One is taken back only where its survivor shows that: an undo without it knows nothing of what was written there.
+    """
+    kept = [(node, keep, keep.pin) for node in survey.nodes for keep in node.keeps if keep.pin is not None]
+    back = {pin.run for node, keep, pin in kept if keep.undone and pin.survivor == node.name}
+    return sorted(
+        {
+            (pin.run, pin.survivor)
+            for _, keep, pin in kept
+            if pin.kind == Remedy.RESET
+            and not (keep.undone and pin.run in back)
+            and (keep.closed or pin.survivor != chosen)
+        }
+    )
 
 
 def _came_in_after(node: NodeFacts, run: str, survivor: str) -> bool:

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from fleetrecover.decide.away import away_finding
+from fleetrecover.decide.chosen import beside_a_reset
 from fleetrecover.decide.finding import Finding, Severity, ranked
 from fleetrecover.decide.in_place import adopted
 from fleetrecover.decide.membership import Seat
@@ -34,7 +35,7 @@ def resume(
         cause = Finding(Severity.ERROR, run.survivor, "pinned-survivor", problem, advice)
         return blocked(cause, known, None, found, run)
     labels = {seat.id: seat.label for seat in known}
-    choice = choose_survivor(candidates, labels, run.survivor)
+    choice = beside_a_reset(survey, choose_survivor(candidates, labels, run.survivor))
     if adopted(survey.node(run.survivor), run.run):
         # the log in place is that of the reset copy, a cluster of its own: it proves nothing of what was before
         choice = _pinned_choice(run)

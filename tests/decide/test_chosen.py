@@ -41,6 +41,15 @@ def test_data_that_a_repair_has_set_aside_proves_nothing_of_what_came_after() ->
     assert beside(node(1, log(1, [(2, 20)]), keeps=(keep("r1", "repair", original=True),))) == (True, ())
 
 
+@pytest.mark.parametrize("going_on", [(), (keep("r2"),)], ids=["before the next run", "within it"])
+def test_an_undo_that_has_not_reached_its_survivor_takes_nothing_back_that_was_written_there(going_on: Any) -> None:
+    undone = keep("r1", survivor="etcd3", undone=True)
+    first = node(1, log(1, [(2, 20)]), keeps=(undone, *going_on))
+    since = "what was written since run r1 has reset etcd3's data: it is not in the log of etcd1"
+    assert beside(first, node(3, reachable=False)) == (False, (since,))
+    assert beside(first, node(3, keeps=(undone,))) == (True, ())
+
+
 @pytest.mark.parametrize(
     ("kept", "came_in"),
     [

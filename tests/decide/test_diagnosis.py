@@ -695,8 +695,8 @@ def test_a_host_that_was_a_member_once_may_serve_by_itself() -> None:
 
 @pytest.mark.parametrize(
     ("parts", "proven"),
-    [({}, False), ({"original": True}, True), ({"no_data": True}, True), ({"undone": True}, True)],
-    ids=["was away then", "its data was exchanged", "it had none", "taken back"],
+    [({}, False), ({"original": True}, True), ({"no_data": True}, True), ({"undone": True}, False)],
+    ids=["was away then", "its data was exchanged", "it had none", "taken back without its survivor"],
 )
 def test_who_was_away_when_a_run_reset_another_proves_nothing_of_what_came_after(
     parts: dict[str, bool], proven: bool

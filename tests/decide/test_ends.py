@@ -233,7 +233,7 @@ def test_a_log_of_before_a_reset_proves_nothing_beside_it() -> None:
     assert proof() is ProofKind.COMPLETE
     reset = Pin(RUN, "prod", "etcd2", "2026-01-01T00:00:00Z", "reset")
     assert proof(keep(pin=reset)) is ProofKind.BEST
-    assert proof(keep(pin=reset, undone=True)) is ProofKind.COMPLETE
+    assert proof(keep(pin=reset, undone=True)) is ProofKind.BEST, "its survivor does not show the undo"
     assert proof(keep(pin=replace(reset, survivor="etcd1"), finished=True)) is ProofKind.COMPLETE
     assert proof(keep(original=True), moved=True) is ProofKind.BEST, "a repair had set it aside"
     assert proof(keep(original=True)) is ProofKind.COMPLETE

@@ -141,6 +141,8 @@ MENDED = {
     21096324: "a member that was reset by hand and is cut off, and a copy of its disk on another one's host",
     22031739: "of two sides one was moved away by hand, and the host that had the other has burned",
     45002127: "a reseed's survivor that has burned, and a host that serves alone without what the run keeps on another",
+    47014848: "a host that is cut off and serves alone on another's disk, whose own lies at hand on that other one",
+    47019486: "an undo that could not ask its survivor, which had taken a write and burned",
 }
 """Worlds that once ended wrongly, and what they have."""
 
