@@ -11,7 +11,7 @@ from fleetrecover.decide.own import own_container, standing_container
 from fleetrecover.decide.placement import changes, displaced, misplaced
 from fleetrecover.decide.policies import policy_to_give, true_policy
 from fleetrecover.decide.renamed import in_place, renamed
-from fleetrecover.decide.sides import begun_anew
+from fleetrecover.decide.sides import begun_anew, empty_and_apart
 from fleetrecover.decide.unlogged import behind_its_database
 from fleetrecover.decide.words import Remedy
 from fleetrecover.errors import Refused
@@ -175,6 +175,7 @@ class Repairing(Joining):
             return False
         usable = seat is not None and own_id(node) == seat.id and node.has_member
         usable = usable and node.name not in begun_anew(self.survey) and not behind_its_database(node)
+        usable = usable and not empty_and_apart(self.survey, node)
         there = standing_container(self.survey, node)
         if usable and there is not None and there.role is Role.JOINING and there.made_by == self.run:
             work.growing.insert(work.begun(), (node, seat))

@@ -233,6 +233,17 @@ def beyond(survey: Survey, spare: Collection[str] = ()) -> tuple[NodeFacts, ...]
     )
 
 
+def empty_and_apart(survey: Survey, node: NodeFacts) -> bool:
+    """Whether a member that has no write to lose has applied entries all the same that what serves has not.
+
+    It cannot be started as it is: the leader would overwrite them, and its database skip whatever comes in their place.
+    """
+    live = as_they_serve(survey)
+    if not live or not surely_empty(node):
+        return False
+    return _decided(node) > Side(live).index or any(exclude(node, other) for other in live)
+
+
 def lies_aside(node: NodeFacts) -> bool:
     """Whether what is known of a node's data is what an open run keeps: its etcd runs on something else, if it runs."""
     return moved_by(node) is not None

@@ -16,6 +16,7 @@ from fleetrecover.decide.sides import (
     best_side,
     beyond,
     beyond_finding,
+    empty_and_apart,
     exclude,
     given_up_for,
     histories,
@@ -465,3 +466,24 @@ def test_an_open_reset_is_undone_whatever_a_host_before_its_survivor_keeps(older
     chief, other = moved(node(2, written(2, 9)), kept("etcd2")), node(3, written(3, 20, term=3))
     told = way_out(survey(first, chief, other), [Side((first, chief)), Side((other,))])
     assert f"to go on from etcd3 (ahead): `fleetrecover undo {RUN}`" in told
+
+
+@pytest.mark.parametrize(
+    ("runs", "applied", "apart"),
+    [
+        pytest.param([(1, 3), (2, 1)], 4, False, id="as far as what serves"),
+        pytest.param([(1, 3), (3, 1)], 3, False, id="another entry, not applied"),
+        pytest.param([(1, 3), (3, 1)], 4, True, id="another entry, applied"),
+        pytest.param([(1, 3), (2, 1), (3, 1)], 5, True, id="one more, applied"),
+    ],
+)
+def test_a_member_without_a_write_may_have_applied_what_the_others_will_decide_anew(
+    runs: list[tuple[int, int]], applied: int, apart: bool
+) -> None:
+    said = replace(status(2, healthy=True, leader=2, commit=4), revision=1)
+    serving = node(2, log(2, [(1, 3), (2, 1)], commit=3, writes=0), status=said)
+    there = node(1, log(1, runs, commit=3, writes=0), db=database(1, applied=applied), containers=DOWN)
+    assert empty_and_apart(survey(there, serving), there) is apart
+    assert not empty_and_apart(survey(there), there), "nothing serves"
+    full = replace(there, db=database(2, applied=applied))
+    assert not empty_and_apart(survey(full, serving), full), "that is for a person to decide"

@@ -143,6 +143,7 @@ MENDED = {
     45002127: "a reseed's survivor that has burned, and a host that serves alone without what the run keeps on another",
     47014848: "a host that is cut off and serves alone on another's disk, whose own lies at hand on that other one",
     47019486: "an undo that could not ask its survivor, which had taken a write and burned",
+    48033944: "nothing was ever written, and one member has applied more than emptied ones that serve",
 }
 """Worlds that once ended wrongly, and what they have."""
 
