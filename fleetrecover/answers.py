@@ -66,7 +66,7 @@ def load_json(
     if opening + commas > values:
         raise FormatError(f"JSON with more than {values} values", source=source, offset=offset)
     try:
-        value = json.loads(data, parse_constant=_no_constant, parse_float=_finite)
+        value = json.loads(data, parse_constant=_no_constant, parse_float=_finite, parse_int=whole)
         if opening > bounds.JSON_DEPTH:
             _check_depth(value)
     except (ValueError, RecursionError) as error:
@@ -87,6 +87,18 @@ def _no_constant(word: str) -> float:
 def _finite(word: str) -> float:
     value = float(word)
     if not math.isfinite(value):
+        raise ValueError(f"{word[:40]} is too large a number")
+    return value
+
+
+LARGEST = 10**30
+"""Far beyond any size or id, which have 64 bits; sums and products of such numbers can still be divided and shown."""
+
+
+def whole(word: str) -> int:
+    """A whole number that a node tells. Raises ValueError, which is a FormatError to whoever has `understood` it."""
+    value = int(word)
+    if abs(value) > LARGEST:
         raise ValueError(f"{word[:40]} is too large a number")
     return value
 

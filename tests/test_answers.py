@@ -14,7 +14,7 @@ import pytest
 
 from fleetrecover import answers, bounds
 from fleetrecover.answers import load_json, understood, unzipped
-from fleetrecover.commands import probes, seed
+from fleetrecover.commands import probes, seed, snapshots
 from fleetrecover.commands.base import TIMED_OUT, Probe
 from fleetrecover.errors import FormatError, Refused, Unreachable
 from fleetrecover.etcd import wal
@@ -204,3 +204,18 @@ def test_data_that_was_cut_off_is_in_no_message(probe: Probe[object], code: int)
     reader = Reader(Host("etcd1", "10.0.0.1"), FakeTransport({}))
     _, problem = reader.attempt(probe, Result(probe.command, code, b"a secret", b""))
     assert problem is not None and f"exit code {code}" in problem.message and "secret" not in problem.message
+
+
+@pytest.mark.parametrize("huge", ["9" * 306, "-" + "9" * 306, "9" * 400], ids=["a float", "below zero", "no float"])
+def test_a_number_that_cannot_be_reckoned_with_is_no_answer(huge: str) -> None:
+    """Times 1,024, and divided for a person's eye, it ended the command."""
+    for probe, said in (
+        (probes.data_listing("/d"), f"real=/d\nfree={huge}\n"),
+        (snapshots.listing("/d"), f"real=/d\nfree={huge}\n"),
+        (snapshots.file_size("/d"), huge),
+    ):
+        with pytest.raises(FormatError):
+            probe.parse(Result(probe.command, 0, said.encode(), b""))
+    with pytest.raises(FormatError, match="too large"):
+        load_json(f"[{huge}]", "inspect")
+    assert load_json(f"[{2**64}]", "inspect") == [2**64]

@@ -7,7 +7,7 @@ import binascii
 from collections.abc import Sequence
 
 from fleetrecover import limits
-from fleetrecover.answers import moment
+from fleetrecover.answers import moment, whole
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.probes import WalFile, files_of_member
 from fleetrecover.commands.shell import quote
@@ -55,7 +55,7 @@ def kept_files(member: str, wal_link: str = "") -> Probe[tuple[WalFile, ...] | N
         rows = [line.partition(" ") for line in result.text.splitlines()]
         if rows and rows[0] == ("absent", "", ""):
             return None
-        return tuple(WalFile(path, int(size)) for size, found, path in rows if found and size.isdigit())
+        return tuple(WalFile(path, whole(size)) for size, found, path in rows if found and size.isdigit())
 
     return Probe(Command("kept-files", script, timeout=limits.PEEK), parse)
 

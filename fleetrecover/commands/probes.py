@@ -6,14 +6,13 @@ it knows and refuses the rest with FormatError, and nothing that a node says eve
 
 from __future__ import annotations
 
-import math
 import posixpath
 import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from fleetrecover import bounds, limits
-from fleetrecover.answers import json_object, moment, understood, unzipped
+from fleetrecover.answers import LARGEST, json_object, moment, understood, unzipped
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.environment import THROUGH, WHO
 from fleetrecover.commands.inspect import inspected, is_up, restart_policy
@@ -719,6 +718,6 @@ def _number(text: str) -> float:
         value = float(text)
     except ValueError as error:
         raise FormatError(f"{text[:80]!r} is not a number", source="a node's answer") from error
-    if not math.isfinite(value):
+    if not abs(value) <= LARGEST:  # nor is NaN
         raise FormatError(f"{text[:80]!r} is not a number", source="a node's answer")
     return value

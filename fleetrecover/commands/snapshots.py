@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from fleetrecover import bounds, limits
-from fleetrecover.answers import load_json, moment
+from fleetrecover.answers import load_json, moment, whole
 from fleetrecover.commands import wal_dir
 from fleetrecover.commands.actions import DIFFERS, NAME_TAKEN, NO_SPACE, OCCUPIED
 from fleetrecover.commands.base import Action, Probe
@@ -129,7 +129,7 @@ def parse_listing(text: str) -> SnapshotDirectory:
     return SnapshotDirectory(
         real,
         "exists" in single,
-        int(single.get("free") or 0) * 1024,
+        whole(single.get("free") or "0") * 1024,
         "symlink" in single,
         tuple(files),
         single.get("who", ""),
@@ -144,7 +144,7 @@ def _file(real: str, value: str) -> SnapshotFile:
     try:
         name = bytes.fromhex(words[0]).decode("utf-8", "surrogateescape")
         head = bytes.fromhex(words[4]) if len(words) > 4 else b""
-        size, mtime, ok = int(words[1]), moment(float(words[2])), words[3] == "1"
+        size, mtime, ok = whole(words[1]), moment(float(words[2])), words[3] == "1"
     except (ValueError, IndexError) as error:
         raise FormatError(f"not a file's line: {value[:80]!r}", source="snapshot listing") from error
     return SnapshotFile(posixpath.join(real, name), name, size, mtime, head, ok)
@@ -186,7 +186,7 @@ def digest(path: str, size: int, *, checksum: bool = True) -> Probe[Digest]:
 def file_size(path: str) -> Probe[int]:
     """The size of a file, bytes; 0 where there is none."""
     script = f"stat -L -c %s {quote(path)} 2>/dev/null || echo 0\n"
-    return Probe(Command("file-size", script, timeout=limits.PEEK), lambda r: int(r.text.strip() or 0))
+    return Probe(Command("file-size", script, timeout=limits.PEEK), lambda r: whole(r.text.strip() or "0"))
 
 
 def fetch(path: str, size: int) -> Command:
@@ -940,7 +940,7 @@ def _status(text: str) -> ScheduleStatus:
 
     def number(key: str) -> int:
         try:
-            return int(found.get(key) or 0)
+            return whole(found.get(key) or "0")
         except ValueError as error:
             raise FormatError(f"{key}={found[key]!r} is no number", source="schedule") from error
 
