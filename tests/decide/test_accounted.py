@@ -9,7 +9,7 @@ import pytest
 
 from fleetrecover.decide import accounted
 from fleetrecover.decide.evidence import candidates_of, may_be_electing
-from fleetrecover.decide.membership import seats_of
+from fleetrecover.decide.membership import homes_of, seats_of
 from fleetrecover.decide.words import Wish
 from fleetrecover.facts import NodeFacts, Problem
 from fleetrecover.model import Host
@@ -138,3 +138,17 @@ def test_nor_does_one_whose_host_is_known_though_the_inventory_has_other_address
     removing = log(1, [(2, 20)], voters=(1, 2), voters_at_end=(1,), removed=(2,))
     there = survey(node(1, removing, containers=(make_container(8, 3),)), node(2), off(3))
     assert accounted.unaccounted(there, Wish(), seats_of(there, configuration((1,)))) == ()
+
+
+def test_where_voters_belong_whose_addresses_the_inventory_has_not() -> None:
+    voters = configuration((3,))
+    name = voters.members[0].name
+    named, other = (replace(off(3), host=Host(each, "node3.example.com")) for each in (name, "third"))
+    assert homes_of(survey(named, off(4)), voters) == {name}
+    elsewhere = (make_container(2, 3),)
+    for holder, homes in (
+        (node(2, log(3, [(2, 20)]), containers=elsewhere), {"third"}),
+        (node(2, log(2, [(2, 20)]), containers=elsewhere), set()),  # its disk is not at hand: it is asked for by its id
+        (node(2, log(3, [(2, 20)])), set()),  # nothing says that this is not its host
+    ):
+        assert homes_of(survey(holder, other), voters) == homes

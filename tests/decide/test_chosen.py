@@ -90,3 +90,15 @@ def test_a_log_that_is_set_aside_is_told_with_what_becomes_of_it() -> None:
     assert told(LOG_LOST)[2].startswith("should nothing else be left: ")
     assert "member/snap/db" in told("no-database", damaged)[2], "etcd makes it anew from a whole log"
     assert told("unproven", damaged)[2] == ""
+
+
+def test_which_resets_may_have_served() -> None:
+    def before(*nodes: NodeFacts) -> list[tuple[str, str]]:
+        return chosen._resets_before(survey(*nodes), "etcd1")
+
+    by_third = keep("r1", survivor="etcd3")
+    undone = replace(by_third, undone=True)
+    assert before(node(1, keeps=(undone,)), node(3, keeps=(by_third,))) == [("r1", "etcd3")]
+    assert before(node(1, keeps=(undone,)), node(3, keeps=(keep("r1", "repair", "etcd3"),))) == [("r1", "etcd3")]
+    assert before(node(1, keeps=(by_third,)), node(3, keeps=(undone,))) == [("r1", "etcd3")], "not undone on all"
+    assert before(node(1, keeps=(keep("r1", finished=True), keep("r2")))) == [("r1", "etcd1")]

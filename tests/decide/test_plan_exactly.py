@@ -270,6 +270,7 @@ def test_one_that_was_rebuilt_and_runs_is_waited_for_until_it_answers() -> None:
     )
     assert not node.healthy
     assert [type(step) for step in maker(seen).start_own(node)] == [s.StartRebuilt]
+    assert maker(seen).start_own(replace(node, status=status(3, healthy=True, leader=3))) == []
 
 
 def test_what_is_discarded_gets_a_place_of_its_own() -> None:

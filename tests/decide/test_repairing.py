@@ -431,3 +431,12 @@ def test_a_rebuilt_one_that_is_down_is_started_and_does_not_join() -> None:
 def test_a_joiner_that_joins_again_gets_its_restart_policy_again() -> None:
     seen = changed(whole(), "n3", **ILL, **its(), containers=(ours("exited", restart_policy="always"),))
     assert told(seen)[-3:] == ["Join n3", "Reopen n3", "RestorePolicy n3 always"]
+
+
+def test_one_that_was_begun_anew_is_known_by_a_log_at_rest_where_those_that_serve_cannot_be_read() -> None:
+    seen = changed(whole(5), "n4", **ILL, containers=(replace(whole(5).node("n4").containers[0], state="exited"),))
+    for name in ("n1", "n2", "n5"):
+        seen = changed(seen, name, log=None)
+    anew = log(3, [(1, 3)], writes=0, cluster=CLUSTER)
+    seen = changed(seen, "n3", **ILL, containers=(own(),), log=anew, db=database(1))
+    assert "RemoveMember n1 its data was begun anew, and is empty" in told(seen)

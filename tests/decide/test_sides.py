@@ -484,6 +484,8 @@ def test_a_member_without_a_write_may_have_applied_what_the_others_will_decide_a
     serving = node(2, log(2, [(1, 3), (2, 1)], commit=3, writes=0), status=said)
     there = node(1, log(1, runs, commit=3, writes=0), db=database(1, applied=applied), containers=DOWN)
     assert empty_and_apart(survey(there, serving), there) is apart
+    unread = node(3, status=replace(said, member_id=3))
+    assert empty_and_apart(survey(there, serving, unread), there) is apart, "one log that tells is enough"
     assert not empty_and_apart(survey(there), there), "nothing serves"
     full = replace(there, db=database(2, applied=applied))
     assert not empty_and_apart(survey(full, serving), full), "that is for a person to decide"
