@@ -41,7 +41,7 @@ SECTIONS: Mapping[str, type] = {"ssh": SshSettings, "etcd": EtcdSettings, "kuber
 _SAFE_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 _UNIT_NAME = re.compile(r"[A-Za-z0-9:_][A-Za-z0-9:_.@-]*")
 _HOST_NAME = re.compile(r"[A-Za-z0-9_]([A-Za-z0-9._-]*[A-Za-z0-9_.])?")
-_NUMBERS = re.compile(r"[0-9.]+")
+_DOTTED_NUMBERS = re.compile(r"[0-9]*\.[0-9.]*")
 _ZONE = re.compile(r"[A-Za-z0-9._-]+")
 _BRACKETED = re.compile(r"\[([^\[\]]*)\](?::(.*))?", re.DOTALL)
 CHOICES: Mapping[str, tuple[str, ...]] = {
@@ -188,8 +188,8 @@ def _is_four(text: str) -> bool:
 
 
 def _is_name(text: str) -> bool:
-    """Whether it can be a host's name; digits and dots alone are an address, and a wrong one."""
-    return _HOST_NAME.fullmatch(text) is not None and _NUMBERS.fullmatch(text) is None
+    """Whether it can be a host name or an ssh alias. Digits with dots are a mistyped IPv4 address."""
+    return _HOST_NAME.fullmatch(text) is not None and _DOTTED_NUMBERS.fullmatch(text) is None
 
 
 def _canonical(address: str) -> str:
@@ -295,14 +295,18 @@ class _Table:
             raise self.error(key, f"is {value!r}, which is not a login name", "give the login name alone")
         if key in CHOICES and value not in CHOICES[key]:
             raise self.error(key, f"is {value!r}", f"it is one of {', '.join(CHOICES[key])}")
-        if key == "gateway" and (value.startswith("-") or re.search(r"\s", value)):
+        if key == "gateway" and (value.startswith("-") or any(len(hop.split()) > 1 for hop in value.split(","))):
             raise self.error(key, f"is {value!r}", 'write it as gateway = "ops@bastion:22"')
         if key == "unit" and not _UNIT_NAME.fullmatch(value):
             raise self.error(
                 key, f"is {value!r}, which no unit is called", "`systemctl list-units '*etcd*'` shows the names"
             )
-        if key == "container" and not _SAFE_NAME.fullmatch(value):
+        if key == "container" and not _SAFE_NAME.fullmatch(value.removeprefix("/")):
             raise self.error(key, f"is {value!r}, which no container is called", "`docker ps -a` shows the names")
+        if key == "container":
+            return value.removeprefix("/")  # `docker inspect` prints names with a leading slash
+        if key == "gateway":
+            return ",".join(hop.strip() for hop in value.split(","))
         return self._path(key, value) if wanted is Path else value
 
     def _path(self, key: str, value: str) -> Path:

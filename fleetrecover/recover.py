@@ -15,7 +15,7 @@ from fleetrecover.apply import Applier, Events, let_go
 from fleetrecover.commands import probes
 from fleetrecover.decide.agreement import check_agreement
 from fleetrecover.decide.away import Again
-from fleetrecover.decide.basis import basis, differences
+from fleetrecover.decide.basis import basis, differences, first_fingerprint
 from fleetrecover.decide.conclusion import Conclusion, by_hand, combine, conclude, fewer
 from fleetrecover.decide.dead import answers, refuse_living_dead, resolved
 from fleetrecover.decide.diagnosis import diagnose
@@ -156,7 +156,7 @@ def refuse_other(survey: Survey, plan: Plan, agreed: Saved) -> None:
         if not done:
             why = f"that plan is one of run {agreed.run}, and run {plan.run} is under way"
         raise Refused(f"{why}; nothing was changed", hint="make a new one: fleetrecover plan")
-    if agreed.fingerprint != fingerprint(survey, plan):
+    if agreed.fingerprint != (first_fingerprint if agreed.first_format else fingerprint)(survey, plan):
         raise Refused(
             "the fleet, or what was asked for, is not as it was when that plan was made; nothing was changed",
             hint="make a new one: fleetrecover plan",

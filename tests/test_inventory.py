@@ -372,3 +372,11 @@ def test_a_value_that_cannot_be_one(tmp_path: Path, table: str, said: str) -> No
 def test_an_inventory_in_the_home_of_nobody() -> None:
     with pytest.raises(InputError, match="there is no such inventory"):
         load_fleet(Path("~nobody-of-that-name/hosts.toml"))
+
+
+def test_values_that_the_first_release_accepted(tmp_path: Path) -> None:
+    fleet = load(
+        tmp_path,
+        'cluster = "p"\n[ssh]\ngateway = "a, ops@b:22"\n[etcd]\ncontainer = "/etcd"\n[[hosts]]\nname = "n"\naddress = "101"\n',
+    )
+    assert (fleet.ssh.gateway, fleet.etcd.container, fleet.hosts[0].address) == ("a,ops@b:22", "etcd", "101")

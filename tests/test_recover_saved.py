@@ -202,3 +202,27 @@ def test_runs_say_on_how_many_members(tmp_path: Path) -> None:
     assert told(members=["etcd1", "etcd2", "etcd3"], missing=[]) == "recovered"
     assert told(members=["etcd1"]) == "recovered", "of a version that did not write it down"
     assert summary(path).outcome == "recovered"
+
+
+FIRST_FORMAT = Path(__file__).parent / "saved" / "plan-without-digest.json"
+"""Written by the first release for `FakeFleet.broken(3, wiped=2)`."""
+
+
+def by_method(survey: Survey, method: str) -> Looked:
+    wish = Wish(method=method)
+    diagnosis = diagnose(survey, wish)
+    return survey, diagnosis, make_plan(survey, diagnosis, wish, run="r7", started="2026-01-01T00:00:00Z")
+
+
+def test_a_plan_of_the_first_format_is_carried_out(play: Callable[..., list[str | None]]) -> None:
+    agreed = read_plan(FIRST_FORMAT)
+    same = by_method(FakeFleet.broken(3, wiped=2).survey(), agreed.method)
+    with pytest.raises(Begun):
+        play(same, same, agreed=agreed)
+
+
+def test_a_plan_of_the_first_format_is_refused_if_the_fleet_has_changed(play: Callable[..., list[str | None]]) -> None:
+    agreed = read_plan(FIRST_FORMAT)
+    other = by_method(changed(FakeFleet.broken(3, wiped=2).survey(), "n1", log=make_log(1, 3, 40)), agreed.method)
+    with pytest.raises(Refused, match="the fleet, or what was asked for, is not as it was"):
+        play(other, other, agreed=agreed)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from dataclasses import asdict, replace
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -20,6 +20,7 @@ from fleetrecover.decide.words import Remedy, Verdict, Wish
 from fleetrecover.drill import Proof
 from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.journal import Journal
+from fleetrecover.lab.cli import status_document
 from fleetrecover.lab.fleet import HostStatus, LabStatus
 from fleetrecover.manual import all_entries
 from fleetrecover.outcome import Outcome, Report
@@ -172,9 +173,10 @@ def test_what_the_rehearsals_and_an_estate_print() -> None:
     for seconds in (None, 3.0):
         check("score", shown(Score(7, "x", seconds, 9, 8, 0, ((20, "recover"),), ("members: 2",)).document))
     host = HostStatus("etcd1", "node1", "10.0.0.1", None, "cut", "docker", False, "power is off", False)
-    check(
-        "lab-status", shown({"schema": 1, **asdict(LabStatus("lab", "/l", "/l/hosts.toml", "3.4.23", True, (host,)))})
-    )
+    hosts = (host, replace(host, answers=True), replace(host, answers=True, runtime="systemd"))
+    status = shown(status_document(LabStatus("lab", "/l", "/l/hosts.toml", "3.4.23", True, hosts)))
+    check("lab-status", status)
+    assert [each["dockerd"] for each in status["hosts"]] == [False, True, False]
     rows = [Cluster("a.toml", "a", 3, 0, "healthy"), Cluster("b.toml", "", 0, 3, error="no cluster")]
     check("clusters", shown(clusters_document(rows)))
 

@@ -29,6 +29,39 @@ def fingerprint(survey: Survey, plan: Plan) -> str:
     return hashlib.sha256(repr(sorted(basis(survey, plan).items())).encode()).hexdigest()[:16]
 
 
+def first_fingerprint(survey: Survey, plan: Plan) -> str:
+    """Return the fingerprint of a plan saved in the first format. Saved files depend on every detail of this calculation."""
+    found: list[object] = [plan.cluster, plan.remedy.value, plan.survivor]
+    for node in survey.nodes:
+        found.append((node.name, node.accessible, [(c.id, c.name) for c in node.containers]))
+        if node.log is not None and not node.healthy:
+            end = (node.log.last.term, node.log.last.index) if plan.remedy in (Remedy.RESET, Remedy.START) else ()
+            found.append((node.log.node_id, *end))
+        found.append([(k.run, k.original, k.work, k.booted, k.reset) for k in node.open_keeps()])
+    found += [
+        (type(step).__name__, step.member_id if isinstance(step, s.RemoveMember) else step.node)
+        for step in _first_order(plan)
+    ]
+    return hashlib.sha256(repr(found).encode()).hexdigest()[:16]
+
+
+def _first_order(plan: Plan) -> list[s.Step]:
+    """Return the steps as the first format listed them.
+
+    A learner got its own container back after all members had joined, not before its promotion. Reopen did not exist; it only
+    restarts a member that the same plan has added.
+    """
+    steps = [step for step in plan.steps if not isinstance(step, s.OpenRun | s.Reopen)]
+    learners = [step.node for step in steps if isinstance(step, s.Promote)]
+
+    def position(step: s.Step) -> int:
+        if isinstance(step, s.StartOriginal | s.RestorePolicy) and step.node in learners:
+            return learners.index(step.node)
+        return len(learners) if isinstance(step, s.FinishRun) else -1
+
+    return sorted(steps, key=position) if learners else steps
+
+
 def basis(survey: Survey, plan: Plan) -> Basis:
     """What the plan rests on."""
     found: dict[tuple[str, str], object] = {

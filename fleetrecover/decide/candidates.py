@@ -54,6 +54,11 @@ class Candidate:
         return (*self.end, self.log.commit)
 
     @property
+    def evidence(self) -> bool:
+        """Whether its log proves anything about which writes were acknowledged."""
+        return self.honest and self.usable
+
+    @property
     def end(self) -> tuple[int, int]:
         """(term, index) of the last entry."""
         return (self.log.last.term, self.log.last.index)

@@ -8,7 +8,7 @@ import shlex
 import sys
 from dataclasses import asdict
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 from rich.cells import cell_len, set_cell_size
@@ -91,7 +91,13 @@ def status(
 ) -> None:
     """Show every host as it is now."""
     now = rehearsal.Lab.load(name).status()
-    print(json.dumps({"schema": 1, **asdict(now)}, indent=2) if as_json else render(now))
+    print(json.dumps(status_document(now), indent=2) if as_json else render(now))
+
+
+def status_document(now: LabStatus) -> dict[str, Any]:
+    """Return `lab status --json`. `dockerd` is true if the host runs Docker and its daemon responds."""
+    hosts = [{**asdict(host), "dockerd": host.dockerd} for host in now.hosts]
+    return {"schema": 1, **asdict(now), "hosts": hosts}
 
 
 def render(now: LabStatus) -> str:

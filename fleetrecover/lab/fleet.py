@@ -35,6 +35,11 @@ class HostStatus:
     etcd: str
     healthy: bool
 
+    @property
+    def dockerd(self) -> bool:
+        """Whether the host runs Docker and its daemon responds."""
+        return self.runtime == "docker" and self.answers
+
 
 @frozen
 class LabStatus:

@@ -45,13 +45,21 @@ def write_private_bytes(path: Path, data: bytes, mode: int = 0o600) -> None:
 class Saved:
     """A plan that `plan -o` saved: the run that it is of, its fingerprint, and its method, empty where it has none.
 
-    `writable_first`: whether a quorum starts before the others have the data.
+    `writable_first`: whether a quorum starts before the others have the data. `first_format`: the file has no digest, and its
+    fingerprint is `basis.first_fingerprint`.
     """
 
     run: str
     fingerprint: str
     method: str = ""
     writable_first: bool = False
+    first_format: bool = False
+
+
+FIRST_FORMAT = frozenset(
+    ("schema", "cluster", "run", "remedy", "survivor", "fingerprint", "resumes", "left_out", "notes", "stages")
+)
+"""The keys of a plan saved before plans had a digest. A later plan has more, so removing its digest does not make it one."""
 
 
 def digest(document: Mapping[str, Any]) -> str:
@@ -78,6 +86,9 @@ def read_plan(path: Path) -> Saved:
     run, found = values.get("run"), values.get("fingerprint")
     if not isinstance(run, str) or not isinstance(found, str):
         raise InputError(f"{path}: not a saved plan: it has no run or no fingerprint", hint=again)
+    if values.keys() == FIRST_FORMAT:
+        # reset was the only method for a lost quorum
+        return Saved(run, found, "reset" if values["remedy"] == "reset" else "", first_format=True)
     if values.get("digest") != digest(values):
         raise Refused(
             f"{path} is not as `fleetrecover plan -o` wrote it; a plan is made from what the nodes show, so an edited one is "

@@ -18,6 +18,7 @@ from fleetrecover.decide.survivor import (
 )
 from fleetrecover.etcd.membership import ConfChange, Member, VoterChange
 from tests.decide.logs import FIVE, candidate, log
+from tests.fakes.nodes import make_log
 
 NAMES = {number: f"etcd{number}" for number in range(1, 9)}
 
@@ -407,3 +408,8 @@ def test_behind_a_snapshot_the_database_tells_whether_anything_was_written(
 ) -> None:
     found = log(1, [(2, 5)], first=101, snapshot=(2, 100), writes=writes)
     assert candidate(found, revision=revision).blank is blank
+
+
+@pytest.mark.parametrize(("honest", "usable"), [(True, True), (True, False), (False, True)])
+def test_a_candidate_is_evidence_if_it_is_honest_and_usable(honest: bool, usable: bool) -> None:
+    assert Candidate("n1", make_log(1, 3, 5), honest=honest, usable=usable).evidence is (honest and usable)
