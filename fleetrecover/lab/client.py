@@ -93,7 +93,7 @@ class Connection:
 
 
 class Client:
-    """Reads and writes keys. `members`: host name → address, in order; `api`: the gateway's prefix, /v3beta on 3.3."""
+    """Reads and writes keys. `members`: host name → address, in order; `api`: the gateway's prefix, such as /v3."""
 
     def __init__(self, members: Mapping[str, str], tls: Tls, api: str = "/v3", timeout: float = 10.0) -> None:
         self.members = dict(members)

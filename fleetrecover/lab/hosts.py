@@ -115,7 +115,7 @@ class Hosts:
 
     def client(self, timeout: float = 10.0) -> Client:
         """An etcd client on this machine, past SSH and Docker."""
-        api = "/v3beta" if rke.version_tuple(self.version) < (3, 4) else "/v3"
+        api = {(3, 2): "/v3alpha", (3, 3): "/v3beta"}.get(rke.version_tuple(self.version)[:2], "/v3")
         members = {spec.name: spec.address for spec in self._state.hosts}
         return Client(members, self.tls, api, timeout)
 

@@ -1,6 +1,7 @@
 """etcd's programs in several versions, in a cache; nothing is installed.
 
-Up to 3.5 they are unpacked from the distribution's packages, from 3.6 on built (`gobuild`); or someone gives a build.
+Up to 3.5 they are unpacked from the distribution's packages or, for RKE1's old versions, from conda-forge's; from 3.6 on
+they are built (`gobuild`); or someone gives a build.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from pathlib import Path
 
 from fleetrecover.errors import InputError
 from fleetrecover.frozen import frozen
-from fleetrecover.lab import apt, gobuild
+from fleetrecover.lab import apt, conda, gobuild
 from fleetrecover.lab.apt import Package
 from fleetrecover.lab.rke import version_tuple
 from fleetrecover.lab.system import run
@@ -30,6 +31,9 @@ PROGRAMS = tuple(gobuild.PROGRAMS)
 
 #: searched after apt's own suites; a mirror without one of them (Ubuntu's) just has no such index
 DEBIAN_SUITES = ("bullseye", "bookworm", "trixie", "forky", "sid")
+
+#: versions that RKE1 ran (or the nearest to them) and that no supported distribution has
+FROM_CONDA = ("3.2.21", "3.3.10", "3.4.3")
 
 _POOL = "pool/main/e/etcd"
 
@@ -114,6 +118,9 @@ def etcd_programs(version: str, progress: Progress) -> Programs:
         )
     if not target.is_dir() and version_tuple(version) >= gobuild.FIRST:
         gobuild.build(version, target, progress)
+    elif not target.is_dir() and version in FROM_CONDA:
+        progress(f"fetching etcd {version} from {conda.CHANNEL}")
+        _copy_from_conda(version, target)
     elif not target.is_dir():
         progress(f"fetching etcd {version} from this machine's package mirror")
         _unpack_into(target, _fetch_version(version))
@@ -156,6 +163,15 @@ def adopt(directory: Path) -> str:
     return label
 
 
+def _copy_from_conda(version: str, target: Path) -> None:
+    with _renamed_into(target) as tree:
+        prefix = tree.with_name("prefix")
+        conda.install([f"etcd=={version}"], prefix)
+        (tree / "usr/bin").mkdir(parents=True)
+        for name in ("etcd", "etcdctl"):
+            shutil.copy(prefix / "bin" / name, tree / "usr/bin" / name)
+
+
 def _fetch_version(version: str) -> list[bytes]:
     sources = apt.configured_sources()
     if not sources:
@@ -188,7 +204,8 @@ def _fetch_through_indexes(version: str, sources: Sequence[apt.Source]) -> list[
                 return [body for body in bodies if body is not None]
     offered = ", ".join(sorted(seen, key=version_tuple)) or "no version of it"
     raise InputError(
-        f"this machine's package mirror has no etcd {version}; it has {offered}", hint="choose with --etcd"
+        f"this machine's package mirror has no etcd {version}; it has {offered}",
+        hint=f"choose with --etcd; {', '.join(FROM_CONDA)} come from {conda.CHANNEL}",
     )
 
 

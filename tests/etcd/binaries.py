@@ -36,7 +36,7 @@ def cache() -> Path:
 
 def find(version: str, program: str) -> Path:
     """Return the path of `program` of etcd `version`; MissingBinary says what to do."""
-    if version in BUILT:
+    if version in BUILT or version in packages.FROM_CONDA:
         return built(version, program)
     path = cache() / version / "usr/bin" / program
     if not path.exists():
@@ -47,7 +47,7 @@ def find(version: str, program: str) -> Path:
 
 
 def built(version: str, program: str) -> Path:
-    """The same of a version that the lab builds; skips the test where that is not possible."""
+    """The same of a version that the lab builds or takes from conda-forge; skips the test where that is not possible."""
     try:
         files = packages.etcd_programs(version, lambda _: None).files
     except gobuild.NoGo as error:

@@ -1,0 +1,69 @@
+"""Packages from conda-forge, for programs that the distribution does not have in the version that the lab needs.
+
+micromamba installs them where it is on the PATH; elsewhere py-rattler does, which needs no conda installation.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import importlib.util
+import shutil
+import subprocess
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+
+from fleetrecover.errors import InputError
+
+CHANNEL = "conda-forge"
+TIMEOUT = 900
+"""Seconds for micromamba to solve and download."""
+
+
+def install(specs: Sequence[str], prefix: Path) -> None:
+    """Install packages, such as "etcd==3.2.21", into the new directory `prefix`; their programs are in `prefix/bin`.
+
+    Raises InputError.
+    """
+    micromamba = shutil.which("micromamba")
+    if micromamba is not None:
+        _with_micromamba(micromamba, specs, prefix)
+    elif importlib.util.find_spec("rattler") is not None:
+        _with_rattler(specs, prefix)
+    else:
+        raise InputError(
+            f"{', '.join(specs)} comes from {CHANNEL}, and neither micromamba nor py-rattler is installed",
+            hint=f"{sys.executable} -m pip install py-rattler",
+        )
+
+
+def _with_micromamba(program: str, specs: Sequence[str], prefix: Path) -> None:
+    argv = [program, "create", "--yes", "--quiet", "--prefix", str(prefix), "--override-channels", "-c", CHANNEL]
+    try:
+        done = subprocess.run(
+            [*argv, *specs], stdin=subprocess.DEVNULL, capture_output=True, timeout=TIMEOUT, check=False
+        )
+    except subprocess.TimeoutExpired as error:
+        raise _failed(specs, f"micromamba did not finish in {TIMEOUT} s") from error
+    if done.returncode != 0:
+        raise _failed(specs, (done.stderr or done.stdout).decode("utf-8", "replace"))
+
+
+def _with_rattler(specs: Sequence[str], prefix: Path) -> None:
+    import rattler  # noqa: PLC0415 - optional, and only the lab needs it
+
+    async def solve_and_install() -> None:
+        records = await rattler.solve([CHANNEL], specs, virtual_packages=rattler.VirtualPackage.detect())
+        await rattler.install(records, prefix, show_progress=False)
+
+    try:
+        asyncio.run(solve_and_install())
+    except Exception as error:  # rattler's exceptions have no common base class
+        raise _failed(specs, str(error)) from error
+
+
+def _failed(specs: Sequence[str], reason: str) -> InputError:
+    return InputError(
+        f"could not install {', '.join(specs)} from {CHANNEL}: {reason.strip()[-400:]}",
+        hint=f"check that this machine can reach {CHANNEL}, then try again",
+    )
