@@ -10,7 +10,7 @@ from fleetrecover.decide.policies import expectation, whole_fleet
 from fleetrecover.decide.reseed import version_of
 from fleetrecover.decide.verdict import Expectation, Hashes, Judgement, judge
 from fleetrecover.errors import FormatError, RemoteError
-from fleetrecover.etcd.etcdctl import HashKV
+from fleetrecover.etcd.etcdctl import OF_KEYS, HashKV
 from fleetrecover.facts import NodeFacts, Proof, Survey
 from fleetrecover.model import Fleet, Host, Result, Transport
 from fleetrecover.remote import look_at
@@ -72,7 +72,13 @@ def take_hashes(
             then.append(now if proof.revision == revision else _hash(survey.fleet, node, reader, proof.revision))
         return now
 
+    def by_keys(host: Host) -> HashKV | Literal[False] | None:
+        """During an upgrade from 3.2 only some members have `hashkv`: the hash of the keys is what all can give."""
+        return _hash(survey.fleet, asked[host.name], Reader(host, transport), revision, of_keys=True)
+
     found = look_at([node.host for node in asked.values()], one)
+    if len({hashed.compact_revision == OF_KEYS for hashed in found.values() if isinstance(hashed, HashKV)}) > 1:
+        found = look_at([node.host for node in asked.values()], by_keys)
     behind = tuple(name for name, hashed in found.items() if hashed is False)
     return Hashes(revision, {name: _pair(hashed) for name, hashed in found.items()}, behind, _pair(then[-1]))
 
@@ -92,18 +98,20 @@ def _beyond(hashed: Result) -> bool:
     return not hashed.ok and FUTURE in f"{hashed.error_text}\n{hashed.text}"
 
 
-def _hash(fleet: Fleet, node: NodeFacts, reader: Reader, revision: int) -> HashKV | Literal[False] | None:
+def _hash(
+    fleet: Fleet, node: NodeFacts, reader: Reader, revision: int, *, of_keys: bool = False
+) -> HashKV | Literal[False] | None:
     """The hash; False where the member does not have that revision, None where it could not be asked."""
     container = running_container(fleet, node)
     if container is None:
         return None
     ctl = runtime_of(fleet, node.host).ctl(container)
-    read_probe, hash_probe = ctl.health(), ctl.hashkv(revision)
+    read_probe, hash_probe = ctl.health(), ctl.hash_keys(revision) if of_keys else ctl.hashkv(revision)
     try:
         if ctl.hashkv(0).command in reader.ahead and (known := _present(reader, ctl, revision)):
             return known
         [hashed] = reader.batch([hash_probe])
-        if COMPACTED in hashed.error_text + hashed.text:
+        if COMPACTED in hashed.error_text + hashed.text and not of_keys:
             return _present(reader, ctl, revision)
         if _beyond(hashed):
             read, hashed = reader.batch([read_probe, hash_probe])

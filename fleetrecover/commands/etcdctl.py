@@ -56,6 +56,38 @@ LEADERLESS = 3
 ALARMED = "Active Alarm(s)"
 """What 3.5's `endpoint health` says of a member with an alarm, after its linearizable read has succeeded."""
 
+NO_HASHKV = ("unknown flag: --rev", "unknown method HashKV")
+"""What etcdctl 3.2, and etcd 3.2 through a newer etcdctl, answer to `endpoint hashkv`."""
+
+KEYS_PER_PAGE = 500
+"""As many as Kubernetes' own clients list at once: etcd and etcdctl hold one page in memory."""
+
+# Each page is piped through awk, one key to a line, so values reach neither the shell nor the output. The header is left out:
+# it differs between members. An argument cannot hold a NUL, so a page starts at the last key of the one before, cut at its
+# first NUL; where that is no progress the page grows. Members with equal keys therefore read equal pages.
+_HASH_KEYS = rf"""from= sum=
+while :; do
+  summary=$({{ get --rev="$rev" --limit="$limit" -- "$from" && echo '{{complete'; }} | tr '{{' '\n' | awk '
+    /^"key":/ {{
+      print | "sha256sum"; last = substr($0, 8, index(substr($0, 8), "\"") - 1); more = index($0, "],\"more\":true"); next
+    }}
+    match($0, /"revision":[0-9]+/) {{ revision = substr($0, RSTART + 11, RLENGTH - 11) }}
+    /^complete$/ {{ complete = 1 }}
+    END {{ print "" | "sha256sum"; if (close("sha256sum") || !complete) exit 1; print revision, more + 0, last }}') || exit 1
+  set -- $summary
+  [ "${{#1}}" = 64 ] && [ "$#" -ge 4 ] || {{ echo "a page of keys could not be hashed" >&2; exit 1; }}
+  [ "$rev" != 0 ] || rev=$3
+  sum=$(printf '%s\n' "$sum$1" | sha256sum) || exit 1
+  [ "$4" != 0 ] || break
+  next=$(printf '%s\n' "$5" | base64 -d | od -An -v -to1 | tr -d '\n' | sed 's/ 000.*//; s/ /\\/g')
+  next=$(printf "$next.")
+  [ "${{next%.}}" != "$from" ] || limit=$((limit * 2))
+  from=${{next%.}}
+done
+sum=$((0x$(printf '%.8s' "$sum")))
+printf '[{{"HashKV":{{"header":{{"revision":%s}},"hash":%s,"compact_revision":{answers.OF_KEYS}}}}}]\n' "$3" "$sum"
+"""
+
 
 def insisting(command: Command, *, passing: Sequence[str] = (), unless: str = "") -> Command:
     """The same, tried again and again on the node for limits.INSIST seconds, until it ends well: no round trip for each try.
@@ -201,11 +233,31 @@ class Etcdctl:
         )
 
     def hashkv(self, revision: int) -> Probe[answers.HashKV]:
-        """The content hash at a revision (0: the present one). Large databases take long."""
-        return Probe(
-            self.question("hashkv", ["endpoint", "hashkv", f"--rev={revision}"], timeout=limits.HASH),
-            lambda r: answers.parse_endpoint_hashkv(r.text)[0],
+        """The content hash at a revision (0: the present one). Large databases take long.
+
+        Where etcdctl or etcd has no `endpoint hashkv` (3.2), the answer is that of `hash_keys`.
+        """
+        asked = self.question("hashkv", ["endpoint", "hashkv", f"--rev={revision}"], timeout=limits.HASH)
+        script = (  # where it fails, its standard output (3.2's usage text) is kept with its errors
+            f"{{ said=$({{ out=$(\n{asked.script}); code=$?\n"
+            """  if [ "$code" = 0 ]; then printf '%s\\n' "$out" >&9; else printf '%s\\n' "$out"; fi\n"""
+            '  exit "$code"; } 2>&1); } 9>&1 && exit 0\ncode=$?\n'
+            f"case $said in {'|'.join(f'*{quote(text)}*' for text in NO_HASHKV)}) ;;\n"
+            """  *) printf '%s\\n' "$said" >&2; exit "$code" ;;\nesac\n"""
         )
+        fallback = self.hash_keys(revision)
+        return replace(fallback, command=replace(asked, script=script + fallback.command.script))
+
+    def hash_keys(self, revision: int, page: int = KEYS_PER_PAGE) -> Probe[answers.HashKV]:
+        """A hash of the keys that exist at a revision (0: the present one), computed on the node, `page` keys at a time.
+
+        It covers names, values, revisions and leases, but not the history, so it cannot be compared with etcd's own hash.
+        """
+        get = self.words(["get", "--from-key", "--consistency=s"], timeout=limits.HASH)
+        script = f'get() {{ {join(get)} "$@"; }}\nrev={revision} limit={page}\n{_HASH_KEYS}'
+        shown = f"{join(get)} --rev={revision} --limit={page} KEY | sha256sum  # for each page\n"
+        command = Command("hashkv", script, timeout=limits.HASH + limits.ETCDCTL_MORE, shown=shown)
+        return Probe(command, lambda r: answers.parse_endpoint_hashkv(r.text)[0])
 
     def key_count(self) -> Probe[int]:
         """How many keys there are, which etcd counts whatever the limit is; linearizable."""

@@ -41,7 +41,7 @@ HIGHEST_TERM = 1 << 62
 """Terms above this leave no room; raft has 64 bits, and etcd's JSON is read with 63."""
 FROM_DATABASE = (3, 6)
 """From this version on etcd starts with the members of its database, and no longer with those of the `.snap` and the log."""
-TRIED = ((3, 3), (3, 4), (3, 5), (3, 6), (3, 7))
+TRIED = ((3, 2), (3, 3), (3, 4), (3, 5), (3, 6), (3, 7))
 """The versions on whose real etcd reseeding has been tried."""
 SPARE = 64 * 1024 * 1024
 """Bytes of a segment of etcd's log: so many it takes beside its data when it starts, too."""

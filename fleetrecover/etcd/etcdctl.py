@@ -1,4 +1,4 @@
-"""What etcdctl prints with `-w json`, 3.3 to 3.6 (etcdctl/ctlv3/command/printer_json.go and ep_command.go).
+"""What etcdctl prints with `-w json`, 3.2 to 3.6 (etcdctl/ctlv3/command/printer_json.go and ep_command.go).
 
 It is Go's encoding/json over the protobuf messages: 64-bit ids are plain JSON numbers (a reader that makes floats of
 them ruins them), and fields of value zero are left out. All functions take standard output and raise FormatError.
@@ -35,6 +35,9 @@ __all__ = [
     "parse_member_list",
     "parse_snapshot_status",
 ]
+
+OF_KEYS = -2
+"""The `compact_revision` of a hash that was computed from the keys, not by etcd: no hash of etcd's has it."""
 
 _MAX_OUTPUT = bounds.JSON
 _HEALTHY = re.compile(r"^(?P<endpoint>\S+) is healthy: .*?(?:took = (?P<took>\S+))?$")
