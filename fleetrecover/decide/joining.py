@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from fleetrecover.decide.membership import Seat, addresses_of, host_of_url, member_name
 from fleetrecover.decide.own import own_container, standing_container
 from fleetrecover.decide.policies import true_policy
+from fleetrecover.decide.reseed import version_of
 from fleetrecover.decide.room import Room
 from fleetrecover.decide.versions import OLDEST, image_version, survivor_version
 from fleetrecover.errors import Refused, Unsupported
@@ -35,6 +36,8 @@ from fleetrecover.steps import (
 
 LEARNERS = (3, 4)
 """Since which version a cluster knows members without a vote."""
+PROMOTES = (3, 4, 4)
+"""The first version that promotes a learner beside a single voter (etcd-io/etcd#11633)."""
 
 
 class Joining(Room):
@@ -109,7 +112,7 @@ class Joining(Room):
         return node.host.address
 
     def learners(self, chief: NodeFacts) -> bool:
-        """Whether the cluster knows learners (3.4 and later).
+        """Whether members join as learners: from 3.4 on, unless a host runs 3.4.0 to 3.4.3, which as leader may not promote.
 
         In its first seconds a cluster writes down that it is of version 3.0: there the image tells.
         """
@@ -125,7 +128,8 @@ class Joining(Room):
                 f"{chief.name}: neither its database nor its image tells its etcd's version, "
                 "so it is not known how members must join"
             )
-        return version >= LEARNERS
+        running = [said, *(version_of(self.survey, node) for node in self.survey.nodes)]
+        return version >= LEARNERS and not any(LEARNERS <= version_numbers(each) < PROMOTES for each in running)
 
     def grow(self, node: NodeFacts, chief: NodeFacts, seat: Seat | None = None) -> Stage | None:
         """Add, start and promote one member; of one that has a seat only what is missing."""
@@ -160,7 +164,7 @@ class Joining(Room):
                     label,
                 )
             )
-        if learner and (seat is None or seat.learner):
+        if learner if seat is None else seat.learner:
             own = self.takes_over(node, joins=not joined)
             steps += [own] if own is not None else []
             ours = there is not None and there.role is Role.JOINING

@@ -86,6 +86,9 @@ def test_a_joiner_needs_its_image_and_the_files_that_its_command_names() -> None
         ("", "", "3.0.0", "3.4.23", True),
         ("3.0.0", "", "", "3.4.23", True),
         ("3.0.0", "", "", "latest", False),
+        ("3.4.3", "", "3.4.0", "latest", False),
+        ("", "3.4.3", "3.4.0", "latest", False),
+        ("3.4.4", "", "3.4.0", "latest", True),
     ],
     ids=[
         "says it",
@@ -95,6 +98,9 @@ def test_a_joiner_needs_its_image_and_the_files_that_its_command_names() -> None
         "young data",
         "young",
         "young, of an image that tells none",
+        "cannot promote",
+        "its copy cannot promote",
+        "the first that promotes",
     ],
 )
 def test_which_version_tells_whether_there_are_learners(

@@ -274,9 +274,10 @@ def test_a_survivor_that_was_reset_is_where_its_host_is() -> None:
         assert ("UpdateMember n1" in told(changed(seen, "n1", keeps=(keep,)))) is moves
 
 
-def test_a_version_without_learners_gives_the_own_container_back_at_the_end() -> None:
+@pytest.mark.parametrize("version", ["3.2.21", "3.3.15", "3.4.3"])
+def test_a_version_without_learners_gives_the_own_container_back_at_the_end(version: str) -> None:
     seen = whole()
-    old = [replace(n, status=replace(n.status, version="3.3.15") if n.status else None) for n in seen.nodes]
+    old = [replace(n, status=replace(n.status, version=version) if n.status else None) for n in seen.nodes]
     seen = changed(replace(seen, nodes=tuple(old)), "n3", **BARE, containers=(own(),))
     assert told(seen)[-3:] == ["AddMember n3", "Join n3", "StartOriginal n3 always"]
 
