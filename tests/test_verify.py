@@ -122,3 +122,16 @@ def test_hashes_come_with_the_look_unless_something_was_written_meanwhile(survey
     found = take_hashes(survey, etcds, None, memory)
     assert found is not None
     assert (set(found.found.values()), len(etcds.asked)) == ({(7, -1)}, 3 + more)
+
+
+def test_members_with_and_without_hashkv_are_all_compared_by_their_keys() -> None:
+    """Halfway through an upgrade from 3.2 the two kinds of hash would make equal members look different."""
+
+    class Mixed(Etcds):
+        def answer(self, name: str, command: Command) -> Result:
+            if name != "n1" and "endpoint hashkv" in command.script:
+                return super().answer(name, command)
+            return Result(command, 0, b'[{"HashKV":{"header":{"revision":41},"hash":9,"compact_revision":-2}}]', b"")
+
+    equal = dict.fromkeys(REVISIONS, 41)
+    assert hashes(equal, Mixed(equal)).found == dict.fromkeys(REVISIONS, (9, -2))

@@ -12,7 +12,7 @@ from typing import Protocol
 from fleetrecover.decide.by_hand import on_host
 from fleetrecover.decide.finding import Finding, Severity
 from fleetrecover.decide.managers import made_anew
-from fleetrecover.decide.versions import DOWNGRADE, FLAG, IMAGE, JOINER, version_barriers
+from fleetrecover.decide.versions import DOWNGRADE, FLAG, IMAGE, JOINER, UNSUPPORTED, version_barriers
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.runtime import runtime_of
 
@@ -26,6 +26,7 @@ _FORBIDS = {
     IMAGE: ("reset", "repair", "start"),
     FLAG: ("reset", "repair", "start"),
     JOINER: ("reset",),
+    UNSUPPORTED: ("reset", "repair"),
 }
 """For each code the remedies that it forbids."""
 

@@ -34,6 +34,7 @@ from fleetrecover.decide.sides import beyond, beyond_finding
 from fleetrecover.decide.situation import BUMP, KIND, Chosen, RestorePlan, Situation, is_of_another
 from fleetrecover.decide.units import Units, made_by_unit
 from fleetrecover.decide.untouchable import refusal
+from fleetrecover.decide.versions import BY_HAND, SUPPORTED, is_supported
 from fleetrecover.decide.words import Wish
 from fleetrecover.errors import FleetRecoverError, Refused, Undetermined
 from fleetrecover.facts import Definition, NodeFacts, Pin, Role, Survey
@@ -122,6 +123,9 @@ def check_matches(survey: Survey, situation: Situation) -> None:
     chosen = situation.chosen
     if under_way(situation):
         return
+    for name, tool in situation.tools.items():
+        if tool.version and not is_supported(tool.version):
+            raise Refused(f"{SUPPORTED}, but {name} has {tool.version}; nothing was changed", hint=BY_HAND)
     too_old = {
         name: tool.version
         for name, tool in situation.tools.items()

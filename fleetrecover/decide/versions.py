@@ -24,9 +24,14 @@ from fleetrecover.plain import version_numbers, version_text
 from fleetrecover.runtime import runtime_of
 
 DOWNGRADE, IMAGE, FLAG, JOINER = "downgrade-enabled", "image-version", "unknown-flag", "joiner-version"
+UNSUPPORTED = "unsupported-version"
 
-OLDEST = (3, 3)
+OLDEST = (3, 2)
 """The oldest minor version that this program is for."""
+NEWEST = (3, 7)
+"""The newest one: a later etcd may keep its data in a way that the readers here misjudge."""
+SUPPORTED = f"fleetrecover supports etcd {version_text(OLDEST)} to {version_text(NEWEST)}"
+BY_HAND = "recover by hand, as etcd's disaster recovery guide describes"
 _GONE = (
     ((3, 6), re.compile(r"enable-v2|experimental-enable-v2v3|proxy(-.*)?")),
     ((3, 7), re.compile(r"experimental-.*")),
@@ -40,6 +45,7 @@ _YOUNG_GATES = {"FastLeaseKeepAlive": (3, 7), "PriorityRequest": (3, 7)}
 
 def version_barriers(survey: Survey) -> Iterator[Finding]:
     """All of them, node by node; of a node whose etcd serves only what forbids a change of membership."""
+    yield from _unsupported(survey)
     yield from _downgrade(survey)
     logs = [node.log for node in survey.nodes if node.log is not None]
     yield from _images(survey, data_version(survey), lambda node: [node.log] if node.log is not None else logs)
@@ -47,6 +53,44 @@ def version_barriers(survey: Survey) -> Iterator[Finding]:
         unknown = unknown_flags(own, found)
         if unknown:
             yield _flags(survey, node, own, found, unknown)
+
+
+def is_supported(version: str) -> bool:
+    """Whether that is a version from OLDEST to NEWEST."""
+    return OLDEST <= version_numbers(version, 2) <= NEWEST
+
+
+def _unsupported(survey: Survey) -> Iterator[Finding]:
+    """One finding for all nodes whose etcd is too old or too new."""
+    written = max((survivor_version(node) for node in survey.nodes), default=())
+    found = {node.name: _likely_version(survey, node, written) for node in survey.nodes}
+    bad = {name: version for name, version in found.items() if version and not is_supported(version)}
+    if bad:
+        newer = any(version_numbers(version, 2) > NEWEST for version in bad.values())
+        yield Finding(
+            Severity.WARNING if all(node.healthy for node in survey.nodes) else Severity.ERROR,
+            next(iter(bad)),
+            UNSUPPORTED,
+            f"{SUPPORTED}, but {', '.join(f'{name} has {version}' for name, version in bad.items())}",
+            f"{'upgrade fleetrecover' if newer else 'upgrade etcd while it has a quorum'}, or {BY_HAND}",
+        )
+
+
+def _likely_version(survey: Survey, node: NodeFacts, written: tuple[int, ...]) -> str:
+    """What the node's etcd says, else what its data or its image's tag suggest; empty where nothing can be believed.
+
+    Every cluster records 3.0 in its first seconds, and a tag may be somebody's own numbering. So a tag counts only where it is
+    a 3.x that does not contradict the newest data of the cluster (`written`).
+    """
+    if node.status is not None and node.status.version:
+        return node.status.version
+    own = own_container(survey, node)
+    tag, data = image_version(own) if own is not None else (), survivor_version(node)
+    if data > NEWEST:
+        return version_text(data)
+    if tag[:1] == (3,) and written <= tag:
+        return version_text(tag)
+    return version_text(data) if data == written > (3, 0) else ""
 
 
 def begun_from(
@@ -121,8 +165,8 @@ def data_version(survey: Survey) -> tuple[int, ...]:
 def wrong_tags(survey: Survey) -> frozenset[str]:
     """Images whose tag says another etcd than is in them: their own container has run on data that such a one cannot read.
 
-    So it is where it was made before the data were last written. And there is no etcd below 3.3 that has v3 data and runs
-    as these do (OLDEST): such a tag is somebody's own.
+    So it is where it was made before the data were last written. And there is no supported etcd below
+    OLDEST: such a tag is somebody's own, or `_unsupported` refuses it.
     """
     wrong = set()
     for node in survey.nodes:

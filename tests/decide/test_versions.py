@@ -14,6 +14,7 @@ from fleetrecover.decide.versions import (
     FLAG,
     IMAGE,
     JOINER,
+    UNSUPPORTED,
     begun_from,
     image_version,
     unknown_flags,
@@ -198,7 +199,39 @@ def test_a_tag_is_not_believed_where_its_container_has_written_what_it_could_not
 
 
 def test_a_tag_of_no_etcd_that_we_are_for_says_nothing() -> None:
-    assert codes(lost(dict.fromkeys((1, 2), "someone/etcd:3.2.0"), of_version("3.5.0"))) == set()
+    assert codes(lost(dict.fromkeys((1, 2), "someone/etcd:3.1.0"), of_version("3.5.0"))) == set()
+
+
+@pytest.mark.parametrize(
+    ("tag", "data", "refused"),
+    [
+        ("v3.1.12", "3.1.0", "3.1"),
+        ("latest", "3.1.0", "3.1"),
+        ("v3.0.17", "3.0.0", "3.0"),
+        ("v3.8.0", "3.7.0", "3.8"),
+        ("latest", "3.8.0", "3.8"),
+        ("latest", "4.0.0", "4.0"),
+        ("v3.2.24", "3.2.0", ""),
+        ("v3.2.24", "3.1.0", ""),  # an upgrade to 3.2 that was under way
+        ("latest", "3.0.0", ""),  # every cluster's first seconds
+        ("v3.7.1", "3.7.0", ""),
+    ],
+)
+def test_an_unsupported_etcd_is_refused_before_anything_is_stopped(tag: str, data: str, refused: str) -> None:
+    first, *rest = lost(dict.fromkeys((1, 2, 3), f"etcd:{tag}"), of_version(data)).nodes
+    at_end = replace(first.log.configuration_at_end, cluster_version=data)
+    first = replace(first, log=replace(first.log, configuration_at_end=at_end))
+    refusal = diagnose(survey(first, *rest), Wish()).refusal
+    if not refused:
+        assert refusal is None
+        return
+    assert refusal.code == UNSUPPORTED
+    assert f"supports etcd 3.2 to 3.7, but etcd1 has {refused}" in refusal.message
+
+
+def test_what_a_running_etcd_says_of_its_version_counts() -> None:
+    running = node(1, status=replace(status(1), version="3.1.20"))
+    assert UNSUPPORTED in codes(survey(running))
 
 
 # --- a rolling upgrade that was caught by the loss ---

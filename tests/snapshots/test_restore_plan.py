@@ -183,6 +183,12 @@ def test_a_snapshot_that_is_too_new_is_refused() -> None:
     assert make(survey, chosen=replace(CHOSEN, cluster_version="3.4.0"), tools={"n1": new, "n2": new}).targets
 
 
+@pytest.mark.parametrize("version", ["3.1.16", "3.8.0"])
+def test_an_unsupported_etcd_is_refused(version: str) -> None:
+    with pytest.raises(Refused, match=f"supports etcd 3.2 to 3.7, but n1 has {version}"):
+        make(FakeFleet.broken(2).survey(), tools=dict.fromkeys(("n1", "n2"), Tool("etcdctl", False, version)))
+
+
 def test_a_node_without_the_image_gets_it_and_does_not_prove() -> None:
     plan = make(FakeFleet.broken(2).survey(), givers={"n1": ("n2", "sha256:etcd")})
     assert plan.prover == "n2"
