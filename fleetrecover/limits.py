@@ -181,6 +181,12 @@ QUARANTINE = 120.0
 """Until a copy in quarantine answers."""
 TRIAL = 180.0
 """Until a restored snapshot answers in quarantine: it is opened for the first time."""
+CRASHED = 5.0
+"""An awaited etcd that has logged a fatal line and stays exited for so long is not waited for any more; without one, SOON."""
+CRASHES = 3
+"""After how many different fatal logs an awaited etcd that is restarted each time counts as crash-looping."""
+NEXT_VOTER = 10.0
+"""For how long one voter may refuse a change of membership as "unhealthy cluster" before the next is asked; 5 s are normal."""
 JOINED = 120.0
 """Until a joiner's etcd runs, and the others have heard of it."""
 MEMBER = Tries(attempts=451, total=90.0, first=0.2, longest=0.2)

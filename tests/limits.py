@@ -17,6 +17,7 @@ Made of `fleetrecover/limits.py` and `fleetrecover/bounds.py` by `python -m test
 UNITS = {1 << 30: "GiB", 1 << 20: "MiB"}
 OTHER_UNITS = {
     "VERIFY_LOOKS": "looks",
+    "CRASHES": "crashes",
     "ELECTIONS": "election timeouts",
     "BYTES_A_SECOND": "bytes a second",
     "LINE": "bytes a second",

@@ -15,12 +15,13 @@ from fleetrecover.apply import reason_of
 from fleetrecover.commands import election
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import CommandFailed, FleetRecoverError, OddAnswer, Unreachable, Unsupported
+from fleetrecover.remote import WaitTimeout
 from tests import test_proof
 from tests.commands.test_election import MEMBER
 from tests.decide import surveys
 from tests.fakes.cluster import UNHEALTHY, Cluster, Engine, Listed
 from tests.fakes.transport import failed
-from tests.test_apply_members import JOIN, OWN, PATHS, REMOVE, START, URL, Bench
+from tests.test_apply_members import ADD, JOIN, OWN, PATHS, PROMOTE, REMOVE, START, URL, Bench
 from tests.test_apply_stages import Onlooker
 
 BASE = ("etcd1", PATHS, "/d")
@@ -255,8 +256,86 @@ def test_a_member_is_heard_with_its_reason_and_its_last_two_lines(bench: Bench) 
 
 
 def test_an_error_quotes_the_last_five_lines_of_a_container(bench: Bench) -> None:
-    bench.applier.describe("etcd1", "etcd")
-    assert "logs --tail 5 etcd" in bench.transport.asked[-1].command.script
+    bench.cluster.told["etcd1"] = "\n".join("1234567")
+    assert bench.applier.describe("etcd1", "etcd") == "container etcd is gone; it last said: 3\n4\n5\n6\n7"
+
+
+FRAME = (
+    "github.com/coreos/etcd/raft.(*raftLog).commitTo(0xc4200f0000, 0x2b)",
+    "\t/go/src/github.com/coreos/etcd/raft/log.go:191 +0x15c",
+)
+STACK = ("", "goroutine 98 [running]:", *FRAME * 100, "created by github.com/coreos/etcd/raft.RestartNode", FRAME[1])
+
+
+@pytest.mark.parametrize("prefix", ["", "2026-01-01T00:00:00.1Z stderr F "], ids=["container", "pod"])
+def test_an_error_quotes_the_panic_and_not_its_stack(bench: Bench, prefix: str) -> None:
+    bench.cluster.told["etcd1"] = "\n".join(prefix + line for line in ("I | starting", PANIC, *STACK))
+    assert bench.applier.describe("etcd1", "etcd") == f"container etcd is gone; it last said: {prefix}{PANIC}"
+    assert bench.applier.says("etcd1").splitlines() == [
+        *(f"  etcd1: container etcd is gone: {prefix}{PANIC}", f"  etcd1: {prefix}I | starting")
+    ]
+
+
+def down(bench: Bench, status: str, *, crashing: bool) -> None:
+    """No member serves; a crashing one has logged another panic at each look."""
+    bench.comes = False
+    bench.cluster.serving.clear()
+    for host, engine in bench.cluster.engines.items():
+        engine.containers["etcd"] = (status, "", "own")
+        bench.cluster.told[host] = PANIC
+
+    def sleep(seconds: float) -> None:
+        bench.now += seconds
+        for host in bench.cluster.told if crashing else ():
+            bench.cluster.told[host] += f"\nI | starting at {bench.now}\n{PANIC}"
+
+    bench.applier.sleep = sleep
+
+
+@pytest.mark.parametrize("step", [START, s.AwaitQuorum(*BASE, ("etcd1", "etcd2"))], ids=["one", "quorum"])
+def test_a_crash_loop_ends_the_wait(bench: Bench, step: s.Step) -> None:
+    down(bench, "restarting", crashing=True)
+    with pytest.raises(WaitTimeout, match=f"stay up.*(\n.*)?is restarting.*{PANIC}"):
+        bench.applier.do(step)
+    assert bench.now < limits.CRASHED
+
+
+def test_an_old_panic_does_not_end_the_wait_for_a_pod_that_is_about_to_start(bench: Bench) -> None:
+    down(bench, "restarting", crashing=False)
+    with pytest.raises(WaitTimeout, match="waited 90 s"):
+        bench.applier.do(START)
+
+
+def test_a_learner_that_has_exited_is_not_waited_for(bench: Bench) -> None:
+    bench.cluster.lagging = 10_000
+    bench.cluster.engines["etcd2"].containers["etcd"] = ("exited", "r1", "j")
+    bench.cluster.told["etcd2"] = PANIC
+    with pytest.raises(WaitTimeout, match=f"etcd2: etcd does not stay up: .*{PANIC}"):
+        bench.applier.do(PROMOTE)
+    assert bench.now < limits.CRASHED + 1
+
+
+# --- a voter that keeps refusing ---
+
+
+@pytest.mark.parametrize("verb", ["add", "remove"])
+@pytest.mark.parametrize("second", ["voter", "learner", "down"])
+def test_the_next_voter_is_asked_when_one_stays_unhealthy(bench: Bench, verb: str, second: str) -> None:
+    third = "https://10.0.0.3:2380"
+    bench.cluster.members[1:] = [Listed(2, "n2", URL[2], learner=second == "learner")]
+    bench.cluster.members += [Listed(7, "n3", third)] if verb == "remove" else []
+    bench.cluster.serving |= {} if second == "down" else {"etcd2": 2}
+    bench.transport.script("etcd1", f"member-{verb}", UNHEALTHY)
+    step = REMOVE if verb == "remove" else replace(ADD, peer_urls=(third,))
+    if second != "voter":
+        with pytest.raises(CommandFailed, match="unhealthy cluster"):
+            bench.applier.do(step)
+        assert f"member-{verb}" not in bench.names("etcd2")
+        return
+    bench.applier.do(step)
+    assert [member.id for member in bench.cluster.members] == ([1, 2] if verb == "remove" else [1, 2, 7])
+    assert limits.NEXT_VOTER <= bench.now < limits.NEXT_VOTER + 1
+    assert 'etcd1 keeps answering "unhealthy cluster"; asking etcd2 instead' in notes(bench)
 
 
 # --- an election ---

@@ -132,7 +132,7 @@ def test_one_that_never_answers_is_told_with_its_last_words(bench: Bench) -> Non
     bench.cluster.engines["etcd1"].containers["etcd"] = ("exited", "", "own1")
     with pytest.raises(WaitTimeout, match=r"container etcd is exited; it last said: C \| etcdmain: open /ca.pem"):
         bench.applier.do(START)
-    assert limits.HEALTHY - 2 <= bench.now <= limits.HEALTHY
+    assert limits.CRASHED <= bench.now <= limits.CRASHED + 1
     assert bench.applier.moments == {}
 
 

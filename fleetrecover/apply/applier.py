@@ -10,6 +10,7 @@ from fleetrecover import steps as s
 from fleetrecover.apply.membership import Membership
 from fleetrecover.commands import actions, probes, snapshots, units
 from fleetrecover.commands.etcdctl import Etcdctl
+from fleetrecover.decide.membership import quorum
 from fleetrecover.errors import (
     CommandFailed,
 )
@@ -157,15 +158,25 @@ class Applier(Membership):
     @do.register
     def _(self, step: s.AwaitQuorum) -> str:
         called = step.candidate is not None and self.call_election(step, step.candidate)
+        serves = self.coming(step.nodes, likely=step.node if called else "")
+        watched = [self.has_failed(node, self.container(node)) for node in step.nodes]
+
+        def describe() -> str:
+            return "what each member says:\n" + "\n".join(self.says(node) for node in step.nodes)
+
+        def check() -> None:
+            if len(watched) - sum(failed() for failed in watched) < quorum(len(watched)):
+                raise WaitTimeout(step.node, f"too few of {', '.join(step.nodes)} stay up for a quorum; {describe()}")
+
         try:
             self.wait(
-                self.coming(step.nodes, likely=step.node if called else ""),
+                lambda: serves() or check(),
                 what=f"a leader among {', '.join(step.nodes)}",
                 timeout=limits.HEALTHY,
                 host=step.node,
                 interval=limits.POLL_HEALTH,
                 longest=limits.POLL_HEALTH,
-                describe=lambda: "what each member says:\n" + "\n".join(self.says(node) for node in step.nodes),
+                describe=describe,
             )
         except WaitTimeout as error:
             other = "have one of them reset: --survivor NAME"

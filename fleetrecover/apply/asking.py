@@ -32,6 +32,7 @@ from fleetrecover.facts import Definition, Proof
 from fleetrecover.reading import Reader
 from fleetrecover.remote import (
     Policy,
+    WaitTimeout,
     look_at,
     wait_until,
 )
@@ -40,7 +41,9 @@ from fleetrecover.survey import read_remote_log
 
 T = TypeVar("T")
 SAID_LINES = 20
-"""How many of a container's last lines are looked at for the reason."""
+"""How many of a container's last lines are looked at for the reason, not counting those of a stack trace."""
+STACK_LINES = 1000
+"""How many more are fetched, so that the line before a stack trace is among them."""
 
 
 class Asking(Driver):
@@ -54,6 +57,10 @@ class Asking(Driver):
         if own is None:
             raise FleetRecoverError(f"{name}: it is not known how its etcd is asked")
         return replace(self.rt(name).ctl(own), container=self.container(name))
+
+    def can_ask(self, name: str) -> bool:
+        """Whether `ctl` knows how to ask that node."""
+        return name in self._ctl or own_of(self.survey.fleet, self.survey.node(name)) is not None
 
     def answers_alone(
         self, node: str, name: str, ctl: Etcdctl, ended: str, more: Sequence[Probe[Any]] = ()
@@ -156,9 +163,10 @@ class Asking(Driver):
         return False
 
     def wait_healthy(self, node: str, container: str) -> None:
-        """Wait until the node's etcd has quorum behind it; says what it last saw."""
+        """Wait until the node's etcd has quorum behind it, or has failed; says what it last saw."""
+        serves, check = self.coming([node]), self.failure_check(node, container)
         self.wait(
-            self.coming([node]),
+            lambda: serves() or check(),
             what=f"etcd on {node} to answer a linearizable read",
             timeout=limits.HEALTHY,
             host=node,
@@ -166,6 +174,48 @@ class Asking(Driver):
             longest=limits.POLL_HEALTH,
             describe=lambda: self.describe(node, container),
         )
+
+    def has_failed(self, node: str, container: str) -> Callable[[], bool]:
+        """Whether an etcd that was just started has exited for good or is crash-looping; to be asked again and again.
+
+        One look cannot tell: a unit or a kubelet starts it a little later, and until then the state and the log are the old ones.
+        """
+        crashes: set[tuple[str, ...]] = set()
+        exited_at: float | None = None
+
+        def failed() -> bool:
+            nonlocal exited_at
+            state = self.state(node, container)
+            if state is None or not (state.ended or state.status == "restarting"):
+                exited_at = None
+                return False
+            lines = self.last_lines(node, container)
+            fatal = any(map(_FATAL.search, lines))
+            if fatal:
+                crashes.add(tuple(lines))
+            if not state.ended:
+                exited_at = None
+            elif exited_at is None:
+                exited_at = self.clock()
+            grace = limits.CRASHED if fatal else limits.SOON
+            return len(crashes) >= limits.CRASHES or (exited_at is not None and self.clock() - exited_at >= grace)
+
+        return failed
+
+    def failure_check(self, node: str, container: str) -> Callable[[], None]:
+        """A check for each round of a wait: it raises WaitTimeout once that etcd `has_failed`."""
+        failed = self.has_failed(node, container)
+
+        def check() -> None:
+            if failed():
+                logs = self.typed(node, self.rt(node).hand.logs(container))
+                raise WaitTimeout(
+                    node,
+                    f"etcd does not stay up: {self.describe(node, container)}",
+                    hint=f"fix the cause (`{logs}` shows the log), then run the same command again",
+                )
+
+        return check
 
     def state(self, node: str, name: str) -> State | None:
         """An instance as it is now; None where there is none of that name, or it cannot be told now."""
@@ -175,18 +225,23 @@ class Asking(Driver):
         """How a person has that run on a node."""
         return on_host(self.survey.fleet, self.survey.node(node).host, command)
 
+    def last_lines(self, node: str, container: str) -> list[str]:
+        """The end of a container's log, without stack traces and secrets."""
+        log = self.try_read(node, self.rt(node).logs(container, SAID_LINES + STACK_LINES)) or ""
+        return [line for line in scrubbed(self.survey, log).splitlines() if not _STACK.fullmatch(line)][-SAID_LINES:]
+
     def describe(self, node: str, container: str) -> str:
-        """The state of a container and its last words, for an error."""
-        state = self.state(node, container)
-        logs = scrubbed(self.survey, self.try_read(node, self.rt(node).logs(container, 5)) or "")
+        """The state of a container and its panic or fatal line, else its last five lines, for an error."""
+        state, lines = self.state(node, container), self.last_lines(node, container)
+        fatal = [line for line in lines if _FATAL.search(line)]
+        said = fatal[-1].strip()[:600] if fatal else "\n".join(lines[-5:]).strip()[-600:]
         status = state.status if state else "gone"
-        return f"{self.rt(node).hand.noun} {container} is {status}; it last said: {logs.strip()[-600:]}"
+        return f"{self.rt(node).hand.noun} {container} is {status}; it last said: {said}"
 
     def says(self, node: str) -> str:
         """What a started member says of itself: its state, the reason first, then its last words, each with the node's name."""
         container = self.container(node)
-        state = self.state(node, container)
-        lines = scrubbed(self.survey, self.try_read(node, self.rt(node).logs(container, SAID_LINES)) or "").splitlines()
+        state, lines = self.state(node, container), self.last_lines(node, container)
         status = state.status if state else "gone"
         reason, rest = reason_of(lines)
         told = [f"{self.rt(node).hand.noun} {container} is {status}" + (f": {reason}" if reason else ""), *rest[-2:]]
@@ -276,10 +331,15 @@ class Asking(Driver):
         policy.with_sleep(self.sleep, self.clock).run(attempt, before_retry=tell)
 
 
-_GRAVE = re.compile(
-    r'"level":"(?:fatal|panic|error)"|(?:^|\s)[CE] \||\bpanic:|no such file|permission denied|refused to start'
-)
+_FATAL = re.compile(r'"level":"(?:fatal|panic)"|(?:^|\s)C \||\bpanic:|\bfatal error:')
 """How etcd marks what it dies of: JSON logs (3.4 and later), capnslog before, and Go itself."""
+_GRAVE = re.compile(_FATAL.pattern + r'|"level":"error"|(?:^|\s)E \||no such file|permission denied|refused to start')
+"""Those, and the errors that it may go on after."""
+_STACK = re.compile(
+    r"(?:\S+ std(?:out|err) [FP](?: |$))?"  # a pod's log file has this before each line
+    r"(?:|goroutine \d+ .*:|created by .*|\[signal .*|[\w./*()%@\[\]-]+\([^()]*\)|\s*\S+\.(?:go|s):\d+(?: .*0x\w+)?)"
+)
+"""A line of a Go stack trace."""
 
 
 def reason_of(lines: Sequence[str]) -> tuple[str, list[str]]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import singledispatchmethod
 
@@ -11,7 +11,8 @@ from fleetrecover import limits
 from fleetrecover import steps as s
 from fleetrecover.apply.asking import Asking, member_with
 from fleetrecover.commands import actions, probes
-from fleetrecover.commands.etcdctl import UNHEALTHY
+from fleetrecover.commands.base import Action
+from fleetrecover.commands.etcdctl import UNHEALTHY, Etcdctl
 from fleetrecover.decide.away import keeps_others_out
 from fleetrecover.decide.by_hand import to_give_url
 from fleetrecover.decide.membership import own_id
@@ -42,14 +43,56 @@ class Membership(Asking):
     def _(self, step: s.RemoveMember) -> str:
         if not self.is_member(step.leader, step.member_id):
             return "already gone"
-        ctl = self.ctl(step.leader)
-        asked = replace(step, node=step.leader, paths=self.paths_on(step, step.leader))
 
         def gone() -> bool:
             return not self.is_member(step.leader, step.member_id)
 
-        self.insist(MEMBER_ADD_POLICY, lambda: self.act(asked, ctl.remove(step.member_id), look=gone), gone)
+        self.change(step, lambda ctl: ctl.remove(step.member_id), gone)
         return f"{step.member_name} ({step.member_id:x})"
+
+    def change(
+        self, step: s.AddMember | s.RemoveMember, action: Callable[[Etcdctl], Action], done: Callable[[], bool]
+    ) -> str:
+        """Add or remove a member through `step.leader`, or through the next voter if it keeps refusing; returns etcdctl's output.
+
+        "unhealthy cluster" is the view of the member that is asked. It can hold a peer for inactive long after one failed
+        request, while another voter accepts the same change.
+        """
+        voter, since, said = step.leader, self.clock(), ""
+
+        def attempt() -> None:
+            nonlocal voter, since, said
+            asked = replace(step, node=voter, paths=self.paths_on(step, voter))
+            try:
+                said = self.act(asked, action(self.ctl(voter)), look=done).text
+            except CommandFailed as error:
+                if UNHEALTHY in f"{error.stderr} {error}" and self.clock() - since >= limits.NEXT_VOTER:
+                    voter, since = self.next_voter(step, voter), self.clock()
+                raise
+
+        self.insist(MEMBER_ADD_POLICY, attempt, done)
+        if voter != step.leader:  # the following steps read the member list there
+            self.wait(done, what=f"{step.leader} to apply the change", timeout=limits.HEALTHY, host=step.leader)
+        return said
+
+    def next_voter(self, step: s.AddMember | s.RemoveMember, current: str) -> str:
+        """The next host of the inventory that serves as a voter of the same cluster; `current` where there is no other."""
+        listed = self.try_read(step.leader, self.ctl(step.leader).members()) or ()
+        voters = {member.id for member in listed if not member.learner}
+        if isinstance(step, s.RemoveMember):
+            voters.discard(step.member_id)
+        home = self.try_read(step.leader, self.ctl(step.leader).status())
+        at = [node.name for node in self.survey.nodes].index(current)
+        for node in (*self.survey.nodes[at + 1 :], *self.survey.nodes[:at]):
+            if home is None or not node.accessible or not self.can_ask(node.name):
+                continue
+            status = self.try_read(node.name, self.ctl(node.name).status())
+            if status is None or not status.leader or status.header.cluster_id != home.header.cluster_id:
+                continue
+            if status.header.member_id in voters:
+                self.events.note(f'{current} keeps answering "{UNHEALTHY}"; asking {node.name} instead')
+                return node.name
+        return current
 
     @do.register
     def _(self, step: s.UpdateMember) -> str:
@@ -71,22 +114,20 @@ class Membership(Asking):
         if there is not None:
             self.refuse_other(step, there)
             return f"already a member ({there.id:x})"
-        ctl = self.ctl(step.leader)
-        asked = replace(step, node=step.leader, paths=self.paths_on(step, step.leader))
 
         def there_now() -> bool:
             return self.member_at(step.leader, step.peer_urls) is not None
 
-        add = ctl.add(step.member_name, step.peer_urls, learner=step.learner)
-        said: list[str] = []
         try:
-            self.insist(MEMBER_ADD_POLICY, lambda: said.append(self.act(asked, add, look=there_now).text), there_now)
+            said = self.change(
+                step, lambda ctl: ctl.add(step.member_name, step.peer_urls, learner=step.learner), there_now
+            )
         except CommandFailed as error:
             if UNHEALTHY in f"{error.stderr} {error}":
                 error.hint = keeps_others_out(self.survey, self.known_members(step.leader)) or error.hint
             raise
         try:
-            added: Member | None = parse_member_add("".join(said)).member
+            added: Member | None = parse_member_add(said).member
         except FormatError:  # the connection was lost before its answer came
             added = self.member_at(step.leader, step.peer_urls)
         return f"{'learner' if step.learner else 'voter'} {added.id:x}" if added else "added"
@@ -173,7 +214,16 @@ class Membership(Asking):
             return current is not None and not current.learner
 
         promote = self.ctl(step.leader).promote(me.id)
-        self.insist(PROMOTE_POLICY, lambda: self.act(asked, promote, look=voting), voting)
+        check = self.failure_check(step.node, step.waits or self.container(step.node))
+
+        def attempt() -> None:
+            try:
+                self.act(asked, promote, look=voting)
+            except CommandFailed:
+                check()  # a learner that has crashed never catches up
+                raise
+
+        self.insist(PROMOTE_POLICY, attempt, voting)
         self.await_voter(step)
         return f"voter {me.id:x}"
 
