@@ -147,6 +147,20 @@ class Applier(Membership):
         return f"{step.name}, rebuilt: {step.reason}"
 
     @do.register
+    def _(self, step: s.StartNew) -> str:
+        rt = self.rt(step.node)
+        rt.check_no_force(step.spec)
+        self.together(step)
+        if not self.is_ours(step, step.name):
+            self.launch(step, step.name, rt.autostarting(step.spec, step.restart_policy))
+        else:
+            self.act(step, rt.start(step.name))
+        self._ctl[step.node] = rt.ctl_of(step.spec, step.name)
+        if step.waits_for == "health":
+            self.wait_healthy(step.node, step.name)
+        return f"{step.name}: {step.reason}"
+
+    @do.register
     def _(self, step: s.Reopen) -> str:
         self._ctl[step.node] = self.rt(step.node).ctl_of(step.spec, step.name)
         if self.try_read(step.node, self.ctl(step.node).status()) is not None:
@@ -211,9 +225,8 @@ class Applier(Membership):
     def _(self, step: s.CheckFiles) -> str:
         missing = self.read(step.node, probes.missing_files(step.files))
         if missing:
-            raise CommandFailed(
-                step.node, f"files that its etcd needs are not there: {', '.join(missing)}", exit_code=1
-            )
+            reason = f"files that its etcd needs are not there: {', '.join(missing)}"
+            raise CommandFailed(step.node, reason, exit_code=1, hint=step.hint or None)
         return counted(len(step.files), "file")
 
     @do.register

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from fleetrecover.decide.membership import Seat, addresses_of, host_of_url, member_name
-from fleetrecover.decide.own import own_container, standing_container
+from fleetrecover.decide.membership import Seat, peer_address
+from fleetrecover.decide.own import derived, own_container, standing_container
 from fleetrecover.decide.policies import true_policy
 from fleetrecover.decide.reseed import version_of
 from fleetrecover.decide.room import Room
@@ -18,7 +18,6 @@ from fleetrecover.facts import (
     Survey,
 )
 from fleetrecover.plain import version_numbers
-from fleetrecover.runtime import MemberIdentity
 from fleetrecover.steps import (
     AddMember,
     CheckFiles,
@@ -70,12 +69,16 @@ class Joining(Room):
         if (there or restless) and not seated:
             part = self.discard(node) if restless or (keep is not None and keep.original) else "original"
             steps.append(KeepData(node.name, paths, data, part=part))
-        spec, _ = self.join_spec(node, chief)
+        return [*steps, *self.requirements(node, chief, self.join_spec(node, chief)[0])]
+
+    def requirements(self, node: NodeFacts, chief: NodeFacts, spec: Definition, hint: str = "") -> list[Step]:
+        """Bring the image that a definition needs to the node, and check its files; `hint` is shown if one is missing."""
+        paths, data = self.paths(node), self.data(node)
         image_id = chief_image(self.survey, chief) if spec.image == self.own(chief).image else ""
-        steps.append(EnsureImage(node.name, paths, data, spec.image, image_id, chief.name))
+        steps: list[Step] = [EnsureImage(node.name, paths, data, spec.image, image_id, chief.name)]
         files = tuple(sorted(set(self.rt(node).files(spec)) - self.made_anew(node)))
         if files:
-            steps.append(CheckFiles(node.name, paths, data, files))
+            steps.append(CheckFiles(node.name, paths, data, files, hint))
         return steps
 
     def made_anew(self, node: NodeFacts) -> set[str]:
@@ -88,28 +91,11 @@ class Joining(Room):
         own = own_container(self.survey, node)
         if own is not None:
             return self.spec(node, own), ()
-        model = self.own(chief)
-
-        def who(old: str) -> MemberIdentity:
-            return MemberIdentity(
-                member_name(self.diagnosis.seats, node, old, chief.hostname), self.etcd_address(node), node.hostname
-            )
-
-        return self.rt(node).as_member(self.spec(chief, model), chief.hostname, who)
+        return derived(self.survey, self.diagnosis.seats, node, self.spec(chief, self.own(chief)), chief.hostname)
 
     def etcd_address(self, node: NodeFacts) -> str:
-        """The address in etcd's own URLs: said in the inventory, else the one in the old membership, else SSH's.
-
-        Where disks were exchanged, the member whose data lies there is known at the address of another host.
-        """
-        if node.host.etcd_address:
-            return node.host.etcd_address
-        others = {address for each in self.survey.nodes if each.name != node.name for address in addresses_of(each)}
-        for seat in self.diagnosis.seats:
-            named = host_of_url(seat.peer_urls[0]) if seat.host == node.name and seat.peer_urls else ""
-            if named and named not in others:
-                return named
-        return node.host.address
+        """The address in the node's etcd URLs."""
+        return peer_address(self.survey, self.diagnosis.seats, node)
 
     def learners(self, chief: NodeFacts) -> bool:
         """Whether members join as learners: from 3.4 on, unless a host runs 3.4.0 to 3.4.3, which as leader may not promote.

@@ -150,6 +150,21 @@ def member_name(seats: Iterable[Seat], node: NodeFacts, old: str, hostname: str)
     return node.name
 
 
+def peer_address(survey: Survey, seats: Iterable[Seat], node: NodeFacts) -> str:
+    """The address in a host's etcd URLs: the inventory's `etcd_address`, else its member's peer address, else its SSH address.
+
+    A peer address that belongs to another host is skipped: that happens when disks were swapped.
+    """
+    if node.host.etcd_address:
+        return node.host.etcd_address
+    others = {address for each in survey.nodes if each.name != node.name for address in addresses_of(each)}
+    for seat in seats:
+        named = host_of_url(seat.peer_urls[0]) if seat.host == node.name and seat.peer_urls else ""
+        if named and named not in others:
+            return named
+    return node.host.address
+
+
 def voting(seats: Iterable[Seat]) -> list[Seat]:
     """Those that vote."""
     return [seat for seat in seats if not seat.learner]

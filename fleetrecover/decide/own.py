@@ -8,11 +8,12 @@ aside by hand (`etcd-old`) gets the inventory's name again.
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 
 from fleetrecover import runtime
 from fleetrecover.commands.evidence import CertificateFiles
-from fleetrecover.decide.membership import own_id, seats_of
-from fleetrecover.facts import KEPT_INFIX, Container, NodeFacts, Role, Survey
+from fleetrecover.decide.membership import Seat, member_name, own_id, peer_address, seats_of
+from fleetrecover.facts import KEPT_INFIX, Container, Definition, NodeFacts, Role, Survey
 from fleetrecover.model import Fleet, Host
 
 _BY_HAND = re.compile(r"[-_.](old|older|bak|backup|orig|original|broken|save|saved|prev|previous|bad)([-_.]?\d*)", re.I)
@@ -62,6 +63,18 @@ def noun_for(survey: Survey, node: NodeFacts | None = None) -> str:
 def called(survey: Survey, node: NodeFacts, container: Container) -> str:
     """What a person calls one that is there: "container etcd", "service etcd"."""
     return f"{noun_for(survey, node)} {container.name}"
+
+
+def derived(
+    survey: Survey, seats: Sequence[Seat], node: NodeFacts, model: Definition, hostname: str
+) -> tuple[Definition, tuple[str, ...]]:
+    """A definition for a node that has none, built from `model` of the host `hostname`; and the values that were replaced."""
+
+    def identity(old: str) -> runtime.MemberIdentity:
+        name, address = member_name(seats, node, old, hostname), peer_address(survey, seats, node)
+        return runtime.MemberIdentity(name, address, node.hostname)
+
+    return runtime.runtime_of(survey.fleet, node.host).as_member(model, hostname, identity)
 
 
 def unclear(fleet: Fleet, node: NodeFacts) -> tuple[Container, ...]:

@@ -50,6 +50,7 @@ from fleetrecover.steps import (
     KeepData,
     Quarantine,
     Stage,
+    StartNew,
     StartOriginal,
     StartRebuilt,
     Step,
@@ -245,7 +246,7 @@ def check_plan(fleet: Fleet, plan: Plan) -> None:
     for step in plan.steps:
         if isinstance(step, Quarantine):
             runtime_of(fleet, step.node).check_quarantine(step.spec)
-        elif isinstance(step, Join | StartRebuilt):
+        elif isinstance(step, Join | StartRebuilt | StartNew):
             runtime_of(fleet, step.node).check_no_force(step.spec)
         if isinstance(step, StartOriginal | StartRebuilt):
             started = started or step.node == plan.survivor

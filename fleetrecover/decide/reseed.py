@@ -1,7 +1,8 @@
 """PURE: whether a cluster that has lost its quorum may be reseeded, and what each host would get.
 
 Reseed: at rest, every host at hand gets the survivor's data under its own member id, in a new term, with the removal of the
-others written into the log; then all start by their own unchanged definitions, and Raft elects. Rules that keep it safe:
+others written into the log; then all start by their own unchanged definitions, and Raft elects. A host that has lost its
+definition gets one built from the survivor's. Rules that keep it safe:
 
 - everybody at hand gets the same log, and all of it counts as decided: nobody may keep a shorter one, which could elect a
   leader without the rest;
@@ -23,16 +24,17 @@ from collections.abc import Collection, Iterator, Sequence
 
 from fleetrecover.decide.certificates import files_missing
 from fleetrecover.decide.membership import Seat, host_of_url, port_of_url, seats_of
-from fleetrecover.decide.own import called, noun_for, own_container
+from fleetrecover.decide.own import called, derived, noun_for, own_container, own_name
 from fleetrecover.decide.placement import misplaced
 from fleetrecover.decide.sides import begun_anew, never_written
 from fleetrecover.decide.units import units_of
 from fleetrecover.decide.words import Wish
+from fleetrecover.errors import FleetRecoverError
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.etcd.seed import MARGIN, Seed
 from fleetrecover.etcd.stores import Differences, differences
 from fleetrecover.etcd.wal import Log, compare_logs
-from fleetrecover.facts import RESEED, NodeFacts, Survey
+from fleetrecover.facts import RESEED, Definition, NodeFacts, Role, Survey
 from fleetrecover.frozen import frozen
 from fleetrecover.plain import version_numbers
 from fleetrecover.runtime import runtime_of
@@ -174,8 +176,9 @@ def version_of(survey: Survey, node: NodeFacts) -> str:
 
 
 def _versions(survey: Survey, found: Reseeding) -> Iterator[Refusal]:
-    said = {host: version_of(survey, survey.node(host)) for host in found.hosts}
     images = {host: own.image_id for host in found.hosts if (own := own_container(survey, survey.node(host)))}
+    # a host without a definition will run the survivor's image
+    said = {host: version_of(survey, survey.node(host if host in images else found.survivor)) for host in found.hosts}
     minors = {version_numbers(version, 2) for version in said.values()}
     if len(set(images.values())) != 1 and not _go_together(minors):
         told = ", ".join(f"{host} {version or 'not known'}" for host, version in said.items())
@@ -248,7 +251,7 @@ def _data(survey: Survey, chief: NodeFacts, log: Log) -> Iterator[Refusal]:
 
 def _host(survey: Survey, node: NodeFacts, seat: Seat, chief: NodeFacts) -> Iterator[Refusal]:
     name, data = node.name, node.data
-    yield from _definition(survey, node, seat)
+    yield from _definition(survey, node, seat, chief)
     rt = runtime_of(survey.fleet, node.host)
     why = rt.cannot_fence(node.cli_version) if node.cli_version is not None else ""
     if why:
@@ -271,11 +274,13 @@ def _host(survey: Survey, node: NodeFacts, seat: Seat, chief: NodeFacts) -> Iter
     yield from _space(node, chief)
 
 
-def _definition(survey: Survey, node: NodeFacts, seat: Seat) -> Iterator[Refusal]:
-    """Whether the host's own container can be started, unchanged, as that member."""
+def _definition(survey: Survey, node: NodeFacts, seat: Seat, chief: NodeFacts) -> Iterator[Refusal]:
+    """Whether the host's own container can be started, unchanged, as that member; or one can be built if it has none."""
     own = own_container(survey, node)
     if own is None:
-        yield Refusal(node.name, "no-definition", f"{node.name} has no etcd {noun_for(survey, node)} of its own")
+        if why := _cannot_build(survey, node, seat, chief):
+            text = f"{node.name} has no etcd {noun_for(survey, node)} of its own, and {why}"
+            yield Refusal(node.name, "no-definition", text)
         return
     if own.forced:
         yield Refusal(node.name, "force-flag", f"{node.name}: {called(survey, node, own)} carries --force-new-cluster")
@@ -290,6 +295,45 @@ def _definition(survey: Survey, node: NodeFacts, seat: Seat) -> Iterator[Refusal
     if files_missing(node):
         fault = files_missing(node)[0]
         yield Refusal(node.name, "files", f"{node.name}: {fault.path} {fault.what}")
+
+
+def built(survey: Survey, node: NodeFacts, chief: NodeFacts, model: Definition) -> tuple[Definition, tuple[str, ...]]:
+    """The definition for a member that has none, from the survivor's `model`; and the values that were replaced.
+
+    Like a joiner's, it has `--initial-cluster-state=existing`, so it never bootstraps a new cluster on an empty disk.
+    """
+    assert chief.log is not None
+    seats, rt = seats_of(survey, chief.log.configuration_at_end), runtime_of(survey.fleet, node.host)
+    spec, replaced = derived(survey, seats, node, model, chief.hostname)
+    mine = rt.config(spec).name
+    cluster: dict[str, str] = {}
+    for seat in seats:
+        name = seat.name if seat.name not in ("", mine, *cluster) else hex_id(seat.id)
+        cluster[mine if seat.host == node.name else name] = ",".join(seat.peer_urls)
+    return rt.joiner(spec, name=own_name(survey, node), initial_cluster=cluster), replaced
+
+
+def _cannot_build(survey: Survey, node: NodeFacts, seat: Seat, chief: NodeFacts) -> str:
+    """Why the survivor's definition cannot be adapted for a member that has none; empty if it can."""
+    model, rt = own_container(survey, chief), runtime_of(survey.fleet, node.host)
+    if model is None or model.spec is None or model.config is None or model.config.opaque:
+        return "the survivor has no definition to copy"
+    if type(rt) is not type(runtime_of(survey.fleet, chief.host)):
+        return f"{chief.name} runs etcd in another way"
+    if rt.within(model.spec):
+        return f"{rt.within(model.spec)} has to be installed there first"
+    if left := [c.name for c in node.containers if c.role is not Role.QUARANTINE]:
+        return f"an unfinished run left {left[0]} there"
+    try:
+        spec, _ = built(survey, node, chief, model.spec)
+    except FleetRecoverError as error:
+        return f"{chief.name}'s cannot be adapted: {error.message}"
+    config = rt.config(spec)
+    if not _places(config.advertise_peer_urls) & _places(seat.peer_urls):
+        return f"a copy of {chief.name}'s would not advertise its peer URL {', '.join(seat.peer_urls)}"
+    if node.data is not None and rt.on_host(spec, config.data_dir) not in (node.data.path, node.data.real):
+        return f"a copy of {chief.name}'s would not use its data directory {node.data.path}"
+    return ""
 
 
 def _places(urls: Sequence[str]) -> set[tuple[str, int]]:

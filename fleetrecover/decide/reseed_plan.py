@@ -23,11 +23,11 @@ from typing import TYPE_CHECKING
 from fleetrecover.decide.election import alone, candidate
 from fleetrecover.decide.membership import Seat, quorum, seats_of
 from fleetrecover.decide.method import told
-from fleetrecover.decide.own import called
+from fleetrecover.decide.own import called, noun_for, own_container, standing_container
 from fleetrecover.decide.policies import true_policy
-from fleetrecover.decide.reseed import Heir, Reseeding, need, version_of
+from fleetrecover.decide.reseed import Heir, Reseeding, built, need, version_of
 from fleetrecover.errors import FleetRecoverError, Refused
-from fleetrecover.facts import NodeFacts, Proof
+from fleetrecover.facts import Definition, NodeFacts, Proof, Role
 from fleetrecover.model import Fleet
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import (
@@ -39,6 +39,7 @@ from fleetrecover.steps import (
     ProveSeed,
     SeedData,
     Stage,
+    StartNew,
     StartOriginal,
     Step,
     stage,
@@ -53,6 +54,8 @@ FIRST, REST, FOLLOW = "adopt-first", "adopt", "follow"
 serves."""
 COMMON = frozenset({"", "host", "none", "bridge", "default"})
 """Networks that every host has, and nobody made: a container on another one starts only while that is there."""
+STARTS = (StartOriginal, StartNew)
+"""The steps that start a member: from its own definition, or from one that was built for it."""
 
 
 def refuse(refusals: Sequence[Refusal]) -> Refused:
@@ -88,6 +91,7 @@ class ReseedStages:
         aside = [self.survey.node(name) for name in (*found.hosts, *later)]
         stages = [
             stage("fence", "Fence every node", self.fences(()), essential=[n.name for n in self.maker.nodes()]),
+            self.prepare(found.hosts),
             stage("keep", "Move the data of each aside", [self.keep(node) for node in aside], found.hosts),
             stage(
                 "seed", f"Give each the data of {self.chief.name}, beside its own; boot a copy of it", seeding, hosts
@@ -181,6 +185,18 @@ class ReseedStages:
             lanes.append([*opening, *maker.leftovers(node), *maker.rolling(node), *fences])
         return lanes
 
+    def prepare(self, hosts: Sequence[str]) -> Stage | None:
+        """Check that the hosts without a definition can run the survivor's, while a reset is still possible."""
+        bare = [node for node in map(self.survey.node, hosts) if own_container(self.survey, node) is None]
+        hint = "copy them there, or recover the other members first: `fleetrecover recover --method reset`"
+        lanes = [self.maker.requirements(node, self.chief, self.definition(node)[0], hint) for node in bare]
+        names = [node.name for node in bare]
+        return stage("prepare", f"Prepare {', '.join(names)}", lanes, names)
+
+    def definition(self, node: NodeFacts) -> tuple[Definition, tuple[str, ...]]:
+        """The definition for a node that has none, and the values that were replaced in the survivor's."""
+        return built(self.survey, node, self.chief, self.maker.spec(self.chief, self.maker.own(self.chief)))
+
     def keep(self, node: NodeFacts) -> list[Step]:
         """Move aside whatever lies in place."""
         maker = self.maker
@@ -272,10 +288,7 @@ class ReseedStages:
     def start(self, nodes: Sequence[NodeFacts], term: int, standing: Sequence[str]) -> list[Stage | None]:
         """Each one's own container as it was, in that term; of those that stand already only what is missing."""
         hosts = [node.name for node in nodes]
-        lanes = [
-            self.maker.start_own(node, waits_for="nothing") if node.name in standing else [self.own(node)]
-            for node in nodes
-        ]
+        lanes = [self.resume(node) if node.name in standing else [self.own(node)] for node in nodes]
         called = candidate(self.survey, self.chief, term, hosts) if len(hosts) > 1 else alone(self.survey, self.chief)
         wait = AwaitQuorum(*self.maker.where(self.chief), nodes=tuple(hosts), else_reset=False, candidate=called)
         return [
@@ -283,8 +296,26 @@ class ReseedStages:
             stage("quorum", "Wait for a leader", [[wait]], hosts),
         ]
 
+    def resume(self, node: NodeFacts) -> list[Step]:
+        """Start a node whose new data is already in place, unless it runs."""
+        if own_container(self.survey, node) is not None:
+            return self.maker.start_own(node, waits_for="nothing")
+        there = standing_container(self.survey, node)
+        runs = there is not None and there.made_by == self.maker.run and there.state == "running"
+        return [*self.maker.leftovers(node), *([] if runs else [self.new(node)])]
+
+    def new(self, node: NodeFacts, waits_for: str = "nothing") -> Step:
+        """Create and start a container for a node that has none. It stays as the node's own when the run is closed."""
+        maker, name = self.maker, self.maker.name(node)
+        spec, replaced = self.definition(node)
+        marked = maker.rt(node).plain(spec, name=name, run=maker.run, role=Role.MEMBER)
+        reason = f"the node has no etcd {noun_for(self.survey, node)} of its own"
+        return StartNew(*maker.where(node), marked, name, maker.fleet_policy(), reason, replaced, waits_for)
+
     def own(self, node: NodeFacts, waits_for: str = "nothing") -> Step:
-        """Start the node's own container, unchanged; the others bring the quorum."""
+        """Start the node's own container, unchanged, or a new one if it has none; the others bring the quorum."""
+        if own_container(self.survey, node) is None:
+            return self.new(node, waits_for)
         maker, own = self.maker, self.maker.own(node)
         policy, replaces = true_policy(node, own), maker.replaced_by(node)
         if own.network not in COMMON:
@@ -330,13 +361,13 @@ def _check_start(fleet: Fleet, order: Sequence[Step]) -> None:
     made: set[str] = set()
     seeded = _nodes(order, SeedData)
     for step in order:
-        if isinstance(step, SeedData | BootSeed | KeepData | Fence) and StartOriginal in begun:
+        if isinstance(step, SeedData | BootSeed | KeepData | Fence) and begun & {*STARTS}:
             raise FleetRecoverError(f"invariant broken: {step.node}'s data would be touched after another was started")
         if isinstance(step, SeedData) and AdoptSeed in begun:
             raise FleetRecoverError(f"invariant broken: {step.node}'s data would be made after another's was in place")
         if isinstance(step, AdoptSeed) and seeded and (ProveSeed not in begun or step.node not in seeded):
             raise FleetRecoverError(f"invariant broken: {step.node} would get data that was not proven")
-        if isinstance(step, AdoptSeed) and StartOriginal in begun:
+        if isinstance(step, AdoptSeed) and begun & {*STARTS}:
             raise FleetRecoverError(f"invariant broken: {step.node} would get its data after another was started")
         if isinstance(step, ProveSeed) and (step.node not in made or BootSeed not in begun):
             raise FleetRecoverError(f"invariant broken: {step.node}'s data would be proven before it is made")
@@ -345,7 +376,7 @@ def _check_start(fleet: Fleet, order: Sequence[Step]) -> None:
             runtime_of(fleet, step.node).check_isolated(step.spec)
         begun.add(type(step))
         made |= {step.node} if isinstance(step, SeedData) else set()
-    if seeded and not seeded == _nodes(order, AdoptSeed) == _nodes(order, StartOriginal):
+    if seeded and not seeded == _nodes(order, AdoptSeed) == _nodes(order, *STARTS):
         raise FleetRecoverError("invariant broken: some would be started on other data than the rest")
 
 
@@ -354,9 +385,9 @@ def _check_followers(before: Sequence[Step], after: Sequence[Step]) -> None:
     seeds = [step for step in before if isinstance(step, SeedData)]
     if seeds and len({step.seed.node_id for step in seeds} & seeds[0].voters) < quorum(len(seeds[0].voters)):
         raise FleetRecoverError("invariant broken: fewer than a quorum would be started")
-    for name in _nodes(after, SeedData, AdoptSeed, StartOriginal):
+    for name in _nodes(after, SeedData, AdoptSeed, *STARTS):
         does = [type(step) for step in after if step.node == name]
-        if name in _nodes(before, StartOriginal) or does != [SeedData, AdoptSeed, StartOriginal]:
+        if name in _nodes(before, *STARTS) or does[:-1] != [SeedData, AdoptSeed] or does[-1] not in STARTS:
             raise FleetRecoverError(f"invariant broken: {name} would follow with other data than the rest")
 
 

@@ -7,14 +7,14 @@ from dataclasses import dataclass
 from typing import Any
 
 from fleetrecover.commands.snapshots import RestoreState
-from fleetrecover.decide.membership import member_name, quorum
-from fleetrecover.decide.own import called, noun_for, own_container
+from fleetrecover.decide.membership import quorum
+from fleetrecover.decide.own import called, derived, noun_for, own_container
 from fleetrecover.decide.site import Site
 from fleetrecover.decide.situation import BUMP, Situation, is_of_another
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.membership import cluster_id, member_id
 from fleetrecover.facts import Container, Definition, NodeFacts, Restored
-from fleetrecover.runtime import MemberIdentity, runtime_of
+from fleetrecover.runtime import runtime_of
 
 
 @dataclass(kw_only=True)
@@ -57,13 +57,7 @@ class RestoredMembers(Site):
         own = own_container(self.survey, node)
         if own is not None:
             return self.sound(node, own), ()
-        model, hostname = self.model()
-
-        def who(old: str) -> MemberIdentity:
-            address = node.host.etcd_address or node.host.address
-            return MemberIdentity(member_name(self.situation.seats, node, old, hostname), address, node.hostname)
-
-        return self.rt(node).as_member(model, hostname, who)
+        return derived(self.survey, self.situation.seats, node, *self.model())
 
     def sound(self, node: NodeFacts, own: Container) -> Definition:
         """A container's definition. Raises Unsupported where it cannot be made again."""

@@ -450,8 +450,6 @@ class RestoreApplier(Applier):
                 return self.send(step)
             case s.TrialBoot():
                 return self.trial(step)
-            case s.StartNew():
-                return self.start_new(step)
             case _:
                 done: str | None = super().do(step)
                 return done
@@ -516,17 +514,9 @@ class RestoreApplier(Applier):
         status = self.read(step.node, ctl.status())
         return self.proof(self.reader(step.node), ctl, status, status.header.revision)
 
-    def start_new(self, step: s.StartNew) -> str:
-        """Start a container that was made from another one; it is not waited for."""
-        rt = self.rt(step.node)
-        rt.check_no_force(step.spec)
-        self.together(step)
-        if not self.is_ours(step, step.name):
-            self.launch(step, step.name, rt.autostarting(step.spec, step.restart_policy))
-        else:
-            self.act(step, rt.start(step.name))
-        self._ctl[step.node] = rt.ctl_of(step.spec, step.name)
-        return f"{step.name}: {step.reason}"
+    def start_new(self, step: s.StartNew) -> str | None:
+        """Start a container that was made from another one."""
+        return self.do(step)
 
 
 @dataclass

@@ -98,7 +98,7 @@ class EnsureImage(Step, OwnAffair):
 
 @frozen
 class CheckFiles(Step, OwnAffair):
-    """See that every file that the joiner's command names is on the node before it is added."""
+    """See that every file that the joiner's command names is on the node. `hint` is shown if one is missing."""
 
     words: ClassVar[str] = "check the files that etcd needs"
     tasks: ClassVar[tuple[str, ...]] = (
@@ -108,6 +108,7 @@ class CheckFiles(Step, OwnAffair):
     patience: ClassVar[float] = limits.PEEK
 
     files: tuple[str, ...]
+    hint: str = ""
 
     def explain(self, rt: Runtime) -> Explained:
         return Explained(

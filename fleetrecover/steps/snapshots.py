@@ -134,15 +134,19 @@ class AdoptRestored(Deeds):
 
 @frozen
 class StartNew(Step):
-    """Start a container that was made from another node's, or without the force flag. It does not wait."""
+    """Start a container that was made from another node's, or without the force flag. `waits_for` is as in StartOriginal."""
 
-    words: ClassVar[str] = "start with the restored data"
+    words: ClassVar[str] = "create and start etcd"
 
     spec: Definition
     name: str
     restart_policy: str
     reason: str
     replacements: tuple[str, ...] = ()
+    waits_for: str = "nothing"
+
+    def longest_wait(self) -> float:
+        return limits.HEALTHY if self.waits_for == "health" else 0.0
 
     def explain(self, rt: Runtime) -> Explained:
         changed = [line for text in self.replacements for line in text.splitlines()]

@@ -28,6 +28,7 @@ from fleetrecover.docker.rewrite import has_force
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.etcd.bbolt import Alarm
+from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import Entries, HardState
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import (
@@ -53,6 +54,7 @@ from fleetrecover.steps import (
     ProveSeed,
     SeedData,
     Stage,
+    StartNew,
     StartOriginal,
     Step,
     stage,
@@ -60,7 +62,7 @@ from fleetrecover.steps import (
 from fleetrecover.steps.words import limit_of, name_of
 from tests.decide import test_plan
 from tests.decide.surveys import status
-from tests.fakes.nodes import FakeFleet, make_container, make_log, voters_only
+from tests.fakes.nodes import FakeFleet, address, make_container, make_log, voters_only
 
 ALL = Wish(method=RESEED)
 
@@ -158,7 +160,7 @@ REFUSED: dict[str, tuple[str | None, Callable[[Survey], Survey]]] = {
     "version-untried": (None, lambda s: of_version(s, "3.8.0")),
     "stores-differ": ("n1", lambda s: of_version(disagreeing(s), "3.6.14")),
     "no-snap": ("n1", lambda s: of_version(log(s, "n1", by_record=True), "3.7.1")),
-    "no-definition": ("n3", lambda s: changed(s, "n3", containers=())),
+    "no-definition": ("n1", lambda s: changed(s, "n1", containers=())),
     "force-flag": ("n3", lambda s: container(s, "n3", forced=True)),
     "opaque": ("n3", lambda s: container(s, "n3", spec=None, spec_problem="--gpus")),
     "wrong-address": ("n3", lambda s: container(s, "n3", config=make_container(8, 3).config)),
@@ -466,9 +468,24 @@ def test_what_is_spread_to_all_is_told_before() -> None:
     assert "NOSPACE" in notes[1]
 
 
+def test_a_host_without_a_container_gets_one_built_from_the_survivors() -> None:
+    survey = changed(fleet(3, 2), "n3", containers=())
+    plan = make_plan(survey, diagnose(survey, Wish()), Wish(), run="r1", started="")
+    assert plan.method is not None and (plan.method.name, plan.joins) == ("reseed", ())
+    [new] = [step for step in plan.steps if isinstance(step, StartNew)]
+    config = EtcdConfig.of(new.spec)
+    assert (new.node, new.name, new.restart_policy) == ("n3", "etcd", "always")
+    assert (config.name, config.advertise_peer_urls) == ("etcd-n3", (f"https://{address(3)}:2380",))
+    assert (config.given["initial-cluster-state"], len(config.initial_cluster)) == ("existing", 3)
+    assert [part.name for part in plan.stages][:3] == ["fence", "prepare", "keep"], "checked before any data moves"
+
+
 def test_the_plan_refuses_with_the_reasons_and_says_what_to_type() -> None:
     survey = changed(fleet(3, 2), "n3", containers=())
-    with pytest.raises(Refused, match="n3 has no etcd container of its own") as caught:
+    survey = changed(survey, "n3", data=replace(survey.node("n3").data, path="/srv/etcd", real="/srv/etcd"))
+    with pytest.raises(
+        Refused, match=r"n3 has no etcd container of its own, and .* data directory /srv/etcd"
+    ) as caught:
         make_plan(survey, diagnose(survey, ALL), ALL, run="r1", started="")
     assert "--method reset" in (caught.value.hint or "")
     plan = make_plan(survey, diagnose(survey, Wish()), Wish(), run="r1", started="")

@@ -61,6 +61,16 @@ def test_a_quorum_that_starts_first_comes_to_the_same_end(nodes: int, wiped: int
     assert interrupted_everywhere(fleet, replace(wish, writable_first=True)) > 0
 
 
+@pytest.mark.parametrize("first", [False, True])
+@pytest.mark.parametrize(("wiped", "bare"), [(2, ("n2", "n3")), (2, ("n3",)), (0, ("n2", "n3")), (1, ("n2",))])
+def test_hosts_without_a_container_come_to_the_same_end(wiped: int, bare: tuple[str, ...], first: bool) -> None:
+    fleet, wish = broken(3, wiped, 0, "3.4.23")
+    fleet.writable_first = first
+    for name in bare:
+        fleet.node(name).container = None
+    assert interrupted_everywhere(fleet, replace(wish, writable_first=first)) > 0
+
+
 def test_a_quorum_starts_first_and_the_others_follow_as_who_they_were() -> None:
     fleet, wish = broken(5, 3, 0, "3.4.23")
     fleet.writable_first = True

@@ -28,12 +28,12 @@ def test_a_node_that_was_brought_in_survives_the_next_time(fleet: Fleet) -> None
     lab, tool = fleet(3, "3.5.30")
     keys = lab.client().fill("/before/", 200)
     lose(lab, "etcd2", "etcd3")
-    assert tool.recover(lab.name).document["survivor"]["name"] == "etcd1"
+    assert tool.recover(lab.name, "--method", "reset").document["survivor"]["name"] == "etcd1"
     keys |= lab.client().fill("/between/", 200)
     made = lab.shell("etcd2", "docker inspect -f '{{.Id}} {{.HostConfig.RestartPolicy.Name}}' etcd").split()
     assert made[1] == "always"
     lose(lab, "etcd1", "etcd3")
-    again = tool.recover(lab.name).document
+    again = tool.recover(lab.name, "--method", "reset").document
     assert again["survivor"]["name"] == "etcd2"
     client = lab.client()
     assert all(client.verify(keys, name).whole for name in HOSTS)

@@ -100,7 +100,7 @@ def test_mount_point_symbolic_link_and_another_user(fleet: Fleet) -> None:
         lab.shell("etcd2", "docker stop etcd; rm -f /opt/etcd-data/member/wal/*")
         lab.shell("etcd1", "docker stop etcd")
         before = tree_hash(lab, "etcd1", MEMBER), tree_hash(lab, "etcd2", MEMBER)
-        done = tool.recover(lab.name).document
+        done = tool.recover(lab.name, "--method", "reset").document
         assert done["survivor"]["name"] == "etcd1"
         everything_is_there(lab, tool, written)
         run = done["run"]
@@ -125,7 +125,7 @@ def test_no_space_for_a_copy(fleet: Fleet) -> None:
     lab.shell("etcd1", "docker stop etcd")
     before = tree_hash(lab, "etcd1", MEMBER)
     leave_free(lab, "etcd1", 90)
-    refused = tool.run("recover", "--yes", lab.name)
+    refused = tool.run("recover", "--yes", lab.name, "--method", "reset")
     assert refused.code == 20, refused.err
     assert "MB are free there" in refused.err
     assert "--work-dir DIR" in refused.err
@@ -160,7 +160,7 @@ def test_a_copy_that_takes_no_space(fleet: Fleet) -> None:
         before = tree_hash(lab, "etcd1", MEMBER)
         free = int(lab.shell("etcd1", "sync; df -Pk /var/lib/etcd | awk 'END { print $4 }'"))
         lab.shell("etcd1", f"fallocate -l {free - 150 * 1024}k /var/lib/etcd/fill; sync")
-        done = tool.recover(lab.name).document
+        done = tool.recover(lab.name, "--method", "reset").document
         assert "ProbeReflink" in [step["step"] for step in done["steps"]]
         everything_is_there(lab, tool, written)
         assert tree_hash(lab, "etcd1", f"{ROOTS['etcd1']}/{done['run']}/original/member") == before
@@ -172,7 +172,7 @@ def test_data_that_is_not_all_in_one_place(fleet: Fleet) -> None:
     lose_two(lab)
     lab.shell("etcd1", f"docker stop etcd; mv {MEMBER}/wal /opt/fast-wal; ln -s /opt/fast-wal {MEMBER}/wal")
     before = lab.shell("etcd1", "find /var/lib/etcd* /opt/fast-wal; docker ps -a --format '{{.Names}} {{.ID}}'")
-    ran = tool.run("recover", "--yes", lab.name)
+    ran = tool.run("recover", "--yes", lab.name, "--method", "reset")
     assert ran.code == 20, ran.err
     assert "member/wal is a symbolic link" in ran.err
     assert lab.shell("etcd1", "find /var/lib/etcd* /opt/fast-wal; docker ps -a --format '{{.Names}} {{.ID}}'") == before
@@ -180,7 +180,7 @@ def test_data_that_is_not_all_in_one_place(fleet: Fleet) -> None:
         "etcd1",
         f"rm {MEMBER}/wal; mv /opt/fast-wal {MEMBER}/wal; mkdir {MEMBER}/x; mount --bind {MEMBER}/wal {MEMBER}/wal",
     )
-    ran = tool.run("recover", "--yes", lab.name)
+    ran = tool.run("recover", "--yes", lab.name, "--method", "reset")
     lab.shell("etcd1", f"umount {MEMBER}/wal")
     assert ran.code == 20, ran.err
     assert "member/wal is a mount point" in ran.err

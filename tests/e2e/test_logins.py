@@ -76,7 +76,7 @@ def test_of_the_docker_group(fleet: Fleet, tmp_path: Path) -> None:
     written = lose_two(lab)
     lab.kill_etcd("etcd1")
     assert docker.run("diagnose", "--json").document["nodes"][0]["root_through"] == "docker"
-    assert docker.recover(lab.name).document["outcome"] == "recovered"
+    assert docker.recover(lab.name, "--method", "reset").document["outcome"] == "recovered"
     everything_is_there(lab, docker, written)
     nothing_of_ours_is_left(lab)
 
@@ -138,7 +138,7 @@ def test_all_of_it(fleet: Fleet, tmp_path: Path, lines: tuple[str, ...]) -> None
     in_the_docker_group(lab, "nosudo")
     ops = logged_in_as(tool, tmp_path, *lines)
     written = lose_two(lab)
-    assert ops.recover(lab.name).document["outcome"] == "recovered"
+    assert ops.recover(lab.name, "--method", "reset").document["outcome"] == "recovered"
     everything_is_there(lab, ops, written)
     undone = ops.run("undo", "--last", "--yes", lab.name)
     assert undone.code == 0, undone.err

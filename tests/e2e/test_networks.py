@@ -156,7 +156,7 @@ def test_slow_lossy_one_session_and_a_slow_sudo(fleet: Fleet, tmp_path: Path) ->
         stack.enter_context(sudo_that_takes(lab, "etcd3", 0.2))
         by_name = {host.name: proxy for host, proxy in zip(lab.hosts, proxies, strict=True)}
         slow = replace(tool, inventory=inventory(lab, tmp_path, {"user": "ops", "sudo": True}, by_name))
-        done = slow.recover(lab.name).document
+        done = slow.recover(lab.name, "--method", "reset").document
         assert done["outcome"] == "recovered"
         assert all(proxy.dropped for proxy in proxies), [proxy.dropped for proxy in proxies]
     for host in lab.hosts:

@@ -101,7 +101,7 @@ def test_old_servers_are_recovered_whole(
         assert refused.code == 12
         assert 'client = "openssh"' in refused.out + refused.err
         old = Tool(inventory(lab, tmp_path, known, f'client = "{client}"'), tool.state)
-    done = old.recover(lab.name).document
+    done = old.recover(lab.name, "--method", "reset").document
     assert done["outcome"] == "recovered"
     assert done["hash_equal"] is True
     for host in lab.hosts:

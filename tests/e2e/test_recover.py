@@ -193,13 +193,13 @@ def test_two_of_three_disks_readable_the_better_log_is_chosen(fleet: Fleet, vers
     """Two logs of three are proof: not one acknowledged write is missing, though the other log lacks 300 of them."""
     lab, tool = fleet(3, version)
     acknowledged = lag_and_kill(lab)
-    lab.remove_etcd("etcd2")  # it cannot simply be started, so it takes a reset
+    lab.remove_etcd("etcd2")  # it cannot simply be started, so one survivor is chosen
     judged = tool.run("diagnose", "--json")
     assert judged.code == 11, judged.err
     assert judged.document["survivor"]["name"] == "etcd1"
     assert judged.document["survivor"]["proof"] == "provably-complete"
     before = tree_hash(lab, "etcd1", "/var/lib/etcd/member")
-    done = tool.recover(lab.name).document
+    done = tool.recover(lab.name, "--method", "reset").document
     assert done["survivor"]["name"] == "etcd1"
     assert_whole(lab, tool, acknowledged)
     kept = f"/var/lib/etcd.fleetrecover/{done['run']}/original/member"
@@ -262,7 +262,7 @@ def test_a_replaced_host_gets_image_and_command_from_the_survivor(fleet: Fleet) 
     lab, tool = fleet(3)
     acknowledged, leader, (bare, _) = lose_disks(lab)
     lab.shell(bare, "docker rm -f etcd; docker rmi -f $(docker images -q) || true; rm -rf /var/lib/etcd")
-    done = tool.recover(lab.name).document
+    done = tool.recover(lab.name, "--method", "reset").document
     assert done["survivor"]["name"] == leader
     brought = [step for step in done["steps"] if (step["step"], step["node"]) == ("EnsureImage", bare)]
     assert "from " + leader in brought[0]["detail"]

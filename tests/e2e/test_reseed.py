@@ -112,18 +112,23 @@ def test_one_that_remains_alone_starts_on_what_was_booted(fleet: Fleet) -> None:
     assert_whole(lab, tool, acknowledged)
 
 
-@pytest.mark.slow
-def test_a_host_without_a_definition_is_refused_and_reset_instead(fleet: Fleet) -> None:
-    lab, tool = fleet(3, "3.4.23")
-    acknowledged, _, others = lose_most(lab)
-    lab.shell(others[0], "docker rm -f etcd")
-    refused = tool.run("recover", "--yes", lab.name, "--method", "reseed")
-    assert refused.code == 20, refused.err
-    assert f"{others[0]} has no etcd container of its own" in refused.err
-    assert "--method reset" in refused.err
-    done = tool.recover(lab.name).document
-    assert done["method"] == "reset"
+def test_hosts_whose_containers_were_removed_are_reseeded(fleet: Fleet) -> None:
+    """The runbook's `docker rm -f etcd` on one host, a replaced machine for the other. A reset would leave stale learners."""
+    lab, tool = fleet(3, "3.5.16")
+    ids = ids_of(tool)
+    acknowledged, _, (removed, replaced) = lose_most(lab)
+    lab.remove_etcd(removed)
+    lab.shell(replaced, "docker rm -f etcd; docker rmi -f $(docker images -q) || true; rm -rf /var/lib/etcd")
+    was = {host.name: picture(lab, host.name) for host in lab.hosts}
+    recovered = tool.recover(lab.name)
+    done = recovered.document
+    assert (recovered.code, done["outcome"], done["method"]) == (0, "recovered", "reseed")
+    assert {step["node"] for step in done["steps"] if step["step"] == "StartNew"} == {removed, replaced}
     assert_whole(lab, tool, acknowledged)
+    assert ids_of(tool) == ids
+    undone = tool.run("undo", done["run"], "--yes", lab.name)
+    assert undone.code == 0, undone.err
+    assert {host.name: picture(lab, host.name) for host in lab.hosts} == was
 
 
 @pytest.mark.slow

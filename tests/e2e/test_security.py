@@ -111,9 +111,9 @@ def test_hostile_nodes_and_planted_secrets(fleet: Fleet, tmp_path: Path) -> None
         return said[-1][1]
 
     assert run("diagnose", "--json").code == 11
-    assert run("plan", "-v", "-o", str(plan)).code == 0
+    assert run("plan", "--method", "reset", "-v", "-o", str(plan)).code == 0
     assert run("snapshot", "list").code == 0
-    assert run("recover", "-v", "--json", "--yes", lab.name).code == 0, said[-1][1].err
+    assert run("recover", "-v", "--json", "--yes", lab.name, "--method", "reset").code == 0, said[-1][1].err
     done = said[-1][1].document
     assert run("runs").code == 0
     assert run("report", done["run"], "--html", str(html)).code == 0

@@ -50,7 +50,7 @@ def test_undo_after_a_whole_recovery(fleet: Fleet) -> None:
     rolling(lab)
     before = {name: picture(lab, name) for name in HOSTS}
     since = lab.shell(SURVIVOR, STARTED)
-    ran = tool.recover(lab.name)
+    ran = tool.recover(lab.name, "--method", "reset")
     steps = [(step["step"], step["detail"]) for step in ran.document["steps"]]
     assert ("StopNeighbours", ROLLING) in steps
     assert ("StartNeighbours", f"{ROLLING} run") in steps
@@ -67,14 +67,14 @@ def test_undo_after_a_whole_recovery(fleet: Fleet) -> None:
     again = tool.run("undo", run, "--yes", lab.name, "--json")
     assert (again.code, again.document["outcome"]) == (0, "nothing")
     # and from there it can be recovered anew
-    assert tool.recover(lab.name).document["outcome"] == "recovered"
+    assert tool.recover(lab.name, "--method", "reset").document["outcome"] == "recovered"
 
 
 def test_undo_starts_what_ran_and_says_who_is_away(fleet: Fleet) -> None:
     """An unreachable node is said, the rest is done; the same command finishes it."""
     lab, tool = fleet(3, "3.4.23")
     break_cluster(lab)
-    tool.recover(lab.name)
+    tool.recover(lab.name, "--method", "reset")
     run = run_of(lab)
     lab.cut("etcd3")
     first = tool.run("undo", run, "--yes", lab.name)
@@ -93,7 +93,7 @@ def test_clean_wants_a_whole_cluster_and_frees_space(fleet: Fleet) -> None:
     """Refused while a member is away; then the run's directory is gone and the cluster as good as before."""
     lab, tool = fleet(3, "3.4.23")
     break_cluster(lab)
-    tool.recover(lab.name)
+    tool.recover(lab.name, "--method", "reset")
     run = run_of(lab)
     lab.shell("etcd2", "docker stop etcd")
     refused = tool.run("clean", run, "--yes", lab.name)
@@ -113,12 +113,12 @@ def test_two_operators_and_a_holder_that_slept(fleet: Fleet, tmp_path: Path) -> 
     """The second gets 23 and is told who; a stopped holder is taken over from, and writes nothing when it wakes."""
     lab, tool = fleet(3, "3.4.23")
     break_cluster(lab)
-    first = tool.start("recover", "--yes", lab.name, "--json")
+    first = tool.start("recover", "--yes", lab.name, "--method", "reset", "--json")
     hold = lab.host(SURVIVOR).path("/var/lib/etcd.fleetrecover/hold/holder.json")
     token = hold.with_name("token")
     until(token.exists)
     other = Tool(lab.inventory, tmp_path / "other")
-    second = other.run("recover", "--yes", lab.name)
+    second = other.run("recover", "--yes", lab.name, "--method", "reset")
     assert second.code == 23, second.err
     assert f"process {first.pid}" in second.err
     assert "since" in second.err
@@ -126,7 +126,7 @@ def test_two_operators_and_a_holder_that_slept(fleet: Fleet, tmp_path: Path) -> 
     # as seen from another bastion: nothing is known of the process, only that its counter stands still
     document = json.loads(hold.read_text())
     hold.write_text(json.dumps(document | {"host": "elsewhere 0"}))
-    third = other.run("recover", "--yes", lab.name, "--json")
+    third = other.run("recover", "--yes", lab.name, "--method", "reset", "--json")
     assert third.code == 0, third.err
     before = {name: picture(lab, name)[0] for name in HOSTS}
     first.send_signal(signal.SIGCONT)
@@ -140,11 +140,11 @@ def test_a_killed_holder_does_not_block(fleet: Fleet) -> None:
     """Its process is gone on this machine, so nobody waits for its counter."""
     lab, tool = fleet(3, "3.4.23")
     break_cluster(lab)
-    first = tool.start("recover", "--yes", lab.name, "--json")
+    first = tool.start("recover", "--yes", lab.name, "--method", "reset", "--json")
     until(lambda: lab.host(SURVIVOR).path("/var/lib/etcd.fleetrecover/hold/token").exists())
     os.kill(first.pid, signal.SIGKILL)
     first.communicate()
-    assert tool.recover(lab.name).document["outcome"] == "recovered"
+    assert tool.recover(lab.name, "--method", "reset").document["outcome"] == "recovered"
 
 
 def until(true: object, seconds: float = 60) -> None:

@@ -361,6 +361,9 @@ class FakeFleet:
                 yield lambda: self._change(node, step.container_id, name=step.name)
                 yield lambda: self._change(node, step.container_id, restart_policy=step.restart_policy)
                 yield lambda: self._start(node, step.container_id)
+            case s.StartNew():
+                yield lambda: self._create(node, step)
+                yield lambda: self._start(node, f"new{node.number}")
             case s.AwaitQuorum() | s.EnsureImage() | s.CheckFiles():
                 pass
             case s.RemoveMember():
@@ -420,6 +423,15 @@ class FakeFleet:
             spec = replace(container_spec(step.spec), auto_remove=False)
             twin = replace(node.container, id=f"twin{node.number}", name=step.keep_as, labels=labels, spec=spec)
             node.others.append(replace(twin, state="exited", restart_policy="no"))
+
+    def _create(self, node: Node, step: s.StartNew) -> None:
+        """A container from the step's definition, unless an interrupted attempt has created it."""
+        if all(c.id != f"new{node.number}" for c in node.others):
+            assert all(c.name != step.name for c in node.containers), "the name is taken"
+            spec = container_spec(step.spec)
+            made = replace(make_container(node.number, len(self.nodes), version=self.version), id=f"new{node.number}")
+            made = replace(made, name=step.name, labels=dict(spec.labels), spec=spec, config=EtcdConfig.of(spec))
+            node.others.append(replace(made, state="created", restart_policy=step.restart_policy))
 
     def _unit_is_held(self, node: Node) -> None:
         assert node.unit is not None and node.unit.held_by, "it would start again at once"

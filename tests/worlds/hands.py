@@ -143,6 +143,10 @@ def effects(world: World, host: Host, step: s.Step) -> Iterator[Effect]:
         case s.StartRebuilt():
             yield partial(_rebuild, world, host, step)
             yield partial(_wait, world, (host.name,))
+        case s.StartNew():
+            yield partial(_rebuild, world, host, step)
+            if step.waits_for == "health":
+                yield partial(_wait, world, (host.name,))
         case s.AwaitQuorum():
             yield partial(_wait, world, step.nodes)
         case s.RemoveMember():
@@ -409,7 +413,7 @@ def _wait(world: World, names: Sequence[str]) -> None:
     raise CommandFailed(names[0], "it did not answer a linearizable read within 90 s", exit_code=1)
 
 
-def _rebuild(world: World, host: Host, step: s.StartRebuilt) -> None:
+def _rebuild(world: World, host: Host, step: s.StartRebuilt | s.StartNew) -> None:
     labels = {RUN_LABEL: step.paths.run, ROLE_LABEL: Role.MEMBER.value}
     there = host.named(step.name)
     if there is None or there.made_by != step.paths.run:
