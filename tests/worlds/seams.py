@@ -28,7 +28,7 @@ from fleetrecover.decide.partings import last_written_term
 from fleetrecover.decide.plan import Plan
 from fleetrecover.decide.survivor import Choice
 from fleetrecover.decide.verdict import Hashes, Judgement
-from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, Wish
+from fleetrecover.decide.words import Diagnosis, Remedy, Wish
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import RESEED, NodeFacts, Proof, Survey
 from fleetrecover.outcome import Report
@@ -237,12 +237,8 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
 @contextmanager
 def exchanged() -> Iterator[None]:
     """While this lasts the product acts on worlds."""
-    before = {
-        (module, name): getattr(module, name)
-        for module, table in _EXCHANGED.items()
-        for name in table
-        if hasattr(module, name)
-    }
+    # a name that has moved raises AttributeError here; skipped, it would let the product reach for real hosts
+    before = {(module, name): getattr(module, name) for module, table in _EXCHANGED.items() for name in table}
     for module, name in before:
         setattr(module, name, _EXCHANGED[module][name])
     try:
@@ -255,9 +251,24 @@ def exchanged() -> Iterator[None]:
 # --- commands ---------------------------------------------------------------------------------------------------------
 
 
+_RECORDERS: list[list[Answer]] = []
+
+
+@contextmanager
+def recorded() -> Iterator[list[Answer]]:
+    """Collect the answer to every command that is typed inside the block."""
+    _RECORDERS.append([])
+    try:
+        yield _RECORDERS[-1]
+    finally:
+        _RECORDERS.pop()
+
+
 def type_in(world: World, command: Command) -> Answer:
     """Give a command to the product. Only within `exchanged`."""
     answer = Answer(command, 0)
+    for answers in _RECORDERS:
+        answers.append(answer)
     try:
         _DOERS[command.verb](world, command, answer)
     except FleetRecoverError as error:
@@ -325,21 +336,11 @@ def _recover(world: World, command: Command, answer: Answer) -> None:
 
 
 def _verify(world: World, command: Command, answer: Answer) -> None:
-    concluded = getattr(fleetrecover.recover, "concluded", None)
-    if concluded is not None:
-        survey, wish = fleetrecover.recover.survey_for(world.fleet, world, Wish(), _no_sleep)  # type: ignore[arg-type]
-        told = concluded(survey, diagnose(survey, wish), world, wish)
-        answer.judgement, answer.verdict, answer.code = told.judgement, told.verdict.value, told.exit_code
-        answer.message = told.diagnosis.why
-        answer.hints.append((told.next, None, "next"))
-        return
-    survey, judgement = fleetrecover.verify.verify(world.fleet, world)  # type: ignore[arg-type]
-    verdict = diagnose(survey, Wish()).verdict
-    if not judgement.ok and verdict is Verdict.HEALTHY:
-        verdict = Verdict.DEGRADED
-    answer.judgement, answer.verdict = judgement, verdict.value
-    answer.code = 0 if judgement.ok else verdict.exit_code
-    answer.message = "; ".join(f"{check.name}: {check.detail}" for check in judgement.checks if not check.ok)
+    survey, wish = fleetrecover.recover.survey_for(world.fleet, world, Wish(), _no_sleep)
+    told = fleetrecover.recover.concluded(survey, diagnose(survey, wish), world, wish)
+    answer.judgement, answer.verdict, answer.code = told.judgement, told.verdict.value, told.exit_code
+    answer.message = told.diagnosis.why
+    answer.hints.append((told.next, None, "next"))
 
 
 def _undo(world: World, command: Command, answer: Answer) -> None:
