@@ -115,7 +115,8 @@ class Hosts:
 
     def client(self, timeout: float = 10.0) -> Client:
         """An etcd client on this machine, past SSH and Docker."""
-        api = {(3, 2): "/v3alpha", (3, 3): "/v3beta"}.get(rke.version_tuple(self.version)[:2], "/v3")
+        version = rke.version_tuple(self.version)
+        api = "/v3alpha" if version < (3, 3) else "/v3beta" if version < (3, 4) else "/v3"
         members = {spec.name: spec.address for spec in self._state.hosts}
         return Client(members, self.tls, api, timeout)
 

@@ -1,0 +1,82 @@
+"""The etcd of RKE1's years on real hosts: 3.2 has no `hashkv` and no learners, and 3.4.3 cannot promote the first learner."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from benchmarks.fault_matrix import picture
+from fleetrecover.lab import conda, packages
+from tests.e2e.conftest import Fleet
+from tests.e2e.snapshots import saved
+from tests.e2e.test_recover import assert_whole, lose_most
+from tests.e2e.tool import original_containers
+
+pytestmark = pytest.mark.lab
+
+SLOW = (("3.2.21", "reset"), ("3.3.10", "reseed"), ("3.4.3", "reset"))
+
+
+@pytest.mark.parametrize(
+    ("version", "method"), [("3.2.21", "reseed"), *(pytest.param(*each, marks=pytest.mark.slow) for each in SLOW)]
+)
+def test_two_disks_lost_under_load_then_undo(fleet: Fleet, version: str, method: str) -> None:
+    lab, tool = fleet(3, version)
+    before = original_containers(lab)
+    acknowledged, leader, _ = lose_most(lab)
+    was = {host.name: picture(lab, host.name) for host in lab.hosts}
+    done = tool.recover(lab.name, "--method", method).document
+    assert (done["outcome"], done["survivor"]["name"]) == ("recovered", leader)
+    assert "Promote" not in {step["step"] for step in done["steps"]}
+    assert_whole(lab, tool, acknowledged)
+    assert original_containers(lab) == before
+    undone = tool.run("undo", done["run"], "--yes", lab.name)
+    assert undone.code == 0, undone.err
+    assert {host.name: picture(lab, host.name) for host in lab.hosts} == was
+
+
+@pytest.mark.slow
+def test_repair_and_restore_on_3_2(fleet: Fleet) -> None:
+    lab, tool = fleet(3, "3.2.21")
+    keys = lab.client().fill("/before/", 1200)
+    lab.shell("etcd3", "docker stop etcd && rm -rf /var/lib/etcd/member")
+    assert tool.recover(lab.name).document["outcome"] == "recovered"
+    assert_whole(lab, tool, keys)
+    saved(tool, "before")
+    assert lab.etcdctl("etcd1", "del", "/before/", "--prefix").returncode == 0
+    restored = tool.run("snapshot", "restore", "before", "--replace-living", "--yes", lab.name)
+    assert restored.code == 0, restored.err
+    assert_whole(lab, tool, keys)
+
+
+@pytest.mark.slow
+def test_3_1_is_refused_with_nothing_changed(fleet: Fleet, tmp_path: Path) -> None:
+    conda.install(["etcd==3.1.16"], tmp_path / "etcd")
+    lab, tool = fleet(3, packages.adopt(tmp_path / "etcd/bin"))
+    for name in ("etcd2", "etcd3"):
+        lab.shell(name, "docker stop etcd && rm -rf /var/lib/etcd/member")
+    started = lab.shell("etcd1", "docker inspect -f '{{.State.Status}} {{.State.StartedAt}}' etcd")
+    refused = tool.run("recover", "--yes", lab.name)
+    assert refused.code == 20, refused.err
+    assert "supports etcd 3.2 to 3.7" in " ".join(refused.err.split())
+    assert lab.shell("etcd1", "docker inspect -f '{{.State.Status}} {{.State.StartedAt}}' etcd") == started
+
+
+@pytest.mark.slow
+def test_members_that_crash_at_each_start_end_the_wait_with_their_fatal_line(fleet: Fleet) -> None:
+    lab, tool = fleet(3, "3.2.21")
+    keys = "/etc/kubernetes/ssl/kube-etcd-*-key.pem"
+    for host in lab.hosts:
+        lab.shell(
+            host.name, f'docker stop etcd && for key in {keys}; do cp -p "$key" "$key.good"; echo x >"$key"; done'
+        )
+    try:
+        ran = tool.run("recover", "--yes", lab.name)
+    finally:
+        for host in lab.hosts:
+            lab.shell(host.name, f'for key in {keys}; do mv "$key.good" "$key"; done')
+    said = " ".join(ran.err.split())
+    assert ran.code == 21, ran.err
+    assert "too few of etcd1, etcd2, etcd3 stay up" in said
+    assert "C | etcdmain: tls:" in said
