@@ -116,6 +116,8 @@ MEMBER_CHANGE = 10
 """For one `member add`, `remove`, `update` or `promote`."""
 HASH = 120
 """For `hashkv`, which reads the whole database."""
+HASH_KEYS = 900.0
+"""For the whole command, which on etcd 3.2 reads every key in pages: about 20 MB a second. Each page has HASH."""
 COUNT = 60
 """For how many keys there are, which etcd counts one by one."""
 ETCDCTL_MORE = 10.0

@@ -178,13 +178,16 @@ class Applier(Membership):
         def describe() -> str:
             return "what each member says:\n" + "\n".join(self.says(node) for node in step.nodes)
 
-        def check() -> None:
+        def has_quorum() -> bool:
+            if serves():
+                return True
             if len(watched) - sum(failed() for failed in watched) < quorum(len(watched)):
                 raise WaitTimeout(step.node, f"too few of {', '.join(step.nodes)} stay up for a quorum; {describe()}")
+            return False
 
         try:
             self.wait(
-                lambda: serves() or check(),
+                has_quorum,
                 what=f"a leader among {', '.join(step.nodes)}",
                 timeout=limits.HEALTHY,
                 host=step.node,

@@ -246,7 +246,8 @@ class Etcdctl:
             """  *) printf '%s\\n' "$said" >&2; exit "$code" ;;\nesac\n"""
         )
         fallback = self.hash_keys(revision)
-        return replace(fallback, command=replace(asked, script=script + fallback.command.script))
+        command = replace(fallback.command, script=script + fallback.command.script, shown=asked.display)
+        return replace(fallback, command=command)
 
     def hash_keys(self, revision: int, page: int = KEYS_PER_PAGE) -> Probe[answers.HashKV]:
         """A hash of the keys that exist at a revision (0: the present one), computed on the node, `page` keys at a time.
@@ -256,7 +257,7 @@ class Etcdctl:
         get = self.words(["get", "--from-key", "--consistency=s"], timeout=limits.HASH)
         script = f'get() {{ {join(get)} "$@"; }}\nrev={revision} limit={page}\n{_HASH_KEYS}'
         shown = f"{join(get)} --rev={revision} --limit={page} KEY | sha256sum  # for each page\n"
-        command = Command("hashkv", script, timeout=limits.HASH + limits.ETCDCTL_MORE, shown=shown)
+        command = Command("hashkv", script, timeout=limits.HASH_KEYS, shown=shown)
         return Probe(command, lambda r: answers.parse_endpoint_hashkv(r.text)[0])
 
     def key_count(self) -> Probe[int]:
