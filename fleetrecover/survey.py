@@ -50,7 +50,7 @@ from fleetrecover.journal import now
 from fleetrecover.model import Fleet, Host, Result, Telling, Transport
 from fleetrecover.reading import Memory, Reader, database_head, read_remote_db, stamped
 from fleetrecover.remote import look_at
-from fleetrecover.runtime import Listed, runtime_of, starters, wanted_name
+from fleetrecover.runtime import Listed, across_hosts, runtime_of, starters, wanted_name
 
 __all__ = ["Memory", "Reader", "read_remote_db", "read_remote_log", "take_survey", "when_it_serves"]
 
@@ -192,7 +192,7 @@ def _look(fleet: Fleet, transport: Transport, logs: bool, memory: Memory) -> Sur
         return _first_look(fleet, readers[host.name], memory, logs=logs)
 
     first = look_at(fleet.hosts, begin)
-    looked = {name: node for name, node in first.items() if isinstance(node, NodeFacts)}
+    looked = _without_other_clusters(fleet, [node for node in first.values() if isinstance(node, NodeFacts)])
     default = next(
         (places for node in looked.values() if (places := _places(fleet, node)) is not None), (DEFAULT_DATA, "")
     )
@@ -223,6 +223,13 @@ def _look(fleet: Fleet, transport: Transport, logs: bool, memory: Memory) -> Sur
         )
     nodes = [_row(host, second.get(host.name, first[host.name]), looked.get(host.name)) for host in fleet.hosts]
     return as_called_here(Survey(fleet=fleet, nodes=tuple(nodes), taken_at=now()))
+
+
+def _without_other_clusters(fleet: Fleet, nodes: Sequence[NodeFacts]) -> dict[str, NodeFacts]:
+    """The nodes by name, each with only the etcd instances that can belong to this cluster."""
+    wanted = {node.name: wanted_name(fleet, node.host) for node in nodes}
+    kept = across_hosts({node.name: node.containers for node in nodes}, wanted)
+    return {node.name: replace(node, containers=kept[node.name]) for node in nodes}
 
 
 def read_again(

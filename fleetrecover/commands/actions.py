@@ -502,6 +502,8 @@ def take_hold(paths: RunPaths, holder: Mapping[str, object], token: str) -> Acti
         [
             "umask 077",
             f"[ ! -L {quote(paths.keep_root)} ] || exit {NOT_OURS}",
+            # on a replaced disk this also creates the data directory's parents, which etcd's user must pass through
+            f"(umask 022; mkdir -p {quote(posixpath.dirname(paths.keep_root))})",
             f"mkdir -p {quote(paths.keep_root)}",
             f'[ "$(stat -c %u {quote(paths.keep_root)})" = "$(id -u)" ] || exit {NOT_OURS}',
             f"if ! said=$(LC_ALL=C mkdir {hold} 2>&1); then",

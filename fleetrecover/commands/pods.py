@@ -47,6 +47,20 @@ _IS_CRIO = (
     " || { ! command -v ctr && command -v crio; } >/dev/null"
 )
 """The kubelet's settings name its engine; where they do not, the programs tell."""
+_MEMBER = (
+    'pod_names() { sed -n "s/^  name: *[^a-z0-9]*\\([a-z0-9.-]*\\).*/\\1/p" "$@" 2>/dev/null || true; }; '
+    'label() { echo "$2" | sed -n "s/.*io.kubernetes.pod.$1\\": *\\"\\([^\\"]*\\).*/\\1/p" | head -n 1; }; '
+    'member() { others=; if pod_names "$m"/* "$m.fleetrecover"/* | grep -qx etcd; then others=$(pod_names "$m"/*); fi; '
+    'while read -r one; do said=$("$@" "$one" 2>/dev/null) || said=; '
+    'case $(label uid "$said") in *-*) continue ;; esac; pod=$(label name "$said"); '
+    'for other in $others; do case $pod in "$other"-*) [ "$other" = etcd ] || continue 2 ;; esac; done; '
+    'echo "$one"; done; }'
+)
+"""`member COMMAND…` filters container ids, one a line; COMMAND prints a container as JSON.
+
+Other pods in kube-system have a container called etcd, too. It drops those of workloads (their pod's UID has dashes, a static
+pod's has none), and those of other manifests beside kubeadm's pod `etcd` (a pod is named after its manifest's, then the node).
+"""
 _TAKE_OVER = 6
 """Seconds after which a kubelet that has not ended the pod is taken not to do it."""
 
@@ -57,13 +71,14 @@ m=${{m%/}}
 a=$m.fleetrecover
 """
 _ENGINE = rf"""
+{_MEMBER}
 if {_IS_CRIO}; then
   engine() {{ echo {CRIO}; }}
   k() {{ {_CRICTL} "$@"; }}
   answers() {{ k version >/dev/null; }}
-  theirs() {{ k ps --all --quiet {_OF_CRIO}; }}
+  theirs() {{ k ps --all --quiet {_OF_CRIO} | member k inspect; }}
   pods() {{
-    k ps --quiet {_OF_CRIO} | while read -r id; do
+    k ps --quiet {_OF_CRIO} | member k inspect | while read -r id; do
       pid=$(k {_PID} "$id") || pid=
       if [ -n "$pid" ] && [ -d "/proc/$pid" ]; then echo "$id $pid"; fi
     done
@@ -76,7 +91,7 @@ else
   engine() {{ echo containerd; }}
   c() {{ ctr --namespace k8s.io "$@"; }}
   answers() {{ c tasks ls >/dev/null; }}
-  theirs() {{ c containers ls -q {quote(_THEIRS)}; }}
+  theirs() {{ c containers ls -q {quote(_THEIRS)} | member c containers info; }}
   has() {{ [ -n "$(c images ls -q "name==$1")" ]; }}
   ours() {{ c tasks ls | while read -r id pid state _; do if [ "$state" = RUNNING ]; then echo "$id $pid"; fi; done; }}
   pods() {{
@@ -267,11 +282,12 @@ fi
 
 _EXEC = (
     'm=$(sed -n "s/^staticPodPath: *//p" /var/lib/kubelet/config.yaml 2>/dev/null); i=$0; '
-    f'm=${{m:-{MANIFESTS}}}; if [ "$i" = {OWN} ] || [ -e "$m/$i.yaml" ] || [ -e "$m/$i" ]; then '
+    f"m=${{m:-{MANIFESTS}}}; m=${{m%/}}; {_MEMBER}; "
+    f'if [ "$i" = {OWN} ] || [ -e "$m/$i.yaml" ] || [ -e "$m/$i" ]; then '
     f"i=; fi; if {_IS_CRIO}; then "
     f'p=$(if [ "$i" ]; then podman inspect --format "{{{{.State.Pid}}}}" "$i"; else {_CRICTL} ps --quiet {_OF_CRIO} | '
-    f'while read -r c; do {_CRICTL} {_PID} "$c"; done; fi | head -n 1); '
-    f'else [ "$i" ] || i=$(ctr -n k8s.io c ls -q {quote(_THEIRS)}); '
+    f'member {_CRICTL} inspect | while read -r c; do {_CRICTL} {_PID} "$c"; done; fi | head -n 1); '
+    f'else [ "$i" ] || i=$(ctr -n k8s.io c ls -q {quote(_THEIRS)} | member ctr -n k8s.io c info); '
     'p=$(ctr -n k8s.io t ls | while read -r c p s; do if [ "$s" = RUNNING ] && echo "$i" | grep -qxF "$c"; then echo "$p"; '
     'fi; done | head -n 1); fi; [ "${p:-0}" != 0 ] || { echo "$0: no etcd runs" >&2; exit 1; }; '
     'while [ "${1#[A-Z]*=}" != "$1" ]; do export "${1?}"; shift; done; exec nsenter -t "$p" -m -n -r -- "$@"'

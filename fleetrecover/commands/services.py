@@ -36,6 +36,8 @@ VOLATILE = "/run/systemd/system"
 HELD, LENT = "60-fleetrecover-held.conf", "70-fleetrecover.conf"
 MARK = "FLEETRECOVER_INSTANCE"
 """The variable of a process that tells which of ours its unit runs."""
+OPENED = "opened"
+"""A record's list of directories that the service's user may pass through (not list) until the copy in quarantine is removed."""
 PROPERTIES = (
     *("Id", "LoadState", "ActiveState", "SubState", "UnitFileState", "Type", "MainPID", "ExecStart", "Environment"),
     *("EnvironmentFiles", "User", "Group", "WorkingDirectory", "ExecMainStatus", "Result"),
@@ -149,11 +151,15 @@ begin() {{
     sleep 0.1
   done
 }}
+passage() {{
+  [ -f "$r/$1/{OPENED}" ] || return 0
+  while IFS= read -r path; do [ ! -d "$path" ] || chmod "$2" "$path"; done <"$r/$1/{OPENED}"
+}}
 # have its unit start that one
 lend() {{
   u=${{1%%+*}}
   case $u in "$1") free "$u"; reload; return ;; esac
-  [ ! -e "$r/$1/alone" ] || {{ cp "$r/$1/lent" "$v/$u"; reload; return; }}
+  [ ! -e "$r/$1/alone" ] || {{ passage "$1" go+x; cp "$r/$1/lent" "$v/$u"; reload; return; }}
   if [ "$(cat "$r/$1/policy")" = no ]; then t=$v; hold "$u"; else t=$s; fi
   take_back "$u"
   (umask 022; mkdir -p "$t/$u.d"; cat "$r/$1/lent" >"$t/$u.d/{LENT}.new")
@@ -175,7 +181,7 @@ call() {{
 drop() {{
   u=${{1%%+*}}
   if [ -e "$r/$1/alone" ]; then
-    halt "$u"; rm -f "$v/$u"
+    halt "$u"; rm -f "$v/$u"; passage "$1" go-x
   elif [ "$(now "$u")" = "$1" ]; then
     hold "$u"; take_back "$u"; reload; halt "$u"
   fi
@@ -256,7 +262,10 @@ HAVE = "command -v etcdctl >/dev/null 2>&1 || { echo 'etcdctl: not found on this
 
 
 def listing(name: str) -> Probe[tuple[str, ...]]:
-    """Every service that may be an etcd, or is ours: a text each, of lines KEY=VALUE. `name` is the one expected."""
+    """Every service that may be an etcd, or is ours: a text each, of lines KEY=VALUE.
+
+    `name` is the one expected. If that is an alias, the unit that it stands for has the line `alias=NAME`.
+    """
     script = f"""{LIBRARY}{_DESCRIBE}
 systemctl show -p Version >/dev/null || exit 1
 units=$( {{ echo {quote(name)}.service
@@ -269,6 +278,9 @@ units=$( {{ echo {quote(name)}.service
     done
   }} 2>/dev/null | awk '{{ print $1 }}' | grep '^[A-Za-z0-9:_.\\\\@-]*\\.service$' | grep -v '@\\.service$' | sort -u |
   head -n 100)
+# an alias is the same unit under another name
+units=$(for u in $units; do id=$(said "$u" Id); echo "${{id:-$u}}"; done | sort -u)
+meant=$(said {quote(name)}.service Id)
 for u in $units; do
   there "$u" || continue
   [ ! -e "$r/$u/gone" ] && [ ! -e "$r/$u/made" ] || continue
@@ -276,6 +288,7 @@ for u in $units; do
   [ ! -f "$v/$u" ] || ! grep -q '^# fleetrecover ' "$v/$u" || continue
   echo "instance=$u"
   printf 'name=%s\\nstatus=%s\\npolicy=%s\\n' "$(name "$u")" "$(status "$u")" "$(policy "$u")"
+  if [ "$u" = "$meant" ] && [ "$u" != {quote(name)}.service ]; then echo alias={quote(name)}; fi
   describe "$u"
 done
 for d in "$r"/*+*; do

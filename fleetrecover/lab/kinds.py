@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Protocol
 from fleetrecover.errors import InputError
 from fleetrecover.lab import image, rke
 from fleetrecover.lab.crio import Crio
+from fleetrecover.lab.debian import Debian
 from fleetrecover.lab.layout import UNITS, HostSpec, LabState
 from fleetrecover.lab.packages import Progress
 from fleetrecover.lab.podman import Podman
@@ -166,6 +167,7 @@ class Docker:
 KINDS: dict[str, Kind] = {
     "docker": Docker(),
     "systemd": Systemd(),
+    "debian": Debian(),
     "static-pod": StaticPod(),
     "cri-o": Crio(),
     "podman": Podman(),

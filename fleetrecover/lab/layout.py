@@ -57,10 +57,10 @@ class HostSpec:
 
     @property
     def member(self) -> str:
-        """The etcd member's name, as RKE1 has it, Kubespray (a systemd unit), kubeadm (a static pod), or k3s and RKE2."""
+        """The etcd member's name, as RKE1 has it, Kubespray (a systemd unit), kubeadm and Debian, or k3s and RKE2."""
         rke, begun = f"etcd-{self.hostname}", f"{self.hostname}-5eed{self.number:04x}"
         names = {"docker": rke, "podman": rke, "k3s": begun, "rke2": begun}
-        return self.hostname if self.runtime in PODS else names.get(self.runtime, self.name)
+        return self.hostname if self.runtime in (*PODS, "debian") else names.get(self.runtime, self.name)
 
     @property
     def settings(self) -> Mapping[str, str]:
@@ -69,6 +69,8 @@ class HostSpec:
             return {"cli": "podman"}
         if self.runtime in PODS:
             return {"runtime": "static-pod"}
+        if self.runtime == "debian":
+            return {"runtime": "systemd"}
         unit = UNITS.get(self.runtime)
         return {"runtime": self.runtime} if unit is None else {"runtime": "systemd", "unit": unit}
 

@@ -12,6 +12,7 @@ from fleetrecover.runtime.managers import (
     remakes,
     starts_a_program,
 )
+from fleetrecover.runtime.one_cluster import across_hosts
 
 __all__ = [
     "FENCES_FROM",
@@ -24,6 +25,7 @@ __all__ = [
     "MemberIdentity",
     "Runtime",
     "State",
+    "across_hosts",
     "kind_of",
     "lines_about",
     "managers_of",

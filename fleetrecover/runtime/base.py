@@ -48,9 +48,10 @@ class State:
 
 @frozen
 class Listed:
-    """What a node said of its instances; only its runtime can read it."""
+    """What a node said of its instances; only its runtime can read it. `wanted` is the name in the inventory."""
 
     rows: tuple[Mapping[str, Any], ...]
+    wanted: str = ""
 
 
 @frozen

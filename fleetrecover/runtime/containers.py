@@ -25,7 +25,8 @@ from fleetrecover.limits import STOP_GRACE
 from fleetrecover.model import Command, Result
 from fleetrecover.runtime.base import Defined, Listed, Read, State
 from fleetrecover.runtime.definitions import ContainerDefinitions
-from fleetrecover.runtime.inspected import containers_in, helpers_in
+from fleetrecover.runtime.inspected import containers_in, helpers_in, writable_mounts
+from fleetrecover.runtime.one_cluster import of_one_cluster
 
 
 @frozen
@@ -139,11 +140,11 @@ class Containers(ContainerDefinitions):
 
     def listing(self, name: str) -> Probe[Listed]:
         """What may be an etcd, or is ours."""
-        return _mapped(containers.containers(self.cli, name), Listed)
+        return _mapped(containers.containers(self.cli, name), lambda rows: Listed(rows, name))
 
     def instances(self, listed: Listed, read: Read) -> tuple[Container, ...]:
-        """Those that are an etcd."""
-        return containers_in(self.cli, listed.rows, read)
+        """Those that are an etcd of this cluster."""
+        return of_one_cluster(containers_in(self.cli, listed.rows, read), listed.wanted, writable_mounts(listed.rows))
 
     def names(self, listed: Listed) -> tuple[str, ...]:
         """What all of them are called."""

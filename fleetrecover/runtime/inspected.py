@@ -38,6 +38,14 @@ def helpers_in(found: Iterable[Mapping[str, Any]]) -> tuple[tuple[str, str], ...
     return tuple((name, state) for name, state in named if name in HELPER_NAMES)
 
 
+def writable_mounts(found: Iterable[Mapping[str, Any]]) -> dict[str, list[str]]:
+    """The host paths that each container can write to, by its id."""
+    return {
+        str(doc.get("Id", "")): [str(each.get("Source") or "") for each in doc.get("Mounts") or () if each.get("RW")]
+        for doc in found
+    }
+
+
 def containers_in(cli: str, found: Sequence[Mapping[str, Any]], read: Read) -> tuple[Container, ...]:
     """The etcds among them; their images and configuration files are read, too. Raises FormatError, RemoteError."""
     etcds = [doc for doc in found if str(doc.get("Name", "")).lstrip("/") not in HELPER_NAMES and is_etcd(doc)]

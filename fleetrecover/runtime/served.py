@@ -9,6 +9,7 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
+from pathlib import PurePosixPath
 from urllib.parse import urlsplit
 
 from fleetrecover.answers import understood
@@ -20,6 +21,7 @@ from fleetrecover.etcd.config_file import MOST_BYTES, flags_of
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container
 from fleetrecover.frozen import frozen
 from fleetrecover.runtime.base import Read
+from fleetrecover.runtime.one_cluster import LOOPBACK
 from fleetrecover.systemd import settings
 from fleetrecover.systemd.unit import UnitSpec
 
@@ -123,22 +125,6 @@ def instance(row: Row, read: Read) -> Container:
     return understood("services", lambda: _instance(row, spec, problem))
 
 
-def of_one_cluster(found: tuple[Container, ...], wanted: str) -> tuple[Container, ...]:
-    """The service that the inventory names, and what would be in its way: ours, those on its data, and those on its ports.
-
-    All of them where none has that name.
-    """
-    named = [one for one in found if wanted in (one.name, one.kept_name)]
-    places = {one.data_path for one in named}
-    ports = {port for one in named for port in _peer_ports(one)}
-    near = (one for one in found if one.made_by or one in named or one.data_path in places or _peer_ports(one) & ports)
-    return tuple(near) if named else found
-
-
-def _peer_ports(one: Container) -> set[int | None]:
-    return {urlsplit(url).port for url in one.config.listen_peer_urls} if one.config is not None else set()
-
-
 def flattened(spec: UnitSpec, path: str, text: str) -> UnitSpec:
     """The same etcd with what its configuration file says as flags; with one, etcd heeds no other flag and variable."""
     flags = tuple(f"--{name}={value}" for name, value in flags_of(text, path).items())
@@ -156,7 +142,7 @@ def inner(spec: UnitSpec) -> UnitSpec:
     words = tuple(word for word in spec.argv if not word.startswith("--force-new-cluster"))
     given = dict(word.removeprefix("--").partition("=")[::2] for word in words[1:])
     if not given.get("initial-advertise-peer-urls"):
-        own = [url for url in given.get("listen-peer-urls", "").split(",") if urlsplit(url).hostname not in _LOOPBACK]
+        own = [url for url in given.get("listen-peer-urls", "").split(",") if urlsplit(url).hostname not in LOOPBACK]
         words = (*words, *(f"--initial-advertise-peer-urls={url}" for url in own[:1] if url))
     return replace(spec, argv=words, inner=True)
 
@@ -177,9 +163,6 @@ def unsettled(spec: UnitSpec, path: str, addresses: Sequence[str]) -> UnitSpec:
     )
     env = tuple((f"ETCDCTL_{name}", posixpath.join(tls, file)) for name, file in files)
     return replace(spec, argv=(spec.argv[0], *words), env=env, unsettled=True, inner=True)
-
-
-_LOOPBACK = ("127.0.0.1", "::1", "localhost")
 
 
 def _instance(row: Row, spec: UnitSpec, problem: str) -> Container:
@@ -247,7 +230,9 @@ def tls_files(spec: UnitSpec, config: EtcdConfig) -> tuple[str, ...]:
 def files_for(spec: UnitSpec) -> dict[str, str]:
     """The files of the record of one that is to be started (`commands/services.py`)."""
     marked = {**spec.environment, services.MARK: "@ID@"}
+    closed = "".join(f"{path}\n" for path in closed_directories(spec))
     return {
+        **({services.OPENED: closed} if closed else {}),
         "name": f"{spec.name}\n",
         "run": f"{spec.run}\n",
         "role": f"{spec.role}\n",
@@ -256,6 +241,19 @@ def files_for(spec: UnitSpec) -> dict[str, str]:
         "env": "".join(f"{name}={quoted_value(value)}\n" for name, value in marked.items()),
         "lent": _alone(spec) if spec.isolated else _lent(spec),
     }
+
+
+def closed_directories(spec: UnitSpec) -> tuple[str, ...]:
+    """The run's directories (root's, mode 0700) that the service's user must pass through to reach a copy in quarantine."""
+    if not spec.isolated or spec.user in ("", "root", "0"):
+        return ()
+    config = EtcdConfig.of(spec)
+    found: list[str] = []
+    for path in (config.data_dir, config.wal_dir):
+        above = [str(each) for each in PurePosixPath(path).parents]
+        top = next((n for n, each in enumerate(above) if each.endswith(probes.KEEP_SUFFIX)), -1)
+        found += [each for each in above[: top + 1] if not PurePosixPath(each).is_relative_to(config.data_dir)]
+    return tuple(dict.fromkeys(found))
 
 
 def _lent(spec: UnitSpec) -> str:

@@ -31,6 +31,7 @@ from fleetrecover.runtime import manifest
 from fleetrecover.runtime.base import Defined, Listed, Read, State
 from fleetrecover.runtime.definitions import ContainerDefinitions
 from fleetrecover.runtime.inspected import defined_by
+from fleetrecover.runtime.one_cluster import of_one_cluster
 
 _OURS = (Role.QUARANTINE.value, Role.JOINING.value)
 _IN = f"{pods.MANIFESTS}/"
@@ -149,33 +150,20 @@ class StaticPods(ContainerDefinitions):
     def listing(self, name: str) -> Probe[Listed]:
         """Every manifest that may be an etcd's."""
         probe = pods.listing()
-        return Probe(probe.command, lambda result: Listed(probe.meaning(result)))
+        return Probe(probe.command, lambda result: Listed(probe.meaning(result), name))
 
     def instances(self, listed: Listed, read: Read) -> tuple[Container, ...]:
-        """Those that are an etcd."""
-        return tuple(self._instance(row, listed) for row in listed.rows if _etcd(row))
-
-    def _instance(self, row: Mapping[str, Any], listed: Listed) -> Container:
-        name, restart = pods.name_of(row["file"]), "always" if row["placed"] else "no"
-        found = Container(
-            id=row["id"],
-            name=name,
-            state=_status(row, listed.rows),
-            image=str((_etcd(row) or {}).get("image", "")),
-            image_id="",
-            restart_policy=restart,
-            network="host",
-            labels={},
-            exit_code=0,
-            created=datetime.fromtimestamp(row["changed"], UTC).isoformat(),
-            config=None,
-            data_path=None,
-        )
-        try:
-            spec = _spec(row)
-        except FleetRecoverError as error:
-            return replace(found, spec_problem=error.message)
-        return defined_by(found, spec)
+        """Those that are an etcd of this cluster. Raises FormatError if the scripts would act on another one's pod."""
+        etcds = [row for row in listed.rows if _etcd(row)]
+        ids = {one.id for one in of_one_cluster(tuple(_instance(row, listed) for row in etcds), listed.wanted)}
+        own = Listed(tuple(row for row in etcds if row["id"] in ids))
+        other = next((row for row in etcds if row["id"] not in ids and _pod_name(row) == manifest.NAME), None)
+        if other is not None and all(_pod_name(row) != manifest.NAME for row in own.rows):
+            raise FormatError(
+                f"{listed.wanted} is a second static etcd beside {other['file']}; only the pod named etcd is supported",
+                source="manifests",
+            )
+        return tuple(_instance(row, own) for row in own.rows)
 
     def names(self, listed: Listed) -> tuple[str, ...]:
         """What all of them are called."""
@@ -246,7 +234,7 @@ class StaticPods(ContainerDefinitions):
         # the host may have another engine than the one after whose definition it is made: it takes what is its own
         return pods.run(name, text, spec.image, _by_ctr(spec, name), _by_podman(spec), spec.env, shown)
 
-    def start_own(self, identity: str, name: str, policy: str) -> Action:
+    def start_own(self, identity: str, name: str, policy: str, data: str = "") -> Action:
         """Move its own manifest back, unchanged."""
         return pods.place(identity, name, start=True)
 
@@ -418,6 +406,29 @@ class StaticPods(ContainerDefinitions):
         raise _no_schedule()
 
 
+def _instance(row: Mapping[str, Any], listed: Listed) -> Container:
+    name, restart = pods.name_of(row["file"]), "always" if row["placed"] else "no"
+    found = Container(
+        id=row["id"],
+        name=name,
+        state=_status(row, listed.rows),
+        image=str((_etcd(row) or {}).get("image", "")),
+        image_id="",
+        restart_policy=restart,
+        network="host",
+        labels={},
+        exit_code=0,
+        created=datetime.fromtimestamp(row["changed"], UTC).isoformat(),
+        config=None,
+        data_path=None,
+    )
+    try:
+        spec = _spec(row)
+    except FleetRecoverError as error:
+        return replace(found, spec_problem=error.message)
+    return defined_by(found, spec)
+
+
 def _no_restore() -> Unsupported:
     return Unsupported(
         "snapshots are not restored into static pods by this version; nothing was changed",
@@ -452,6 +463,10 @@ def _etcd(row: Mapping[str, Any]) -> Mapping[str, Any] | None:
         return manifest.etcd_in(_pod(row))
     except FormatError:
         return None
+
+
+def _pod_name(row: Mapping[str, Any]) -> str:
+    return str((_pod(row).get("metadata") or {}).get("name", ""))
 
 
 def _labels(pod: Mapping[str, Any]) -> Mapping[str, str]:

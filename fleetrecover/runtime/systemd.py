@@ -22,6 +22,7 @@ from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Result
 from fleetrecover.runtime import served
 from fleetrecover.runtime.base import Defined, Listed, Read, State
+from fleetrecover.runtime.one_cluster import of_one_cluster
 from fleetrecover.runtime.service_definitions import ServiceDefinitions
 from fleetrecover.systemd.rewrite import unit_spec
 from fleetrecover.systemd.unit import UnitSpec
@@ -156,7 +157,7 @@ class Systemd(ServiceDefinitions):
         probe = services.listing(name)
         return Probe(
             probe.command,
-            lambda result: Listed(tuple({"text": each, "wanted": name} for each in probe.meaning(result))),
+            lambda result: Listed(tuple({"text": each} for each in probe.meaning(result)), name),
         )
 
     def _rows(self, listed: Listed) -> list[served.Row]:
@@ -165,8 +166,9 @@ class Systemd(ServiceDefinitions):
 
     def instances(self, listed: Listed, read: Read) -> tuple[Container, ...]:
         """Those that are an etcd, but for those of another cluster of the host (Kubespray's etcd-events)."""
-        found = tuple(served.instance(row, read) for row in self._rows(listed))
-        return served.of_one_cluster(found, next((str(row.get("wanted", "")) for row in listed.rows), ""))
+        rows = self._rows(listed)
+        wanted = next((row.get("name") for row in rows if row.get("alias")), listed.wanted)
+        return of_one_cluster(tuple(served.instance(row, read) for row in rows), wanted)
 
     def names(self, listed: Listed) -> tuple[str, ...]:
         """What all of them are called."""
@@ -175,13 +177,14 @@ class Systemd(ServiceDefinitions):
     def defined(self, name: str, read: Read) -> Defined | None:
         """One by its name."""
         plain = name.removesuffix(".service")
-        found = next((row for row in self._rows(read(self.listing(plain))) if row.get("name") == plain), None)
+        rows = self._rows(read(self.listing(plain)))
+        found = next((row for row in rows if plain in (row.get("name"), row.get("alias"))), None)
         if found is None:
             return None
         one = served.instance(found, read)
         if one.spec is None or one.config is None:
             raise Unsupported(f"{plain}: {one.spec_problem}")
-        return Defined(plain, one.state, one.spec)
+        return Defined(one.name, one.state, one.spec)
 
     def helpers(self, listed: Listed) -> tuple[tuple[str, str], ...]:
         """There are none."""

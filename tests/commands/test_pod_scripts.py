@@ -6,6 +6,7 @@ On this machine's shells, with stand-ins for crictl, podman and nsenter. What th
 from __future__ import annotations
 
 import os
+import shlex
 import shutil
 import signal
 import subprocess
@@ -172,3 +173,31 @@ def test_images(shell: list[str], tmp_path: Path, world: World) -> None:
     assert world.ask(pods.has_image("etcd:2").command).stdout == b""
     assert world.ask(pods.load_image("etcd:1").command).returncode == 0
     assert world.ask(pods.load_image("etcd:2").command).returncode != 0, "it must be there then under that name"
+
+
+@pytest.mark.parametrize(
+    ("pod", "uid"), [("clustermesh-apiserver-7d9f-x2", "1b4e28ba-2fa1-11d2"), ("etcd-events-node1", "5eed" * 8)]
+)
+def test_another_pods_container_called_etcd_is_left_alone(shell, tmp_path, world, pod, uid):
+    """A workload's pod, or another static pod, in kube-system. The engine lists it first."""
+    for name in ("etcd", "etcd-events"):
+        (tmp_path / f"manifests/{name}.yaml").write_text(f"metadata:\n  name: {name}\nimage: etcd\n")
+    with subprocess.Popen(["sleep", "100"]) as other:
+        labels = '"io.kubernetes.pod.name": "%s",\\n"io.kubernetes.pod.uid": "%s"\\n'
+        cases = f"""case "$*" in
+  ps*) echo 0e ;;
+  'inspect 0e') printf '{labels}' {pod} {uid}; exit ;;
+  'inspect 1f') printf '{labels}' etcd-node1 {"ab" * 16}; exit ;;
+  inspect*0e) echo {other.pid}; exit ;;
+esac
+"""
+        program(tmp_path / "bin", "crictl", CRICTL.replace("shift 6\n", f"shift 6\n{cases}"))
+        try:
+            if shell[0] != "busybox":  # it has an nsenter of its own
+                asked = Command("inside", shlex.join(pods.inside(pods.OWN, [], ["etcdctl"])))
+                assert world.ask(asked).stdout.decode() == f"-t {world.etcd.pid} -m -n -r -- etcdctl\n"
+            listed = world.ask(pods.listing("etcd").command).stdout.decode().splitlines()[1].split()
+            assert world.ask(pods.fence(listed[3], "etcd", "etcd.kept").command).returncode == 0
+            assert (world.etcd.wait(10), other.poll()) == (-signal.SIGTERM, None)
+        finally:
+            other.kill()

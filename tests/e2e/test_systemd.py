@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 
 from benchmarks import fault_matrix as matrix
 from benchmarks.faulty import Fault, Point
-from fleetrecover.lab import Lab, systemd
+from fleetrecover.lab import Lab, debian, systemd
 from tests.e2e.conftest import Fleet
 from tests.e2e.snapshots import saved
 from tests.e2e.test_recover import assert_whole, lose_two_at_rest, power_cut, write_and_kill
-from tests.e2e.tool import tree_hash
+from tests.e2e.tool import Tool, tree_hash
 
 pytestmark = [
     pytest.mark.lab,
@@ -20,7 +22,7 @@ pytestmark = [
 
 DATA = "/var/lib/etcd"
 DEFINITION = """
-sha256sum /etc/etcd.env /etc/systemd/system/etcd.service
+systemctl cat etcd; cat /etc/etcd.env /etc/default/etcd 2>/dev/null
 find /etc/systemd/system /run/systemd/system -name '*fleetrecover*' -o -name '*etcd*' | sort
 find /var/lib/fleetrecover -mindepth 2 2>/dev/null | sort
 systemctl is-enabled etcd
@@ -74,6 +76,30 @@ def test_two_disks_of_three_are_lost(fleet: Fleet, method: str, version: str) ->
     undone = tool.run("undo", done["run"], "--yes", lab.name)
     assert undone.code == 0, undone.err
     assert picture(lab) == was
+
+
+@pytest.mark.parametrize(
+    ("method", "version", "unit"),
+    [("reseed", "3.4.23", "etcd"), pytest.param("reset", "3.5.30", "etcd2", marks=pytest.mark.slow)],
+)
+def test_debians_package_as_shipped(fleet: Fleet, tmp_path: Path, method: str, version: str, unit: str) -> None:
+    """Its unit has User=etcd and the alias etcd2.service, which the inventory may name. One host also loses /var/lib/etcd."""
+    lab, tool = fleet(3, version, runtime="debian")
+    inventory = tmp_path / "hosts.toml"
+    inventory.write_text(lab.inventory.read_text().replace("[etcd]", f'[etcd]\nunit = "{unit}"'))
+    tool = Tool(inventory, tmp_path / "state")
+    assert lab.shell("etcd1", "systemctl show --value -p Id -p User etcd2").split() == ["etcd", "etcd.service"]
+    assert tool.run("diagnose").code == 0
+    before = definitions(lab)
+    acknowledged, leader, others = lose_two(lab)
+    lab.shell(others[0], "rmdir /var/lib/etcd")
+    done = tool.recover(lab.name, "--method", method).document
+    assert (done["outcome"], done["method"], done["survivor"]["name"]) == ("recovered", method, leader)
+    assert definitions(lab) == before
+    kept = f"{debian.DATA}.fleetrecover"
+    assert lab.shell(leader, f"stat -c %a {kept} {kept}/{done['run']}").split() == ["700", "700"]
+    power_cut(lab)
+    assert_whole(lab, tool, acknowledged)
 
 
 def test_one_disk_is_lost_while_the_others_serve(fleet: Fleet) -> None:

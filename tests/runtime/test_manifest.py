@@ -134,3 +134,13 @@ def test_one_that_is_not_root_is_not_reset_but_can_be_reseeded() -> None:
     with pytest.raises(Unsupported, match="user 1001"):
         rt.plain(own, name="etcd", run="r1", role=Role.JOINING)
     rt.check_isolated(rt.quarantined(own, name="c", data="/copy", wal=None, run="r1", force=False))
+
+
+def test_a_second_static_etcd_is_left_out():
+    events = TEXT.replace("/var/lib/etcd", "/var/lib/events").replace(":2380", ":2382")
+    texts = {"etcd.yaml": TEXT, "etcd-events.yaml": events.replace("\n  name: etcd\n", "\n  name: etcd-events\n", 1)}
+    state = {"placed": True, "running": False, "changed": 1, "kubelet": True, "engine": "containerd", "pods": True}
+    rows = tuple(state | {"file": n, "id": n, "text": base64.b64encode(t.encode()).decode()} for n, t in texts.items())
+    assert [one.name for one in StaticPods().instances(Listed(rows, "etcd"), None)] == ["etcd"]
+    with pytest.raises(FormatError, match="only the pod named etcd is supported"):
+        StaticPods().instances(Listed(rows, "etcd-events"), None)

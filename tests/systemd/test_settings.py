@@ -5,13 +5,15 @@ from __future__ import annotations
 import base64
 import subprocess
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from fleetrecover.commands import services
+from fleetrecover.commands import actions, services
 from fleetrecover.commands.base import Probe
+from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import FormatError
 from fleetrecover.facts import Container
 from fleetrecover.lab import kubespray, layout
@@ -19,6 +21,7 @@ from fleetrecover.model import Result
 from fleetrecover.runtime import Listed, served
 from fleetrecover.runtime.systemd import Systemd
 from fleetrecover.systemd import settings
+from tests.commands.shells import program, run
 
 HOSTS = layout.make_hosts("10.0.0.0/24", 3, ("systemd",) * 3)
 DEBIAN = (
@@ -57,7 +60,7 @@ def found(*parts: str, files: Mapping[str, str] | None = None, wanted: str = "et
             raise FormatError("no such file", source="file")
         return text.encode()
 
-    return Systemd().instances(Listed(tuple({"text": text, "wanted": wanted} for text in parts)), read)
+    return Systemd().instances(Listed(tuple({"text": text} for text in parts), wanted), read)
 
 
 def test_kubesprays() -> None:
@@ -131,3 +134,47 @@ def test_every_script_is_sh(tmp_path: Path) -> None:
     for script in scripts:
         done = subprocess.run(["sh", "-n"], input=script, text=True, capture_output=True, check=False)
         assert (done.returncode, done.stderr) == (0, "")
+
+
+ALIASED = r"""
+for last; do :; done
+case "$1 $3" in
+  'list-unit-files '*) printf 'etcd.service enabled\netcd2.service alias\netcd-events.service enabled\n' ;;
+  'show Id') echo "Id=$(echo "$last" | sed s/etcd2/etcd/)" ;;
+  'show LoadState') echo LoadState=loaded ;;
+esac
+"""
+
+
+@pytest.mark.parametrize("wanted", ["etcd", "etcd2"])
+def test_an_alias_is_the_unit_itself(tmp_path, wanted):
+    program(tmp_path, "pgrep", "exit 1")
+    probe = services.listing(wanted)
+    done = run(["sh"], probe.command, program(tmp_path, "systemctl", ALIASED))
+    rows = [served.row_of(text) for text in probe.parse(Result(probe.command, 0, done.stdout, b""))]
+    alias = "" if wanted == "etcd" else wanted
+    assert {row.id: row.get("alias") for row in rows} == {"etcd-events.service": "", "etcd.service": alias}
+    parts = part(*DEBIAN, f"alias={alias}"), part(*KUBESPRAY, name="etcd-events", file="ETCD_DATA_DIR=/events\n")
+    assert [one.name for one in found(*parts, wanted=wanted)] == ["etcd"]
+
+
+@pytest.mark.parametrize(("user", "while_it_runs"), [("etcd", 0o711), ("root", 0o700)])
+def test_the_services_user_can_reach_its_copy_in_quarantine(tmp_path, user, while_it_runs):
+    """It may pass through the run's directories until the copy's service is removed, and through no others."""
+    directories = [tmp_path / "lib", tmp_path / "lib/default.fleetrecover", tmp_path / "lib/default.fleetrecover/r1"]
+    for each in directories:
+        each.mkdir(mode=0o700)
+    rt, [one] = Systemd(), found(part(*DEBIAN, f"User={user}"))
+    copy = rt.quarantined(one.spec, name="copy", data=f"{directories[2]}/booted", wal=None, run="r1")
+    tools = program(tmp_path / "bin", "systemctl", '[ "$3" != MainPID ] || echo MainPID=1')
+    for action, mode in ((rt.launch(copy, "copy"), while_it_runs), (rt.remove("copy", "r1"), 0o700)):
+        script = action.command.script.replace(services.RECORDS, f"{tmp_path}/records")
+        script = script.replace(services.VOLATILE, f"{tmp_path}/run").replace("/etc/systemd", f"{tmp_path}/etc")
+        assert run(["sh"], replace(action.command, script=script), tools).returncode == 0
+        assert [each.stat().st_mode & 0o777 for each in directories] == [0o700, mode, mode]
+
+
+def test_a_missing_parent_of_the_data_directory_is_created_open(tmp_path):
+    paths = RunPaths(f"{tmp_path}/etcd/default.fleetrecover", "r1")
+    assert run(["sh"], actions.take_hold(paths, {}, "token").command).returncode == 0
+    assert [Path(each).stat().st_mode & 0o777 for each in (tmp_path / "etcd", paths.keep_root)] == [0o755, 0o700]
