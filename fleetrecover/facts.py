@@ -58,6 +58,20 @@ class Problem:
 
 
 @frozen
+class Server:
+    """The k3s or RKE2 server that an etcd is a part of. `program` is "k3s" or "rke2".
+
+    `directory` is its directory `server`. `authority` is the SHA-256 of the etcd CA certificate there, or empty.
+    `token_source` says where it finds its token: "settings", "disk" (`server/token` alone) or "nowhere".
+    """
+
+    program: str
+    directory: str
+    authority: str
+    token_source: str
+
+
+@frozen
 class Container:
     """One etcd container of a node, running or not, under whatever name.
 
@@ -90,6 +104,7 @@ class Container:
     wal_path: str | None = None  # its WAL directory on the host, where it has one of its own
     unseen: bool = False  # it runs, and its engine says that it does not
     inside: str = ""  # its data directory (or WAL's), as the container names it, where that is in no mount
+    server: Server | None = None
 
     @property
     def vanishes(self) -> bool:

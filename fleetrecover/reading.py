@@ -235,7 +235,7 @@ STEADY = (*BESIDE, "starters")
 """What a second look, within a moment after the first, takes from that."""
 CONTENTS = (IMAGES, "wal-file", "ranges")
 """What is asked of things that have mostly not changed since."""
-DATA = ("wal-file", "ranges", "seed-contents", "seed-send")
+DATA = ("wal-file", "ranges", "seed-contents", "seed-send", "server-configuration")
 """What prints a cluster's data, with its secrets: never quoted."""
 AROUND = (
     *("endpoint-status", "endpoint-health", "member-list", "alarm-list"),

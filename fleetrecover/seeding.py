@@ -335,7 +335,7 @@ def adopt(applier: Applier, step: s.AdoptSeed) -> str:
     if not known:
         _look_at_ready(applier, step)
     before = () if known else _cleared(applier, step)
-    applier.act_all(step, [*before, step.adopt()], passing=False)
+    applier.act_all(step, [*before, *step.server_files(), step.adopt()], passing=False)
     return step.data
 
 

@@ -14,6 +14,7 @@ from typing import Any
 
 from fleetrecover.commands import (
     containers,
+    distributions,
     etcdctl,
     evidence,
     login_shell,
@@ -137,7 +138,19 @@ def _made(function: Callable[..., Any]) -> Probe[Any]:
 def every_probe() -> Iterator[tuple[str, Probe[Any]]]:
     """Every Probe that a function or method of `commands/` gives, with arguments of our own."""
     ctl = etcdctl.Etcdctl(Containers(), "etcd", "http://127.0.0.1:2379")
-    for module in (probes, containers, evidence, managers, login_shell, snapshots, services, programs, pods, seed):
+    for module in (
+        probes,
+        containers,
+        evidence,
+        managers,
+        login_shell,
+        snapshots,
+        services,
+        programs,
+        pods,
+        seed,
+        distributions,
+    ):
         for name, function in inspect.getmembers(module, inspect.isfunction):
             gives = typing.get_type_hints(function).get("return")
             if function.__module__ == module.__name__ and typing.get_origin(gives) is Probe:

@@ -56,19 +56,18 @@ now() {{
   done
   [ -f "$s/$1.d/{HELD}" ] || echo "$1"
 }}
-# whether a unit is k3s's or RKE2's server: sets `own` to which, and `home` to its etcd's directory
+# whether a unit is k3s's or RKE2's server: sets `own` to which
 inner() {{
-  line=$(said "$1" ExecStart)
-  case $line in */k3s' server '*) own=k3s ;; */rke2' server '*) own=rke2 ;; *) return 1 ;; esac
-  home=$(echo "$line" | sed -n -e 's/.* --data-dir[= ]\\([^ ;]*\\).*/\\1/p;t' -e 's/.* -d[= ]\\([^ ;]*\\).*/\\1/p' | head -n 1)
-  [ -n "$home" ] || home=$(sed -n 's/^data-dir:[[:space:]]*//p' "/etc/rancher/$own/config.yaml" 2>/dev/null | tr -d "\\"'")
-  home=${{home:-/var/lib/rancher/$own}}/server/db/etcd
+  case $(said "$1" ExecStart) in */k3s' server '*) own=k3s ;; */rke2' server '*) own=rke2 ;; *) return 1 ;; esac
 }}
-# the etcd of RKE2's container, where its service has left it running
+# the etcd of RKE2's container, which outlives its service; one in another network namespace is a workload's
 left() {{
   inner "$1" && [ "$own" = rke2 ] || return 0
   for q in $(pgrep -x etcd); do
-    if tr '\\000' '\\n' <"/proc/$q/cmdline" 2>/dev/null | grep -qxF -e "--config-file=$home/config"; then echo "$q"; fi
+    net=$(readlink "/proc/$q/ns/net") && host=$(readlink /proc/1/ns/net) && [ "$net" != "$host" ] && continue
+    if tr '\\000' '\\n' <"/proc/$q/cmdline" 2>/dev/null | grep -qx -e '--config-file=/.*/server/db/etcd/config'; then
+      echo "$q"
+    fi
   done
 }}
 runs() {{
@@ -137,8 +136,6 @@ halt() {{
   done
 }}
 begin() {{
-  # a member that was removed once leaves this, by which k3s and RKE2 move its data away and join anew
-  if inner "$1" && [ -e "$home/tombstone" ] && [ -d "$home/member/wal" ]; then mv "$home/tombstone" "$home/tombstone.was"; fi
   systemctl reset-failed -- "$1" 2>/dev/null || true
   verb=start
   [ "$(said "$1" SubState)" != auto-restart ] || verb=restart
@@ -209,13 +206,17 @@ describe() {
   p=$(said "$1" MainPID)
   program=$(said "$1" ExecStart | sed -n '1s/^{ path=\\([^ ;]*\\) .*/\\1/p')
   if inner "$1"; then
-    echo "inner=$home/config"
+    echo "distribution=$own"
+    echo "inner=${home:-/var/lib/rancher/$own/server/db/etcd}/config"
+    for q in $(left "$1"); do
+      tr '\\000' '\\n' <"/proc/$q/cmdline" | sed -n 's|^--config-file=\\(.*\\)/db/etcd/config$|running=\\1|p'
+    done 2>/dev/null
+    find "/proc/${p:-0}/fd" -lname '*/server/db/etcd/member/snap/db' -exec readlink {} ';' 2>/dev/null |
+      sed 's|\\(.*\\)/db/etcd/member/snap/db$|running=\\1|'
     program=$(command -v etcd || echo /usr/local/bin/etcd)
     echo "program=$program"
-    if [ ! -s "$home/config" ]; then
-      printf 'addresses='
-      ip -o addr show scope global | awk '{ sub("/.*", "", $4); printf "%s ", $4 } END { print "" }'
-    fi
+    printf 'addresses='
+    ip -o addr show scope global | awk '{ sub("/.*", "", $4); printf "%s ", $4 } END { print "" }'
   elif [ "${p:-0}" != 0 ]; then
     printf 'cmdline='; packed 2>/dev/null <"/proc/$p/cmdline" || echo
     printf 'environ='; packed 2>/dev/null <"/proc/$p/environ" || echo
@@ -267,6 +268,7 @@ def listing(name: str) -> Probe[tuple[str, ...]]:
     `name` is the one expected. If that is an alias, the unit that it stands for has the line `alias=NAME`.
     """
     script = f"""{LIBRARY}{_DESCRIBE}
+home=
 systemctl show -p Version >/dev/null || exit 1
 units=$( {{ echo {quote(name)}.service
     {INNER} | sed -e 's/^rke2$/rke2-server/' -e 's/$/.service/'
@@ -431,6 +433,7 @@ def record(paths: RunPaths, ids: Sequence[str], data: str) -> Action:
     return _action(
         "record-containers",
         f"[ ! -s {target} ] || exit 0",
+        f"home={quote(data)}",
         *_DESCRIBE.strip().split("\n"),
         f"about() {{ (set +e; {made}) | packed | tr -d '\\n'; }}",
         f"{{ c=; printf '['; for i in {' '.join(map(quote, ids))}; do",
@@ -458,13 +461,18 @@ def fence(identity: str, name: str, keep_as: str) -> Action:
     )
 
 
-def start_own(identity: str, name: str, *, start: bool = True, held: bool = False) -> Action:
-    """Give one its unit and its name back, and start it. `held`: it must not start by itself, after a boot neither."""
-    unit = identity.partition("+")[0]
+def start_own(identity: str, name: str, *, start: bool = True, held: bool = False, data: str = "") -> Action:
+    """Give one its unit and its name back, and start it. `held`: it must not start by itself, after a boot neither.
+
+    A removed member leaves a tombstone in `data`. It is renamed, since k3s and RKE2 would move the data away and rejoin.
+    """
+    unit, stone = identity.partition("+")[0], quote(f"{data}/tombstone")
+    there = f'[ -e {stone} ] && [ -d {quote(f"{data}/member/wal")} ] && inner "${{i%%+*}}"'
     return _action(
         "start" if start else "put-container-back",
         f"i={quote(identity)}",
         f'call "$i" {quote(name)}',
+        *([f"if {there}; then mv {stone} {stone}.was; fi"] if data else []),
         'if [ "$(now "${i%%+*}")" != "$i" ]; then lend "$i"; fi',
         *(['runs "$i" || begin "${i%%+*}"'] if start else []),
         *(['if [ "$(policy "$i")" != no ]; then hold "${i%%+*}"; reload; fi'] if held else []),

@@ -23,6 +23,7 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 
 from fleetrecover.decide.certificates import files_missing
+from fleetrecover.decide.distributions import missing_token, server_of
 from fleetrecover.decide.membership import Seat, host_of_url, port_of_url, seats_of
 from fleetrecover.decide.own import called, derived, noun_for, own_container, own_name
 from fleetrecover.decide.placement import misplaced
@@ -271,7 +272,9 @@ def _host(survey: Survey, node: NodeFacts, seat: Seat, chief: NodeFacts) -> Iter
         yield Refusal(name, "wal-apart", f"{name}: its etcd keeps the WAL in a directory of its own, {data.wal}")
     if data.inner:
         yield Refusal(name, "scattered", f"{name}: in its data directory, {', '.join(data.inner)}")
-    yield from _space(node, chief)
+    if why := missing_token(survey, node, chief):
+        yield Refusal(name, "no-token", why)
+    yield from _space(survey, node, chief)
 
 
 def _definition(survey: Survey, node: NodeFacts, seat: Seat, chief: NodeFacts) -> Iterator[Refusal]:
@@ -352,10 +355,10 @@ def need(chief: NodeFacts) -> int:
     return database + GROWTH + segments * SPARE
 
 
-def _space(node: NodeFacts, chief: NodeFacts) -> Iterator[Refusal]:
-    """The new data lies beside the old; on the survivor a second copy is booted for a moment."""
+def _space(survey: Survey, node: NodeFacts, chief: NodeFacts) -> Iterator[Refusal]:
+    """The new data lies beside the old; on the survivor a second copy is booted for a moment. k3s and RKE2 copy it at start."""
     assert node.data is not None
-    wanted = need(chief) * (2 if node is chief else 1) + SPARE
+    wanted = need(chief) * (2 if node is chief or server_of(survey, node) else 1) + SPARE
     keeps = [keep for keep in node.open_keeps() if keep.pin is not None and keep.pin.method == RESEED]
     # what an attempt has made is thrown away, or used
     made = sum((keep.partial or keep.work) + keep.booted for keep in keeps) * need(chief)

@@ -20,6 +20,7 @@ import re
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from fleetrecover.decide.distributions import foreign_bootstrap
 from fleetrecover.decide.election import alone, candidate
 from fleetrecover.decide.membership import Seat, quorum, seats_of
 from fleetrecover.decide.method import told
@@ -283,6 +284,7 @@ class ReseedStages:
             term=term,
             index=index,
             quarantine=self.maker.quarantines(node),
+            foreign_server=foreign_bootstrap(self.survey, node, self.chief),
         )
 
     def start(self, nodes: Sequence[NodeFacts], term: int, standing: Sequence[str]) -> list[Stage | None]:

@@ -18,6 +18,7 @@ from fleetrecover.decide.aside import aside_targets
 from fleetrecover.decide.barriers import auto_remove
 from fleetrecover.decide.by_hand import to_restore
 from fleetrecover.decide.dead import answers
+from fleetrecover.decide.distributions import server_directory
 from fleetrecover.decide.kept import ahead_of_serving
 from fleetrecover.decide.managers import cannot_hold
 from fleetrecover.decide.open_run import find_open_run
@@ -555,7 +556,7 @@ def _aside(keep: Keep, paths: RunPaths, container: Container) -> str:
 def _data(survey: Survey, node: NodeFacts, run: str) -> list[Step]:
     keep = node.keep(run)
     assert keep is not None
-    return [PutDataBack(node.name, *_where(node, run))] if moves(node, keep) else []
+    return [PutDataBack(node.name, *_where(node, run), server_directory(survey, node))] if moves(node, keep) else []
 
 
 def _containers(

@@ -2,7 +2,8 @@
 
 They do what was read of the real ones (k3s `pkg/etcd`, `pkg/daemons/executor`, `pkg/cluster`; RKE2's unit), as far as it concerns
 the data: the member's name in a file, settings written anew at each start, a copy of the data that is opened before the data
-itself, a member that was removed and joins anew. k3s's etcd is a part of its one process; RKE2's a container that goes on
+itself, a member that was removed and joins anew, no start without a token or with another cluster's CA on disk.
+k3s's etcd is a part of its one process; RKE2's a container that goes on
 when the service is stopped. Kubernetes is not there, nor joining by themselves: one with an empty disk waits.
 """
 
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
 
 INNER = "/var/lib/rancher-programs"
 """Where the etcd lies that is a part of them."""
+TOKEN = "lab-cluster-join-value"
 
 _SERVER = r"""#!/bin/sh
 # A stand-in of the lab, no @OWN@: the data as the real one keeps them, around a real etcd.
@@ -38,6 +40,10 @@ if [ ! -e /etc/rancher/founded ]; then printf '%s' @MEMBER@ >"$db/etcd/name"; fi
 name=$(cat "$db/etcd/name")
 first=
 if [ -d "$db/etcd/member/wal" ]; then
+  [ -s @DATA@/server/token ] || grep -qs '^token:' /etc/rancher/@OWN@/config.yaml ||
+    { echo 'bootstrap data already found and encrypted with different token' >&2; exit 1; }
+  ca=@DATA@/server/tls/etcd/server-ca.crt
+  [ ! -s "$ca" ] || cmp -s @CA@ "$ca" || { echo "$ca newer than datastore" >&2; exit 1; }
   # its own data are read from a copy, before anybody is asked
   rm -rf "$db/etcd-tmp"
   cp -a "$db/etcd" "$db/etcd-tmp"
@@ -67,7 +73,8 @@ initial-cluster-state: new
 fi
 # the datastore has its certificates
 tls=@DATA@/server/tls/etcd
-mkdir -p "$tls"
+mkdir -p "$tls" @DATA@/server/cred
+echo @TOKEN@ | tee @DATA@/server/token >@DATA@/server/cred/passwd
 cp @CERT@ "$tls/server-client.crt"
 cp @KEY@ "$tls/server-client.key"
 cp @CA@ "$tls/server-ca.crt"
@@ -150,6 +157,8 @@ class Distribution(Systemd):
             lab.write(spec.name, f"{kubespray.BINARIES}/{program.name}", program.read_bytes(), "755")
         lab.write(spec.name, f"/usr/local/bin/{self.own}", self.script(lab, spec).encode(), "755")
         lab.write(spec.name, f"{systemd.SETTINGS}/{self.unit}.service", self.filled(_UNIT).encode())
+        lab.shell(spec.name, f"rm -rf /etc/rancher/{self.own}")
+        lab.write(spec.name, f"/etc/rancher/{self.own}/config.yaml", f"token: {TOKEN}\n".encode(), "600")
         lab.shell(spec.name, kubespray.certificates(spec))
         names = " ".join(f"{INNER}/{name}" for name in ("k3s-server", "probe", "etcd"))
         lab.shell(
@@ -164,7 +173,7 @@ class Distribution(Systemd):
     def filled(self, text: str, **more: str) -> str:
         """A text with what is the same everywhere in it, and `more`."""
         ready = "systemd-notify --ready"
-        known = {"OWN": self.own, "DATA": self.home, "INNER": INNER, "READY": ready, **more}
+        known = {"OWN": self.own, "DATA": self.home, "INNER": INNER, "TOKEN": TOKEN, "READY": ready, **more}
         for name, value in known.items():
             text = text.replace(f"@{name}@", value)
         return text

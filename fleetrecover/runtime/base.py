@@ -407,7 +407,7 @@ class Instances(Protocol):
         """Have a stopped one by that definition that stays, where the node's own is gone when it stops; nothing where none is."""
         ...
 
-    def start_own(self, identity: str, name: str, policy: str) -> Action:
+    def start_own(self, identity: str, name: str, policy: str, data: str = "") -> Action:
         """Start a node's own one as it was: its name, its autostart, its unchanged definition."""
         ...
 

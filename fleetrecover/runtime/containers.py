@@ -242,7 +242,7 @@ class Containers(ContainerDefinitions):
         twin = replace(spec, name=name, restart="", auto_remove=False, labels=tuple(labels.items()))
         return containers.unless_there(self.cli, name, self._make(twin, name, "create"))
 
-    def start_own(self, identity: str, name: str, policy: str) -> Action:
+    def start_own(self, identity: str, name: str, policy: str, data: str = "") -> Action:
         """Start a node's own container as it was."""
         return containers.start_original(self.cli, identity, name, policy)
 

@@ -14,13 +14,14 @@ from urllib.parse import urlsplit
 
 from fleetrecover.answers import understood
 from fleetrecover.codec import decode, encode
-from fleetrecover.commands import probes, services
+from fleetrecover.commands import distributions, probes, services
 from fleetrecover.errors import FleetRecoverError, FormatError, Unsupported
 from fleetrecover.etcd.config import EtcdConfig, client_endpoint, config_file, etcdctl_tls
 from fleetrecover.etcd.config_file import MOST_BYTES, flags_of
-from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Server
 from fleetrecover.frozen import frozen
 from fleetrecover.runtime.base import Read
+from fleetrecover.runtime.distributions import server_of
 from fleetrecover.runtime.one_cluster import LOOPBACK
 from fleetrecover.systemd import settings
 from fleetrecover.systemd.unit import UnitSpec
@@ -80,9 +81,7 @@ def definition_of(row: Row) -> UnitSpec:
         pairs = dict(word.partition("=")[::2] for word in row.packed("environ").split("\0") if "=" in word)
         argv = tuple(row.packed("cmdline").split("\0")[:-1])
     else:
-        pairs = settings.assignments(row.get("Environment"))
-        for text in row.environment_files:
-            pairs |= settings.environment_file(text)
+        pairs = _environment(row)
         argv = settings.started_words(row.get("ExecStart"), pairs)
     if argv and not argv[0].startswith("/") and row.get("program"):
         argv = (row.get("program"), *argv[1:])
@@ -99,6 +98,13 @@ def definition_of(row: Row) -> UnitSpec:
     )
 
 
+def _environment(row: Row) -> dict[str, str]:
+    pairs = settings.assignments(row.get("Environment"))
+    for text in row.environment_files:
+        pairs |= settings.environment_file(text)
+    return pairs
+
+
 def is_etcd(row: Row) -> bool:
     """Whether it is an etcd without a container: the program is one, and no script that has the name."""
     if row.get("definition"):
@@ -111,8 +117,11 @@ def is_etcd(row: Row) -> bool:
 def instance(row: Row, read: Read) -> Container:
     """One service as facts; its etcd's `--config-file` is read, too. Raises FormatError, RemoteError."""
     spec = understood("services", lambda: definition_of(row))
+    server, configured = _server(row, read) if row.get("distribution") else (None, "addresses" not in row.single)
+    if server is not None:
+        spec = replace(spec, argv=(spec.argv[0], f"--config-file={server.directory}/{distributions.ETCD}/config"))
     path, problem = config_file(spec), ""
-    if "addresses" in row.single:
+    if not configured:
         spec = unsettled(spec, path, row.get("addresses").split())
     elif path:
         try:
@@ -122,7 +131,17 @@ def instance(row: Row, read: Read) -> Container:
             problem = f"--config-file={path}: it could not be read: {error.message}"
         except Unsupported as error:
             problem = error.message
-    return understood("services", lambda: _instance(row, spec, problem))
+    return replace(understood("services", lambda: _instance(row, spec, problem)), server=server)
+
+
+def _server(row: Row, read: Read) -> tuple[Server, bool]:
+    """The k3s or RKE2 server of a service. Raises FormatError if its data directory cannot be determined."""
+    own, environment = row.get("distribution"), _environment(row)
+    argv = settings.started_words(row.get("ExecStart"), environment)
+    try:
+        return server_of(own, argv, environment, row.get("running"), read)
+    except (FormatError, Unsupported) as error:
+        raise FormatError(f"the configuration of {own} could not be read: {error.message}", source=row.id) from None
 
 
 def flattened(spec: UnitSpec, path: str, text: str) -> UnitSpec:

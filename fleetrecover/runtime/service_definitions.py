@@ -70,6 +70,7 @@ class ServiceDefinitions:
         return (
             f"its data cannot be used, and {own} joins by itself: with `server: https://A-SERVER-THAT-SERVES:{port}` in /etc/"
             f"rancher/{own}/config.yaml, `systemctl stop {spec.name}; mv {home} {home}.old; systemctl start {spec.name}` there"
+            "; if it has bootstrapped a cluster of its own, move server/tls, server/cred and server/token away before the start"
         )
 
     def within(self, definition: Definition) -> str:

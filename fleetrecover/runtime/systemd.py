@@ -278,9 +278,9 @@ class Systemd(ServiceDefinitions):
         """Nothing: a unit is there when it has been stopped."""
         return Action.of("preserve", [":"])
 
-    def start_own(self, identity: str, name: str, policy: str) -> Action:
+    def start_own(self, identity: str, name: str, policy: str, data: str = "") -> Action:
         """Give the node's own unit back, and start it: that it starts at boot was never taken from it."""
-        return services.start_own(identity, name)
+        return services.start_own(identity, name, data=data)
 
     def put_back(self, identity: str, name: str, policy: str, *, start: bool) -> Action:
         """The same, started if it ran; where it is never to start by itself its unit stays held, unless it would not anyway."""

@@ -151,7 +151,7 @@ class StartOriginal(Step):
 
     def start(self, rt: Runtime) -> Action:
         """What starts it."""
-        return rt.start_own(self.container_id, self.name, self.restart_policy)
+        return rt.start_own(self.container_id, self.name, self.restart_policy, self.data)
 
     def longest_wait(self) -> float:
         return limits.HEALTHY if self.waits_for == "health" else 0.0

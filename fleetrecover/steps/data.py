@@ -8,6 +8,7 @@ from typing import ClassVar
 from fleetrecover import limits
 from fleetrecover.commands import actions
 from fleetrecover.commands.base import Action
+from fleetrecover.commands.distributions import restore_bootstrap
 from fleetrecover.etcd.wal import Append
 from fleetrecover.facts import Definition
 from fleetrecover.frozen import frozen
@@ -203,8 +204,14 @@ class PutDataBack(Deeds):
 
     words: ClassVar[str] = "put the data back"
 
+    server: str = ""  # the directory `server` of k3s or RKE2
+
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        return (actions.put_data_back(rt.quiet, self.paths, self.data),)
+        files = (restore_bootstrap(rt.quiet, self.paths, self.data, self.server),) if self.server else ()
+        return (
+            *files,
+            actions.put_data_back(rt.quiet, self.paths, self.data),
+        )
 
     def explain(self, rt: Runtime) -> Explained:
         return self.said(

@@ -8,6 +8,7 @@ from typing import ClassVar
 from fleetrecover import limits
 from fleetrecover.commands import actions, seed
 from fleetrecover.commands.base import Action
+from fleetrecover.commands.distributions import keep_bootstrap
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.etcd.log import Position
 from fleetrecover.etcd.seed import Seed
@@ -164,12 +165,17 @@ class AdoptSeed(Step):
     term: int
     index: int
     quarantine: tuple[str, ...] = ()
+    foreign_server: str = ""  # the directory `server` of a k3s or RKE2 that has another cluster's certificates
+
+    def server_files(self) -> tuple[Action, ...]:
+        """What moves those certificates aside first."""
+        return (keep_bootstrap(self.paths, self.data, self.foreign_server),) if self.foreign_server else ()
 
     def adopt(self) -> Action:
         """What is sent, once the new data was read again."""
         return actions.adopt(self.paths, self.data, "work")
 
     def explain(self, rt: Runtime) -> Explained:
-        did = (*quarantine_removed(self, rt, self.quarantine), self.adopt())
+        did = (*quarantine_removed(self, rt, self.quarantine), *self.server_files(), self.adopt())
         before = f"the data directory is empty; the new data's log is member {self.member_id:x}'s, in term {self.term}"
         return said("move the new data into place", did, before, "it is there")

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 
 from fleetrecover.lab import Lab, systemd
 from fleetrecover.lab.layout import UNITS
+from fleetrecover.lab.rancher import TOKEN
 from tests.e2e.conftest import Fleet
 from tests.e2e.test_recover import assert_whole, lose_two_at_rest, power_cut
 from tests.e2e.tool import tree_hash
@@ -56,6 +59,36 @@ def test_two_disks_of_three_are_lost(fleet: Fleet, own: str, start: bool) -> Non
     undone = tool.run("undo", done["run"], "--yes", lab.name)
     assert undone.code == 0, undone.err
     assert start or kept == tree_hash(lab, leader, data(own))
+
+
+@pytest.mark.slow
+def test_a_first_server_that_has_bootstrapped_a_new_cluster(fleet: Fleet, tmp_path: Path) -> None:
+    """Its data directory is named in a drop-in only. It has another cluster's certificates, and at first no configured token."""
+    lab, tool = fleet(3, "3.5.30", runtime="k3s")
+    server, config = "/var/lib/etcd/k3s/server", "/etc/rancher/k3s/config.yaml"
+    acknowledged, leader, (first, _) = lose_two(lab, "k3s", start=False)
+    for host in lab.hosts:
+        lab.write(host.name, f"{config}.d/50-rancher.yaml", b'{"data-dir": "/var/lib/etcd/k3s"}')
+        lab.shell(
+            host.name, "sed -i 's/--data-dir.*/--debug/' /etc/systemd/system/k3s.service; systemctl daemon-reload"
+        )
+    lab.shell(leader, f"touch {server}/db/etcd/tombstone")
+    files = [f"{server}/{name}" for name in ("tls/etcd/server-ca.crt", "cred/passwd", "token")]
+    for path in files:
+        lab.write(first, path, b"foreign\n")
+    lab.shell(first, f"mv {config} {config}.off")
+    refused = tool.run("recover", "--yes", lab.name)
+    assert (refused.code, "token" in refused.err) == (20, True), refused.err
+    lab.shell(first, f"mv {config}.off {config}")
+    assert tool.run("survey", "--save", str(tmp_path / "survey.json")).code != 2
+    done = tool.recover(lab.name).document
+    assert done["outcome"] == "recovered"
+    assert_whole(lab, tool, acknowledged)
+    assert tool.run("undo", done["run"], "--yes", lab.name).code == 0
+    assert lab.shell(first, f"cat {' '.join(files)}").split() == ["foreign"] * 3
+    written = [path for path in tmp_path.rglob("*") if path.is_file()]
+    assert tmp_path / "survey.json" in written
+    assert [path for path in written if TOKEN.encode() in path.read_bytes()] == []
 
 
 def test_an_etcd_that_its_service_has_left_running(fleet: Fleet) -> None:

@@ -14,6 +14,7 @@ from fleetrecover.commands import (
     actions,
     busy,
     containers,
+    distributions,
     etcdctl,
     evidence,
     inspect,
@@ -356,6 +357,13 @@ def _wal_dir() -> Iterator[Made]:
     yield "into_copy_from", w.into_copy_from("/fast/wal", "/copy")
 
 
+def _distributions() -> Iterator[Made]:
+    yield "configuration", distributions.configuration(SHELL_ODD)
+    yield "server_files", distributions.server_files(SHELL_ODD)
+    yield "keep_bootstrap", distributions.keep_bootstrap(PLAIN, "/s/db/etcd", SHELL_ODD)
+    yield "restore_bootstrap", distributions.restore_bootstrap(services.quiet, PLAIN, "/s/db/etcd", SHELL_ODD)
+
+
 def _services() -> Iterator[Made]:
     """Without the functions with which each script begins."""
     v = services
@@ -402,6 +410,7 @@ MADE: dict[str, Callable[[], Iterator[Made]]] = {
     "probes": _probes,
     "seed": _seed,
     "services": _services,
+    "distributions": _distributions,
     "shell": _shell,
     "snapshots": _snapshots,
     "space": _space,

@@ -182,7 +182,7 @@ class Processes(ContainerDefinitions):
             "start",
         )
 
-    def start_own(self, identity: str, name: str, policy: str) -> Action:
+    def start_own(self, identity: str, name: str, policy: str, data: str = "") -> Action:
         return self.put_back(identity, name, policy, start=True)
 
     def put_back(self, identity: str, name: str, policy: str, *, start: bool) -> Action:

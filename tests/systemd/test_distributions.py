@@ -2,14 +2,21 @@
 
 from __future__ import annotations
 
-import subprocess
+import traceback
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from fleetrecover.commands import services
+from fleetrecover.commands import distributions, services
+from fleetrecover.commands.paths import RunPaths
+from fleetrecover.errors import FormatError
 from fleetrecover.etcd.config import EtcdConfig
+from fleetrecover.model import Command, Host, Result
+from fleetrecover.reading import Reader
+from fleetrecover.runtime import Listed
 from fleetrecover.runtime.systemd import Systemd
+from tests.commands.shells import NAMES, SHELLS, program, run
 from tests.systemd.test_settings import found, part
 
 HOME = "/var/lib/rancher/k3s/server/db/etcd"
@@ -71,26 +78,116 @@ def test_one_whose_disk_was_emptied_can_be_given_data_and_joins_by_itself(name: 
 
 
 @pytest.mark.parametrize(
-    ("words", "home"),
+    ("words", "own"),
     [
-        ("/usr/local/bin/k3s server", f"k3s {HOME}"),
-        ("/usr/local/bin/k3s server --cluster-init --data-dir /srv/k3s --token x", "k3s /srv/k3s/server/db/etcd"),
-        ("/usr/local/bin/k3s server --data-dir=/srv/k3s", "k3s /srv/k3s/server/db/etcd"),
-        ("/opt/rke2/bin/rke2 server -d /srv/rke2", "rke2 /srv/rke2/server/db/etcd"),
+        ("/usr/local/bin/k3s server", "k3s"),
+        ("/opt/rke2/bin/rke2 server -d /srv/rke2", "rke2"),
         ("/usr/local/bin/k3s agent --server https://10.0.0.1:6443", ""),
         ("/usr/local/bin/etcd --name=k3s server", ""),
     ],
 )
-def test_where_its_etcd_is(tmp_path: Path, words: str, home: str) -> None:
-    """Whether a unit is one of them, and where its data lie, is read of what systemd would start."""
-    said = f"ExecStart={{ path={words.split(maxsplit=1)[0]} ; argv[]={words} ; ignore_errors=no ; start_time=[n/a] }}"
-    stub = tmp_path / "systemctl"
-    stub.write_text(f"#!/bin/sh\ncat <<'END'\n{said}\nEND\n")
-    stub.chmod(0o755)
-    script = f'{services.LIBRARY}\nif inner x.service; then echo "$own $home"; fi\n'
-    path = f"{tmp_path}:/usr/bin:/bin"
-    ran = subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True, env={"PATH": path})
-    assert ran.stdout.strip() == home
+def test_whether_a_unit_is_a_server(tmp_path, words, own):
+    tools = program(tmp_path, "systemctl", f"echo '{started(words)}'")
+    script = f'{services.LIBRARY}\nif inner x.service; then echo "$own"; fi\n'
+    assert run(["sh"], Command("inner", script), tools).stdout.decode().strip() == own
+
+
+def started(words):
+    return f"ExecStart={{ path={words.split()[0]} ; argv[]={words} ; ignore_errors=no ; start_time=[n/a] }}"
+
+
+def server(root, files, flags="", *lines):
+    """The k3s of a host whose /etc/rancher is `root`, read by the real scripts."""
+    for name, text in files.items():
+        (root / "k3s" / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / "k3s" / name).write_text(text)
+
+    def read(probe):
+        done = run(["sh"], replace(probe.command, script=probe.command.script.replace("/etc/rancher", str(root))))
+        return Reader(Host("n1", "10.0.0.1"), None).parse(
+            probe, Result(probe.command, done.returncode, done.stdout, b"")
+        )
+
+    said = (
+        started(f"/usr/local/bin/k3s server {flags}"),
+        "distribution=k3s",
+        f"inner={HOME}/config",
+        "addresses=10.0.0.1",
+    )
+    return Systemd().instances(Listed(({"text": part(*said, *lines, name="k3s")},), "k3s"), read)[0]
+
+
+RANCHER = {
+    "config.yaml": "data-dir: /a\n",
+    "config.yaml.d/50-rancher.yaml": '{\n  "data-dir": "/b",\n  "token": "s3cret"\n}',
+}
+
+
+@pytest.mark.parametrize(
+    ("files", "flags", "line", "directory"),
+    [
+        ({}, "", "", "/var/lib/rancher/k3s"),
+        ({"config.yaml": "data-dir: '/a/'  # big disk\n", "config.yaml.d/empty.yaml": "---\n"}, "", "", "/a"),
+        (RANCHER, "", "", "/b"),
+        ({**RANCHER, "config.yaml.d/60.yml": "data-dir: /c", "config.yaml.d/70.bak": "data-dir: /d"}, "", "", "/c"),
+        (RANCHER, "--cluster-init --data-dir /srv --token x", "", "/srv"),
+        (RANCHER, "-d=/srv", "", "/srv"),
+        ({**RANCHER, "my.yaml": "data-dir: /e"}, "--config /etc/rancher/k3s/my.yaml", "", "/e"),
+        ({**RANCHER, "my.yaml": "data-dir: /e"}, "", "Environment=K3S_CONFIG_FILE=/etc/rancher/k3s/my.yaml", "/e"),
+        ({}, "", "Environment=K3S_DATA_DIR=/f", "/f"),
+        (RANCHER, "", "running=/in-use/server", "/in-use"),
+    ],
+)
+def test_where_its_data_is(tmp_path, files, flags, line, directory):
+    one = server(tmp_path, files, flags, line)
+    assert one.data_path == f"{directory}/server/db/etcd"
+    assert "s3cret" not in repr(one)
+
+
+@pytest.mark.parametrize("text", ["a: b\ntoken: *s3cret", 'a: b\ntoken: "s3cret', "a: b\ntoken: s3cret: x"])
+def test_a_broken_file_is_named_and_not_quoted(tmp_path, text):
+    with pytest.raises(FormatError, match=r"config.yaml, line 2: not valid YAML") as raised:
+        server(tmp_path, {"config.yaml": text})
+    assert "s3cret" not in "".join(traceback.format_exception(raised.value))
+
+
+@pytest.mark.parametrize(
+    ("files", "line", "source"),
+    [
+        (RANCHER, "", "settings"),
+        ({"config.yaml": "token-file: /x"}, "", "settings"),
+        ({}, "Environment=K3S_TOKEN=x", "settings"),
+        ({"server/token": "K10x"}, "", "disk"),
+        ({"config.yaml": "token:\nagent-token: x"}, "", "nowhere"),
+    ],
+)
+def test_where_its_token_is(tmp_path, files, line, source):
+    assert server(tmp_path, files, f"-d {tmp_path}/k3s", line).server.token_source == source
+
+
+@pytest.mark.parametrize("shell", SHELLS, ids=NAMES)
+def test_another_clusters_files_are_moved_aside_and_restored(tmp_path, shell):
+    top, names = tmp_path / "server", ("tls/etcd/server-ca.crt", "cred/passwd", "token")
+    data, paths = top / "db/etcd", RunPaths(f"{top}/db/etcd.fleetrecover", "r1")
+    Path(paths.root).mkdir(parents=True)
+
+    def write(text):
+        for name in names:
+            (top / name).parent.mkdir(parents=True, exist_ok=True)
+            (top / name).write_text(text)
+
+    def after(action):
+        assert [run(shell, action.command).returncode for _ in range(2)] == [0, 0]
+        return [(top / name).read_text() for name in names if (top / name).exists()]
+
+    keep = distributions.keep_bootstrap(paths, str(data), str(top))
+    write("foreign")
+    assert after(keep) == []
+    (data / "member").mkdir(parents=True)
+    write("from the datastore")
+    assert after(keep) == ["from the datastore"] * 3
+    assert after(distributions.restore_bootstrap(services.quiet, paths, str(data), str(top))) == ["foreign"] * 3
+    assert Path(paths.at("server-files-withdrawn/token")).read_text() == "from the datastore"
 
 
 def test_without_etcds_own_programs_it_is_said_which_and_where() -> None:

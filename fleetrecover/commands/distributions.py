@@ -1,0 +1,132 @@
+"""PURE: the files of a k3s or RKE2 server around its etcd data: configuration, certificates, credentials and token."""
+
+from __future__ import annotations
+
+import base64
+import posixpath
+
+from fleetrecover import limits
+from fleetrecover.commands.actions import Quiet
+from fleetrecover.commands.base import Action, Probe
+from fleetrecover.commands.codes import DIFFERS
+from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.shell import quote, synced
+from fleetrecover.errors import FormatError
+from fleetrecover.frozen import frozen
+from fleetrecover.model import Command, Result
+
+ETCD = "db/etcd"
+"""etcd's data directory, relative to the directory `server`."""
+MOST_BYTES, MOST_FILES = 65_536, 32
+BOOTSTRAP = "token cred tls"
+"""What a server generates when it bootstraps a cluster. `tls` is removed last: a rerun recognizes such a server by its CA."""
+KEPT = "server-files"
+"""Where a run keeps them, in its directory."""
+
+
+def configuration(path: str) -> Probe[tuple[tuple[str, bytes], ...]]:
+    """The configuration file and its drop-ins as (path, content), in the order in which the server reads them.
+
+    They hold tokens, so `reading.DATA` lists this probe: its output is never quoted.
+    """
+    script = f"""export LC_ALL=C
+n=0
+for f in {quote(path)} {quote(path)}.d/*; do
+  case $f in {quote(path)}|*.[yY][aA][mM][lL]|*.[yY][mM][lL]) ;; *) continue ;; esac
+  [ -f "$f" ] || continue
+  [ -r "$f" ] || {{ echo "$f: permission denied" >&2; exit 1; }}
+  n=$((n + 1))
+  [ "$n" -le {MOST_FILES} ] || {{ echo "$f: more than {MOST_FILES} configuration files" >&2; exit 1; }}
+  printf '%s %s\\n' "$(head -c {MOST_BYTES + 1} "$f" | base64 | tr -d '\\n')" "$f"
+done
+"""
+
+    def parse(result: Result) -> tuple[tuple[str, bytes], ...]:
+        lines = (line.partition(" ") for line in result.text.splitlines())
+        try:
+            return tuple((name, base64.b64decode(packed, validate=True)) for packed, _, name in lines)
+        except ValueError:
+            raise FormatError("the answer is not base64", source=path) from None
+
+    return Probe(Command("server-configuration", script, timeout=limits.PEEK), parse)
+
+
+@frozen
+class ServerFiles:
+    """What a server has on disk. `authority` is the SHA-256 of its etcd CA certificate, or empty if it has none."""
+
+    etcd_config: bool
+    token: bool
+    authority: str
+
+
+def server_files(server: str) -> Probe[ServerFiles]:
+    """Look into the directory `server`. No secret is read."""
+    script = f"""s={quote(server)}
+[ ! -s "$s/{ETCD}/config" ] || echo config
+[ ! -s "$s/token" ] || echo token
+[ ! -s "$s/tls/etcd/server-ca.crt" ] || echo "ca=$(sha256sum <"$s/tls/etcd/server-ca.crt" | cut -c 1-64)"
+"""
+
+    def parse(result: Result) -> ServerFiles:
+        said = dict(line.partition("=")[::2] for line in result.text.splitlines())
+        return ServerFiles("config" in said, "token" in said, said.get("ca", "")[:64])
+
+    return Probe(Command("server-files", script, timeout=limits.PEEK), parse)
+
+
+def keep_bootstrap(paths: RunPaths, data: str, server: str) -> Action:
+    """Move another cluster's certificates, credentials and token into the run's directory, before new data is put in place.
+
+    They are copied and compared first, since `server/db` may be a separate filesystem.
+    """
+    kept = quote(paths.at(KEPT))
+    return Action.of(
+        "keep-server-files",
+        [
+            # with data in place, the files are those that the server has restored from it
+            f"[ ! -e {quote(posixpath.join(data, 'member'))} ] || exit 0",
+            f"cd {quote(server)}",
+            f"if [ ! -d {kept} ]; then",
+            *_copy(kept),
+            "fi",
+            f"rm -rf -- {BOOTSTRAP}",
+            synced(server),
+        ],
+        undo=f"server/tls, cred and token are copied back from {paths.at(KEPT)}",
+        shown=f"mv {quote(server)}/{{tls,cred,token}} {kept}/   (they are another cluster's)",
+    )
+
+
+def restore_bootstrap(quiet: Quiet, paths: RunPaths, data: str, server: str) -> Action:
+    """Undo `keep_bootstrap`, if it was done. The files that the server has written since are kept in the run's directory."""
+    kept = quote(paths.at(KEPT))
+    return Action.of(
+        "restore-server-files",
+        [
+            f"[ -d {kept} ] || exit 0",
+            *quiet(data, paths.wal),
+            f"mkdir -p {quote(server)}; cd {quote(server)}",
+            f'away={kept}-withdrawn; while [ -e "$away" ]; do away=$away-; done',
+            *_copy('"$away"'),
+            f"rm -rf -- {BOOTSTRAP}",
+            f'for f in {BOOTSTRAP}; do [ ! -e {kept}/"$f" ] || cp -a {kept}/"$f" .; done',
+            synced(server),
+            f'mv {kept} "$away/restored"',
+            synced(paths.root),
+        ],
+        shown=f"cp -a {kept}/* {quote(server)}/   (if the run has moved them)",
+    )
+
+
+def _copy(target: str) -> list[str]:
+    """Lines that copy the bootstrap files of the current directory into a new one, completely or not at all."""
+    return [
+        f"  rm -rf -- {target}.new; mkdir {target}.new",
+        f"  for f in {BOOTSTRAP}; do",
+        '    [ -e "$f" ] || continue',
+        f'    cp -a "$f" {target}.new/',
+        f'    diff -rq "$f" {target}.new/"$f" >&2 || exit {DIFFERS}',
+        "  done",
+        f"  sync; mv {target}.new {target}; sync",
+    ]

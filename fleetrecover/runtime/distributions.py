@@ -1,0 +1,72 @@
+"""PURE: where a k3s or RKE2 server keeps its data, and whether it has a token, from its flags, files and environment.
+
+A flag overrides the files, a later file an earlier one, and the files the environment (k3s `pkg/configfilearg/parser.go`).
+The files hold tokens. Nothing of their content leaves this module except `data-dir`, not even in an error.
+"""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Mapping, Sequence
+
+from fleetrecover.commands import distributions
+from fleetrecover.errors import Unsupported
+from fleetrecover.facts import Server
+from fleetrecover.runtime.base import Read
+
+_NAMES = {"d": "data-dir", "t": "token", "c": "config"}
+_WANTED = ("data-dir", "token", "token-file", "config")
+
+
+def server_of(
+    own: str, argv: Sequence[str], environment: Mapping[str, str], running: str, read: Read
+) -> tuple[Server, bool]:
+    """The server of `own` ("k3s" or "rke2"), and whether it has written its etcd's configuration file.
+
+    `running` is the directory `server` that its etcd uses now, or empty. It counts even if the settings have changed since.
+    Raises FormatError, Unsupported, RemoteError.
+    """
+    flags = _flags(argv)
+    path = flags.get("config") or environment.get(f"{own.upper()}_CONFIG_FILE") or f"/etc/rancher/{own}/config.yaml"
+    found = {name: environment.get(f"{own}_{name}".upper().replace("-", "_"), "") for name in _WANTED}
+    for name, content in read(distributions.configuration(path)):
+        found |= _settings(name, content)
+    found |= flags
+    directory = running or posixpath.normpath(
+        posixpath.join("/", found["data-dir"] or f"var/lib/rancher/{own}", "server")
+    )
+    files = read(distributions.server_files(directory))
+    token = "settings" if found["token"] or found["token-file"] else "disk" if files.token else "nowhere"
+    return Server(own, directory, files.authority, token), files.etcd_config
+
+
+def _flags(argv: Sequence[str]) -> dict[str, str]:
+    found = {}
+    for word, following in zip(argv, (*argv[1:], ""), strict=False):
+        name, equals, value = word.lstrip("-").partition("=")
+        if word.startswith("-") and (name := _NAMES.get(name, name)) in _WANTED:
+            found[name] = value if equals else following
+    return found
+
+
+def _settings(path: str, content: bytes) -> dict[str, str]:
+    """The wanted settings of one file. It is parsed into nodes only, so YAML aliases are never expanded."""
+    if len(content) > distributions.MOST_BYTES:
+        raise Unsupported(f"{path}: larger than {distributions.MOST_BYTES >> 10} KiB")
+    import yaml  # noqa: PLC0415 - only k3s and RKE2 hosts need it
+
+    try:
+        root = next(yaml.compose_all(content, yaml.SafeLoader), None)
+    except (yaml.YAMLError, RecursionError) as error:
+        mark = getattr(error, "problem_mark", None)
+        raise Unsupported(f"{path}{f', line {mark.line + 1}' if mark else ''}: not valid YAML") from None
+    if root is None or root.tag.endswith(":null"):
+        return {}
+    if not isinstance(root, yaml.MappingNode):
+        raise Unsupported(f"{path}: not a YAML mapping of settings")
+    pairs = [(str(key.value), value) for key, value in root.value if isinstance(key, yaml.ScalarNode)]
+    return {
+        _NAMES.get(name, name): "" if value.tag.endswith(":null") else value.value
+        for name, value in pairs
+        if _NAMES.get(name, name) in _WANTED and isinstance(value, yaml.ScalarNode)
+    }
