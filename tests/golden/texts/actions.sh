@@ -1044,6 +1044,7 @@ set -eu
 umask 077
 umask 077
 [ ! -L /d.keep ] || exit 72
+(umask 022; mkdir -p /)
 mkdir -p /d.keep
 [ "$(stat -c %u /d.keep)" = "$(id -u)" ] || exit 72
 if ! said=$(LC_ALL=C mkdir /d.keep/hold 2>&1); then

@@ -242,7 +242,8 @@ fi
 exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=5s alarm list -w json
 
 === Etcdctl.hashkv
-hashkv: at most 130.0 s, 8388608 bytes, exit codes 0
+hashkv: at most 900.0 s, 8388608 bytes, exit codes 0
+{ said=$({ out=$(
 p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null) || :
 p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
@@ -250,6 +251,36 @@ if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdct
   exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=120s endpoint hashkv --rev=30 -w json
 fi
 exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=120s endpoint hashkv --rev=30 -w json
+); code=$?
+  if [ "$code" = 0 ]; then printf '%s\n' "$out" >&9; else printf '%s\n' "$out"; fi
+  exit "$code"; } 2>&1); } 9>&1 && exit 0
+code=$?
+case $said in *'unknown flag: --rev'*|*'unknown method HashKV'*) ;;
+  *) printf '%s\n' "$said" >&2; exit "$code" ;;
+esac
+get() { docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=120s get --from-key --consistency=s -w json "$@"; }
+rev=30 limit=500
+from= sum=
+while :; do
+  summary=$({ get --rev="$rev" --limit="$limit" -- "$from" && echo '{complete'; } | tr '{' '\n' | awk '
+    /^"key":/ {
+      print | "sha256sum"; last = substr($0, 8, index(substr($0, 8), "\"") - 1); more = index($0, "],\"more\":true"); next
+    }
+    match($0, /"revision":[0-9]+/) { revision = substr($0, RSTART + 11, RLENGTH - 11) }
+    /^complete$/ { complete = 1 }
+    END { print "" | "sha256sum"; if (close("sha256sum") || !complete) exit 1; print revision, more + 0, last }') || exit 1
+  set -- $summary
+  [ "${#1}" = 64 ] && [ "$#" -ge 4 ] || { echo "a page of keys could not be hashed" >&2; exit 1; }
+  [ "$rev" != 0 ] || rev=$3
+  sum=$(printf '%s\n' "$sum$1" | sha256sum) || exit 1
+  [ "$4" != 0 ] || break
+  next=$(printf '%s\n' "$5" | base64 -d | od -An -v -to1 | tr -d '\n' | sed 's/ 000.*//; s/ /\\/g')
+  next=$(printf "$next.")
+  [ "${next%.}" != "$from" ] || limit=$((limit * 2))
+  from=${next%.}
+done
+sum=$((0x$(printf '%.8s' "$sum")))
+printf '[{"HashKV":{"header":{"revision":%s},"hash":%s,"compact_revision":-2}}]\n' "$3" "$sum"
 
 === Etcdctl.key_count
 key-count: at most 70.0 s, 8388608 bytes, exit codes 0

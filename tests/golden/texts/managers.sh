@@ -42,6 +42,8 @@ if command -v systemctl >/dev/null 2>&1 &&
 fi
 # by its control group: whose an etcd is that runs now
 for p in $(pgrep -x etcd 2>/dev/null); do
+  # the UID of a workload's pod is a UUID; that of a static pod has no dashes
+  if grep -qsE 'pod[0-9a-f]{8}[-_][0-9a-f]{4}[-_]' "/proc/$p/cgroup"; then continue; fi
   sed -n -e 's/.*kubepods.*/runs static-pod/p;t' -e 's/.*libpod.*/runs podman/p;t' \
     -e 's/.*[/-][0-9a-f]\{64\}\(\.scope\)\{0,1\}$/runs docker/p' "/proc/$p/cgroup" 2>/dev/null
 done | sort -u

@@ -8,13 +8,14 @@ m=${m:-/etc/kubernetes/manifests}
 m=${m%/}
 a=$m.fleetrecover
 
+pod_names() { sed -n "s/^  name: *[^a-z0-9]*\([a-z0-9.-]*\).*/\1/p" "$@" 2>/dev/null || true; }; label() { echo "$2" | sed -n "s/.*io.kubernetes.pod.$1\": *\"\([^\"]*\).*/\1/p" | head -n 1; }; member() { others=; if pod_names "$m"/* "$m.fleetrecover"/* | grep -qx etcd; then others=$(pod_names "$m"/*); fi; while read -r one; do said=$("$@" "$one" 2>/dev/null) || said=; case $(label uid "$said") in *-*) continue ;; esac; pod=$(label name "$said"); for other in $others; do case $pod in "$other"-*) [ "$other" = etcd ] || continue 2 ;; esac; done; echo "$one"; done; }
 if grep -qs "crio[.]sock" /var/lib/kubelet/config.yaml /var/lib/kubelet/kubeadm-flags.env || { ! command -v ctr && command -v crio; } >/dev/null; then
   engine() { echo CRI-O; }
   k() { crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s "$@"; }
   answers() { k version >/dev/null; }
-  theirs() { k ps --all --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system; }
+  theirs() { k ps --all --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | member k inspect; }
   pods() {
-    k ps --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | while read -r id; do
+    k ps --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | member k inspect | while read -r id; do
       pid=$(k inspect --output go-template --template "{{.info.pid}}" "$id") || pid=
       if [ -n "$pid" ] && [ -d "/proc/$pid" ]; then echo "$id $pid"; fi
     done
@@ -27,7 +28,7 @@ else
   engine() { echo containerd; }
   c() { ctr --namespace k8s.io "$@"; }
   answers() { c tasks ls >/dev/null; }
-  theirs() { c containers ls -q 'labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'; }
+  theirs() { c containers ls -q 'labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system' | member c containers info; }
   has() { [ -n "$(c images ls -q "name==$1")" ]; }
   ours() { c tasks ls | while read -r id pid state _; do if [ "$state" = RUNNING ]; then echo "$id $pid"; fi; done; }
   pods() {
@@ -115,7 +116,7 @@ fi
 === inside
 sh
 -c
-m=$(sed -n "s/^staticPodPath: *//p" /var/lib/kubelet/config.yaml 2>/dev/null); i=$0; m=${m:-/etc/kubernetes/manifests}; if [ "$i" = kubelet ] || [ -e "$m/$i.yaml" ] || [ -e "$m/$i" ]; then i=; fi; if grep -qs "crio[.]sock" /var/lib/kubelet/config.yaml /var/lib/kubelet/kubeadm-flags.env || { ! command -v ctr && command -v crio; } >/dev/null; then p=$(if [ "$i" ]; then podman inspect --format "{{.State.Pid}}" "$i"; else crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s ps --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | while read -r c; do crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s inspect --output go-template --template "{{.info.pid}}" "$c"; done; fi | head -n 1); else [ "$i" ] || i=$(ctr -n k8s.io c ls -q 'labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'); p=$(ctr -n k8s.io t ls | while read -r c p s; do if [ "$s" = RUNNING ] && echo "$i" | grep -qxF "$c"; then echo "$p"; fi; done | head -n 1); fi; [ "${p:-0}" != 0 ] || { echo "$0: no etcd runs" >&2; exit 1; }; while [ "${1#[A-Z]*=}" != "$1" ]; do export "${1?}"; shift; done; exec nsenter -t "$p" -m -n -r -- "$@"
+m=$(sed -n "s/^staticPodPath: *//p" /var/lib/kubelet/config.yaml 2>/dev/null); i=$0; m=${m:-/etc/kubernetes/manifests}; m=${m%/}; pod_names() { sed -n "s/^  name: *[^a-z0-9]*\([a-z0-9.-]*\).*/\1/p" "$@" 2>/dev/null || true; }; label() { echo "$2" | sed -n "s/.*io.kubernetes.pod.$1\": *\"\([^\"]*\).*/\1/p" | head -n 1; }; member() { others=; if pod_names "$m"/* "$m.fleetrecover"/* | grep -qx etcd; then others=$(pod_names "$m"/*); fi; while read -r one; do said=$("$@" "$one" 2>/dev/null) || said=; case $(label uid "$said") in *-*) continue ;; esac; pod=$(label name "$said"); for other in $others; do case $pod in "$other"-*) [ "$other" = etcd ] || continue 2 ;; esac; done; echo "$one"; done; }; if [ "$i" = kubelet ] || [ -e "$m/$i.yaml" ] || [ -e "$m/$i" ]; then i=; fi; if grep -qs "crio[.]sock" /var/lib/kubelet/config.yaml /var/lib/kubelet/kubeadm-flags.env || { ! command -v ctr && command -v crio; } >/dev/null; then p=$(if [ "$i" ]; then podman inspect --format "{{.State.Pid}}" "$i"; else crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s ps --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | member crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s inspect | while read -r c; do crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s inspect --output go-template --template "{{.info.pid}}" "$c"; done; fi | head -n 1); else [ "$i" ] || i=$(ctr -n k8s.io c ls -q 'labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system' | member ctr -n k8s.io c info); p=$(ctr -n k8s.io t ls | while read -r c p s; do if [ "$s" = RUNNING ] && echo "$i" | grep -qxF "$c"; then echo "$p"; fi; done | head -n 1); fi; [ "${p:-0}" != 0 ] || { echo "$0: no etcd runs" >&2; exit 1; }; while [ "${1#[A-Z]*=}" != "$1" ]; do export "${1?}"; shift; done; exec nsenter -t "$p" -m -n -r -- "$@"
 etcd
 A=b c
 etcdctl
@@ -124,7 +125,7 @@ it's $HOME; a b
 === let_start
 restart-policy: at most 120.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 88 lines are those of fence
+# the first 89 lines are those of fence
 if [ ! -e "$m"/etcd.yaml ]; then
   drop etcd
   sed -i '/^ *fleetrecover.role: joining$/s/joining/member/' "$a"/etcd.yaml
@@ -139,7 +140,7 @@ undo: -
 fence: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: mv /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/manifests.fleetrecover/etcd.yaml   (and where the kubelet does not end etcd then: systemctl stop kubelet; kill ITS-PROCESS; systemctl start kubelet)
 set -eu
-# the first 89 lines are those of fence
+# the first 90 lines are those of fence
 t="$a"/etcd.yaml
 mkdir -p "$a"
 if [ "${f%/*}" = "$a" ]; then n=${f##*/}; drop "${n%.yaml}"; fi
@@ -159,13 +160,14 @@ m=${m:-/etc/kubernetes/manifests}
 m=${m%/}
 a=$m.fleetrecover
 
+pod_names() { sed -n "s/^  name: *[^a-z0-9]*\([a-z0-9.-]*\).*/\1/p" "$@" 2>/dev/null || true; }; label() { echo "$2" | sed -n "s/.*io.kubernetes.pod.$1\": *\"\([^\"]*\).*/\1/p" | head -n 1; }; member() { others=; if pod_names "$m"/* "$m.fleetrecover"/* | grep -qx etcd; then others=$(pod_names "$m"/*); fi; while read -r one; do said=$("$@" "$one" 2>/dev/null) || said=; case $(label uid "$said") in *-*) continue ;; esac; pod=$(label name "$said"); for other in $others; do case $pod in "$other"-*) [ "$other" = etcd ] || continue 2 ;; esac; done; echo "$one"; done; }
 if grep -qs "crio[.]sock" /var/lib/kubelet/config.yaml /var/lib/kubelet/kubeadm-flags.env || { ! command -v ctr && command -v crio; } >/dev/null; then
   engine() { echo CRI-O; }
   k() { crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s "$@"; }
   answers() { k version >/dev/null; }
-  theirs() { k ps --all --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system; }
+  theirs() { k ps --all --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | member k inspect; }
   pods() {
-    k ps --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | while read -r id; do
+    k ps --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | member k inspect | while read -r id; do
       pid=$(k inspect --output go-template --template "{{.info.pid}}" "$id") || pid=
       if [ -n "$pid" ] && [ -d "/proc/$pid" ]; then echo "$id $pid"; fi
     done
@@ -178,7 +180,7 @@ else
   engine() { echo containerd; }
   c() { ctr --namespace k8s.io "$@"; }
   answers() { c tasks ls >/dev/null; }
-  theirs() { c containers ls -q 'labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'; }
+  theirs() { c containers ls -q 'labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system' | member c containers info; }
   has() { [ -n "$(c images ls -q "name==$1")" ]; }
   ours() { c tasks ls | while read -r id pid state _; do if [ "$state" = RUNNING ]; then echo "$id $pid"; fi; done; }
   pods() {
@@ -213,13 +215,14 @@ m=${m:-/etc/kubernetes/manifests}
 m=${m%/}
 a=$m.fleetrecover
 
+pod_names() { sed -n "s/^  name: *[^a-z0-9]*\([a-z0-9.-]*\).*/\1/p" "$@" 2>/dev/null || true; }; label() { echo "$2" | sed -n "s/.*io.kubernetes.pod.$1\": *\"\([^\"]*\).*/\1/p" | head -n 1; }; member() { others=; if pod_names "$m"/* "$m.fleetrecover"/* | grep -qx etcd; then others=$(pod_names "$m"/*); fi; while read -r one; do said=$("$@" "$one" 2>/dev/null) || said=; case $(label uid "$said") in *-*) continue ;; esac; pod=$(label name "$said"); for other in $others; do case $pod in "$other"-*) [ "$other" = etcd ] || continue 2 ;; esac; done; echo "$one"; done; }
 if grep -qs "crio[.]sock" /var/lib/kubelet/config.yaml /var/lib/kubelet/kubeadm-flags.env || { ! command -v ctr && command -v crio; } >/dev/null; then
   engine() { echo CRI-O; }
   k() { crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s "$@"; }
   answers() { k version >/dev/null; }
-  theirs() { k ps --all --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system; }
+  theirs() { k ps --all --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | member k inspect; }
   pods() {
-    k ps --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | while read -r id; do
+    k ps --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | member k inspect | while read -r id; do
       pid=$(k inspect --output go-template --template "{{.info.pid}}" "$id") || pid=
       if [ -n "$pid" ] && [ -d "/proc/$pid" ]; then echo "$id $pid"; fi
     done
@@ -232,7 +235,7 @@ else
   engine() { echo containerd; }
   c() { ctr --namespace k8s.io "$@"; }
   answers() { c tasks ls >/dev/null; }
-  theirs() { c containers ls -q 'labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'; }
+  theirs() { c containers ls -q 'labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system' | member c containers info; }
   has() { [ -n "$(c images ls -q "name==$1")" ]; }
   ours() { c tasks ls | while read -r id pid state _; do if [ "$state" = RUNNING ]; then echo "$id $pid"; fi; done; }
   pods() {
@@ -289,7 +292,7 @@ l="$a"/etcd.log
 start: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: mv /etc/kubernetes/manifests.fleetrecover/etcd.yaml… /etc/kubernetes/manifests/etcd.yaml; systemctl start kubelet
 set -eu
-# the first 89 lines are those of fence
+# the first 90 lines are those of fence
 t="$m"/etcd.yaml
 if [ "$f" != "$t" ]; then [ ! -e "$t" ] || exit 68; mv "$f" "$t"; sync; fi
 start_pod
@@ -299,7 +302,7 @@ undo: its manifest is set aside again
 put-container-back: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: mv /etc/kubernetes/manifests.fleetrecover/etcd.yaml… /etc/kubernetes/manifests/etcd.yaml; systemctl stop kubelet
 set -eu
-# the first 88 lines are those of fence
+# the first 89 lines are those of fence
 if kubelet; then systemctl stop kubelet; fi
 find_it 1f
 t="$m"/etcd.yaml
@@ -320,7 +323,7 @@ done
 === record
 record-containers: at most 90.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 88 lines are those of fence
+# the first 89 lines are those of fence
 [ ! -s /d.keep/r1/containers.json ] || exit 0
 comma=; running=$(pods)
 state() { if [ -n "$running" ]; then echo running; elif kubelet; then echo restarting; else echo exited; fi; }
@@ -348,7 +351,7 @@ undo: nothing to take back
 remove-container: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: kill ITS-PROCESS; remove the container etcd-quarantine-r1
 set -eu
-# the first 88 lines are those of fence
+# the first 89 lines are those of fence
 for f in "$m"/etcd-quarantine-r1.yaml "$a"/etcd-quarantine-r1.yaml; do
   [ -e "$f" ] || continue
   grep -qF 'fleetrecover.run: r1' "$f" || exit 68
@@ -361,7 +364,7 @@ undo: it was ours, and is made again when needed
 === remove_kept
 remove-kept-container: at most 90.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 88 lines are those of fence
+# the first 89 lines are those of fence
 find_it 1f 2>/dev/null || exit 0
 [ "$f" = "$a"/etcd.fleetrecover-r1.yaml ] || exit 71
 rm -f "$f"
@@ -370,7 +373,7 @@ undo: it cannot be taken back
 === remove_trials
 trial-remove: at most 300.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 88 lines are those of fence
+# the first 89 lines are those of fence
 for f in "$a"/*.yaml; do
   if [ -e "$f" ] && grep -qF 'fleetrecover.run: trial-' "$f"; then
     n=${f##*/}; n=${n%.yaml}; drop "$n"; rm -f "$f" "$a/$n.log"
@@ -382,7 +385,7 @@ undo: they were copies of ours
 === restart
 restart: at most 120.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 88 lines are those of fence
+# the first 89 lines are those of fence
 if [ -e "$m"/etcd.yaml ]; then
   pods | while read -r _ pid; do end "$pid"; done
   start_pod
@@ -396,7 +399,7 @@ undo: -
 run q: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: ctr run …
 set -eu
-# the first 88 lines are those of fence
+# the first 89 lines are those of fence
 has etcd:1 || { echo 'the image etcd:1 is not on this node any more: crictl pull etcd:1' >&2; exit 1; }
 mkdir -p "$a"
 l="$a"/q.log
@@ -419,7 +422,7 @@ if grep -qs "crio[.]sock" /var/lib/kubelet/config.yaml /var/lib/kubelet/kubeadm-
 === start
 start: at most 120.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 88 lines are those of fence
+# the first 89 lines are those of fence
 if [ -e "$m"/etcd.yaml ]; then start_pod; exit 0; fi
 if ours | cut -d' ' -f1 | grep -qxF etcd; then exit 0; fi
 start_ours etcd
@@ -429,7 +432,7 @@ undo: -
 stop: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: kill ITS-PROCESS   (of the container etcd)
 set -eu
-# the first 88 lines are those of fence
+# the first 89 lines are those of fence
 [ ! -e "$m"/etcd.yaml ]
 end_ours etcd
 undo: -
@@ -451,7 +454,7 @@ fi
 run etcd: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: the manifest
 set -eu
-# the first 88 lines are those of fence
+# the first 89 lines are those of fence
 mkdir -p "$a"
 t="$m"/etcd.yaml
 [ ! -e "$t" ] || exit 68

@@ -127,13 +127,17 @@ describe() {
   p=$(said "$1" MainPID)
   program=$(said "$1" ExecStart | sed -n '1s/^{ path=\([^ ;]*\) .*/\1/p')
   if inner "$1"; then
-    echo "inner=$home/config"
+    echo "distribution=$own"
+    echo "inner=${home:-/var/lib/rancher/$own/server/db/etcd}/config"
+    for q in $(left "$1"); do
+      tr '\000' '\n' <"/proc/$q/cmdline" | sed -n 's|^--config-file=\(.*\)/db/etcd/config$|running=\1|p'
+    done 2>/dev/null
+    find "/proc/${p:-0}/fd" -lname '*/server/db/etcd/member/snap/db' -exec readlink {} ';' 2>/dev/null |
+      sed 's|\(.*\)/db/etcd/member/snap/db$|running=\1|'
     program=$(command -v etcd || echo /usr/local/bin/etcd)
     echo "program=$program"
-    if [ ! -s "$home/config" ]; then
-      printf 'addresses='
-      ip -o addr show scope global | awk '{ sub("/.*", "", $4); printf "%s ", $4 } END { print "" }'
-    fi
+    printf 'addresses='
+    ip -o addr show scope global | awk '{ sub("/.*", "", $4); printf "%s ", $4 } END { print "" }'
   elif [ "${p:-0}" != 0 ]; then
     printf 'cmdline='; packed 2>/dev/null <"/proc/$p/cmdline" || echo
     printf 'environ='; packed 2>/dev/null <"/proc/$p/environ" || echo
@@ -153,6 +157,7 @@ describe() {
   fi
 }
 
+home=
 systemctl show -p Version >/dev/null || exit 1
 units=$( { echo etcd.service
     for o in k3s rke2; do if [ -d "/var/lib/rancher/$o/server/db/etcd" ]; then echo "$o"; fi; done | sed -e 's/^rke2$/rke2-server/' -e 's/$/.service/'
@@ -164,6 +169,9 @@ units=$( { echo etcd.service
     done
   } 2>/dev/null | awk '{ print $1 }' | grep '^[A-Za-z0-9:_.\\@-]*\.service$' | grep -v '@\.service$' | sort -u |
   head -n 100)
+# an alias is the same unit under another name
+units=$(for u in $units; do id=$(said "$u" Id); echo "${id:-$u}"; done | sort -u)
+meant=$(said etcd.service Id)
 for u in $units; do
   there "$u" || continue
   [ ! -e "$r/$u/gone" ] && [ ! -e "$r/$u/made" ] || continue
@@ -171,6 +179,7 @@ for u in $units; do
   [ ! -f "$v/$u" ] || ! grep -q '^# fleetrecover ' "$v/$u" || continue
   echo "instance=$u"
   printf 'name=%s\nstatus=%s\npolicy=%s\n' "$(name "$u")" "$(status "$u")" "$(policy "$u")"
+  if [ "$u" = "$meant" ] && [ "$u" != etcd.service ]; then echo alias=etcd; fi
   describe "$u"
 done
 for d in "$r"/*+*; do
@@ -224,19 +233,24 @@ umask 077
 …
 …
 [ ! -s /d.keep/r1/containers.json ] || exit 0
+home=/d
 packed() { base64 | tr -d '\n'; echo; }
 describe() {
   systemctl show -p Id -p LoadState -p ActiveState -p SubState -p UnitFileState -p Type -p MainPID -p ExecStart -p Environment -p EnvironmentFiles -p User -p Group -p WorkingDirectory -p ExecMainStatus -p Result -p ExecMainStartTimestamp -p ExecMainExitTimestamp -p StateChangeTimestamp -- "$1" 2>/dev/null | grep -v '^$'
   p=$(said "$1" MainPID)
   program=$(said "$1" ExecStart | sed -n '1s/^{ path=\([^ ;]*\) .*/\1/p')
   if inner "$1"; then
-    echo "inner=$home/config"
+    echo "distribution=$own"
+    echo "inner=${home:-/var/lib/rancher/$own/server/db/etcd}/config"
+    for q in $(left "$1"); do
+      tr '\000' '\n' <"/proc/$q/cmdline" | sed -n 's|^--config-file=\(.*\)/db/etcd/config$|running=\1|p'
+    done 2>/dev/null
+    find "/proc/${p:-0}/fd" -lname '*/server/db/etcd/member/snap/db' -exec readlink {} ';' 2>/dev/null |
+      sed 's|\(.*\)/db/etcd/member/snap/db$|running=\1|'
     program=$(command -v etcd || echo /usr/local/bin/etcd)
     echo "program=$program"
-    if [ ! -s "$home/config" ]; then
-      printf 'addresses='
-      ip -o addr show scope global | awk '{ sub("/.*", "", $4); printf "%s ", $4 } END { print "" }'
-    fi
+    printf 'addresses='
+    ip -o addr show scope global | awk '{ sub("/.*", "", $4); printf "%s ", $4 } END { print "" }'
   elif [ "${p:-0}" != 0 ]; then
     printf 'cmdline='; packed 2>/dev/null <"/proc/$p/cmdline" || echo
     printf 'environ='; packed 2>/dev/null <"/proc/$p/environ" || echo
