@@ -185,11 +185,7 @@ def make(applier: Applier, step: s.SeedData) -> str:
     if ready and not _flaw(applier.reader(step.node), step, legacy, pieces, "work"):
         return f"{said}, already there"
     acts = [
-        *(
-            [actions.ensure_data_dir(step.data, step.owner, step.mode or None, step.label, step.paths)]
-            if step.owner
-            else []
-        ),
+        *([actions.ensure_data_dir(step.data, step.owner, step.mode, step.label, step.paths)] if step.mode else []),
         *_cleared(applier, step),
         step.begin(),
     ]
@@ -198,7 +194,11 @@ def make(applier: Applier, step: s.SeedData) -> str:
     else:
         applier.act_all(step, acts)
         _bring(applier, step, legacy, pieces)
-        acts = [commands.settle(step.paths, "partial", step.data, pieces, database=legacy.sent, zeros=legacy.zeros)]
+        acts = [
+            commands.settle(
+                step.paths, "partial", step.data, pieces, database=legacy.sent, zeros=legacy.zeros, owner=step.owner
+            )
+        ]
     reader = applier.act_all(step, acts, _to_read(step, legacy, pieces, "partial"))
     flaw = _flaw(reader, step, legacy, pieces, "partial")
     if flaw:

@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from fleetrecover import limits
-from fleetrecover.commands import busy, wal_dir
+from fleetrecover.commands import busy, ownership, wal_dir
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.codes import (
     DIFFERS,
@@ -105,11 +105,7 @@ def move_aside(quiet: Quiet, paths: RunPaths, data: str, part: str = "original")
 
 def as_data(data: str, target: str) -> list[str]:
     """Lines that give a copy's directory the owner, mode and SELinux label of the data directory."""
-    return [
-        f"chown --reference={quote(data)} {quote(target)} 2>/dev/null || true",
-        f"chmod --reference={quote(data)} {quote(target)} 2>/dev/null || true",
-        f"chcon --reference={quote(data)} {quote(target)} 2>/dev/null || true",
-    ]
+    return ownership.copy_access(quote(data), quote(target))
 
 
 def enough(where: str, need: int) -> list[str]:
@@ -296,6 +292,7 @@ def adopt(paths: RunPaths, data: str, part: str = "reset") -> Action:
             f" [ ! -d {quote(paths.at(part))} ] || {empty}; exit 0; fi",
             _nothing_kept(paths),
             *wal_dir.same_place(paths),
+            ownership.admit(source, data),
             *wal_dir.put(paths, part),
             f"mv {quote(source)} {quote(member)}",
             empty,
@@ -323,7 +320,7 @@ def reunite(quiet: Quiet, paths: RunPaths, data: str) -> Action:
 def ensure_data_dir(
     data: str, owner: str | None, mode: str | None, label: str = "", paths: RunPaths | None = None
 ) -> Action:
-    """Make the data directory of a node that has none, with the survivor's owner (`uid:gid`), mode and SELinux label.
+    """Make the data directory of a node that has none, with the survivor's mode and SELinux label, and give it to `owner`.
 
     With `paths` that know of a WAL directory of its own that is made, too, where there is none.
     """
@@ -331,7 +328,9 @@ def ensure_data_dir(
     parents = f"(umask 022; mkdir -p {quote(posixpath.dirname(data))})"
     lines = [f"[ -d {quote(data)} ] || {{ {parents}; mkdir {quote(data)}{labelled}; }}"]
     if owner:
-        lines.append(f"chown {quote(owner)} {quote(data)}")
+        lines += [ownership.owner_is(owner, quote(data)), ownership.give(quote(data))]
+    if owner and paths is not None and paths.wal:
+        lines.append(f"[ ! -d {quote(paths.wal)} ] || {ownership.give(quote(paths.wal))}")
     if mode:
         lines.append(f"chmod {quote(mode)} {quote(data)}")
     if paths is not None:

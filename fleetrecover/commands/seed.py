@@ -13,6 +13,7 @@ from fleetrecover import bounds, limits
 from fleetrecover.commands.actions import as_data, enough
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import DIFFERS
+from fleetrecover.commands.ownership import give_data
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import copied, printf, quote
 from fleetrecover.commands.snapshots import SHA
@@ -142,8 +143,9 @@ def settle(
     database: int = 0,
     zeros: int = 0,
     source: str = "",
+    owner: str = "",
 ) -> Action:
-    """Make the files of new data, give it the owner of what was before, and flush it.
+    """Make the files of new data, give them to `owner` (by default the owner of the previous data), and flush them.
 
     On the survivor's host they are made of its data, at `source`; elsewhere of what was received, which begins with the
     `database`, of so many bytes: the last one first, so that they take no more space than that. The database ends
@@ -159,7 +161,8 @@ def settle(
     lines += [
         *as_data(data, root),
         f'like={before}; [ -e "$like" ] || like={quote(data)}',
-        *(f'{tool} -R --reference="$like" {whole}/member 2>/dev/null || true' for tool in ("chown", "chcon")),
+        *give_data(root, owner, '"$like"'),
+        f'chcon -R --reference="$like" {whole}/member 2>/dev/null || true',
         f"sync -f {whole} 2>/dev/null || sync",
     ]
     timeout = limits.for_bytes(2 * sum(piece.size for piece in pieces), limits.SETTLED)

@@ -13,7 +13,7 @@ from typing import Any
 
 from fleetrecover import bounds, limits
 from fleetrecover.answers import load_json, moment, whole
-from fleetrecover.commands import wal_dir
+from fleetrecover.commands import ownership, wal_dir
 from fleetrecover.commands.actions import DIFFERS, NAME_TAKEN, NO_SPACE, OCCUPIED
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.environment import WHO
@@ -407,7 +407,7 @@ def restore_into(
             _tool_run(cli, image, *words, options=("--user", "0:0", "-v", f"{paths.root}:/run-of-ours"))
             + " >/dev/null",
             f"[ -s {quote(posixpath.join(work, 'member', 'snap', 'db'))} ]",
-            *([f"chown -R {quote(owner)} {quote(work)}"] if owner else []),
+            *(ownership.give_data(work, owner) if owner else []),
             f"chmod 700 {quote(work)}",
             _SYNC.format(quote(work)),
             f"mv {quote(work)} {quote(target)}",
@@ -546,6 +546,7 @@ def adopt_restored(paths: RunPaths, data: str) -> Action:
         [
             f"[ ! -e {quote(paths.at('adopted'))} ] || exit 0",
             f"if [ -e {quote(member)} ]; then [ ! -e {quote(source)} ] || exit {OCCUPIED}; else",
+            f"  mkdir -p {quote(data)}; {ownership.admit(source, data)}",
             *(f"  {line}" for line in wal_dir.put(paths, "restored")),
             f"  mv {quote(source)} {quote(member)}",
             "fi",

@@ -8,6 +8,7 @@ from fleetrecover import limits
 from fleetrecover.commands import wal_dir
 from fleetrecover.commands.actions import DIFFERS, NO_SPACE
 from fleetrecover.commands.base import Action
+from fleetrecover.commands.ownership import copy_access
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import copied, quote
 from fleetrecover.commands.space import kib_for, unless_free
@@ -43,9 +44,7 @@ def copy_for_trial(paths: RunPaths, member: str, data: str, *, need: int, wal: s
             f"  if diff -rq {source} {copy} >&2 && {inside}; then same=1; break; else same=0; sleep 1; fi",
             "done",
             f'[ "$same" = 1 ] || exit {DIFFERS}',
-            f"chown --reference={quote(data)} {partial} 2>/dev/null || true",
-            f"chmod --reference={quote(data)} {partial} 2>/dev/null || true",
-            f"chcon --reference={quote(data)} {partial} 2>/dev/null || true",
+            *copy_access(quote(data), partial),
             "",
         ]
     )

@@ -14,6 +14,7 @@ import posixpath
 from collections.abc import Sequence
 
 from fleetrecover.commands.codes import DIFFERS, ELSEWHERE, NO_SPACE, NOT_OURS, OCCUPIED
+from fleetrecover.commands.ownership import copy_access
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import copied, quote
 from fleetrecover.commands.space import unless_free
@@ -182,7 +183,7 @@ def empty(paths: RunPaths, data: str) -> list[str]:
         f"if [ ! -d {wal} ]; then",
         f"  (umask 022; mkdir -p {quote(posixpath.dirname(paths.wal))}); mkdir {wal}",
         f'  like={quote(paths.wal_at("original"))}; [ -d "$like" ] || like={quote(data)}',
-        *(f'  {tool} --reference="$like" {wal} 2>/dev/null || true' for tool in ("chown", "chmod", "chcon")),
+        *(f"  {line}" for line in copy_access('"$like"', wal)),
         "fi",
     ]
 

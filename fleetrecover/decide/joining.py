@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from fleetrecover.decide.membership import Seat, peer_address
 from fleetrecover.decide.own import derived, own_container, standing_container
+from fleetrecover.decide.ownership import data_owner
 from fleetrecover.decide.policies import true_policy
 from fleetrecover.decide.reseed import version_of
 from fleetrecover.decide.room import Room
@@ -124,10 +125,10 @@ class Joining(Room):
         learner = self.learners(chief)
         paths, data = self.paths(node), self.data(node)
         shaped = self.rt(node).plain(spec, name=self.name(node), run=self.run, role=Role.JOINING)
-        owner, mode = (chief.data.owner, chief.data.mode) if chief.data else ("", "")
+        owner, mode = data_owner(spec, node, [chief]), chief.data.mode if chief.data else ""
         label = chief.data.label if chief.data else ""
         if node.data is not None and node.data.exists:
-            owner, mode = node.data.owner, node.data.mode
+            mode = node.data.mode
         steps: list[Step] = []
         if seat is None:
             steps.append(AddMember(node.name, paths, data, chief.name, name, urls, learner))

@@ -25,6 +25,7 @@ from fleetrecover.decide.election import alone, candidate
 from fleetrecover.decide.membership import Seat, quorum, seats_of
 from fleetrecover.decide.method import told
 from fleetrecover.decide.own import called, noun_for, own_container, standing_container
+from fleetrecover.decide.ownership import data_owner
 from fleetrecover.decide.policies import true_policy
 from fleetrecover.decide.reseed import Heir, Reseeding, built, need, version_of
 from fleetrecover.errors import FleetRecoverError, Refused
@@ -211,6 +212,7 @@ class ReseedStages:
         """Make its new data; where it has no directory for it, one like the survivor's."""
         maker, node, data = self.maker, self.survey.node(heir.host), self.chief.data
         absent = node.data is None or not node.data.exists
+        own = own_container(self.survey, node) or own_container(self.survey, self.chief)
         return SeedData(
             *maker.where(node),
             source=self.chief.name,
@@ -219,7 +221,7 @@ class ReseedStages:
             end=found.log.last,
             voters=found.voters,
             need=need(self.chief),
-            owner=data.owner if data is not None and absent else "",
+            owner=data_owner(own.spec if own else None, node, [self.chief]),
             mode=data.mode if data is not None and absent else "",
             label=data.label if data is not None and absent else "",
             quarantine=() if node is self.chief else maker.leftover(node),  # what is booted there may be running

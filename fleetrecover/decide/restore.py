@@ -27,6 +27,7 @@ from fleetrecover.decide.away import away_finding
 from fleetrecover.decide.host_names import naming_of
 from fleetrecover.decide.leaders import led_finding
 from fleetrecover.decide.own import noun_for, own_container, standing_container
+from fleetrecover.decide.ownership import data_owner
 from fleetrecover.decide.policies import true_policy
 from fleetrecover.decide.restored_members import RestoredMembers
 from fleetrecover.decide.room import SPACE_MARGIN
@@ -348,7 +349,7 @@ class RestoreMaker(RestoredMembers):
             files = tuple(sorted(set(self.rt(node).files(spec)) - {self.data(node), self.paths(node).wal}))
             if files:
                 steps.append(CheckFiles(*self.where(node), files))
-        owner = node.data.owner if node.data and node.data.exists else ""
+        owner = data_owner(spec, node, self.survey.nodes)
         giver = self.situation.givers.get(node.name)
         if giver is not None:
             steps.append(EnsureImage(*self.where(node), self.image(spec), giver[1], giver[0]))

@@ -196,6 +196,11 @@ class ContainerSpec:
         return self.workdir or (self.from_image.workdir if self.from_image else "") or "/"
 
     @property
+    def runs_as(self) -> str:
+        """Its user, if given as uid[:gid]. A name belongs to the image and means nothing on the host."""
+        return self.user if self.user.partition(":")[0].isdecimal() else ""
+
+    @property
     def flags_alone(self) -> bool:
         """Whether words that are nothing but flags are etcd's: those of an etcd image of which nothing more is known."""
         return self.from_image is None and "etcd" in self.image

@@ -31,7 +31,7 @@ class SeedData(Step):
 
     `source` is the survivor's host, `kept` its paths; what is read there was moved aside. `end` is where its log ends, and
     `voters` are those of the new log. `quarantine` names what an interruption has left on another host than the survivor's.
-    `need` in bytes; `owner`, `mode` and `label` are for a directory that has to be made.
+    `need` in bytes; `owner` gets the data; `mode` and `label` are for a directory that has to be made.
     """
 
     words: ClassVar[str] = "make the survivor's data its own, beside what it has"

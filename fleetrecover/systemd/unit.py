@@ -55,6 +55,11 @@ class UnitSpec:
         return False
 
     @property
+    def runs_as(self) -> str:
+        """Its user as user[:group], in numbers or in names of the host."""
+        return f"{self.user}:{self.group}" if self.user and self.group else self.user
+
+    @property
     def flags_alone(self) -> bool:
         """A service names its program."""
         return False

@@ -287,12 +287,16 @@ def test_a_copy_needs_room_for_each_segment() -> None:
 
 
 def test_a_host_without_a_data_directory_gets_one_like_the_survivors() -> None:
-    """One that has it keeps its owner and mode."""
+    """A directory that exists keeps its mode, and its owner unless that is root."""
     seen = data(fleet(3, 2), "n1", owner="52034:52034", mode="700", label="etcd_t")
     seen = data(seen, "n3", exists=False, has_member=False)
     plan = make_plan(seen, diagnose(seen, ALL), ALL, run="r1", started="now")
     made = {step.node: (step.owner, step.mode, step.label) for step in plan.steps if isinstance(step, SeedData)}
-    assert made == {"n1": ("", "", ""), "n2": ("", "", ""), "n3": ("52034:52034", "700", "etcd_t")}
+    assert made == {
+        "n1": ("52034:52034", "", ""),
+        "n2": ("52034:52034", "", ""),
+        "n3": ("52034:52034", "700", "etcd_t"),
+    }
     seen = data(seen, "n2", owner="1:1", mode="755")
     plan = make_plan(seen, diagnose(seen, ALL), Wish(method="reset"), run="r1", started="now")
     joining = {step.node: (step.owner, step.mode) for step in plan.steps if isinstance(step, Join)}
