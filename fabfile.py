@@ -1,3 +1,3 @@
-"""`fab` looks for a file of this name; the tasks are in tasks.py."""
+"""`fab` looks for a file of this name. The import below gives it every task, in any directory."""
 
-from tasks import *
+from fleetrecover.tasks import *

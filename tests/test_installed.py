@@ -10,6 +10,7 @@ import re
 import shutil
 import subprocess
 import sys
+import tomllib
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -110,3 +111,32 @@ def test_the_wheel_by_pipx_and_by_uv(tmp_path: Path) -> None:
         for word, told in (("--help", "Usage: fleetrecover"), ("-V", f"fleetrecover {__version__}\n")):
             ran = subprocess.run([program, word], capture_output=True, text=True, env=clean, check=True, cwd=tmp_path)
             assert ran.stdout.startswith(told)
+
+
+@pytest.mark.slow
+def test_the_wheel_is_complete_with_the_oldest_declared_versions(tmp_path):
+    declared = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
+    oldest = [each.split(",")[0].replace(">=", "==") for each in declared]
+    venv = tmp_path / "venv"
+    said(sys.executable, "-m", "venv", "--without-pip", str(venv))
+    said(
+        sys.executable, "-m", "pip", "--python", str(venv / "bin/python"), "install", "--no-compile", *oldest, str(ROOT)
+    )
+
+    def run(program, *words, code=0):
+        clean = {"PATH": os.defpath, "HOME": str(tmp_path)}
+        done = subprocess.run(
+            [venv / "bin" / program, *words], capture_output=True, text=True, env=clean, cwd=tmp_path, check=False
+        )
+        assert (done.returncode, "Traceback" in done.stderr) == (code, False), done.stderr
+        return done.stdout
+
+    [example] = venv.glob("lib/*/site-packages/fleetrecover/hosts.example.toml")
+    assert "etcd1" in run("fleetrecover", "--inventory", example, "hosts")
+    assert "--survivor" in run("fleetrecover", "recover", "--help")
+    (tmp_path / "cluster.yml").write_text("nodes: [{address: 127.0.0.1, port: 1, role: [etcd]}]\n")
+    run("fleetrecover", "init", "--from", "cluster.yml")
+    assert '"undetermined"' in run("fleetrecover", "diagnose", "--json", code=12)
+    (tmp_path / "fabfile.py").write_text("from fleetrecover.tasks import *\n")
+    assert len(re.findall(r"(?m)^  [a-z-]+ +\d+\. ", run("fab", "--list"))) == 13
+    assert "undetermined" in run("fab", "diagnose", code=12)

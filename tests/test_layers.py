@@ -187,7 +187,7 @@ FLOORS: tuple[tuple[str, ...], ...] = (
     ("report",),
     ("interrupt", "support"),
     (*CLI, "manual", "offline"),
-    ("start",),
+    ("start", "tasks"),
     ("__main__",),
 )
 """From the ground up: a module or package imports what stands on a lower floor, and nothing beside it or above."""

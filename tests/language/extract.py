@@ -17,8 +17,6 @@ from fleetrecover.language.template import MARKUP, PLACE, core, written
 from fleetrecover.plain import counted, words
 
 PACKAGE = Path(__file__).parents[2] / "fleetrecover"
-TASKS = PACKAGE.parent / "tasks.py"
-"""What `fab` lists."""
 SILENT = words(
     "commands language start.py manual.py codec.py redact.py limits.py report/metrics.py report/lines.py lab/__init__ lab/apt "
     "lab/break lab/client lab/crio lab/files lab/host lab/image lab/install lab/kinds lab/kube lab/layout lab/modules lab/pki "
@@ -79,8 +77,8 @@ THEIRS = (
 def texts() -> list[Text]:
     """All of them, once each, in the order in which a person meets them."""
     found: dict[str, Text] = {}
-    for path in (*sorted(PACKAGE.rglob("*.py"), key=_rank), TASKS):
-        name = str(path.relative_to(PACKAGE if path != TASKS else PACKAGE.parent))
+    for path in sorted(PACKAGE.rglob("*.py"), key=_rank):
+        name = str(path.relative_to(PACKAGE))
         for text in _of_file(path, name):
             found.setdefault(text.template, text)
     return [*found.values(), *(Text(text, "typer", ()) for text in THEIRS)]

@@ -1,0 +1,31 @@
+"""The parts of Fabric and Invoke that `fleetrecover.tasks` needs: making a task, and ordering `fab --list`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from fabric import task
+from invoke.program import Program
+
+
+def as_task(body: Callable[..., None], name: str, options: Mapping[str, str]) -> Any:
+    """Return `body` as a Fabric task. `options` has the help text of each parameter."""
+    return task(name=name, help=dict(options))(body)
+
+
+def list_tasks_in_order(names: Sequence[str]) -> None:
+    """Make `fab --list` show these tasks first, in this order. Invoke sorts by name and has no setting for that.
+
+    With an Invoke that lacks the private method, the tasks stay sorted by name.
+    """
+    places = {name: place for place, name in enumerate(names)}
+    sorted_by_name = getattr(Program, "_make_pairs", None)
+    if sorted_by_name is None or getattr(sorted_by_name, "in_order", False):
+        return
+
+    def in_order(self: Any, *args: Any, **how: Any) -> list[tuple[str, str]]:
+        return sorted(sorted_by_name(self, *args, **how), key=lambda pair: places.get(pair[0], len(places)))
+
+    in_order.in_order = True  # type: ignore[attr-defined]
+    setattr(Program, "_make_pairs", in_order)  # noqa: B010

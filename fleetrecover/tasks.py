@@ -1,0 +1,173 @@
+"""Fabric tasks, one for each single step, on the same inventory and through the same functions as `fleetrecover`.
+
+`fab --list` shows them in the order in which they come: `fab diagnose --dead etcd3`, `fab fence --yes prod`, `fab join --host
+etcd2 --yes prod`. Each step looks at the nodes first and is done only if everything that must come before it is done; it
+ends with the next task to type. A `fabfile.py` needs one line: `from fleetrecover.tasks import *`.
+"""
+
+from __future__ import annotations
+
+import inspect
+import os
+import shlex
+import sys
+from collections.abc import Callable
+from typing import Any
+
+from fleetrecover import cli, of_locale
+from fleetrecover.errors import Degraded, QuorumLost
+from fleetrecover.language import speak, told
+from fleetrecover.remote.fab import as_task, list_tasks_in_order
+
+Text = str | None
+
+
+def program(inventory: Text, *words: str, then: str = "") -> None:
+    """Run the program itself; its exit code becomes the task's. `then` is the task after it, where there is anything to mend."""
+    front = ["--inventory", inventory] if inventory else []
+    code = cli.run([*front, *words])
+    if then and code in (0, Degraded.code, QuorumLost.code):
+        print(told(f"next: `fab {then}`"), file=sys.stderr)
+    if code:
+        raise SystemExit(code)
+
+
+def again(dead: Text, survivor: Text) -> str:
+    """What was said of the dead and the survivor, as the next task has to be told it, too."""
+    told = {"dead": dead, "survivor": survivor}
+    return "".join(f" --{name} {shlex.quote(value)}" for name, value in told.items() if value)
+
+
+def named(dead: Text, survivor: Text) -> list[str]:
+    """Options for the declared dead (separated by commas) and the survivor."""
+    words = [word for name in (dead or "").split(",") if name for word in ("--dead", name)]
+    return [*words, "--survivor", survivor] if survivor else words
+
+
+def step(name: str, inventory: Text, host: Text, dead: Text, survivor: Text, yes: Text) -> None:
+    """Do one kind of step."""
+    words = ["step", name, *(["--host", host] if host else []), *named(dead, survivor)]
+    program(inventory, *words, *(["--yes", yes] if yes else []))
+
+
+HELP = {
+    "inventory": "The hosts.toml; else it is looked for as fleetrecover does.",
+    "host": "Only on this host.",
+    "dead": "Hosts that are gone for good, with commas between them.",
+    "survivor": "Go on from this host's data, whatever its log says.",
+    "yes": "The cluster's name, in place of the question.",
+    "container": "Another container; also one that is stopped.",
+    "run": "The run's id, or enough of it.",
+}
+speak(of_locale(os.environ))
+
+
+def runbook_task(body: Callable[..., None]) -> Any:
+    """A task that says in the reader's language what it does and what it takes."""
+    number, dot, does = (body.__doc__ or "").partition(". ")
+    body.__doc__ = number + dot + told(does)
+    taken = inspect.signature(body).parameters
+    helped = {name: told(means) for name, means in HELP.items() if name in taken}
+    return as_task(body, body.__name__.replace("_", "-"), helped)
+
+
+@runbook_task
+def survey(_: Any, inventory: Text = None) -> None:
+    """1. Every fact about every node; read only."""
+    program(inventory, "survey", then="diagnose")
+
+
+@runbook_task
+def diagnose(_: Any, inventory: Text = None, dead: Text = None, survivor: Text = None) -> None:
+    """2. The verdict, the survivor that would be chosen and why; read only."""
+    program(inventory, "diagnose", *named(dead, survivor), then=f"plan{again(dead, survivor)}")
+
+
+@runbook_task
+def plan(_: Any, inventory: Text = None, dead: Text = None, survivor: Text = None) -> None:
+    """3. Every step with its exact commands; read only."""
+    cli.settings.by_hand = again(dead, survivor)
+    program(inventory, "plan", "--method", "reset", *named(dead, survivor))  # a reseed is done as a whole
+
+
+@runbook_task
+def run_config(_: Any, host: str, container: Text = None, inventory: Text = None) -> None:
+    """4. The docker run command that recreates a host's container; read only."""
+    program(inventory, "run-config", host, *(["--container", container] if container else []))
+
+
+@runbook_task
+def fence(
+    _: Any, inventory: Text = None, host: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None
+) -> None:
+    """5. Stop every etcd gently, take its restart policy away, set it aside."""
+    step("fence", inventory, host, dead, survivor, yes)
+
+
+@runbook_task
+def keep_data(
+    _: Any, inventory: Text = None, host: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None
+) -> None:
+    """6. Move the data of each node aside, whole."""
+    step("keep-data", inventory, host, dead, survivor, yes)
+
+
+@runbook_task
+def reset(_: Any, inventory: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None) -> None:
+    """7. Reset a checked copy of the survivor's data in quarantine, and put it in place."""
+    step("reset", inventory, None, dead, survivor, yes)
+
+
+@runbook_task
+def start(
+    _: Any, inventory: Text = None, host: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None
+) -> None:
+    """8. Start the survivor's own container; at the end, each member's own again."""
+    step("start", inventory, host, dead, survivor, yes)
+
+
+@runbook_task
+def member_add(
+    _: Any, inventory: Text = None, host: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None
+) -> None:
+    """9. Add the next member, once all that could stop its start was checked."""
+    step("member-add", inventory, host, dead, survivor, yes)
+
+
+@runbook_task
+def join(
+    _: Any, inventory: Text = None, host: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None
+) -> None:
+    """10. Start the member that was added."""
+    step("join", inventory, host, dead, survivor, yes)
+
+
+@runbook_task
+def promote(
+    _: Any, inventory: Text = None, host: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None
+) -> None:
+    """11. Make the learner a voter when it has caught up; then 9 again, for the next one."""
+    step("promote", inventory, host, dead, survivor, yes)
+
+
+@runbook_task
+def verify(_: Any, inventory: Text = None) -> None:
+    """12. Is the cluster whole, and is nothing left over that will hurt later; read only."""
+    program(inventory, "verify")
+
+
+@runbook_task
+def undo(_: Any, run: str, inventory: Text = None, yes: Text = None) -> None:
+    """13. Put everything back as it was before a run: its id, or the last four characters of it."""
+    program(inventory, "undo", run, *(["--yes", yes] if yes else []))
+
+
+RUNBOOK = (survey, diagnose, plan, run_config, fence, keep_data, reset, start, member_add, join, promote, verify, undo)
+
+
+def list_in_order() -> None:
+    """Make `fab --list` show the tasks in the order of the runbook."""
+    list_tasks_in_order([each.name.replace("_", "-") for each in RUNBOOK])
+
+
+list_in_order()
