@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import codecs
+import io
+import sys
+
 __version__ = "0.1.0"
 
 TYPE_CHECKING = False
@@ -20,3 +24,17 @@ def of_locale(environment: Mapping[str, str]) -> str:
     """
     found = next((environment[name] for name in VARIABLES if environment.get(name)), "")
     return "zh" if found.startswith("zh") else "en"
+
+
+def escape_unencodable() -> None:
+    r"""Make stdout write a character that the locale cannot encode as `\uXXXX`, which JSON reads back, and not fail."""
+
+    def escape(error: UnicodeError) -> tuple[str, int]:
+        if not isinstance(error, UnicodeEncodeError):
+            raise error
+        units = error.object[error.start : error.end].encode("utf-16-be", "surrogatepass").hex()
+        return "".join(f"\\u{units[at : at + 4]}" for at in range(0, len(units), 4)), error.end
+
+    codecs.register_error("fleetrecover.escape", escape)
+    if isinstance(sys.stdout, io.TextIOWrapper) and codecs.lookup(sys.stdout.encoding).name != "utf-8":
+        sys.stdout.reconfigure(errors="fleetrecover.escape")

@@ -48,6 +48,23 @@ JSON_VALUES = 400_000
 JSON_DEPTH = 64
 """How deep a JSON document may be nested: `inspect` has 7 levels, the v2 store 12."""
 
+# --- files that are read ---
+
+INVENTORY_FILE = 512 * 1024
+"""Bytes of a hosts.toml: 200 hosts take 20 kB."""
+SOURCE_FILE = 4 * MIB
+"""Bytes of an RKE or Ansible file for `init --from`, and of an ssh configuration file."""
+KNOWN_HOSTS_FILE = 64 * MIB
+"""Bytes of a known_hosts file."""
+SAVED_FILE = 128 * MIB
+"""Bytes of a saved plan, a saved survey or a journal. The file of `--like` has the limits of JSON from a node."""
+FILE_DEPTH = 128
+"""Levels of nesting in a TOML, YAML or JSON file, with YAML aliases expanded."""
+FILE_YAML_VALUES = 200_000
+"""Values in a YAML file with its aliases expanded. A long string counts once for every 64 characters."""
+FILE_JSON_VALUES = 4_000_000
+"""Values in a saved plan, a saved survey or one line of a journal, counted by brackets and commas."""
+
 # --- time, in seconds ---
 
 OVERTIME = 30.0

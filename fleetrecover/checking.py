@@ -123,7 +123,7 @@ def check_many(
     """
     if not directory.is_dir():
         raise InputError(f"--all {directory}: there is no such directory")
-    paths = sorted(directory.glob("*.toml"))
+    paths = sorted(path for path in directory.iterdir() if path.suffix.lower() == ".toml")
     if not paths:
         raise InputError(f"--all {directory}: there is no inventory (*.toml) in it")
     todo: queue.SimpleQueue[Path] = queue.SimpleQueue()

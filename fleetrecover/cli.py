@@ -5,6 +5,7 @@ Modules that cost time to import (Fabric, Paramiko, Rich's tables) are imported 
 
 from __future__ import annotations
 
+import errno
 import os
 import re
 import select
@@ -19,10 +20,10 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from fleetrecover import __version__
+from fleetrecover import __version__, escape_unencodable
 from fleetrecover.cli_group import Group, part
 from fleetrecover.ending import Terminated, heed_signals, sweep
-from fleetrecover.errors import FleetRecoverError, Interrupted, Refused, UsageError
+from fleetrecover.errors import FleetRecoverError, InputError, Interrupted, Refused, UsageError
 from fleetrecover.interrupt import Interruption, listening
 from fleetrecover.language import LANGUAGES, of_words, speak, told
 from fleetrecover.plain import counted, dumps, visible
@@ -811,6 +812,7 @@ def program_for(name: str) -> typer.Typer:
 def run(argv: Sequence[str]) -> int:
     """Run one command line; returns the exit code."""
     heed_signals()
+    escape_unencodable()
     words = hoist(argv)
     speak(of_words(words, os.environ))
     settings.command = command_of(words)
@@ -831,6 +833,11 @@ def _run(words: Sequence[str], heard: Interruption) -> int:
         return fail(heard.error(settings.command))
     except FleetRecoverError as error:
         return fail(error)
+    except OSError as error:
+        # pathlib's exists(), is_dir() and iterdir() raise these for any path that the operator gives
+        if error.filename is None or error.errno not in (errno.EACCES, errno.ENAMETOOLONG, errno.ELOOP):
+            raise
+        return fail(InputError(f"{error.filename}: {error.strerror}"))
     except Terminated as ended:
         with suppress(OSError):  # whoever hung up took the terminal along
             told = heard.error(settings.command)

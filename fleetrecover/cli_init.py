@@ -49,7 +49,7 @@ def init(
     """Write an inventory by asking one node, or from an RKE cluster.yml or an Ansible inventory. Changes no node."""
     from fleetrecover.drafts.ansible import GROUP
     from fleetrecover.drafts.draft import render, shared
-    from fleetrecover.drafts.files import from_path
+    from fleetrecover.drafts.files import check_values, from_path
     from fleetrecover.report.files import write_private
 
     to_stdout = str(output) == "-"
@@ -57,10 +57,11 @@ def init(
         raise InputError(
             f"{output} is there already; it was left as it is", hint="name another file with -o, or - for stdout"
         )
-    looks_like_file = "/" in origin or origin.endswith(FILE_ENDS)
+    looks_like_file = "/" in origin or origin.lower().endswith(FILE_ENDS)
     origin, uri = _without_scheme(origin)
     if origin and not uri and (Path(origin).exists() or looks_like_file):
         draft = _with_options(from_path(Path(origin), cluster, group=group or GROUP), sudo=sudo, gateway=gateway)
+        check_values(draft, Path(origin))
     else:
         draft = _ask(origin, cluster or "etcd", sudo=sudo, gateway=gateway)
     draft = shared(draft)

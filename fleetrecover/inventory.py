@@ -6,7 +6,6 @@ checked and filled in. Every error names the file, the table, the key, what is w
 
 from __future__ import annotations
 
-import codecs
 import difflib
 import ipaddress
 import os
@@ -19,9 +18,13 @@ from dataclasses import MISSING, Field, fields, replace
 from pathlib import Path
 from typing import Any
 
+from fleetrecover import bounds
+from fleetrecover.documents import parse_toml
 from fleetrecover.errors import InputError
 from fleetrecover.frozen import frozen
+from fleetrecover.input_files import read_text, unreadable
 from fleetrecover.model import EtcdSettings, Fleet, Host, KubernetesSettings, SshSettings
+from fleetrecover.plain import invisible
 
 ENVIRONMENT = "FLEETRECOVER_INVENTORY"
 DEFAULT = Path("hosts.toml")
@@ -66,37 +69,31 @@ def find(path: Path | None) -> Path:
         others = ", ".join(str(each) for each in looked[1:])
         origin = f"the default; nor is there one at {others}"
     path = Path(os.path.expanduser(path))  # noqa: PTH111  # raises nothing for a home of nobody
-    if not path.exists():
-        raise InputError(f"{path}: there is no such inventory ({origin})", hint=hint)
+    try:
+        path.stat()
+    except (FileNotFoundError, NotADirectoryError) as error:
+        raise InputError(f"{path}: there is no such inventory ({origin})", hint=hint) from error
+    except OSError as error:
+        raise unreadable(path, error) from error
     return path
 
 
 def load_fleet(path: Path | None = None) -> Fleet:
     """Read the inventory that `find` finds. InputError if anything in it is wrong."""
     path = find(path)
-    try:
-        data = path.read_bytes()
-        if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-            raise InputError(f"{path}, line 1: it is UTF-16, by its byte order mark", hint="save the file in UTF-8")
-        text = data.decode("utf-8-sig")  # editors on Windows begin a file with a byte order mark
-    except OSError as error:
-        raise InputError(
-            f"{path}: cannot be read: {error.strerror}", hint="it has to be a file you may read"
-        ) from error
-    except UnicodeDecodeError as error:
-        line = data[: error.start].count(b"\n") + 1
-        raise InputError(f"{path}, line {line}: it is not UTF-8", hint="save the file in UTF-8") from error
-    return parse_fleet(text, path)
+    return parse_fleet(read_text(path, bounds.INVENTORY_FILE), path)
 
 
 def parse_fleet(text: str, source: Path) -> Fleet:
     """Turn the text of an inventory into a Fleet; `source` is named in errors."""
     try:
-        data = tomllib.loads(text)
+        data = parse_toml(text)
     except tomllib.TOMLDecodeError as error:
         raise InputError(
             f"{source}: {_syntax(error, text)}", hint="hosts.example.toml shows how it is written"
         ) from error
+    except ValueError as error:  # over a limit, or a number that Python cannot hold
+        raise InputError(f"{source}: {error}") from error
     top = _Table(source, "the top of the file", data)
     top.refuse_unknown(["cluster", "hosts", *SECTIONS])
     cluster = top.name("cluster", "the name that the operator types to confirm")
@@ -208,7 +205,9 @@ class _Table:
     data: Mapping[str, Any]
 
     def error(self, key: str, what: str, hint: str) -> InputError:
-        return InputError(f"{self.source}: {self.title}: {key} {what}", hint=hint)
+        value = self.data.get(key)
+        hidden = _hidden(key + (value if isinstance(value, str) else ""))
+        return InputError(f"{self.source}: {self.title}: {key} {what}{hidden}", hint=hint)
 
     def refuse_unknown(self, known: Sequence[str]) -> None:
         for key in self.data:
@@ -237,7 +236,7 @@ class _Table:
             raise self.error(
                 key,
                 f"is {value!r}, which is not a safe name",
-                "use letters, digits, dots, underscores and hyphens, and begin with a letter or digit",
+                "use ASCII letters, digits, dots, underscores and hyphens, and begin with a letter or digit",
             )
         return value
 
@@ -248,7 +247,7 @@ class _Table:
         host, port = (bracketed[1], bracketed[2]) if bracketed else (value, None)
         if bracketed is None and value.count(":") == 1:
             host, _, port = value.partition(":")
-        if port is not None and not (port.isascii() and port.isdigit() and 1 <= int(port) <= 65535):
+        if port is not None and not (port.isascii() and port.isdigit() and len(port) < 10 and 1 <= int(port) <= 65535):
             raise self.error(key, f"is {value!r}: {port!r} is not a port", "a port is between 1 and 65535; SSH's is 22")
         if not (_is_six(host) if bracketed or ":" in host else _is_four(host) or _is_name(host)):
             hint = "write a host name or an IP address alone; the user and port have keys of their own"
@@ -279,9 +278,9 @@ class _Table:
         # In Python True is an int; in an inventory it is a slip.
         if not isinstance(value, str if wanted is Path else wanted) or (isinstance(value, bool) and wanted is not bool):
             raise self.error(key, f"is {_describe(value)}, not {_TYPE_NAMES[wanted]}", _correct(key, wanted))
-        return self._checked(key, value, wanted)
+        return self.checked(key, value, wanted)
 
-    def _checked(self, key: str, value: Any, wanted: Any) -> Any:
+    def checked(self, key: str, value: Any, wanted: Any) -> Any:
         if isinstance(value, str) and (not value or any(ord(letter) < 32 for letter in value)):
             what = "is empty" if not value else "holds a control character"
             raise self.error(key, what, f"give {key} a value, or remove the line")
@@ -291,11 +290,13 @@ class _Table:
             raise self.error(
                 key, f"is {value:g}", "give the seconds to wait for a connection: more than 0, at most 3600"
             )
-        if key == "user" and (value.startswith("-") or re.search(r"[\s@:]", value)):
+        if key == "user" and (value.startswith("-") or re.search(r"[\s@:]", value) or invisible(value)):
             raise self.error(key, f"is {value!r}, which is not a login name", "give the login name alone")
         if key in CHOICES and value not in CHOICES[key]:
             raise self.error(key, f"is {value!r}", f"it is one of {', '.join(CHOICES[key])}")
-        if key == "gateway" and (value.startswith("-") or any(len(hop.split()) > 1 for hop in value.split(","))):
+        if key == "gateway" and (
+            value.startswith("-") or any(len(hop.split()) > 1 or invisible(hop.strip()) for hop in value.split(","))
+        ):
             raise self.error(key, f"is {value!r}", 'write it as gateway = "ops@bastion:22"')
         if key == "unit" and not _UNIT_NAME.fullmatch(value):
             raise self.error(
@@ -311,9 +312,26 @@ class _Table:
 
     def _path(self, key: str, value: str) -> Path:
         try:
+            os.fsencode(value)
             return Path(value).expanduser()
+        except UnicodeEncodeError as error:
+            raise self.error(key, f"is {value!r}, which this locale cannot encode", "set LC_ALL=C.UTF-8") from error
         except RuntimeError as error:
             raise self.error(key, f"is {value!r}: there is no such user here", "write the path from / on") from error
+
+
+def _hidden(text: str) -> str:
+    name = invisible(text)
+    return f" (it contains the invisible character {name})" if name else ""
+
+
+def check_value(source: Path, place: str, key: str, value: str) -> None:
+    """Raise InputError, naming `source` and `place`, if an inventory could not have this text for this key."""
+    table = _Table(source, place, {key: value})
+    if key in ("address", "etcd_address"):
+        table.address(key)
+    else:
+        table.checked(key, value, Path if key.endswith("key") else str)
 
 
 def _keys(kind: type) -> list[str]:
@@ -357,5 +375,6 @@ def _syntax(error: tomllib.TOMLDecodeError, text: str) -> str:
     if match is None:
         return f"line {text.count(chr(10)) + 1}: the file ends too early: {error}"
     line = int(match[1])
-    shown = text.splitlines()[line - 1].strip() if line <= len(text.splitlines()) else ""
-    return f"line {line}: {str(error)[: match.start()].strip()}: {shown}"
+    written = text.split("\n")[line - 1]
+    shown = written.strip()[:200]
+    return f"line {line}: {str(error)[: match.start()].strip()}: {shown}{_hidden(written)}"

@@ -7,7 +7,6 @@ form that may be shown, never with what they hold.
 
 from __future__ import annotations
 
-import json
 import os
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import UTC, datetime
@@ -15,9 +14,12 @@ from pathlib import Path
 from threading import Lock
 from typing import Any
 
+from fleetrecover import bounds
 from fleetrecover.decide.run_names import match_run
+from fleetrecover.documents import OverLimit, parse_json
 from fleetrecover.errors import InputError
 from fleetrecover.frozen import frozen
+from fleetrecover.input_files import read_bytes
 from fleetrecover.plain import dumps
 
 
@@ -95,14 +97,16 @@ def read_events(path: Path) -> list[dict[str, Any]]:
     """All events of a journal; a last line that was cut off by a crash is left out. Raises InputError."""
     events: list[dict[str, Any]] = []
     try:
-        lines = path.read_text(encoding="utf-8", errors="replace").split("\n")
+        lines = read_bytes(path, bounds.SAVED_FILE).decode("utf-8", "replace").split("\n")
     except OSError as error:
         raise InputError(f"{path}: the journal cannot be read: {error.strerror}") from error
     for number, line in enumerate(lines, 1):
         if not line.strip():
             continue
         try:
-            event = json.loads(line)
+            event = parse_json(line)
+        except OverLimit as error:
+            raise InputError(f"{path}, line {number}: {error}") from error
         except ValueError as error:
             if number >= len(lines) - 1:
                 break

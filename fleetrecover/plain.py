@@ -10,6 +10,7 @@ import ipaddress
 import json
 import posixpath
 import re
+import unicodedata
 from collections.abc import Mapping
 from typing import Any
 
@@ -30,6 +31,16 @@ def visible(text: str) -> str:
 def harmful(text: str) -> bool:
     """Whether a terminal would act on something in it."""
     return _CONTROL.search(text) is not None
+
+
+def invisible(text: str) -> str:
+    r"""Name the first character that cannot be seen, or looks like a space and is none; empty if there is none.
+
+    >>> invisible("ops\u200b"), invisible("a b")
+    ('U+200B ZERO WIDTH SPACE', '')
+    """
+    found = next((each for each in text if not each.isprintable() and each not in "\t\r\n"), "")
+    return f"U+{ord(found):04X} {unicodedata.name(found, '')}".rstrip() if found else ""
 
 
 def dumps(document: Any, *, indent: int | None = None) -> str:

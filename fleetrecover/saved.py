@@ -13,16 +13,18 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from fleetrecover import __version__
+from fleetrecover import __version__, bounds
 from fleetrecover.codec import decode, encode
 from fleetrecover.decide.conclusion import Conclusion, combine
 from fleetrecover.decide.diagnosis import diagnose
 from fleetrecover.decide.plan import Plan
 from fleetrecover.decide.verdict import Hashes
 from fleetrecover.decide.words import Diagnosis, Verdict, Wish
+from fleetrecover.documents import parse_json
 from fleetrecover.errors import FleetRecoverError, InputError, Refused
 from fleetrecover.facts import Container, NodeFacts, Survey
 from fleetrecover.frozen import frozen
+from fleetrecover.input_files import read_bytes
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.plain import dumps
 from fleetrecover.recover import planned, settled_survey, with_runs
@@ -35,7 +37,7 @@ from fleetrecover.verify import take_hashes
 
 KIND = "fleetrecover-survey"
 SCHEMA = 1
-MOST = 128 * 1024 * 1024
+MOST = bounds.SAVED_FILE
 """Bytes that a file may have; the log of one member takes some six for each of its entries."""
 AGAIN = "save one: fleetrecover survey --save FILE"
 
@@ -100,23 +102,20 @@ def digest(body: Any) -> str:
 def read(path: Path) -> SavedSurvey:
     """What a file holds. Raises InputError, with the place where it is wrong."""
     try:
-        with path.open("rb") as file:
-            data = file.read(MOST + 1)
+        data = read_bytes(path, MOST)
     except OSError as error:
         raise InputError(f"{path}: {error.strerror}", hint=AGAIN) from error
-    if len(data) > MOST:
-        raise InputError(f"{path}: larger than {MOST:,} bytes, which no saved survey is", hint=AGAIN)
     return parse(data, str(path))
 
 
 def parse(data: bytes, source: str) -> SavedSurvey:
     """The same, from its bytes. Raises InputError."""
     try:
-        document = json.loads(data.decode("utf-8"), parse_constant=_no_number)
+        document = parse_json(data.decode("utf-8-sig"), parse_constant=_no_number)
     except json.JSONDecodeError as error:
         where = f"line {error.lineno}, column {error.colno}"
         raise InputError(f"{source}, {where}: not a saved survey: {error.msg}", hint=AGAIN) from error
-    except (ValueError, RecursionError) as error:
+    except ValueError as error:
         raise InputError(f"{source}: not a saved survey: {error}", hint=AGAIN) from error
     body = _body(document, source)
     try:

@@ -12,7 +12,7 @@ import gc
 import os
 import sys
 
-from fleetrecover import __version__, of_locale
+from fleetrecover import __version__, escape_unencodable, of_locale
 
 PAGES = {"en": "help.txt", "zh": "help.zh.txt"}
 """The kept help, by language."""
@@ -49,7 +49,7 @@ def runs(words: list[str]) -> bool:
 
     try:
         found = list(past_runs())
-    except FleetRecoverError:
+    except (FleetRecoverError, OSError):
         return False
     if "--json" in words:
         sys.stdout.write(dumps(runs_document(found), indent=2) + "\n")
@@ -115,6 +115,7 @@ def greet(words: list[str]) -> bool:
 
 def main() -> None:
     """Run as a program."""
+    escape_unencodable()
     if sys.argv[1:] in RUNS and runs(sys.argv[1:]):
         return
     told = quick(sys.argv[1:])

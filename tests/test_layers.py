@@ -26,6 +26,7 @@ PURE = (
     "plain",
     "answers",
     "codec",
+    "documents",
     "frozen",
     "bounds",
     "limits",
@@ -162,7 +163,7 @@ CLI = ("cli", "cli_check", "cli_hosts", "cli_init", "cli_manual", "cli_runs", "c
 FLOORS: tuple[tuple[str, ...], ...] = (
     ("frozen",),
     ("bounds", "limits", "errors", "ending"),
-    ("plain", "answers", "codec", "cli_group", "language"),
+    ("plain", "answers", "codec", "documents", "input_files", "cli_group", "language"),
     ("model",),
     ("etcd",),
     ("docker",),

@@ -189,7 +189,7 @@ def test_more_values_than_any_survey_has_are_refused(monkeypatch: pytest.MonkeyP
         decode([0] * 1001, tuple[int, ...], "x")
     monkeypatch.setattr(saved, "MOST", 10)
     (tmp_path / "s.json").write_text(saved.text_of(SavedSurvey(FakeFleet.broken(3).survey())))
-    with pytest.raises(InputError, match="larger than 10 bytes"):
+    with pytest.raises(InputError, match="larger than the limit of 10 bytes"):
         saved.read(tmp_path / "s.json")
 
 

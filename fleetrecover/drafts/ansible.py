@@ -14,7 +14,7 @@ from typing import Any
 
 from fleetrecover.drafts.ansible_files import secret
 from fleetrecover.drafts.ansible_groups import Groups
-from fleetrecover.drafts.draft import Draft, Row, gateway_of, port_of, safe_name, text_of, unique_name
+from fleetrecover.drafts.draft import Draft, Row, cluster_name, gateway_of, port_of, renamed, text_of, unique_name
 from fleetrecover.drafts.misspelt import VERY_NEAR, near_words, nearest
 from fleetrecover.drafts.ssh_words import SshWords, read_words
 from fleetrecover.errors import InputError
@@ -124,11 +124,13 @@ def from_groups(
     if sudo and len(sudo) < len(hosts):
         told.append(f"sudo is for all hosts or none in hosts.toml: it is asked for by {', '.join(sudo)}")
     told += bastion.notes if bastion else []
+    told += [note for host, row in zip(hosts, rows, strict=True) for note in renamed(host.name, row.name)]
+    called, changed = cluster_name(cluster or text_of(hosts[0].variables.get("cluster_name")), "etcd")
     return Draft(
-        safe_name(cluster or text_of(hosts[0].variables.get("cluster_name")) or "etcd"),
+        called,
         tuple(rows),
         ssh={"sudo": True} if sudo else {},
-        notes=tuple(told),
+        notes=(*told, *changed),
     )
 
 

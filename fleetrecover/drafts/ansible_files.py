@@ -4,15 +4,21 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from itertools import islice
 from pathlib import Path
 from typing import Any
 
+import yaml
+
+from fleetrecover import bounds, input_files
+from fleetrecover.documents import OverLimit, check_yaml
 from fleetrecover.drafts.ansible_groups import Groups, Variables
 from fleetrecover.drafts.ansible_ini import read_ini
 from fleetrecover.drafts.ansible_yaml import Vaulted, load, read_list, read_yaml
 from fleetrecover.errors import InputError
 
-MAX_BYTES = 4 << 20
+MAX_BYTES = bounds.SOURCE_FILE
 MOST_FILES = 2000
 IGNORED = (".pyc", ".pyo", ".swp", ".bak", "~", ".rpm", ".md", ".txt", ".rst", ".orig", ".cfg", ".retry")
 """What Ansible passes over in an inventory directory (its INVENTORY_IGNORE_EXTS)."""
@@ -25,27 +31,43 @@ def read_text(path: Path) -> str:
     try:
         if not path.is_file():
             raise InputError(f"{path} is no file" if path.exists() else f"{path}: there is no such file")
-        if path.stat().st_size > MAX_BYTES:
-            raise InputError(f"{path} has more than {MAX_BYTES >> 20} MB: that is no inventory")
-        raw = path.read_bytes()
     except OSError as error:
-        raise InputError(f"{path} cannot be read: {error.strerror}") from error
-    for mark, name in ((b"\xff\xfe", "UTF-16"), (b"\xfe\xff", "UTF-16")):
-        if raw.startswith(mark):
-            raise InputError(f"{path} is {name}: it is no inventory", hint="save the file in UTF-8")
-    try:
-        return raw.decode("utf-8-sig")
-    except UnicodeDecodeError as error:
-        line = raw[: error.start].count(b"\n") + 1
-        raise InputError(
-            f"{path}, line {line} is not UTF-8: it is no inventory", hint="save the file in UTF-8"
-        ) from error
+        raise input_files.unreadable(path, error) from error
+    return input_files.read_text(path, MAX_BYTES)
+
+
+def files_of(path: Path) -> list[Path]:
+    """Return the files of an inventory, with those of the group_vars and host_vars beside it. Raises InputError."""
+    base = path if path.is_dir() else path.parent
+    found = _at_most(path, _sources(path)) if path.is_dir() else [path]
+    for folder in (base / "group_vars", base / "host_vars"):
+        found += _at_most(folder, _folder(folder)) if folder.is_dir() else []
+    return found
+
+
+def check_limits(path: Path) -> None:
+    """Raise InputError if a file of an inventory is over a limit. Its syntax is left to Ansible."""
+    for each in files_of(path):
+        try:
+            with suppress(yaml.YAMLError):
+                check_yaml(input_files.read_bytes(each, MAX_BYTES).decode("utf-8", "replace"))
+        except OverLimit as error:
+            raise InputError(f"{each}, {error}") from error
+        except OSError as error:
+            raise input_files.unreadable(each, error) from error
+
+
+def _at_most(folder: Path, files: Iterator[Path]) -> list[Path]:
+    found = list(islice(files, MOST_FILES + 1))
+    if len(found) > MOST_FILES:
+        raise InputError(f"{folder} has more than {MOST_FILES} files")
+    return found
 
 
 def read_inventory(path: Path) -> tuple[Groups, list[str]]:
     """The inventory, and notes on what was passed over. Raises InputError that names the file and the line."""
     groups, notes = Groups(), []
-    files = list(_sources(path)) if path.is_dir() else [path]
+    files = _at_most(path, _sources(path)) if path.is_dir() else [path]
     if not files:
         raise InputError(f"{path}: there is no inventory in this directory")
     for each in files:
@@ -71,7 +93,7 @@ def _close(groups: Groups) -> None:
 def _sources(folder: Path) -> Iterator[Path]:
     for path in sorted(folder.iterdir()):
         name = path.name
-        if name.startswith((".", "group_vars", "host_vars", "vars_plugins")) or name.endswith(IGNORED):
+        if name.startswith((".", "group_vars", "host_vars", "vars_plugins")) or name.lower().endswith(IGNORED):
             continue
         if path.is_dir():
             yield from _sources(path)
@@ -86,13 +108,13 @@ def _read(path: Path, groups: Groups) -> None:
             f"{path} is a program that makes an inventory; it is not run here",
             hint=f"{path} --list > inventory.json, then --from inventory.json",
         )
-    if path.suffix == ".toml":
+    if path.suffix.lower() == ".toml":
         raise InputError(
             f"{path}: an inventory in TOML is read by Ansible alone",
             hint="ansible-inventory -i … --list > inventory.json",
         )
     try:
-        if path.suffix in YAML_ENDS:
+        if path.suffix.lower() in YAML_ENDS:
             _read_document(load(text), groups)
         elif path.suffix == "" and isinstance(found := _document(text), Mapping):
             _read_document(found, groups)
@@ -106,6 +128,8 @@ def _document(text: str) -> Any:
     """The YAML of a file without an ending, if it is YAML; such a file may be INI as well."""
     try:
         return load(text)
+    except OverLimit:
+        raise
     except ValueError:
         return None
 
@@ -144,7 +168,7 @@ def _read_variables(base: Path, groups: Groups) -> list[str]:
 def _variable_files(stem: Path) -> Iterator[Path]:
     if stem.parent.name not in ("group_vars", "host_vars") or stem.name in ("", ".", ".."):
         return  # a name with a slash in it
-    for end in ("", ".yml", ".yaml", ".json"):
+    for end in ("", ".yml", ".yaml", ".json", ".YML", ".YAML", ".JSON", ".Yml", ".Yaml", ".Json"):
         path = stem.with_name(stem.name + end)
         if path.is_dir() and not end:
             yield from _folder(path)
@@ -160,7 +184,7 @@ def _folder(path: Path) -> Iterator[Path]:
             continue
         if each.is_dir():
             yield from _folder(each)
-        elif each.suffix in ("", *YAML_ENDS):
+        elif each.suffix.lower() in ("", *YAML_ENDS):
             yield each
 
 

@@ -7,6 +7,7 @@ from typing import Any
 
 import yaml
 
+from fleetrecover.documents import OverLimit, parse_yaml
 from fleetrecover.drafts.ansible_groups import Groups, host_pattern
 
 SECTIONS = ("vars", "children", "hosts")
@@ -42,9 +43,9 @@ Loader.add_constructor("!unsafe", _unsafe)
 def load(text: str) -> Any:
     """The YAML document. Raises ValueError that names the line, and nothing of what stands there."""
     try:
-        return yaml.load(text, Loader)
-    except RecursionError as error:
-        raise ValueError("not YAML: it is nested too deeply") from error
+        return parse_yaml(text, Loader)
+    except OverLimit:
+        raise
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)
         place = f"line {mark.line + 1}: " if mark is not None else ""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import unicodedata
 from collections.abc import Mapping
 from dataclasses import field, replace
 from pathlib import Path
@@ -12,6 +13,7 @@ from typing import Any
 from fleetrecover.errors import InputError
 from fleetrecover.frozen import frozen
 from fleetrecover.inventory import parse_fleet
+from fleetrecover.plain import invisible, visible
 
 
 @frozen
@@ -68,7 +70,7 @@ def _login_notes(rows: tuple[Row, ...], ssh: Mapping[str, Any]) -> list[str]:
 
 def render(draft: Draft, source: Path) -> str:
     """The inventory's text, checked by reading it as every command will. Raises InputError where it would not be taken."""
-    lines = [f"# {' '.join(note.split())}" for note in draft.notes]
+    lines = [f"# {visible(' '.join(note.split()))}" for note in draft.notes]
     lines += ["# every key and its default: hosts.example.toml", f"cluster = {_quoted(draft.cluster)}", ""]
     for title, table in (("ssh", draft.ssh), ("etcd", draft.etcd)):
         if table:
@@ -93,7 +95,7 @@ def _value(value: Any) -> str:
 
 def _quoted(text: str) -> str:
     """A TOML basic string; JSON's escapes are among TOML's, and DEL is the one character that only TOML forbids."""
-    return json.dumps(text).replace("\x7f", "\\u007f")
+    return json.dumps(text, ensure_ascii=not text.isprintable()).replace("\x7f", "\\u007f")
 
 
 def text_of(value: Any) -> str | None:
@@ -125,9 +127,36 @@ def gateway_of(address: str, user: str | None = None, port: int | str | None = N
     return (f"{user}@" if user else "") + where + (f":{port}" if port not in (None, "") else "")
 
 
-def safe_name(name: str) -> str:
-    """A name that may stand in file names: what is not allowed becomes a hyphen."""
-    return re.sub(r"[^A-Za-z0-9._-]+", "-", name).lstrip("._-") or "host"
+def safe_name(name: str, otherwise: str = "host") -> str:
+    """Return a name that is safe in file names and labels: accents are dropped, other characters become hyphens.
+
+    >>> safe_name("münchen 1"), safe_name("生产", "local")
+    ('munchen-1', 'local')
+    """
+    letters = "".join(
+        each for each in unicodedata.normalize("NFKD", name) if unicodedata.category(each) not in ("Mn", "Cf")
+    )
+    return re.sub(r"[^A-Za-z0-9._-]+", "-", letters).lstrip("._-") or otherwise
+
+
+def cluster_name(given: str | None, default: str) -> tuple[str, list[str]]:
+    """Return the cluster's name, and a note if it is not the given one."""
+    name = safe_name(given or default, default)
+    if given in (None, "", name):
+        return name, []
+    return name, [
+        f"the cluster {_shown(str(given))} is called {name} here, because names are ASCII; --cluster NAME sets another"
+    ]
+
+
+def renamed(given: str, name: str) -> list[str]:
+    """Return a note if a host's name was changed because of characters outside ASCII."""
+    return [] if given.isascii() else [f"the host {_shown(given)} is called {name} here, because names are ASCII"]
+
+
+def _shown(name: str) -> str:
+    hidden = invisible(name)
+    return f"{name!r} (with {hidden})" if hidden else repr(name)
 
 
 def unique_name(name: str, taken: set[str]) -> str:

@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
 from fleetrecover.drafts import ansible_tool
 from fleetrecover.drafts.ansible import GROUP, from_groups
-from fleetrecover.drafts.ansible_files import read_inventory, read_text
+from fleetrecover.drafts.ansible_files import check_limits, files_of, read_inventory, read_text
 from fleetrecover.drafts.ansible_groups import Groups
 from fleetrecover.drafts.ansible_yaml import load, read_list
 from fleetrecover.drafts.draft import Draft
 from fleetrecover.drafts.misspelt import nearest, passed_over
 from fleetrecover.drafts.rke import config_of, from_rke, refuse_rancher
 from fleetrecover.errors import InputError
+from fleetrecover.inventory import check_value
 
 NODES, NO_WORD = "nodes", "no word of RKE's"
 DOCUMENTS = (".yml", ".yaml", ".json", ".rkestate")
@@ -32,11 +34,31 @@ def from_path(path: Path, cluster: str | None, *, group: str = GROUP) -> Draft:
         if isinstance(document.get("_meta"), Mapping):
             return from_groups(_listed(document, path), path, cluster, group=group)
     program = ansible_tool.installed()
-    if program is not None:
+    if program is not None and path.suffix == path.suffix.lower():  # Ansible knows lower-case endings only
+        check_limits(path)
         groups, notes = ansible_tool.ask(program, path), ["as ansible-inventory reads it"]
     else:
         groups, notes = read_inventory(path)
     return from_groups(groups, path, cluster, group=group, notes=notes)
+
+
+def check_values(draft: Draft, path: Path) -> None:
+    """Raise InputError for a value that no inventory may have, naming the file and line of `path` that it came from."""
+    for owner, values in (("ssh", draft.ssh), *((row.name, asdict(row)) for row in draft.rows)):
+        for key, value in values.items():
+            if isinstance(value, str):
+                try:
+                    check_value(path, owner, key, value)
+                except InputError:
+                    check_value(*(_line_with(value, path) or (path, owner)), key, value)
+
+
+def _line_with(value: str, path: Path) -> tuple[Path, str] | None:
+    for each in files_of(path):
+        for number, line in enumerate(read_text(each).split("\n"), 1):
+            if value in line and not line.lstrip().startswith(("#", ";")):
+                return each, f"line {number}"
+    return None
 
 
 def _document(path: Path) -> Mapping[str, Any] | None:
@@ -45,7 +67,7 @@ def _document(path: Path) -> Mapping[str, Any] | None:
         return None
     text = read_text(path)
     begins = text.lstrip()[:1]
-    if path.suffix not in DOCUMENTS and begins != "{":
+    if path.suffix.lower() not in DOCUMENTS and begins != "{":
         return None
     try:
         found = load(text)

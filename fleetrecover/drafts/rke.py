@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from fleetrecover.drafts.draft import Draft, Row, gateway_of, port_of, safe_name, text_of, unique_name
+from fleetrecover.drafts.draft import Draft, Row, cluster_name, gateway_of, port_of, renamed, text_of, unique_name
 from fleetrecover.drafts.misspelt import near_words, unknown_words
 from fleetrecover.errors import InputError
 
@@ -128,6 +128,7 @@ def from_rke(data: Table, source: Path, cluster: str | None) -> Draft:
         notes += [f"{who}: the role {told}" for told in unknown_words(roles, ROLES, "none of RKE's")]
         if "etcd" in roles:
             rows.append(_row(node, source, taken, agent or _yes(get(node, "ssh_agent_auth"))))
+            notes += renamed(str(get(node, "hostname_override") or ""), rows[-1].name)
             notes += _login_notes(str(node["address"]), node)
     if not rows:
         external = _external(data)
@@ -139,8 +140,8 @@ def from_rke(data: Table, source: Path, cluster: str | None) -> Draft:
         notes.append("ssh_agent_auth: the keys are those of the ssh agent, so no key file is written down")
     ssh: dict[str, Any] = {"key": shared_key} if shared_key else {}
     gateway, told = _gateway(get(data, "bastion_host"), source)
-    name = safe_name(cluster or text_of(get(data, "cluster_name")) or "local")
-    return Draft(name, tuple(rows), ssh=ssh | gateway, notes=(*notes, *told))
+    name, changed = cluster_name(cluster or text_of(get(data, "cluster_name")), "local")
+    return Draft(name, tuple(rows), ssh=ssh | gateway, notes=(*notes, *told, *changed))
 
 
 def _spelt(words: Sequence[str]) -> list[str]:

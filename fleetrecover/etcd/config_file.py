@@ -10,6 +10,7 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
+from fleetrecover.documents import parse_yaml
 from fleetrecover.errors import Unsupported
 
 SECTIONS = {"client-transport-security": "", "peer-transport-security": "peer-", "socket-options": "socket-"}
@@ -26,7 +27,7 @@ def flags_of(text: str, path: str) -> dict[str, str]:
     import yaml  # noqa: PLC0415 - it takes longer to load than most of ours, and hardly any etcd has such a file
 
     try:
-        found = yaml.safe_load(text)
+        found = parse_yaml(text)
     except (yaml.YAMLError, ValueError, RecursionError) as error:
         mark = getattr(error, "problem_mark", None)
         place = f", line {mark.line + 1}" if mark is not None else ""

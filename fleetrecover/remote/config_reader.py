@@ -19,8 +19,10 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from fleetrecover import bounds
 from fleetrecover.errors import InputError
 from fleetrecover.frozen import frozen
+from fleetrecover.input_files import read_bytes
 from fleetrecover.plain import is_address
 from fleetrecover.remote.resolved import Query, Resolved
 from fleetrecover.remote.tokens import Tokens, home, login, without_tilde
@@ -321,7 +323,7 @@ class _Reading:
 def _lines(path: Path, *, must_exist: bool) -> Iterator[tuple[_Place, str, str]]:
     """Yield place, keyword (lower case) and the rest of each line that is neither empty nor a comment."""
     try:
-        text = path.read_bytes().decode("utf-8", "surrogateescape")
+        text = read_bytes(path, bounds.SOURCE_FILE).decode("utf-8", "surrogateescape")
     except (FileNotFoundError, NotADirectoryError, PermissionError) as error:
         if must_exist:
             raise InputError(
@@ -330,7 +332,9 @@ def _lines(path: Path, *, must_exist: bool) -> Iterator[tuple[_Place, str, str]]
             ) from error
         return
     except OSError as error:
-        raise InputError(f"{path}: cannot be read: {error.strerror}", hint="an Include names it") from error
+        raise InputError(
+            f"{path}: cannot be read: {error.strerror}", hint="it is part of the ssh configuration"
+        ) from error
     for number, line in enumerate(text.split("\n"), 1):
         place, shown = _Place(path, number), line.strip(" \t\r\f")
         if not shown or shown.startswith("#"):

@@ -21,7 +21,9 @@ from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
 
+from fleetrecover import bounds
 from fleetrecover.frozen import frozen
+from fleetrecover.input_files import read_bytes
 
 _MARKERS = ("@revoked", "@cert-authority")
 _WILD = re.compile(r"[*?!]")
@@ -100,7 +102,7 @@ class KnownHosts:
         known = cls()
         for path in paths:
             try:
-                text = path.read_bytes().decode("utf-8", "replace")
+                text = read_bytes(path, bounds.KNOWN_HOSTS_FILE).decode("utf-8", "replace")
             except (FileNotFoundError, NotADirectoryError):
                 continue
             known.add(text, str(path))

@@ -10,8 +10,11 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from fleetrecover import bounds
+from fleetrecover.documents import parse_json
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.frozen import frozen
+from fleetrecover.input_files import read_text
 from fleetrecover.plain import dumps
 
 
@@ -77,9 +80,7 @@ def read_plan(path: Path) -> Saved:
     """A plan that `plan -o` saved. Raises InputError for a file that is none, Refused for one that was edited."""
     again = "make one: fleetrecover plan -o FILE"
     try:
-        document = json.loads(path.read_text(encoding="utf-8"))
-    except OSError as error:
-        raise InputError(f"{path}: {error.strerror}", hint=again) from error
+        document = parse_json(read_text(path, bounds.SAVED_FILE, hint=again))
     except ValueError as error:
         raise InputError(f"{path}: not a saved plan: {error}", hint=again) from error
     values = document if isinstance(document, dict) else {}

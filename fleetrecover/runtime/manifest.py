@@ -16,6 +16,7 @@ from typing import Any
 
 from fleetrecover.docker.parts import Bind
 from fleetrecover.docker.spec import ContainerSpec
+from fleetrecover.documents import parse_yaml
 from fleetrecover.errors import FormatError, Unsupported
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
@@ -34,7 +35,7 @@ def parse(text: str, source: str) -> Mapping[str, Any]:
     import yaml  # noqa: PLC0415 - only hosts with static pods need it
 
     try:
-        found = yaml.safe_load(text)
+        found = parse_yaml(text)
     except (yaml.YAMLError, ValueError, RecursionError) as error:
         raise FormatError(f"not a manifest: {str(error)[:200]}", source=source) from error
     if not isinstance(found, dict) or not isinstance(found.get("spec"), dict):

@@ -47,6 +47,7 @@ from fleetrecover.errors import (
 )
 from fleetrecover.facts import Definition, NodeFacts, Proof, Survey
 from fleetrecover.frozen import frozen
+from fleetrecover.input_files import read_bytes
 from fleetrecover.journal import now
 from fleetrecover.model import Command, Fleet, Result, Transport
 from fleetrecover.outcome import Outcome
@@ -372,7 +373,7 @@ class _Looker:
     def given(self, path: Path) -> _Like:
         """What the operator gave."""
         try:
-            found = _like(runtime_of(self.means.fleet), load_json(path.read_bytes(), str(path)), str(path))
+            found = _like(runtime_of(self.means.fleet), load_json(read_bytes(path, bounds.JSON), str(path)), str(path))
         except OSError as error:
             raise InputError(f"--like {path}: {error.strerror or error}") from error
         if found is None:

@@ -1,0 +1,119 @@
+"""PURE: parse TOML, YAML and JSON files within the limits of `bounds` on nesting, values and alias expansion."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import Any
+
+from fleetrecover import bounds
+
+
+class OverLimit(ValueError):
+    """A document exceeds a limit. The message names the limit; the caller adds the file."""
+
+
+TOO_DEEP = f"it is nested too deeply (the limit is {bounds.FILE_DEPTH} levels)"
+_LONG_KEY = (
+    rf"""(?<![\w-])(?:(?:[\w-]++|"(?:[^"\\\n]|\\.){{0,256}}+"|'[^'\n]*+')[ \t]*+\.[ \t]*+){{{bounds.FILE_DEPTH}}}"""
+)
+
+
+def parse_toml(text: str) -> dict[str, Any]:
+    """Return the document. Raises ValueError: OverLimit, or TOMLDecodeError."""
+    import tomllib  # noqa: PLC0415 - `runs` reads journals only, and should start fast
+
+    # tomllib needs quadratic time and memory for the parts of a dotted key
+    if text.count(".") >= bounds.FILE_DEPTH and re.search(_LONG_KEY, text):
+        raise OverLimit(TOO_DEEP)
+    try:
+        found = tomllib.loads(text)
+    except RecursionError:
+        raise OverLimit(TOO_DEEP) from None
+    _check_depth(found)
+    return found
+
+
+def parse_json(text: str, **options: Any) -> Any:
+    """Return the document; `options` are those of `json.loads`. Raises ValueError: OverLimit, or JSONDecodeError."""
+    containers = text.count("[") + text.count("{")
+    if containers + text.count(",") > bounds.FILE_JSON_VALUES:
+        raise OverLimit(f"it has more than the limit of {bounds.FILE_JSON_VALUES:,} values")
+    try:
+        found = json.loads(text, **options)
+    except RecursionError:
+        raise OverLimit(TOO_DEEP) from None
+    if containers > bounds.FILE_DEPTH:
+        _check_depth(found)
+    return found
+
+
+def _check_depth(document: Any) -> None:
+    level = [document]
+    for _ in range(bounds.FILE_DEPTH + 1):
+        level = [each for each in level if isinstance(each, dict | list)]
+        if not level:
+            return
+        level = [child for each in level for child in (each.values() if isinstance(each, dict) else each)]
+    raise OverLimit(TOO_DEEP)
+
+
+def parse_yaml(text: str, loader: Any = None) -> Any:
+    """Return the document, built by `loader`, a SafeLoader. Raises OverLimit, ValueError and YAMLError."""
+    import yaml  # noqa: PLC0415 - slow to load, and most commands read no YAML
+
+    check_yaml(text)
+    return yaml.load(text, loader or yaml.SafeLoader)
+
+
+def check_yaml(text: str) -> None:
+    """Measure a document as it would be with its aliases expanded, without building it. Raises OverLimit and YAMLError."""
+    import yaml  # noqa: PLC0415
+
+    try:
+        _measure(yaml.parse(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)))
+    except (yaml.YAMLError, UnicodeError):
+        # libyaml is much faster, but the parser that builds the document decides what is valid
+        _measure(yaml.parse(text, yaml.SafeLoader))
+
+
+@dataclass
+class _Open:
+    """A list or mapping that has not ended yet: the count of values before it, and the deepest level reached in it."""
+
+    anchor: str | None
+    before: int
+    deepest: int
+
+
+def _measure(events: Iterable[Any]) -> None:
+    import yaml  # noqa: PLC0415
+
+    values, stack = 0, [_Open(None, 0, 0)]
+    anchors: dict[str | None, tuple[int, int]] = {}  # values and levels
+    for event in events:
+        levels = 0
+        if isinstance(event, yaml.CollectionStartEvent):
+            anchors[event.anchor] = (0, bounds.FILE_DEPTH + 1)  # an alias to it from inside never ends
+            stack.append(_Open(event.anchor, values, 0))
+            values += 1
+        elif isinstance(event, yaml.CollectionEndEvent):
+            ended = stack.pop()
+            levels = ended.deepest - len(stack) + 1
+            anchors[ended.anchor] = (values - ended.before, levels)
+        elif isinstance(event, yaml.ScalarEvent):
+            anchors[event.anchor] = (1 + len(event.value) // 64, 0)
+            values += anchors[event.anchor][0]
+        elif isinstance(event, yaml.AliasEvent):
+            more, levels = anchors.get(event.anchor, (0, 0))
+            values += more
+        stack[-1].deepest = max(stack[-1].deepest, len(stack) - 1 + levels)
+        if stack[-1].deepest > bounds.FILE_DEPTH:
+            raise OverLimit(f"line {event.start_mark.line + 1}: {TOO_DEEP}")
+        if values > bounds.FILE_YAML_VALUES:
+            raise OverLimit(
+                f"line {event.start_mark.line + 1}: with its aliases expanded it has more than the limit of "
+                f"{bounds.FILE_YAML_VALUES:,} values"
+            )

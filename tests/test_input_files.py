@@ -1,0 +1,144 @@
+"""Files that are too large, too deep, oddly named or unreadable get an error that names the file and the cause."""
+
+import errno
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from fleetrecover import bounds, cli, documents, input_files
+from fleetrecover.drafts import ansible_tool
+from fleetrecover.errors import InputError
+from fleetrecover.journal import read_events
+
+HOST = '[[hosts]]\nname = "a"\naddress = "127.0.0.1"\n'
+RKE = "nodes: [{address: 127.0.0.1, role: [etcd], hostname_override: n1}]\n"
+ALIASES = "a0: &a0 [x]\n" + "".join(f"a{n}: &a{n} [{f'*a{n - 1}, ' * 9}]\n" for n in range(1, 11))
+CHAIN = "a0: &a0 [x]\n" + "".join(f"a{n}: &a{n} [*a{n - 1}]\n" for n in range(1, 200))
+INVENTORY, INIT = "hosts --inventory", "init -o - --from"
+PLAN, SURVEY = "recover --plan", "diagnose --from"
+
+
+@pytest.fixture
+def run(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(ansible_tool, "installed", lambda: None)
+
+    def go(command, name, text=None):
+        monkeypatch.setattr(cli.settings, "_consoles", {})
+        if text is not None:
+            Path(name).write_text(text, encoding="utf-8")
+        code = cli.run([*command.split(), name])
+        said = capsys.readouterr()
+        return code, " ".join((said.out + said.err).split())
+
+    return go
+
+
+REFUSED = {
+    "aliases.yml": (INIT, ALIASES + RKE, "aliases expanded"),
+    "aliases": (INIT, ALIASES, "aliases expanded"),
+    "chain.yml": (INIT, CHAIN, "nested too deeply"),
+    "cycle.yml": (INIT, "a: &a [*a]", "nested too deeply"),
+    "deep.yml": (INIT, "[" * 5000, "nested too deeply"),
+    "deep.toml": (INVENTORY, "a = " + "[" * 600 + "]" * 600, "nested too deeply"),
+    "dotted.toml": (INVENTORY, "a." * 100_000 + "a = 1", "nested too deeply"),
+    "number.toml": (INVENTORY, "a = " + "9" * 5000, "digits"),
+    "plan.json": (PLAN, "[" * 5000, "nested too deeply"),
+    "survey.json": (SURVEY, "[" * 500 + "]" * 500, "nested too deeply"),
+    "comment.ini": (INIT, "[etcd]\na\n[all:vars]\nansible_user=ops  # checked\n", "line 4: user is"),
+    "pasted.yml": (INIT, RKE.replace("0.1", "0.1\u200b"), "U+200B ZERO WIDTH SPACE"),
+    "value.toml": (INVENTORY, f'cluster = "p"\n{HOST}user = "ops\u200b"', "U+200B ZERO WIDTH SPACE"),
+    "syntax.toml": (INVENTORY, f'cluster\u00a0= "p"\n{HOST}', "U+00A0 NO-BREAK SPACE"),
+}
+
+
+@pytest.mark.parametrize("name", REFUSED)
+def test_the_error_names_the_file_and_the_cause(run, name):
+    command, text, cause = REFUSED[name]
+    code, said = run(command, name, text)
+    assert (code, name in said, cause in said) == (3, True, True), said
+
+
+@pytest.mark.parametrize("command", [INVENTORY, INIT, PLAN, SURVEY])
+def test_a_large_file_is_refused_with_the_limit(run, command):
+    with Path("large.yml").open("wb") as file:
+        file.truncate(bounds.SAVED_FILE + 1)
+    code, said = run(command, "large.yml")
+    assert (code, "larger than the limit of" in said) == (3, True), said
+
+
+def test_a_file_without_an_end_is_refused():
+    with pytest.raises(OSError, match="limit of 1 MiB"):
+        input_files.read_bytes(Path("/dev/zero"), bounds.MIB)
+
+
+def test_variables_are_measured_before_ansible_reads_them(run, monkeypatch):
+    monkeypatch.setattr(ansible_tool, "installed", lambda: "false")
+    Path("group_vars").mkdir()
+    Path("group_vars/all.yml").write_text(ALIASES)
+    code, said = run(INIT, "hosts.ini", "[etcd]\na\n")
+    assert (code, "all.yml, line" in said) == (3, True), said
+
+
+def test_a_deep_journal_is_refused(tmp_path):
+    (tmp_path / "r.jsonl").write_text("[" * 5000)
+    with pytest.raises(InputError, match="line 1: it is nested too deeply"):
+        read_events(tmp_path / "r.jsonl")
+
+
+@pytest.mark.parametrize("parse", [documents.parse_json, documents.parse_yaml])
+def test_the_nesting_limit_is_exact(parse):
+    text = "[" * bounds.FILE_DEPTH + "]" * bounds.FILE_DEPTH
+    assert parse(text) == json.loads(text)
+    with pytest.raises(documents.OverLimit):
+        parse(f"[{text}]")
+
+
+def test_ordinary_aliases_work():
+    assert documents.parse_yaml("a: &a {x: 1}\nb: {<<: *a, y: 2}")["b"] == {"x": 1, "y": 2}
+
+
+@pytest.mark.parametrize(("name", "text"), [("C.YML", RKE), ("HOSTS.Yaml", "etcd: {hosts: {n1: }}")])
+def test_endings_in_any_case(run, name, text):
+    code, said = run(INIT, name, text)
+    assert (code, 'name = "n1"' in said) == (0, True), said
+
+
+def test_names_in_another_script_are_replaced_with_a_note(run):
+    code, said = run(INIT, "c.yml", "cluster_name: 生产\n" + RKE.replace("n1", "münchen"))
+    assert code == 0
+    assert "'生产' is called local here" in said
+    assert "'münchen' is called munchen here" in said
+
+
+@pytest.mark.parametrize("command", [INVENTORY, INIT, "check --all"])
+def test_a_directory_that_may_not_be_entered(run, monkeypatch, command):
+    stat = Path.stat
+
+    def denied(path, **how):  # root may enter every real directory
+        if "closed" in path.parts:
+            raise PermissionError(errno.EACCES, "Permission denied", str(path))
+        return stat(path, **how)
+
+    monkeypatch.setattr(Path, "stat", denied)
+    code, said = run(command, "closed/hosts.toml")
+    assert (code, "Permission denied" in said) == (3, True), said
+
+
+def test_an_ascii_locale(tmp_path):
+    (tmp_path / "c.yml").write_text("cluster_name: 生产\n" + RKE, encoding="utf-8")
+    (tmp_path / "hosts.toml").write_text('cluster = "生产😀"', encoding="utf-8")
+    environment = {"PATH": os.defpath, "LC_ALL": "C", "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0"}
+
+    def program(*words):
+        argv = [sys.executable, "-m", "fleetrecover", *words]
+        return subprocess.run(argv, env=environment, cwd=tmp_path, capture_output=True, text=True, check=False)
+
+    assert program("init", "--from", "c.yml", "-o", "-").returncode == 0
+    refused = program("hosts", "--json")
+    assert refused.returncode == 3
+    assert "生产😀" in str(json.loads(refused.stdout))
