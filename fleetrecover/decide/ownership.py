@@ -14,7 +14,7 @@ def data_owner(definition: Definition | None, node: NodeFacts, others: Iterable[
     """Return the owner of a node's new data: uid:gid, or a login name of that host. Empty if nothing points to another than root.
 
     The definition's user decides. Without one, the data directories do: the node's own, then those of `others`. A directory
-    of root's says nothing, because Docker and mkfs create theirs for root.
+    of root's says nothing, because container runtimes and mkfs create theirs for root.
     """
     seen = [each.data.owner for each in (node, *others) if each.data is not None and each.data.exists]
     found = next((owner for owner in seen if _uid(owner)), "")
