@@ -129,6 +129,7 @@ NAMES_DOCKER = {
     "drill": "the same, chosen by name",
     "redact": "the words by which nobody is known",
     "cli": "the kinds of hosts that a drill can have",
+    "tasks": "the help of `fab run-config`, which is written before any inventory is read",
     "cli_snapshot": "the help of --like, which is written before any inventory is read",
 }
 """Who says docker above the seam all the same, and why."""
