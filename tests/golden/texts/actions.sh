@@ -4,6 +4,7 @@ set -eu
 umask 077
 if [ -e /d/member ]; then [ ! -e /d.keep/r1/reset/member ] || exit 65; [ ! -d /d.keep/r1/reset ] || rmdir /d.keep/r1/reset; exit 0; fi
 [ -e /d.keep/r1/original ] || [ -L /d.keep/r1/original ] || : > /d.keep/r1/no-data
+case $(stat -c %u /d.keep/r1/reset/member) in 0|"$(stat -L -c %u /d)") ;; *) owner=$(stat -L -c %u:%g /d.keep/r1/reset/member); [ "$(stat -L -c %u:%g /d | sort -u)" = "$owner" ] || { chown "$owner" /d && [ "$(stat -L -c %u:%g /d | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d >&2; exit 1; } ;; esac
 mv /d.keep/r1/reset/member /d/member
 rmdir /d.keep/r1/reset
 sync -f /d 2>/dev/null || sync
@@ -20,8 +21,9 @@ if [ "$free" = unknown ] || [ "$free" -lt 1028 ]; then echo "1028 KiB needed, $f
 mkdir /d.keep/r1/partial
 cp -a --reflink=auto /d.keep/r1/original/member /d.keep/r1/partial/member 2>/dev/null || { rm -rf -- /d.keep/r1/partial/member; cp -a /d.keep/r1/original/member /d.keep/r1/partial/member; }
 diff -rq /d.keep/r1/original/member /d.keep/r1/partial/member >&2 || exit 70
-chown --reference=/d /d.keep/r1/partial 2>/dev/null || true
-chmod --reference=/d /d.keep/r1/partial 2>/dev/null || true
+owner=$(stat -L -c %u:%g /d)
+[ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }
+chmod "$(stat -L -c %a /d)" /d.keep/r1/partial
 chcon --reference=/d /d.keep/r1/partial 2>/dev/null || true
 sync -f /d.keep/r1 2>/dev/null || sync
 undo: rm -rf /d.keep/r1/partial (a copy of ours), ends with the connection
@@ -78,8 +80,9 @@ if ! [ -e /w/r1/original ] || ! diff -rq /w/r1/original/member /d/member >/dev/n
 fi
 rm -rf -- /d.keep/r1/partial /d.keep/r1/work /d.keep/r1/booted
 mkdir /d.keep/r1/partial
-chown --reference=/d /d.keep/r1/partial 2>/dev/null || true
-chmod --reference=/d /d.keep/r1/partial 2>/dev/null || true
+owner=$(stat -L -c %u:%g /d)
+[ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }
+chmod "$(stat -L -c %a /d)" /d.keep/r1/partial
 chcon --reference=/d /d.keep/r1/partial 2>/dev/null || true
 mv /d/member /d.keep/r1/partial/member
 sync -f /d.keep/r1 2>/dev/null || sync
@@ -253,7 +256,8 @@ data-dir: at most 60.0 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 [ -d /d ] || { (umask 022; mkdir -p /); mkdir /d && { chcon system_u:object_r:x /d 2>/dev/null || true; }; }
-chown 1000:1000 /d
+owner=1000:1000
+[ "$(stat -L -c %u:%g /d | sort -u)" = "$owner" ] || { chown "$owner" /d && [ "$(stat -L -c %u:%g /d | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d >&2; exit 1; }
 chmod 0700 /d
 [ -e /d/member ] || { [ -e /d.keep/r1/original ] || [ -L /d.keep/r1/original ] || : > /d.keep/r1/no-data; }
 undo: an empty directory stays
@@ -276,6 +280,7 @@ umask 077
 if [ -e /d/member ]; then [ ! -e /d.keep/r1/reset/member ] || exit 65; [ ! -d /d.keep/r1/reset ] || rm -rf -- /d.keep/r1/reset; exit 0; fi
 [ -e /d.keep/r1/original ] || [ -L /d.keep/r1/original ] || : > /d.keep/r1/no-data
 [ ! -L /d.keep/r1/wal-of-original ] || [ "$(readlink /d.keep/r1/wal-of-original)" = /fast/wal.fleetrecover/r1/original ] || exit 74
+case $(stat -c %u /d.keep/r1/reset/member) in 0|"$(stat -L -c %u /d)") ;; *) owner=$(stat -L -c %u:%g /d.keep/r1/reset/member); [ "$(stat -L -c %u:%g /d | sort -u)" = "$owner" ] || { chown "$owner" /d && [ "$(stat -L -c %u:%g /d | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d >&2; exit 1; } ;; esac
 if [ -e /d.keep/r1/reset/member/wal ]; then
   if [ -n "$(ls -A /fast/wal 2>/dev/null)" ]; then
     diff -rq /d.keep/r1/reset/member/wal /fast/wal >&2 || exit 65
@@ -323,8 +328,9 @@ if [ -d /fast/wal.fleetrecover/r1/original ]; then
   cp -a --reflink=auto /fast/wal.fleetrecover/r1/original /d.keep/r1/partial/member/wal 2>/dev/null || { rm -rf -- /d.keep/r1/partial/member/wal; cp -a /fast/wal.fleetrecover/r1/original /d.keep/r1/partial/member/wal; }
   diff -rq /fast/wal.fleetrecover/r1/original /d.keep/r1/partial/member/wal >&2 || exit 70
 fi
-chown --reference=/d /d.keep/r1/partial 2>/dev/null || true
-chmod --reference=/d /d.keep/r1/partial 2>/dev/null || true
+owner=$(stat -L -c %u:%g /d)
+[ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }
+chmod "$(stat -L -c %a /d)" /d.keep/r1/partial
 chcon --reference=/d /d.keep/r1/partial 2>/dev/null || true
 sync -f /d.keep/r1 2>/dev/null || sync
 undo: rm -rf /d.keep/r1/partial (a copy of ours), ends with the connection
@@ -432,8 +438,9 @@ if ! [ -e /w/r1/original ] || ! diff -rq /w/r1/original/member /d/member >/dev/n
 fi
 rm -rf -- /d.keep/r1/partial /d.keep/r1/work /d.keep/r1/booted
 mkdir /d.keep/r1/partial
-chown --reference=/d /d.keep/r1/partial 2>/dev/null || true
-chmod --reference=/d /d.keep/r1/partial 2>/dev/null || true
+owner=$(stat -L -c %u:%g /d)
+[ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }
+chmod "$(stat -L -c %a /d)" /d.keep/r1/partial
 chcon --reference=/d /d.keep/r1/partial 2>/dev/null || true
 rm -rf -- /d.keep/r1/partial/wal
 if [ -d /fast/wal.fleetrecover/r1/original ]; then
@@ -694,14 +701,17 @@ data-dir: at most 60.0 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 [ -d /d ] || { (umask 022; mkdir -p /); mkdir /d && { chcon system_u:object_r:x /d 2>/dev/null || true; }; }
-chown 1000:1000 /d
+owner=1000:1000
+[ "$(stat -L -c %u:%g /d | sort -u)" = "$owner" ] || { chown "$owner" /d && [ "$(stat -L -c %u:%g /d | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d >&2; exit 1; }
+[ ! -d /fast/wal ] || [ "$(stat -L -c %u:%g /fast/wal | sort -u)" = "$owner" ] || { chown "$owner" /fast/wal && [ "$(stat -L -c %u:%g /fast/wal | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /fast/wal >&2; exit 1; }
 chmod 0700 /d
 [ -e /d/member ] || { [ -e /d.keep/r1/original ] || [ -L /d.keep/r1/original ] || : > /d.keep/r1/no-data; }
 if [ ! -d /fast/wal ]; then
   (umask 022; mkdir -p /fast); mkdir /fast/wal
   like=/fast/wal.fleetrecover/r1/original; [ -d "$like" ] || like=/d
-  chown --reference="$like" /fast/wal 2>/dev/null || true
-  chmod --reference="$like" /fast/wal 2>/dev/null || true
+  owner=$(stat -L -c %u:%g "$like")
+  [ "$(stat -L -c %u:%g /fast/wal | sort -u)" = "$owner" ] || { chown "$owner" /fast/wal && [ "$(stat -L -c %u:%g /fast/wal | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /fast/wal >&2; exit 1; }
+  chmod "$(stat -L -c %a "$like")" /fast/wal
   chcon --reference="$like" /fast/wal 2>/dev/null || true
 fi
 undo: an empty directory stays
@@ -723,6 +733,7 @@ set -eu
 umask 077
 if [ -e 'it'"'"'s $HOME; a b/member' ]; then [ ! -e /d.keep/r1/restored/member ] || exit 65; [ ! -d /d.keep/r1/restored ] || rmdir /d.keep/r1/restored; exit 0; fi
 [ -e /d.keep/r1/original ] || [ -L /d.keep/r1/original ] || : > /d.keep/r1/no-data
+case $(stat -c %u /d.keep/r1/restored/member) in 0|"$(stat -L -c %u 'it'"'"'s $HOME; a b')") ;; *) owner=$(stat -L -c %u:%g /d.keep/r1/restored/member); [ "$(stat -L -c %u:%g 'it'"'"'s $HOME; a b' | sort -u)" = "$owner" ] || { chown "$owner" 'it'"'"'s $HOME; a b' && [ "$(stat -L -c %u:%g 'it'"'"'s $HOME; a b' | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" 'it'"'"'s $HOME; a b' >&2; exit 1; } ;; esac
 mv /d.keep/r1/restored/member 'it'"'"'s $HOME; a b/member'
 rmdir /d.keep/r1/restored
 sync -f 'it'"'"'s $HOME; a b' 2>/dev/null || sync
@@ -815,8 +826,9 @@ sync -f /d.keep/r1 2>/dev/null || sync
 undo: mv /d.keep/r1/withdrawn/member /d/member; mv /fast/wal.fleetrecover/r1/withdrawn /fast/wal
 
 === as_data
-chown --reference=/d /x 2>/dev/null || true
-chmod --reference=/d /x 2>/dev/null || true
+owner=$(stat -L -c %u:%g /d)
+[ "$(stat -L -c %u:%g /x | sort -u)" = "$owner" ] || { chown "$owner" /x && [ "$(stat -L -c %u:%g /x | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /x >&2; exit 1; }
+chmod "$(stat -L -c %a /d)" /x
 chcon --reference=/d /x 2>/dev/null || true
 
 === beat
@@ -891,8 +903,9 @@ rm -rf -- /d.keep/r1/partial /d.keep/r1/work /d.keep/r1/booted
 mkdir /d.keep/r1/partial
 cp -a --reflink=always /d.keep/r1/original/member /d.keep/r1/partial/member || { rm -rf -- /d.keep/r1/partial/member; exit 73; }
 diff -rq /d.keep/r1/original/member /d.keep/r1/partial/member >&2 || exit 70
-chown --reference=/d /d.keep/r1/partial 2>/dev/null || true
-chmod --reference=/d /d.keep/r1/partial 2>/dev/null || true
+owner=$(stat -L -c %u:%g /d)
+[ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }
+chmod "$(stat -L -c %a /d)" /d.keep/r1/partial
 chcon --reference=/d /d.keep/r1/partial 2>/dev/null || true
 sync -f /d.keep/r1 2>/dev/null || sync
 undo: rm -rf /d.keep/r1/partial (a copy of ours), ends with the connection
@@ -1237,8 +1250,9 @@ if [ "$free" = unknown ] || [ "$free" -lt 1028 ]; then echo "1028 KiB needed, $f
 mkdir /d.keep/r1/partial
 cp -a --reflink=auto /d.keep/r1/original/member /d.keep/r1/partial/member 2>/dev/null || { rm -rf -- /d.keep/r1/partial/member; cp -a /d.keep/r1/original/member /d.keep/r1/partial/member; }
 diff -rq /d.keep/r1/original/member /d.keep/r1/partial/member >&2 || exit 70
-chown --reference=/d /d.keep/r1/partial 2>/dev/null || true
-chmod --reference=/d /d.keep/r1/partial 2>/dev/null || true
+owner=$(stat -L -c %u:%g /d)
+[ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }
+chmod "$(stat -L -c %a /d)" /d.keep/r1/partial
 chcon --reference=/d /d.keep/r1/partial 2>/dev/null || true
 sync -f /d.keep/r1 2>/dev/null || sync
 )

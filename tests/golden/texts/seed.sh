@@ -46,11 +46,14 @@ truncate -s 3000000 /d.keep/r1/partial/files
 fi
 mv /d.keep/r1/partial/files /d.keep/r1/partial/member/snap/db
 fi
-chown --reference=/d /d.keep/r1/partial 2>/dev/null || true
-chmod --reference=/d /d.keep/r1/partial 2>/dev/null || true
+owner=$(stat -L -c %u:%g /d)
+[ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }
+chmod "$(stat -L -c %a /d)" /d.keep/r1/partial
 chcon --reference=/d /d.keep/r1/partial 2>/dev/null || true
 like=/d.keep/r1/original/member; [ -e "$like" ] || like=/d
-chown -R --reference="$like" /d.keep/r1/partial/member 2>/dev/null || true
+owner=$(stat -L -c %u:%g "$like")
+[ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }
+[ "$(stat -L -c %u:%g /d.keep/r1/partial/member /d.keep/r1/partial/member/* /d.keep/r1/partial/member/*/* | sort -u)" = "$owner" ] || { chown -R "$owner" /d.keep/r1/partial/member && [ "$(stat -L -c %u:%g /d.keep/r1/partial/member /d.keep/r1/partial/member/* /d.keep/r1/partial/member/*/* | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial/member >&2; exit 1; }
 chcon -R --reference="$like" /d.keep/r1/partial/member 2>/dev/null || true
 sync -f /d.keep/r1/partial 2>/dev/null || sync
 undo: only the copy is changed, ends with the connection
@@ -63,11 +66,14 @@ umask 077
 { printf '\141\000'; tail -c +57 /from/member/wal/0.wal | head -c 5000; printf '\172'; } > /d.keep/r1/partial/member/wal/0.wal
 truncate -s 64000000 /d.keep/r1/partial/member/wal/0.wal
 { printf '\141'; tail -c +57 '/from/member/wal/1 b.wal' | head -c 100; } > '/d.keep/r1/partial/member/wal/1 b.wal'
-chown --reference=/d /d.keep/r1/partial 2>/dev/null || true
-chmod --reference=/d /d.keep/r1/partial 2>/dev/null || true
+owner=$(stat -L -c %u:%g /d)
+[ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }
+chmod "$(stat -L -c %a /d)" /d.keep/r1/partial
 chcon --reference=/d /d.keep/r1/partial 2>/dev/null || true
 like=/d.keep/r1/original/member; [ -e "$like" ] || like=/d
-chown -R --reference="$like" /d.keep/r1/partial/member 2>/dev/null || true
+owner=$(stat -L -c %u:%g "$like")
+[ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }
+[ "$(stat -L -c %u:%g /d.keep/r1/partial/member /d.keep/r1/partial/member/* /d.keep/r1/partial/member/*/* | sort -u)" = "$owner" ] || { chown -R "$owner" /d.keep/r1/partial/member && [ "$(stat -L -c %u:%g /d.keep/r1/partial/member /d.keep/r1/partial/member/* /d.keep/r1/partial/member/*/* | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial/member >&2; exit 1; }
 chcon -R --reference="$like" /d.keep/r1/partial/member 2>/dev/null || true
 sync -f /d.keep/r1/partial 2>/dev/null || sync
 undo: only the copy is changed, ends with the connection
@@ -109,7 +115,7 @@ undo: only the copy is changed
 === settle wal apart
 seed-settle: at most 600.00058 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 26 lines are those of settle
+# the first 29 lines are those of settle
 
 === settle wal apart on the survivor
 seed-settle: at most 600.00058 s, 8388608 bytes, exit codes 0
@@ -119,11 +125,14 @@ umask 077
 { printf '\141\000'; tail -c +57 /from/member/wal/0.wal | head -c 5000; printf '\172'; } > /d.keep/r1/partial/member/wal/0.wal
 truncate -s 64000000 /d.keep/r1/partial/member/wal/0.wal
 { printf '\141'; tail -c +57 '/from/member/wal/1 b.wal' | head -c 100; } > '/d.keep/r1/partial/member/wal/1 b.wal'
-chown --reference=/d /d.keep/r1/partial 2>/dev/null || true
-chmod --reference=/d /d.keep/r1/partial 2>/dev/null || true
+owner=$(stat -L -c %u:%g /d)
+[ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }
+chmod "$(stat -L -c %a /d)" /d.keep/r1/partial
 chcon --reference=/d /d.keep/r1/partial 2>/dev/null || true
 like=/d.keep/r1/original/member; [ -e "$like" ] || like=/d
-chown -R --reference="$like" /d.keep/r1/partial/member 2>/dev/null || true
+owner=$(stat -L -c %u:%g "$like")
+[ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }
+[ "$(stat -L -c %u:%g /d.keep/r1/partial/member /d.keep/r1/partial/member/* /d.keep/r1/partial/member/*/* | sort -u)" = "$owner" ] || { chown -R "$owner" /d.keep/r1/partial/member && [ "$(stat -L -c %u:%g /d.keep/r1/partial/member /d.keep/r1/partial/member/* /d.keep/r1/partial/member/*/* | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial/member >&2; exit 1; }
 chcon -R --reference="$like" /d.keep/r1/partial/member 2>/dev/null || true
 sync -f /d.keep/r1/partial 2>/dev/null || sync
 undo: only the copy is changed, ends with the connection
@@ -171,11 +180,14 @@ fi
 mv /d.keep/r1/partial/files /d.keep/r1/partial/member/snap/db
 fi
 truncate -s 3000500 /d.keep/r1/partial/member/snap/db
-chown --reference=/d /d.keep/r1/partial 2>/dev/null || true
-chmod --reference=/d /d.keep/r1/partial 2>/dev/null || true
+owner=$(stat -L -c %u:%g /d)
+[ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }
+chmod "$(stat -L -c %a /d)" /d.keep/r1/partial
 chcon --reference=/d /d.keep/r1/partial 2>/dev/null || true
 like=/d.keep/r1/original/member; [ -e "$like" ] || like=/d
-chown -R --reference="$like" /d.keep/r1/partial/member 2>/dev/null || true
+owner=$(stat -L -c %u:%g "$like")
+[ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }
+[ "$(stat -L -c %u:%g /d.keep/r1/partial/member /d.keep/r1/partial/member/* /d.keep/r1/partial/member/*/* | sort -u)" = "$owner" ] || { chown -R "$owner" /d.keep/r1/partial/member && [ "$(stat -L -c %u:%g /d.keep/r1/partial/member /d.keep/r1/partial/member/* /d.keep/r1/partial/member/*/* | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial/member >&2; exit 1; }
 chcon -R --reference="$like" /d.keep/r1/partial/member 2>/dev/null || true
 sync -f /d.keep/r1/partial 2>/dev/null || sync
 undo: only the copy is changed, ends with the connection

@@ -3,6 +3,7 @@ adopt-restored: at most 60.0 s, 8388608 bytes, exit codes 0
 set -eu
 [ ! -e /d.keep/r1/adopted ] || exit 0
 if [ -e /d/member ]; then [ ! -e /d.keep/r1/restored/member ] || exit 65; else
+  mkdir -p /d; case $(stat -c %u /d.keep/r1/restored/member) in 0|"$(stat -L -c %u /d)") ;; *) owner=$(stat -L -c %u:%g /d.keep/r1/restored/member); [ "$(stat -L -c %u:%g /d | sort -u)" = "$owner" ] || { chown "$owner" /d && [ "$(stat -L -c %u:%g /d | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d >&2; exit 1; } ;; esac
   mv /d.keep/r1/restored/member /d/member
 fi
 rmdir /d.keep/r1/restored 2>/dev/null || true
@@ -27,6 +28,7 @@ adopt-restored: at most 60.0 s, 8388608 bytes, exit codes 0
 set -eu
 [ ! -e /d.keep/r1/adopted ] || exit 0
 if [ -e /d/member ]; then [ ! -e /d.keep/r1/restored/member ] || exit 65; else
+  mkdir -p /d; case $(stat -c %u /d.keep/r1/restored/member) in 0|"$(stat -L -c %u /d)") ;; *) owner=$(stat -L -c %u:%g /d.keep/r1/restored/member); [ "$(stat -L -c %u:%g /d | sort -u)" = "$owner" ] || { chown "$owner" /d && [ "$(stat -L -c %u:%g /d | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d >&2; exit 1; } ;; esac
   if [ -e /d.keep/r1/restored/member/wal ]; then
     if [ -n "$(ls -A /fast/wal 2>/dev/null)" ]; then
       diff -rq /d.keep/r1/restored/member/wal /fast/wal >&2 || exit 65
@@ -82,7 +84,9 @@ if [ "$free" = unknown ] || [ "$free" -lt 72704 ]; then echo "72704 KiB needed, 
 [ -s /d.keep/r1/snapshot.db ]
 docker run --rm --network=none --security-opt=label=disable -e ETCDCTL_API=3 --user 0:0 -v /d.keep/r1:/run-of-ours --entrypoint etcdctl etcd:v3 snapshot restore /run-of-ours/snapshot.db --data-dir=/run-of-ours/restored.partial --name=n1 --initial-cluster=n1=https://a:2380,n2=u --initial-cluster-token=t --initial-advertise-peer-urls=https://a:2380,https://b:2380 >/dev/null
 [ -s /d.keep/r1/restored.partial/member/snap/db ]
-chown -R 0:0 /d.keep/r1/restored.partial
+owner=0:0
+[ "$(stat -L -c %u:%g /d.keep/r1/restored.partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/restored.partial && [ "$(stat -L -c %u:%g /d.keep/r1/restored.partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/restored.partial >&2; exit 1; }
+[ "$(stat -L -c %u:%g /d.keep/r1/restored.partial/member /d.keep/r1/restored.partial/member/* /d.keep/r1/restored.partial/member/*/* | sort -u)" = "$owner" ] || { chown -R "$owner" /d.keep/r1/restored.partial/member && [ "$(stat -L -c %u:%g /d.keep/r1/restored.partial/member /d.keep/r1/restored.partial/member/* /d.keep/r1/restored.partial/member/*/* | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/restored.partial/member >&2; exit 1; }
 chmod 700 /d.keep/r1/restored.partial
 sync -f /d.keep/r1/restored.partial 2>/dev/null || sync
 mv /d.keep/r1/restored.partial /d.keep/r1/restored
@@ -100,7 +104,9 @@ if [ "$free" = unknown ] || [ "$free" -lt 72704 ]; then echo "72704 KiB needed, 
 [ -s /d.keep/r1/snapshot.db ]
 docker run --rm --network=none --security-opt=label=disable -e ETCDCTL_API=3 --user 0:0 -v /d.keep/r1:/run-of-ours --entrypoint etcdutl etcd:v3 snapshot restore /run-of-ours/snapshot.db --data-dir=/run-of-ours/restored.partial --name=n1 --initial-cluster=n1=https://a:2380,n2=u --initial-cluster-token=t --initial-advertise-peer-urls=https://a:2380,https://b:2380 --bump-revision=1000000000 --mark-compacted >/dev/null
 [ -s /d.keep/r1/restored.partial/member/snap/db ]
-chown -R 0:0 /d.keep/r1/restored.partial
+owner=0:0
+[ "$(stat -L -c %u:%g /d.keep/r1/restored.partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/restored.partial && [ "$(stat -L -c %u:%g /d.keep/r1/restored.partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/restored.partial >&2; exit 1; }
+[ "$(stat -L -c %u:%g /d.keep/r1/restored.partial/member /d.keep/r1/restored.partial/member/* /d.keep/r1/restored.partial/member/*/* | sort -u)" = "$owner" ] || { chown -R "$owner" /d.keep/r1/restored.partial/member && [ "$(stat -L -c %u:%g /d.keep/r1/restored.partial/member /d.keep/r1/restored.partial/member/* /d.keep/r1/restored.partial/member/*/* | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/restored.partial/member >&2; exit 1; }
 chmod 700 /d.keep/r1/restored.partial
 sync -f /d.keep/r1/restored.partial 2>/dev/null || sync
 mv /d.keep/r1/restored.partial /d.keep/r1/restored

@@ -15,8 +15,9 @@ true
 ); then same=1; break; else same=0; sleep 1; fi
 done
 [ "$same" = 1 ] || exit 70
-chown --reference=/d /d.keep/r1/partial 2>/dev/null || true
-chmod --reference=/d /d.keep/r1/partial 2>/dev/null || true
+owner=$(stat -L -c %u:%g /d)
+[ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }
+chmod "$(stat -L -c %a /d)" /d.keep/r1/partial
 chcon --reference=/d /d.keep/r1/partial 2>/dev/null || true
 undo: rm -rf /d.keep/r1, ends with the connection
 
@@ -41,8 +42,9 @@ fi
 ); then same=1; break; else same=0; sleep 1; fi
 done
 [ "$same" = 1 ] || exit 70
-chown --reference=/d /d.keep/r1/partial 2>/dev/null || true
-chmod --reference=/d /d.keep/r1/partial 2>/dev/null || true
+owner=$(stat -L -c %u:%g /d)
+[ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }
+chmod "$(stat -L -c %a /d)" /d.keep/r1/partial
 chcon --reference=/d /d.keep/r1/partial 2>/dev/null || true
 undo: rm -rf /d.keep/r1, ends with the connection
 

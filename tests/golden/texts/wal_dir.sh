@@ -50,8 +50,9 @@ fi
 if [ ! -d /fast/wal ]; then
 (umask 022; mkdir -p /fast); mkdir /fast/wal
 like=/fast/wal.fleetrecover/r1/original; [ -d "$like" ] || like=/d
-chown --reference="$like" /fast/wal 2>/dev/null || true
-chmod --reference="$like" /fast/wal 2>/dev/null || true
+owner=$(stat -L -c %u:%g "$like")
+[ "$(stat -L -c %u:%g /fast/wal | sort -u)" = "$owner" ] || { chown "$owner" /fast/wal && [ "$(stat -L -c %u:%g /fast/wal | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /fast/wal >&2; exit 1; }
+chmod "$(stat -L -c %a "$like")" /fast/wal
 chcon --reference="$like" /fast/wal 2>/dev/null || true
 fi
 
