@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from shlex import quote
 from typing import Annotated
 
 import typer
@@ -37,7 +38,7 @@ def check(without: WithoutHost = None, every: AllIn = None, prometheus: Textfile
     if prometheus is not None and prometheus.suffix != ".prom":
         raise UsageError(
             f"--prometheus {prometheus}: node_exporter reads files called *.prom only",
-            hint=f"fleetrecover check --prometheus {prometheus.with_suffix('.prom')}",
+            hint=f"fleetrecover check --prometheus {quote(str(prometheus.with_suffix('.prom')))}",
         )
     raise typer.Exit(_many(every, prometheus) if every is not None else _single(without, prometheus))
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Annotated, Any
@@ -164,41 +165,64 @@ def _accepted(told: str | None) -> Any:
 
 
 def _means(fleet: Any, transport: Any, yes: str | None, of: Sequence[str] = ()) -> Any:
-    """What undo and clean need. Several runs are confirmed with one answer: all of them are named before it."""
-    from fleetrecover.report.tables import prose
+    """What undo and clean need. One answer confirms all runs `of` a clean, so all that they remove is shown before it."""
+    from fleetrecover.decide.undo import to_remove
     from fleetrecover.undo import Means
 
-    asked: list[str] = []
+    agreed: dict[str, Any] = {}
 
     def confirm(survey: Any, plan: Any) -> None:
-        if len(of) > 1 and not asked:
-            prose(settings.err, f"{len(of)} runs will be cleaned, one after another: {', '.join(of)}")
-        _show(survey, plan)
         planned(plan)
-        if not asked:
-            ask(plan.cluster, yes)
-            asked.extend(of[1:])
+        if plan.run in agreed and plan.frees.keys() <= agreed[plan.run].frees.keys():
+            return  # else a node is back, whose backups have not been shown
+        if of:
+            plans = [plan, *(to_remove(survey, run) for run in of[of.index(plan.run) + 1 :])] if len(of) > 1 else [plan]
+            _show_clean(survey, plans)
+        else:
+            plans = []
+            _show_undo(survey, plan)
+        ask(plan.cluster, yes)
+        agreed.update({each.run: each for each in plans})
 
     return Means(fleet, transport, settings.events(fleet), confirm)
 
 
-def _show(survey: Any, plan: Any) -> None:
+def _show_undo(survey: Any, plan: Any) -> None:
     """What would be done, the dangers last."""
-    from fleetrecover.decide.undo import CleanPlan
     from fleetrecover.report.console import print_stages
     from fleetrecover.report.fitting import Cut, fitting
     from fleetrecover.report.tables import prose
 
     def show(to: Any, cut: Cut) -> None:
         print_stages(to, plan.stages, steps=not cut.steps, commands_of=survey.fleet if settings.verbose else None)
-        if isinstance(plan, CleanPlan):
-            told = ", ".join(f"{size / 1e6:,.1f} MB on {name}" for name, size in plan.frees.items())
-            for note in plan.notes:
-                prose(to, f"Note: {note}")
-            prose(to, f"This frees {plan.bytes / 1e6:,.1f} MB ({told}). It cannot be taken back.")
-        else:
-            for warning in plan.warnings:
-                prose(to, f"WARNING: {warning}", style="bold red")
+        for warning in plan.warnings:
+            prose(to, f"WARNING: {warning}", style="bold red")
+
+    fitting(settings.err, show, iter(()) if settings.verbose else iter((Cut(steps=True),)))
+
+
+def _show_clean(survey: Any, plans: Sequence[Any]) -> None:
+    """Everything that would be removed: each run with its size, and the total last."""
+    from fleetrecover.report.console import print_stages
+    from fleetrecover.report.fitting import Cut, fitting
+    from fleetrecover.report.tables import prose
+
+    def sizes(frees: Mapping[str, int]) -> str:
+        each = ", ".join(f"{size / 1e6:,.1f} MB on {name}" for name, size in frees.items())
+        return f"{sum(frees.values()) / 1e6:,.1f} MB ({each})"
+
+    def show(to: Any, cut: Cut) -> None:
+        total = Counter[str]()
+        for plan in plans:
+            total.update(plan.frees)
+            if len(plans) > 1:
+                prose(to, f"Run {plan.run}: {sizes(plan.frees)}", then="  ")
+            if len(plans) == 1 or not cut.steps:
+                commands_of = survey.fleet if settings.verbose else None
+                print_stages(to, plan.stages, steps=not cut.steps, commands_of=commands_of)
+        for note in dict.fromkeys(note for plan in plans for note in plan.notes):
+            prose(to, f"Note: {note}")
+        prose(to, f"This frees {sizes(total)}. It cannot be taken back.")
 
     fitting(settings.err, show, iter(()) if settings.verbose else iter((Cut(steps=True),)))
 

@@ -11,6 +11,7 @@ import json
 import os
 from collections.abc import Callable
 from pathlib import Path
+from shlex import quote
 
 from fleetrecover.errors import CheckFailed, FleetRecoverError, UsageError
 from fleetrecover.frozen import frozen
@@ -107,7 +108,7 @@ def drill(
     finally:
         if keep:
             say(
-                f"The fleet stays: `fleetrecover diagnose --inventory {lab.inventory}` looks at it, "
+                f"The fleet stays: `fleetrecover diagnose --inventory {quote(str(lab.inventory))}` looks at it, "
                 f"`fleetrecover lab down --name {name}` removes it"
             )
         else:
@@ -139,7 +140,7 @@ def _rehearse(lab: Lab, recover: Recover, say: Say, lose: int, keys: int) -> Pro
     lab.power_on(*(host.name for host in lab.hosts))
     for name in lost:
         lab.wipe(name)
-    say(f"\n$ fleetrecover recover --inventory {lab.inventory}\n")
+    say(f"\n$ fleetrecover recover --inventory {quote(str(lab.inventory))}\n")
     report = recover(lab.inventory, lab.name)
     for name in pods:
         lab.shell(name, "systemctl enable kubelet 2>/dev/null")

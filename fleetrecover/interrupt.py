@@ -42,7 +42,7 @@ class Interruption:
     def error(self, command: str) -> Interrupted:
         """The error to end with. `command` is the program's command that ran."""
         steps = self.steps if self.pressed else self.waits.steps()
-        return told(command, steps, self.waits.ended_steps, self.waits.run)
+        return told(command, steps, self.waits.ended_steps, self.waits.run, undoable=self.waits.undoable)
 
 
 @contextmanager
@@ -63,26 +63,27 @@ def listening(waits: Waits) -> Iterator[Interruption]:
             signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
-def told(command: str, steps: tuple[Wait, ...], ended: int, run: str) -> Interrupted:
+def told(command: str, steps: tuple[Wait, ...], ended: int, run: str, *, undoable: bool = True) -> Interrupted:
     """The words: `steps` were in the middle, `ended` were done, of `run`."""
     if steps:
         what = "; ".join(f"{wait.node}: {wait.step}" for wait in steps)
         where = ", ".join(dict.fromkeys(wait.node for wait in steps))
         message = f"interrupted in the middle of {what}. It may still run on {where}; the next look waits for it"
-        return Interrupted(message, hint=_next(command, run))
+        return Interrupted(message, hint=_next(command, run, undoable=undoable))
     if ended:
         return Interrupted(
-            f"interrupted between two steps of run {run}; what was done stands", hint=_next(command, run)
+            f"interrupted between two steps of run {run}; what was done stands",
+            hint=_next(command, run, undoable=undoable),
         )
     if command in READS | ASKS:
         return Interrupted("interrupted; nothing was changed", hint=None)
     return Interrupted("interrupted", hint="the same command again goes on")
 
 
-def _next(command: str, run: str) -> str:
+def _next(command: str, run: str, *, undoable: bool) -> str:
     if command in ("undo", "clean"):
         return f"`fleetrecover {command} {run}` goes on"
     if command == "drill":  # its fleet is gone with it
         return "`fleetrecover drill` begins anew"
     again = "the same command again goes on" if command == "restore" else "`fleetrecover recover` goes on"
-    return f"{again}, `fleetrecover undo {run}` takes it back"
+    return f"{again}, `fleetrecover undo {run}` takes it back" if undoable else again

@@ -32,7 +32,7 @@ def save(fleet: Fleet, transport: Transport, target: Path, *, redact: bool) -> S
     write_private(target, saved.text_of(found, redacted=redact))
     for name, other in called.items():
         prose(settings.err, f"in the file, {name} is called {other}")
-    prose(settings.err, f"saved to {target}; elsewhere: `fleetrecover diagnose --from {target.name}`")
+    prose(settings.err, f"saved to {target}; elsewhere: `fleetrecover diagnose --from {quote(target.name)}`")
     return found.survey
 
 

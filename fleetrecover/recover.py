@@ -344,17 +344,17 @@ class _Run:
         begun = self.means.clock()
         self.seen = best_seen(survey, diagnosis, self.wish)
         choice = diagnosis.choice
-        applier = self.applier(survey)
+        applier = self.applier(survey, plan)
         if plan.stage(HOLD) is not None:
             survey, diagnosis, plan = self.after_hold(applier, plan)
             choice = diagnosis.choice or choice
-            applier = self.applier(survey)
+            applier = self.applier(survey, plan)
         fence = plan.stage("fence")
         if fence is not None:
             applier.stage(fence)
             survey, diagnosis, plan = self.after_fence(plan, choice)
             choice = diagnosis.choice or choice
-            applier = self.applier(survey)
+            applier = self.applier(survey, plan)
         self.method = plan.method.name if plan.method else None
         self.excluded = excluded(survey, diagnosis, plan)
         self.apply(applier, plan)
@@ -363,12 +363,12 @@ class _Run:
             survey, diagnosis, rest = self.look_on(plan)
             if rest is not None and rest.remedy in (Remedy.REPAIR, Remedy.FINISH):
                 plan = rest
-                applier = self.applier(survey)
+                applier = self.applier(survey, plan)
                 self.apply(applier, plan)
         return self.finish(survey, plan, choice, applier, begun)
 
-    def applier(self, survey: Survey) -> Applier:
-        return Applier(
+    def applier(self, survey: Survey, plan: Plan) -> Applier:
+        applier = Applier(
             survey,
             self.means.transport,
             self.grip.token,
@@ -378,6 +378,8 @@ class _Run:
             self.means.clock,
             self.outcomes,
         )
+        applier.undoable = plan.undoable or plan.remedy is Remedy.START  # a start that fails leaves no quorum
+        return applier
 
     def after_hold(self, applier: Applier, plan: Plan) -> tuple[Survey, Diagnosis, Plan]:
         """Hold the units, and look again: from now on no container is made behind our back. What is found must be what was.
@@ -413,7 +415,7 @@ class _Run:
             said = error.message.removesuffix("; nothing was changed")
             raise StoppedPartWay(
                 f"run {plan.run} has begun, and cannot go on: {said}; nothing was lost",
-                hint=go_on_or_back(error.hint, plan.run),
+                hint=go_on_or_back(error.hint, plan.run, undoable=plan.undoable),
             ) from error
 
     def apply(self, applier: Applier, plan: Plan) -> None:
@@ -539,15 +541,15 @@ def judged(report: Report) -> Report:
     raise error
 
 
-def go_on_or_back(hint: str | None, run: str) -> str:
+def go_on_or_back(hint: str | None, run: str, *, undoable: bool = True) -> str:
     """How a run that was stopped in its middle goes on, and how it is taken back.
 
     A hint that names a command of its own is that way on: the same command again would be refused once more.
     """
-    back = f"`fleetrecover undo {run}` takes the run back"
+    back = f"; `fleetrecover undo {run}` takes the run back" if undoable else ""
     if hint and ("fleetrecover " in hint or "same command" in hint):
-        return f"{hint}; {back}"
-    return f"{hint + '; ' if hint else ''}when that is mended, the same command goes on with the run; {back}"
+        return f"{hint}{back}"
+    return f"{hint + '; ' if hint else ''}when that is mended, the same command goes on with the run{back}"
 
 
 def worth(choice: Choice | None) -> str:

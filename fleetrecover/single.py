@@ -111,7 +111,7 @@ def stopped(task: str, node: str, error: FleetRecoverError) -> FleetRecoverError
     return StoppedPartWay(
         f"{task} on {node}: {error.message}",
         hint=(f"{error.hint}; " if error.hint else "")
-        + "nothing was lost: what was there lies kept; the same task again goes on, or `fleetrecover undo`",
+        + "nothing was lost: what was there lies kept; the same task again goes on",
     )
 
 

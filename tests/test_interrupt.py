@@ -168,3 +168,8 @@ def test_a_wait_that_is_no_step_is_not_in_the_middle() -> None:
     waits = Waits(lambda _: None)
     waits.begin("etcd1", "no answer yet")
     assert waits.steps() == ()
+
+
+def test_an_interrupted_repair_is_not_offered_an_undo() -> None:
+    assert "fleetrecover undo r1" in (told("recover", (), 1, "r1").hint or "")
+    assert told("recover", (), 1, "r1", undoable=False).hint == "`fleetrecover recover` goes on"

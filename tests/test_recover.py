@@ -505,7 +505,8 @@ def test_checks_do_not_guess_about_what_was_not_reached() -> None:
             for n in (1, 3)
         ]
         policies = dict.fromkeys(hosts, "always")
-        found = judge(survey(nodes[0], away, nodes[1]), None, Expectation(hosts, {}, policies=policies))
+        first, third = (replace(each, alarms=()) for each in nodes)
+        found = judge(survey(first, away, third), None, Expectation(hosts, {}, policies=policies))
         return {check.name: (check.ok, check.detail) for check in found.checks}
 
     seen = checks(off(2), ("etcd1", "etcd2", "etcd3"))

@@ -82,6 +82,7 @@ class Driver:
     heritage: seeding.Heritage = field(default_factory=seeding.Heritage)
     _ctl: dict[str, Etcdctl] = field(default_factory=dict)
     _lock: threading.Lock = field(default_factory=threading.Lock)
+    undoable: bool = field(default=True, init=False)  # whether an error may offer `undo`
 
     # --- stages and steps ---
 
@@ -110,7 +111,7 @@ class Driver:
             if isinstance(error, Held):
                 raise error
             if name in stage.essential:
-                raise stopped(stage, error)
+                raise stopped(stage, error, undoable=self.undoable)
         return failures
 
     def step(self, step: s.Step) -> Outcome:
@@ -376,10 +377,11 @@ def scrubbed(survey: Survey, said: str) -> str:
     return said
 
 
-def stopped(stage: s.Stage, error: FleetRecoverError) -> FleetRecoverError:
+def stopped(stage: s.Stage, error: FleetRecoverError, *, undoable: bool = True) -> FleetRecoverError:
     """The error that ends the run after a failure on a node that it cannot do without."""
     return StoppedPartWay(
         f"{stage.title}: {error.message}",
         hint=(error.hint + "; " if error.hint else "")
-        + "nothing was lost: what was there lies kept; run the same command again to go on, or `fleetrecover undo`",
+        + "nothing was lost: what was there lies kept; run the same command again to go on"
+        + (", or `fleetrecover undo`" if undoable else ""),
     )

@@ -63,6 +63,11 @@ class Checked:
         """Whether it has looked somewhere, and nothing that it found is more than a note."""
         return not self.blind and not self.bad
 
+    @property
+    def status(self) -> str:
+        """`failed`; else `unknown` if a host could not be checked; else `ok`."""
+        return "failed" if self.bad else "unknown" if self.unseen or self.blind else "ok"
+
 
 @frozen
 class CheckReport:

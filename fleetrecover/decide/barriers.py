@@ -11,6 +11,7 @@ from typing import Protocol
 
 from fleetrecover.decide.by_hand import on_host
 from fleetrecover.decide.finding import Finding, Severity
+from fleetrecover.decide.in_place import can_undo
 from fleetrecover.decide.managers import made_anew
 from fleetrecover.decide.versions import DOWNGRADE, FLAG, IMAGE, JOINER, UNSUPPORTED, version_barriers
 from fleetrecover.facts import NodeFacts, Survey
@@ -61,6 +62,7 @@ def barriers(survey: Survey, run: RunNamed | None) -> Iterator[Finding]:
 
 def _other_name(survey: Survey, run: RunNamed) -> Finding:
     mine = survey.fleet.cluster
+    back = f"; or `fleetrecover undo {run.run}` takes it back" if can_undo(survey, run.run) else ""
     return Finding(
         Severity.ERROR,
         None,
@@ -68,7 +70,7 @@ def _other_name(survey: Survey, run: RunNamed) -> Finding:
         f"run {run.run} was begun on these nodes for the cluster {run.cluster!r}, and is not closed; this inventory calls it "
         f"{mine!r}",
         f'if it is the same cluster, set cluster = "{run.cluster}" in hosts.toml and give the same command again, which '
-        f"finishes it; or `fleetrecover undo {run.run}` takes it back",
+        f"finishes it{back}",
     )
 
 

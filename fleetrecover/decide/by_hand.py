@@ -118,7 +118,7 @@ def set_aside(data: DataDir | None, suffix: str) -> str:
     'mv /var/lib/etcd/member /var/lib/etcd/member.copy'
     """
     real = data.real if data is not None else DEFAULT_DATA
-    moves = [f"mv {real}/member {real}/member.{suffix}"]
+    moves = [join(("mv", f"{real}/member", f"{real}/member.{suffix}"))]
     if data is not None and data.wal:
-        moves.append(f"mv {data.wal} {data.wal}.{suffix}")
+        moves.append(join(("mv", data.wal, f"{data.wal}.{suffix}")))
     return " && ".join(moves)

@@ -15,7 +15,7 @@ from fleetrecover.decide.policies import whole_fleet
 from fleetrecover.decide.quorum_stands import live_seats
 from fleetrecover.decide.verdict import Check, Hashes, Judgement, judge
 from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, Wish
-from fleetrecover.facts import Survey
+from fleetrecover.facts import RESEED, RESET, Survey
 from fleetrecover.frozen import frozen
 
 CONTENT = "same content"
@@ -86,7 +86,7 @@ def what_next(diagnosis: Diagnosis, missing: tuple[str, ...], hosts: int) -> str
         first = cause is not None and cause.advice
         return f"Nothing can be done safely yet; {'first do what the first arrow says' if first else 'see the findings above'}."
     verbs = {
-        Remedy.RESET: "resets a copy of the survivor's data and brings the others in again",
+        Remedy.RESET: _by_method(diagnosis),
         Remedy.START: "starts the members that have their data, without any reset",
         Remedy.REPAIR: "mends what is missing or ill, member by member, without any reset",
         Remedy.FINISH: "closes the run that is open",
@@ -102,6 +102,16 @@ def what_next(diagnosis: Diagnosis, missing: tuple[str, ...], hosts: int) -> str
     if missing:
         return fewer(missing, hosts)
     return _NOT_OURS
+
+
+def _by_method(diagnosis: Diagnosis) -> str:
+    """What `recover` will do from the survivor's data. The method is named only if a plan has chosen it."""
+    survivor = diagnosis.choice.survivor if diagnosis.choice is not None else "the survivor"
+    if diagnosis.method == RESEED:
+        return f"will reseed the members from {survivor}"
+    if diagnosis.method == RESET:
+        return f"will reset {survivor} to a one-member cluster and add the others again"
+    return f"will recover the cluster from {survivor}"
 
 
 _NOT_OURS = "`fleetrecover recover` would do nothing about it; what each finding says after its arrow does."

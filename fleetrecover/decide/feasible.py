@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from fleetrecover.decide.finding import Finding, Severity, ranked
 from fleetrecover.decide.plan import Plan, make_plan
-from fleetrecover.decide.words import Diagnosis, Remedy, Wish
+from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, Wish
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Survey
 
@@ -44,9 +44,9 @@ def refused(diagnosis: Diagnosis, error: Refused) -> Diagnosis:
 
 
 def left_out(diagnosis: Diagnosis, plan: Plan) -> Diagnosis:
-    """The diagnosis; where its plan does nothing at all it promises nothing, and says why hosts are left out."""
+    """The diagnosis with its plan's method; if the plan is empty it promises nothing, and says why hosts are left out."""
     if not plan.empty:
-        return diagnosis
+        return replace(diagnosis, method=plan.method.name) if plan.method is not None else diagnosis
     told = {found.node for found in diagnosis.findings if found.waits}
     found = [
         Finding(Severity.INFO, name, LEFT_OUT, f"{name} is left out: {why}", "" if name in told else why)
@@ -68,8 +68,7 @@ def _sober(diagnosis: Diagnosis, found: Finding) -> Finding:
         return found
     run = diagnosis.open_run
     if found.code == "run-open" and run is not None:
-        return replace(
-            found,
-            advice=f"`recover` goes on with it once nothing blocks it; `fleetrecover undo {run.run}` takes it back",
-        )
+        undoable = run.kind != Remedy.REPAIR or diagnosis.verdict is Verdict.QUORUM_LOST
+        back = f"; `fleetrecover undo {run.run}` takes it back" if undoable else ""
+        return replace(found, advice=f"`recover` goes on with it once nothing blocks it{back}")
     return replace(found, advice="`recover` mends it on its way, once nothing blocks it")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from fleetrecover.facts import RESTORE, Keep, NodeFacts
+from fleetrecover.facts import RESET, RESTORE, Keep, NodeFacts, Survey
 
 
 def adopted(node: NodeFacts, run: str) -> bool:
@@ -38,3 +38,11 @@ def evidence_moved(node: NodeFacts, keep: Keep) -> bool:
 def moved_by(node: NodeFacts) -> Keep | None:
     """What the open run keeps that has moved a node's evidence, the youngest if several have; None where it lies in place."""
     return max((keep for keep in node.keeps if evidence_moved(node, keep)), key=lambda keep: keep.run, default=None)
+
+
+def can_undo(survey: Survey, run: str) -> bool:
+    """Whether a hint may offer `undo` for an open run: it is refused for a repair while the cluster has a quorum."""
+    kept = [(keep, keep.pin) for node in survey.nodes if (keep := node.keep(run)) is not None and keep.pin]
+    repairs = any(pin.kind not in (RESET, RESTORE) and not pin.names_only for _, pin in kept)
+    resets = any(pin.kind == RESET and keep.moved for keep, pin in kept)
+    return not survey.healthy or not repairs or resets

@@ -168,14 +168,21 @@ def is_original(data: KeptData) -> bool:
     return data.part.endswith("/original")
 
 
+def _way_back(survey: Survey, run: str, found: Ahead) -> str:
+    """The command that brings kept data back into service. `undo` restores only the original data, and only once."""
+    node, data = next((n, d) for n, d in kept_parts(survey, run) if f"{d.part} on {n.name}" == found.where)
+    if is_original(data):
+        return f"`fleetrecover undo {run}` puts it back"
+    return f"{to_restore(survey, node, '--replace-living', where=data.part)} replaces the cluster's data with it"
+
+
 def check_kept(survey: Survey, run: str, accepted: Loss) -> None:
     """Raise Refused where what is kept is ahead of what serves, or it cannot be told, unless that was said to be accepted."""
     found = ahead_of_serving(survey, run)
     if found.count > accepted.most:
         raise Refused(
             f"{found.where} is {found.told} ahead of what serves: removing it would lose them for ever; nothing was removed",
-            hint=f"`fleetrecover undo {run}` puts it back; if it is to be lost: fleetrecover clean {run} --accept-loss "
-            f"{found.count}",
+            hint=f"{_way_back(survey, run, found)}; if it is to be lost: fleetrecover clean {run} --accept-loss {found.count}",
         )
     if found.unknown and not accepted.unknown:
         raise Refused(

@@ -10,6 +10,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterator
 
+from fleetrecover.commands.shell import quote
 from fleetrecover.commands.units import SETTINGS, can_be_named, drop_in
 from fleetrecover.decide.by_hand import on_host
 from fleetrecover.decide.finding import Finding, Severity
@@ -115,7 +116,9 @@ def _left_held(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     for starter in node.starters:
         if starter.held_by and starter.held_by not in under_way:
             name, start = shlex.quote(starter.name), starter.was_active and not starter.active
-            let_go = f"rm {drop_in(name)} && systemctl daemon-reload" + (f" && systemctl start {name}" if start else "")
+            let_go = f"rm {quote(drop_in(name))} && systemctl daemon-reload" + (
+                f" && systemctl start {name}" if start else ""
+            )
             yield Finding(
                 Severity.WARNING,
                 node.name,

@@ -90,11 +90,11 @@ def _open_run(run: str, keeps: list[tuple[str, Keep]]) -> OpenRun:
     )
 
 
-def run_finding(run: OpenRun, *, able: bool = True) -> Finding:
+def run_finding(run: OpenRun, *, able: bool = True, undoable: bool = True) -> Finding:
     """That a run is open. `able`: it can be finished, which one without its survivor, or without any log, cannot."""
     begun = run.started[:19].replace("T", " ")
     again = "`fleetrecover recover`" if run.kind != RESTORE else "the same `fleetrecover snapshot restore` again"
-    advice = f"{again} finishes it; `fleetrecover undo {run.run}` takes it back"
+    advice = f"{again} finishes it; `fleetrecover undo {run.run}` takes it back" if undoable else f"{again} finishes it"
     if not able:
         advice = f"`fleetrecover undo {run.run}` takes it back"
     return Finding(

@@ -63,7 +63,7 @@ class Plan:
     """Everything that would be done. `stages` in order; `closing` after the final check was good.
 
     `joins` are the hosts that come in as new members; `method` is known where the remedy is a reset. Two plans with the same
-    `fingerprint` are the same plan.
+    `fingerprint` are the same plan. `undoable`: `undo` works afterwards; it is refused after a repair or a start.
     """
 
     run: str
@@ -78,6 +78,7 @@ class Plan:
     resumed: bool = False
     dead: tuple[str, ...] = ()
     method: Method | None = None
+    undoable: bool = True
 
     @property
     def steps(self) -> tuple[Step, ...]:
@@ -206,6 +207,7 @@ class Maker(Resetting, Repairing):
             resumed=self.open_run is not None,
             dead=tuple(sorted(self.wish.dead)),
             method=self.method,
+            undoable=self.pin(survivor).kind == Remedy.RESET or self.names_only,
         )
 
     def start(self) -> list[Stage | None]:

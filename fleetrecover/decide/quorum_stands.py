@@ -11,6 +11,7 @@ from fleetrecover.decide.by_hand import to_stop
 from fleetrecover.decide.dead import check_wish
 from fleetrecover.decide.emptied import emptied
 from fleetrecover.decide.finding import Finding, Severity, ranked
+from fleetrecover.decide.in_place import can_undo
 from fleetrecover.decide.leaders import other_quorum
 from fleetrecover.decide.membership import Seat, following, seats_of_list
 from fleetrecover.decide.open_run import restore_open, run_finding
@@ -61,7 +62,7 @@ def with_quorum(
         return blocked(lacking, known, None, found, run)
     whole = whole and not _forced(survey, known) and not any(renamed(survey, node) for node in survey.nodes)
     if run is not None:
-        found.append(run_finding(run))
+        found.append(run_finding(run, undoable=can_undo(survey, run.run)))
     if not ill:
         remedy = Remedy.FINISH if run else Remedy.NONE
         return Diagnosis(Verdict.HEALTHY, remedy, known, ranked(found), open_run=run, why=_healthy(known))

@@ -25,6 +25,7 @@ from fleetrecover.decide.accounted import mute_finding, unaccounted, unasked
 from fleetrecover.decide.aside import aside_targets
 from fleetrecover.decide.away import away_finding
 from fleetrecover.decide.host_names import naming_of
+from fleetrecover.decide.in_place import can_undo
 from fleetrecover.decide.leaders import led_finding
 from fleetrecover.decide.own import noun_for, own_container, standing_container
 from fleetrecover.decide.ownership import data_owner
@@ -166,9 +167,10 @@ def make_restore_plan(
     """Order the steps that remain. `run` and `token` are used unless a restore is under way. Raises Refused, Unsupported."""
     known = situation.open_run
     if known is not None and known.kind != KIND and known.pinned:
+        back = f", or take it back with `fleetrecover undo {known.run}`" if can_undo(survey, known.run) else ""
         raise Refused(
             f"run {known.run} ({known.kind}) is open on {', '.join(known.nodes)} and has moved data; nothing was changed",
-            hint=f"finish it with `fleetrecover recover`, or take it back with `fleetrecover undo {known.run}`",
+            hint=f"finish it with `fleetrecover recover`{back}",
         )
     check_accounted(survey, situation)
     ours = known if known is not None and known.kind == KIND else None
@@ -176,7 +178,9 @@ def make_restore_plan(
     if note is not None and note.get("identity") != situation.chosen.identity:
         run_open = ours.run if ours else ""
         same = note.get("snapshot") == situation.chosen.name  # a file of that name has other content by now
-        finish = "" if same else f"finish it with `fleetrecover snapshot restore {note.get('snapshot')}`, or "
+        finish = (
+            "" if same else f"finish it with `fleetrecover snapshot restore {quote(str(note.get('snapshot')))}`, or "
+        )
         raise Refused(
             f"run {run_open} is restoring {note.get('snapshot')}, which is another snapshot",
             hint=f"{finish}take it back: `fleetrecover undo {run_open}`",

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 
+from fleetrecover.commands.shell import join
 from fleetrecover.decide.absent import no_container
 from fleetrecover.decide.by_hand import on_hosts, set_aside, to_restore
 from fleetrecover.decide.finding import Finding, Severity
@@ -529,7 +530,7 @@ def move_away(survey: Survey, node: NodeFacts, suffix: str) -> str:
     hand = runtime_of(survey.fleet, node.host).hand
     keep = _goes_on_with(node)
     if suffix and keep is not None and not adopted(node, keep.run):
-        return f"mv {keep.path}/original {keep.path}/{suffix}"
+        return join(("mv", f"{keep.path}/original", f"{keep.path}/{suffix}"))
     words = [] if running is None and suffix else [hand.stop(running or "etcd")]
     words += [set_aside(node.data, suffix)] if suffix else []
     return " && ".join(words)

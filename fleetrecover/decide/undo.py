@@ -639,6 +639,13 @@ def make_clean(survey: Survey, run: str) -> CleanPlan:
             hint=how if repairs else f"{how}, or take it back with `fleetrecover undo`",
         )
     _refuse_before_older(survey, run)
+    return to_remove(survey, run)
+
+
+def to_remove(survey: Survey, run: str) -> CleanPlan:
+    """What cleaning a run removes, whether or not that is allowed yet: `make_clean` checks that."""
+    kept = [(node, keep) for node in survey.nodes if (keep := node.keep(run)) is not None]
+    open_on = [node.name for node, keep in kept if not keep.closed]
     notes = [f"{name}: the run was not marked as finished there, as on the others" for name in open_on]
     notes += [
         f"{node.name} cannot be looked at: {_why_away(node)}; what it keeps stays there"

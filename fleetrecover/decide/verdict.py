@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
 from fleetrecover.decide.alarms import alarm_advice
 from fleetrecover.decide.away import missed
-from fleetrecover.decide.by_hand import on_host
+from fleetrecover.decide.by_hand import on_host, on_hosts
 from fleetrecover.decide.managers import made_anew
 from fleetrecover.decide.membership import quorum, voting
 from fleetrecover.decide.own import noun_for, own_name, standing_container
@@ -59,12 +60,21 @@ class Hashes:
 
 @frozen
 class Check:
-    """One check and what was found; `cure` is what to type where it is known."""
+    """One check and what was found; `cure` is what to type where it is known.
+
+    `unknown`: it could not be made on every host. Such a check is `ok` if that does not fail the command.
+    """
 
     name: str
     ok: bool
     detail: str
     cure: str = ""
+    unknown: bool = False
+
+    @property
+    def status(self) -> str:
+        """`ok`, `failed` or `unknown`."""
+        return "unknown" if self.unknown else "ok" if self.ok else "failed"
 
 
 @frozen
@@ -112,7 +122,7 @@ def _not_looked_at(survey: Survey) -> list[Check]:
     told = [
         f"{node.name}: {why}" for node in survey.nodes if node.reachable and (why := lacking(node.data, write=False))
     ]
-    return [Check("kept by runs", True, f"not looked at: {'; '.join(told)}")] if told else []
+    return [Check("kept by runs", True, f"not looked at: {'; '.join(told)}", unknown=True)] if told else []
 
 
 def _members(survey: Survey, expected: Expectation) -> Check:
@@ -142,6 +152,8 @@ def _in_place(survey: Survey) -> Check:
         f"{one.host} runs member {one.seat.name or hex_id(one.seat.id)} of {', '.join(one.seat.peer_urls)}"
         for one in misplaced(survey, known)
     ]
+    if not known:
+        return Check("members in place", True, "no member list is available", unknown=True)
     return Check("members in place", not told, "; ".join(told) or "each runs where its peer URL points")
 
 
@@ -181,7 +193,7 @@ def _hash(survey: Survey, hashes: Hashes | None) -> Check:
         return Check("same content", False, f"{lacking}, and will not get it from the log", cure)
     if hashes is None or equal is None:
         missing = ", ".join(name for name, value in (hashes.found if hashes else {}).items() if value is None)
-        return Check("same content", False, f"no hash could be had{' of ' + missing if missing else ''}")
+        return Check("same content", False, f"no hash could be had{' of ' + missing if missing else ''}", unknown=True)
     values = {value for value in hashes.found.values() if value is not None}
     if not equal:
         told = ", ".join(f"{name}: {value}" for name, value in hashes.found.items())
@@ -208,7 +220,7 @@ def _not_behind(survey: Survey, hashes: Hashes | None, expected: Expectation) ->
     revision = _revision(survey)
     proof, before = expected.proof, expected.before
     if revision == 0:
-        return Check("revision", False, "no healthy member tells one")
+        return Check("revision", False, "no healthy member tells one", unknown=True)
     if before is not None and revision < before.revision:
         return Check("revision", False, f"revision {revision}; {before.host} had {before.revision}")
     if proof is not None and revision < proof.revision:
@@ -242,20 +254,26 @@ def _returned(survey: Survey, expected: Expectation) -> Check:
     if seated and back:
         loud = "; together they may form the OLD quorum" if len(back) >= quorum(len(survey.nodes)) else ""
         return Check(name, False, f"old data and a {noun_for(survey)} that starts on it: {', '.join(back)}{loud}")
-    return Check(name, True, f"none that could start on old data{_unseen(survey)}")
+    if not seated:
+        return replace(_none_found(survey, name, "no member list is available"), unknown=True)
+    return _none_found(survey, name, "none that could start on old data")
 
 
 def _alarms(survey: Survey) -> Check:
     raised = sorted({alarm for node in survey.nodes for alarm in node.alarms or ()})
     alarmed = next((node for node in survey.nodes if node.alarms), None)
     cure = alarm_advice(survey, alarmed, [alarm.partition(" ")[0] for alarm in raised]) if alarmed is not None else ""
-    return Check("no alarm", not raised, ", ".join(raised) or f"none raised{_unseen(survey)}", cure)
+    if raised:
+        return Check("no alarm", False, ", ".join(raised), cure)
+    if all(node.alarms is None for node in survey.nodes):
+        return replace(_none_found(survey, "no alarm", "no member could be queried"), unknown=True)
+    return _none_found(survey, "no alarm", "none raised")
 
 
-def _unseen(survey: Survey) -> str:
-    """Of whom a check says nothing, for the end of its words: who was not reached, or whose engine does not answer."""
+def _none_found(survey: Survey, name: str, detail: str) -> Check:
+    """A check that found no fault. It is unknown if a host or its container runtime was unreachable."""
     away = [node.name for node in survey.nodes if not node.accessible]
-    return f"; not known: {_not_reached(away)}" if away else ""
+    return Check(name, True, f"{detail}; not known: {_not_reached(away)}" if away else detail, unknown=bool(away))
 
 
 def _not_reached(names: Sequence[str]) -> str:
@@ -264,9 +282,9 @@ def _not_reached(names: Sequence[str]) -> str:
 
 def _no_force(survey: Survey) -> Check:
     forced = [f"{c.name} on {node.name}" for node in survey.nodes for c in node.containers if _can_force(c)]
-    return Check(
-        "no force flag", not forced, ", ".join(forced) or f"on no {noun_for(survey)} that could start{_unseen(survey)}"
-    )
+    if forced:
+        return Check("no force flag", False, ", ".join(forced))
+    return _none_found(survey, "no force flag", f"on no {noun_for(survey)} that could start")
 
 
 def _can_force(container: Container) -> bool:
@@ -293,16 +311,20 @@ def _policies(survey: Survey, expected: Expectation) -> Check:
         f"there is no etcd {noun_for(survey)}",
     )
     if none:
-        names = ", ".join(dict.fromkeys(own_name(survey, survey.node(host)) for host in none))
-        command = f"`{runtime_of(survey.fleet).hand.autostart(names)}`"
+        lines = [
+            (node.host, runtime_of(survey.fleet, node.host).hand.autostart(own_name(survey, node)))
+            for node in map(survey.node, none)
+        ]
+        command = ", ".join(f"`{line}`" for line in on_hosts(survey.fleet, lines))
         told += (
             f"; without one etcd stays away after a reboot on {', '.join(none)}, as before ({command}, unless something else "
             "starts it)"
         )
     # nothing is to be typed on a host that may be well, and was only not reached
-    cure = "`fleetrecover diagnose` says why it was not reached" if away and not wrong else ""
+    unknown = bool(away) and not wrong
+    cure = "`fleetrecover diagnose` says why it was not reached" if unknown else ""
     wrong += [f"not known: {_not_reached(away)}"] if away else []
-    return Check("restart policies", not wrong, "; ".join(wrong) or told, cure)
+    return Check("restart policies", not wrong, "; ".join(wrong) or told, cure, unknown)
 
 
 def _policies_told(found: Mapping[str, Container | None], none: str) -> str:
@@ -330,6 +352,7 @@ def _containers(survey: Survey, expected: Expectation) -> Check:
             elif container.name != name and container.running and node.name in expected.hosts:
                 odd.append(f"{node.name}: {container.name} runs beside {name}")
                 acts.append(on_host(survey.fleet, node.host, hand.stop(container.name)))
-    told = "; ".join(odd) or f"nothing that would start beside etcd{_unseen(survey)}"
+    if not odd:
+        return _none_found(survey, "no second container", "nothing that would start beside etcd")
     typed = ", ".join(f"`{act}`" for act in acts)
-    return Check("no second container", not odd, told, f"after a look at it, {typed}" if acts else "")
+    return Check("no second container", False, "; ".join(odd), f"after a look at it, {typed}" if acts else "")

@@ -107,6 +107,7 @@ class Diagnosis:
     startable: tuple[str, ...] = ()
     cause: Finding | None = None  # of a verdict that blocks: the finding that says so
     options: str = field(default="", compare=False)  # what the operator has said, as it is typed again: " --dead etcd3"
+    method: str = field(default="", compare=False)  # the method that `recover` will use, once its plan has been made
 
     @property
     def voters(self) -> tuple[Seat, ...]:

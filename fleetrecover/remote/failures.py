@@ -183,7 +183,7 @@ def unknown_key(target: Target, key: ShownKey, trust: Trust, offered: Sequence[s
             hint=(
                 "if the node was reinstalled, compare the new fingerprint on its console "
                 "(`ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`) and then remove the old one: "
-                f"`ssh-keygen -R {shlex.quote(name)} -f {files}`; else someone is between you and the node"
+                f"`ssh-keygen -R {shlex.quote(name)} -f {_typed(files)}`; else someone is between you and the node"
             ),
         )
     authority = ""
@@ -197,7 +197,7 @@ def unknown_key(target: Target, key: ShownKey, trust: Trust, offered: Sequence[s
         f"its host key {key} is not in {files}{authority}",
         hint=(
             f"log in once and compare the fingerprint with the one on the node's console: "
-            f"`ssh -o UserKnownHostsFile={files} {route(target)}`, or collect it with "
+            f"`ssh -o UserKnownHostsFile={_typed(files)} {route(target)}`, or collect it with "
             f"`ssh-keyscan -p {target.port} {target.address}` over a network that you trust"
         ),
     )
@@ -209,7 +209,7 @@ def _other_kind(target: Target, key: ShownKey, trust: Trust, offered: Sequence[s
     kind = key.kind.removeprefix("ssh-").split("-")[0]
     compare = (
         f"compare {key.fingerprint} with `ssh-keygen -lf /etc/ssh/ssh_host_{kind}_key.pub` on its console, and add that "
-        f"key: `ssh-keyscan -t {kind} -p {target.port} {target.address} >>{_first_file(target)}`"
+        f"key: `ssh-keyscan -t {kind} -p {target.port} {target.address} >>{_typed(_first_file(target))}`"
     )
     if "ssh-rsa" in trust.kinds and "ssh-rsa" in offered and not any("rsa-sha2" in each for each in offered):
         return HostKeyProblem(
@@ -224,6 +224,11 @@ def _other_kind(target: Target, key: ShownKey, trust: Trust, offered: Sequence[s
         "says neither that it is the host nor that it is not",
         hint=compare,
     )
+
+
+def _typed(path: str) -> str:
+    """A path as one word of a suggested command; a leading `~/` is left for the shell to expand."""
+    return f"~/{shlex.quote(path[2:])}" if path.startswith("~/") else shlex.quote(path)
 
 
 def _first_file(target: Target) -> str:
@@ -278,7 +283,8 @@ def unreadable_key(target: Target, path: Path, why: str) -> LoginFailed:
     return LoginFailed(
         target.label,
         f"the private key {path} cannot be used: {why}",
-        hint=f"a key with a passphrase goes through the agent: `ssh-add {path}`; the path is set in hosts.toml, [ssh]",
+        hint=f"a key with a passphrase goes through the agent: `ssh-add {_typed(str(path))}`; "
+        "the path is set in hosts.toml, [ssh]",
     )
 
 

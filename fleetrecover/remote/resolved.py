@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 import shutil
 import signal
 import subprocess
@@ -172,7 +173,7 @@ def _refused(host: str, config: str | None, said: str, code: int) -> Exception:
     if any(_NO_DUMP.search(line) for line in lines):
         return NoDump()
     shown = "; ".join(lines[:6]) or f"exit code {code}, without a word"
-    where = f"-F {config} " if config else ""
+    where = f"-F {shlex.quote(config)} " if config else ""
     kind = JumpLoop if any("jumphost loop" in line for line in lines) else InputError
     return kind(
         f"{host}: ssh(1) refuses its configuration: {shown}",

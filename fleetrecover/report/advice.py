@@ -25,3 +25,13 @@ def advice_for(check: str) -> str:
     '`fleetrecover recover` takes it away'
     """
     return _BY_CHECK.get(check, LOOK)
+
+
+def without_recover(check: str) -> str:
+    """The same where `recover` would do nothing, or would refuse.
+
+    >>> without_recover("members")
+    '`fleetrecover diagnose` says what to do'
+    """
+    advice = advice_for(check)
+    return LOOK if "`fleetrecover recover`" in advice else advice

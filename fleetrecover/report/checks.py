@@ -16,6 +16,7 @@ from fleetrecover.plain import counted
 from fleetrecover.report.document import finding_document
 from fleetrecover.report.fitting import Cut, fitting
 from fleetrecover.report.judged import joined
+from fleetrecover.report.outcomes import MARKS
 from fleetrecover.report.tables import Column, Row, print_table, prose
 
 _MARK = {Severity.ERROR: ("BAD ", "red"), Severity.WARNING: ("BAD ", "yellow"), Severity.INFO: ("note", "")}
@@ -34,11 +35,13 @@ def print_check(out: Console, report: CheckReport, *, whole: bool = False) -> No
         for each in report.checked:
             if each.findings or not together:
                 _print_checked(to, each)
-        good = ", ".join(each.check.title for each in report.checked if not each.findings)
-        if good and not seen:
-            prose(to, f"Not known, since no host was reached: {good}", then=" " * 4)
-        elif good and together:
-            prose(to, good, first="ok  ", then=" " * 4)
+        quiet = [each for each in report.checked if not each.findings]
+        if quiet and not seen:
+            titles = ", ".join(each.check.title for each in quiet)
+            prose(to, f"Not known, since no host was reached: {titles}", then=" " * 4)
+        for status in ("unknown", "ok") if seen and together else ():
+            if titles := ", ".join(each.check.title for each in quiet if each.status == status):
+                prose(to, titles, first=f"{status:3} ", then=" " * 4)
         if report.without is not None:
             prose(to, report.without.sentence, style="" if report.without.allowed else "bold red")
         prose(to, summary(report), style="" if report.ok else "bold")
@@ -47,10 +50,8 @@ def print_check(out: Console, report: CheckReport, *, whole: bool = False) -> No
 
 
 def _print_checked(out: Console, each: Checked) -> None:
-    if each.blind and not each.bad:
-        prose(out, f"?   {each.check.title}")
-    else:
-        prose(out, f"{'ok ' if each.ok else 'BAD'} {each.check.title}", style="" if each.ok else "bold")
+    unseen = f" (not checked on {', '.join(each.unseen)})" if each.status == "unknown" and not each.blind else ""
+    prose(out, f"{MARKS[each.status]:3} {each.check.title}{unseen}", then=" " * 4, style="bold" if each.bad else "")
     findings = joined(each.findings)
     for found, after in zip_longest(findings, findings[1:]):
         mark, style = _MARK[found.severity]
@@ -83,6 +84,7 @@ def check_document(report: CheckReport) -> dict[str, Any]:
                 "name": each.check.name,
                 "title": each.check.title,
                 "ok": each.ok,
+                "status": each.status,
                 "unseen": list(each.unseen),
                 "findings": [finding_document(found) for found in each.findings],
             }

@@ -15,14 +15,14 @@ from fleetrecover.decide.own import called, own_container, own_name
 from fleetrecover.decide.plan import Plan
 from fleetrecover.decide.rights import lacking, what_to_add
 from fleetrecover.decide.verdict import Judgement
-from fleetrecover.decide.words import Diagnosis, Verdict
+from fleetrecover.decide.words import Diagnosis, Remedy, Verdict
 from fleetrecover.facts import Certificate, NodeFacts, Survey
 from fleetrecover.model import Fleet
 from fleetrecover.outcome import Outcome, Report
 from fleetrecover.plain import counted
-from fleetrecover.report.advice import advice_for
+from fleetrecover.report.advice import advice_for, without_recover
 from fleetrecover.report.fitting import Cut, fitting
-from fleetrecover.report.outcomes import outcome_name
+from fleetrecover.report.outcomes import MARKS, check_mark, outcome_name, shortfall
 from fleetrecover.report.story import Story
 from fleetrecover.report.tables import Column, Row, print_table, prose
 from fleetrecover.report.waits import Waits
@@ -186,7 +186,10 @@ def print_outline(out: Console, plan: Plan, *, steps: bool = True) -> None:
         prose(out, f"Left out: {name}: {_unprefixed(name, why)}", first=" ")
     for note in plan.notes:
         prose(out, f"Note: {note}", first=" ")
-    prose(out, "Nothing is deleted: `fleetrecover undo --last` puts everything back.", first=" ")
+    if plan.undoable:
+        prose(out, "Nothing is deleted: `fleetrecover undo --last` puts everything back.", first=" ")
+    else:
+        prose(out, "No data is deleted, but this run cannot be undone once there is a quorum.", first=" ")
 
 
 def print_last_word(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
@@ -246,30 +249,38 @@ def print_stage(out: Console, part: Stage, first: str) -> None:
     prose(out, f"{part.title}: {told}", first=first, then=" " * (len(first) + 2))
 
 
-def print_judgement(out: Console, judgement: Judgement, *, brief: bool = False) -> None:
-    """One row a check; for one that is not good, what to type. `brief`: all good ones together, last."""
+def print_judgement(out: Console, judgement: Judgement, *, brief: bool = False, recovers: bool = True) -> None:
+    """One row a check; for one that is not good, what to type. `brief`: the passed and the unknown ones in a row each, last.
+
+    `recovers`: whether `recover` has anything to do; if not, it is not suggested.
+    """
     for check in judgement.checks:
         if not (brief and check.ok):
-            _print_check(out, check.name, check.detail, check.cure or advice_for(check.name), ok=check.ok)
-    good = [check.name for check in judgement.checks if check.ok]
-    if brief and good:
-        prose(out, ", ".join(good), first="  ok  ", then=" " * 6)
+            cure = (
+                "" if check.ok else check.cure or (advice_for(check.name) if recovers else without_recover(check.name))
+            )
+            _print_check(out, MARKS[check.status], check.name, check.detail, cure)
+    for status in ("unknown", "ok") if brief else ():
+        if names := [check.name for check in judgement.checks if check.ok and check.status == status]:
+            prose(out, ", ".join(names), first=f"  {status:3} ", then=" " * 6)
 
 
 def print_verified(out: Console, told: Conclusion, *, whole: bool = False) -> None:
     """What `verify` says; without `whole` as much of it as there is room for."""
+    recovers = told.diagnosis.remedy not in (Remedy.NONE, Remedy.BLOCKED)
 
     def show(to: Console, cut: Cut) -> None:
-        print_judgement(to, told.judgement, brief=cut.nodes)
+        print_judgement(to, told.judgement, brief=cut.nodes, recovers=recovers)
         prose(to, f"{told.verdict.value}: {told.diagnosis.why}")
         prose(to, told.next)
 
     fitting(out, show, iter(()) if whole else iter((Cut(nodes=True),)))
 
 
-def _print_check(out: Console, name: str, detail: str, cure: str, *, ok: bool) -> None:
-    prose(out, f"{name:20} {detail}", first=f"  {'ok ' if ok else 'BAD'} ", then=" " * 27, style="" if ok else "red")
-    if not ok:
+def _print_check(out: Console, mark: str, name: str, detail: str, cure: str) -> None:
+    style, width = {"ok": "", "unknown": "yellow"}.get(mark, "red"), 23 - max(3, len(mark))
+    prose(out, f"{name:{width}} {detail}", first=f"  {mark:3} ", then=" " * 27, style=style)
+    if cure:
         prose(out, cure, first=" " * 25 + "→ ", then=" " * 27)
 
 
@@ -278,7 +289,7 @@ def print_report(out: Console, report: Report) -> None:
     if report.outcome == "healthy":
         out.print(f"Nothing to do: the cluster is healthy, at revision {report.revision_after}.")
         return
-    short = f" ({report.hosts - len(report.missing)} of {report.hosts} members)" if report.missing else ""
+    short = shortfall(report.hosts - len(report.missing), len(report.missing))
     out.print(f"\n[bold]Run {report.run}: {outcome_name(report.outcome)}{short}[/]")
     if report.judgement is not None:
         print_judgement(out, report.judgement)
@@ -369,6 +380,7 @@ def print_story(out: Console, story: Story) -> None:
     """What one run did, step by step."""
     out.print(
         f"[bold]Run {escape(story.run)}[/] of cluster {escape(story.cluster)}: {escape(outcome_name(story.outcome))}"
+        + story.shortfall
     )
     for session in story.sessions:
         out.print(
@@ -395,7 +407,8 @@ def print_story(out: Console, story: Story) -> None:
                 prose(out, f"outcome unknown for a while: {doubt}", first=" " * 7, then=" " * 9)
         for check in session.report.get("checks") or ():
             name = str(check.get("name"))
-            _print_check(out, name, str(check.get("detail")), advice_for(name), ok=bool(check.get("ok")))
+            cure = "" if check.get("ok") else advice_for(name)
+            _print_check(out, check_mark(check), name, str(check.get("detail")), cure)
         if session.error:
             prose(out, f"ended with: {session.error}", first="  ")
         out.print(f"  outcome: {escape(outcome_name(session.told))}")

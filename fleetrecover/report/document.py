@@ -39,6 +39,7 @@ def diagnosis_document(survey: Survey, diagnosis: Diagnosis) -> dict[str, Any]:
         "cluster": survey.fleet.cluster,
         "verdict": diagnosis.verdict.value,
         "remedy": diagnosis.remedy.value,
+        "method": diagnosis.method or None,
         "why": diagnosis.why,
         "voters": len(diagnosis.voters),
         "quorum": diagnosis.quorum,
@@ -238,8 +239,13 @@ def judgement_document(judgement: Judgement) -> dict[str, Any]:
         "members": list(judgement.members),
         "revision": judgement.revision,
         "hash_equal": judgement.hash_equal,
-        "checks": [{"name": check.name, "ok": check.ok, "detail": check.detail} for check in judgement.checks],
+        "checks": checks_document(judgement),
     }
+
+
+def checks_document(judgement: Judgement) -> list[dict[str, Any]]:
+    """The checks. `ok` says that a check does not fail the command; `status` also tells whether it could be made."""
+    return [{"name": c.name, "ok": c.ok, "status": c.status, "detail": c.detail} for c in judgement.checks]
 
 
 def report_document(report: Report) -> dict[str, Any]:
@@ -257,7 +263,7 @@ def report_document(report: Report) -> dict[str, Any]:
         "revision_after": report.revision_after,
         "hash_equal": judgement.hash_equal if judgement else None,
         "members": list(judgement.members) if judgement else [],
-        "checks": judgement_document(judgement)["checks"] if judgement else [],
+        "checks": checks_document(judgement) if judgement else [],
         "seconds_to_writable": report.seconds_to_writable,
         "seconds_to_whole": report.seconds_to_whole,
         "left_out": dict(report.left_out),

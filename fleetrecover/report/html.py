@@ -11,7 +11,7 @@ from xml.etree.ElementTree import Element, SubElement, tostring
 
 from fleetrecover.language.pages import told_page
 from fleetrecover.plain import counted, visible
-from fleetrecover.report.outcomes import outcome_name
+from fleetrecover.report.outcomes import check_mark, outcome_name
 from fleetrecover.report.picture import before_and_after, timeline
 from fleetrecover.report.story import Act, Session, Story
 from fleetrecover.report.summary import kept, summary
@@ -63,7 +63,8 @@ def render(story: Story) -> str:
     SubElement(body, "h1").text = f"Cluster {story.cluster}, run {story.run}"
     lead = SubElement(body, "p", {"class": "lead"})
     lead.text = "Outcome: "
-    SubElement(lead, "span", {"class": "ok" if story.outcome in GOOD else "bad"}).text = outcome_name(story.outcome)
+    style = "bad" if story.outcome not in GOOD else "doubt" if story.shortfall else "ok"
+    SubElement(lead, "span", {"class": style}).text = outcome_name(story.outcome) + story.shortfall
     _summary(body, story)
     for number, session in enumerate(story.sessions, 1):
         _session(body, session, number, len(story.sessions))
@@ -108,7 +109,7 @@ def _session(body: Element, session: Session, number: int, of: int) -> None:
         _diagnosis(body, session.diagnosis)
     if session.report.get("checks"):
         SubElement(body, "h3").text = "The final check"
-        rows = [("ok" if c.get("ok") else "BAD", c.get("name"), c.get("detail")) for c in session.report["checks"]]
+        rows = [(check_mark(c), c.get("name"), c.get("detail")) for c in session.report["checks"]]
         _table(body, ("", "check", "what was found"), rows)
     if session.acts:
         SubElement(body, "h3").text = "What was done"
@@ -217,5 +218,5 @@ def _table(body: Element, names: Sequence[str], rows: Sequence[Sequence[Any]]) -
     for cells in rows:
         row = SubElement(table, "tr")
         for cell in cells:
-            style = {"ok": "ok", "BAD": "bad", "error": "bad", "warning": "doubt"}.get(str(cell))
+            style = {"ok": "ok", "BAD": "bad", "error": "bad", "warning": "doubt", "unknown": "doubt"}.get(str(cell))
             SubElement(row, "td", {"class": style} if style else {}).text = "" if cell is None else str(cell)

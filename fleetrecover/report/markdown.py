@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 
 from fleetrecover.plain import visible
+from fleetrecover.report.outcomes import check_mark
 from fleetrecover.report.story import Session, Story
 from fleetrecover.report.summary import kept, summary
 from fleetrecover.steps.words import name_of
@@ -56,7 +57,7 @@ def _session(session: Session, number: int, of: int) -> Iterator[str]:
     checks = session.report.get("checks") or ()
     if checks:
         yield ""
-        rows_of = [("ok" if c.get("ok") else "BAD", str(c.get("name")), str(c.get("detail"))) for c in checks]
+        rows_of = [(check_mark(c), str(c.get("name")), str(c.get("detail"))) for c in checks]
         yield from _table(("", "check", "what was found"), rows_of)
 
 

@@ -2,6 +2,12 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Mapping
+from typing import Any
+
+MARKS = {"ok": "ok", "failed": "BAD", "unknown": "unknown"}
+"""What stands in front of a check, by its status."""
 _WORDS = {
     "step done": "one step done, goes on",
     "stopped": "stopped part-way",
@@ -18,3 +24,25 @@ def outcome_name(outcome: str) -> str:
     ('in part; goes on', 'recovered')
     """
     return _WORDS.get(outcome, outcome)
+
+
+def shortfall(members: int, missing: int) -> str:
+    """What follows the outcome of a run that ended with fewer members than the inventory has hosts.
+
+    >>> shortfall(1, 2), shortfall(3, 0)
+    (' (1 of 3 members)', '')
+    """
+    return f" ({members} of {members + missing} members)" if missing else ""
+
+
+def check_mark(check: Mapping[str, Any]) -> str:
+    """The mark of a check in a journal. Older journals have no `status`: there the detail says what was not checked.
+
+    >>> check_mark({"ok": True, "detail": "none raised; not known: etcd3 was not reached"})
+    'unknown'
+    """
+    if "status" in check:
+        return MARKS.get(str(check["status"]), "unknown")
+    if not check.get("ok"):
+        return MARKS["failed"]
+    return "unknown" if re.search("not known: |not looked at: ", str(check.get("detail"))) else "ok"

@@ -10,10 +10,10 @@ from rich.markup import escape
 
 from fleetrecover.plain import counted
 from fleetrecover.report.console import print_judgement, print_lines, print_stages
-from fleetrecover.report.document import SCHEMA
+from fleetrecover.report.document import SCHEMA, checks_document
 from fleetrecover.report.fitting import Cut, fitting
 from fleetrecover.report.last_word import restore_word
-from fleetrecover.report.outcomes import outcome_name
+from fleetrecover.report.outcomes import outcome_name, shortfall
 from fleetrecover.report.tables import Column, print_table, prose
 from fleetrecover.report.tables import Row as TableRow
 from fleetrecover.snapshots.catalogue import Catalogue, Found, Row, State
@@ -190,7 +190,8 @@ def print_restore_plan(out: Console, survey: Survey, plan: RestorePlan, *, comma
 
 def print_restored(out: Console, report: Report) -> None:
     """What a restore did."""
-    out.print(f"\n[bold]Run {report.run}: {outcome_name(report.outcome)}[/]")
+    short = shortfall(len(report.judgement.members), len(report.plan.left_out))
+    out.print(f"\n[bold]Run {report.run}: {outcome_name(report.outcome)}{short}[/]")
     print_judgement(out, report.judgement)
     if report.trial is not None:
         out.print(f"  in its trial the snapshot had revision {report.trial.revision}, hash {report.trial.hash}")
@@ -225,7 +226,7 @@ def restored_document(cluster: str, report: Report) -> dict[str, Any]:
         "left_out": dict(report.plan.left_out),
         "seconds_to_writable": report.seconds_to_writable,
         "seconds_to_whole": report.seconds_to_whole,
-        "checks": [{"name": c.name, "ok": c.ok, "detail": c.detail} for c in report.judgement.checks],
+        "checks": checks_document(report.judgement),
         "steps": [
             {
                 "step": outcome.step,

@@ -10,6 +10,7 @@ from dataclasses import field, replace
 from typing import Any
 
 from fleetrecover.frozen import frozen
+from fleetrecover.report.outcomes import shortfall
 
 
 @frozen
@@ -75,6 +76,12 @@ class Story:
     def outcome(self) -> str:
         """How the last session ended."""
         return self.sessions[-1].told if self.sessions else "nothing is written down"
+
+    @property
+    def shortfall(self) -> str:
+        """`(1 of 3 members)` if the last session ended without some of the hosts; else empty."""
+        report = self.sessions[-1].report if self.sessions else {}
+        return shortfall(len(report.get("members") or ()), len(report.get("missing") or report.get("left_out") or ()))
 
 
 def tell(run: str, cluster: str, events: Iterable[Mapping[str, Any]]) -> Story:

@@ -31,7 +31,7 @@ def summary(story: Story) -> list[tuple[str, str]]:
     first = next((each for each in story.sessions if each.diagnosis), None)
     choice: Mapping[str, Any] = (first.diagnosis.get("survivor") or {}) if first is not None else {}
     rows = [
-        ("outcome", outcome_name(story.outcome)),
+        ("outcome", outcome_name(story.outcome) + story.shortfall),
         ("survivor", f"{choice['name']}: {choice.get('why') or ''}" if choice.get("name") else ""),
         ("what may be lost", _lost(choice, str(first.diagnosis.get("remedy") or "")) if first is not None else ""),
         ("did not serve", _outage(story)),

@@ -83,6 +83,7 @@ class Waits:
         self.clock = clock
         self.view: View | None = None
         self.plan: tuple[str, ...] = ()
+        self.undoable = True  # whether an interruption may offer `undo`
         self._open: dict[int, Wait] = {}
         self._last: dict[str, str] = {}
         self._stage: Stage | None = None

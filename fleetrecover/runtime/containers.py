@@ -12,7 +12,7 @@ from fleetrecover.commands import containers, snapshots, trial, units
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl, settings
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.shell import join
+from fleetrecover.commands.shell import join, quote
 from fleetrecover.commands.snapshots import Neighbour, Schedule, SchedulePaths, Tool
 from fleetrecover.docker.argv import env_file_lines, env_inherited, masked, to_argv
 from fleetrecover.docker.inspect import from_inspect
@@ -79,7 +79,7 @@ class TypedByHand:
 
     def copy_out(self, name: str, path: str, to: str) -> str:
         """Copy a directory out of one in which it lies."""
-        return f"{self.cli} cp {name}:{path} {to}"
+        return f"{self.cli} cp {name}:{quote(path)} {quote(to)}"
 
     def when_mute(self, said: str, typed: Callable[[str], str]) -> str:
         """What to do where the engine does not answer."""

@@ -11,7 +11,7 @@ from typing import Any
 from fleetrecover.answers import understood
 from fleetrecover.codec import encode
 from fleetrecover.commands import services
-from fleetrecover.commands.shell import join
+from fleetrecover.commands.shell import join, quote
 from fleetrecover.docker.rewrite import Identity, assert_no_force, has_force, identity_of
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.config import EtcdConfig
@@ -66,7 +66,7 @@ class ServiceDefinitions:
                 f"/etc/rancher/{own}/config.yaml (without it, it would begin a cluster of its own), `systemctl start "
                 f"{spec.name}` there"
             )
-        home = EtcdConfig.of(spec).data_dir
+        home = quote(EtcdConfig.of(spec).data_dir)
         return (
             f"its data cannot be used, and {own} joins by itself: with `server: https://A-SERVER-THAT-SERVES:{port}` in /etc/"
             f"rancher/{own}/config.yaml, `systemctl stop {spec.name}; mv {home} {home}.old; systemctl start {spec.name}` there"

@@ -62,23 +62,23 @@ class TypedByHand:
 
     def stop(self, name: str) -> str:
         """Stop one gently."""
-        return f"mkdir -p {_ASIDE} && mv {_IN}{pods.file_of(name)} {_ASIDE}"
+        return f"mkdir -p {_ASIDE} && mv {quote(_IN + pods.file_of(name))} {_ASIDE}"
 
     def start(self, name: str) -> str:
         """Start one."""
-        return f"mv {_ASIDE}{pods.file_of(name)} {_IN}"
+        return f"mv {quote(_ASIDE + pods.file_of(name))} {_IN}"
 
     def rename(self, name: str, to: str) -> str:
         """Give one another name."""
-        return f"mv {_IN}{pods.file_of(name)} {_IN}{pods.file_of(to)}"
+        return f"mv {quote(_IN + pods.file_of(name))} {quote(_IN + pods.file_of(to))}"
 
     def remove(self, name: str) -> str:
         """Remove one."""
-        return f"rm {_IN}{pods.file_of(name)}"
+        return f"rm {quote(_IN + pods.file_of(name))}"
 
     def autostart(self, names: str) -> str:
         """Let it start by itself again."""
-        return f"mv {_ASIDE}{pods.file_of(names)} {_IN}"
+        return f"mv {quote(_ASIDE + pods.file_of(names))} {_IN}"
 
     def no_autostart(self, name: str) -> str:
         """Keep one from starting by itself."""
@@ -86,7 +86,7 @@ class TypedByHand:
 
     def copy_out(self, name: str, path: str, to: str) -> str:
         """Copy a directory out of one in which it lies."""
-        return f"cp -a /proc/$(pgrep -x etcd)/root{path} {to}"
+        return f"cp -a /proc/$(pgrep -x etcd)/root{quote(path)} {quote(to)}"
 
     def when_mute(self, said: str, typed: Callable[[str], str]) -> str:
         """What to do where containerd or CRI-O does not answer."""
@@ -111,7 +111,7 @@ class TypedByHand:
     def etcdctl(self, instance: Container, words: str) -> str:
         """By its options: `crictl exec` gives no variables, and there is no `env` in the image."""
         files = zip(("--cacert", "--cert", "--key"), instance.tls, strict=False)
-        given = [f"--endpoints={instance.endpoint}", *(f"{option}={path}" for option, path in files)]
+        given = [f"--endpoints={instance.endpoint}", *(f"{option}={quote(path)}" for option, path in files)]
         return " ".join(("crictl exec $(crictl ps -q --name etcd) etcdctl", *given, words))
 
     def get_image(self, image: str) -> str:

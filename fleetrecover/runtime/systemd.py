@@ -79,7 +79,7 @@ class TypedByHand:
 
     def copy_out(self, name: str, path: str, to: str) -> str:
         """Copy a directory."""
-        return f"cp -a {path} {to}"
+        return f"cp -a {quote(path)} {quote(to)}"
 
     def when_mute(self, said: str, typed: Callable[[str], str]) -> str:
         """What to do where it does not answer."""

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Sequence
 from datetime import UTC, datetime, timedelta, timezone
 from enum import StrEnum
 
+from fleetrecover.commands.shell import quote
 from fleetrecover.decide.finding import Finding, Severity
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.frozen import frozen
@@ -254,7 +255,7 @@ def snapshot_finding(catalogue: Catalogue, *, log_readable: bool) -> Finding | N
         return Finding(Severity.ERROR, None, "no-snapshot", "no log can be read, and there is no whole snapshot either")
     row = max(whole, key=lambda each: (each.first.revision or 0, each.time))
     told = _told(row)
-    advice = f"`fleetrecover snapshot restore {row.names[0]}` restores it"
+    advice = f"`fleetrecover snapshot restore {quote(row.names[0])}` restores it"
     if not log_readable:
         message = f"no log can be read; the best whole snapshot is {told}"
         youngest = whole[0]  # the newest stands first
@@ -263,7 +264,7 @@ def snapshot_finding(catalogue: Catalogue, *, log_readable: bool) -> Finding | N
                 f"no log can be read; of the whole snapshots the youngest is {_told(youngest)}, and the one with most revisions "
                 f"{told}: since then something older may have been restored"
             )
-            advice = f"`fleetrecover snapshot restore {youngest.names[0]}` restores the youngest"
+            advice = f"`fleetrecover snapshot restore {quote(youngest.names[0])}` restores the youngest"
         return Finding(Severity.WARNING, None, "snapshot-instead", message, advice)
     lost = row.loss.revisions if row.loss else None
     if lost is not None and lost < 0 and catalogue.best is not None:

@@ -8,6 +8,7 @@ from fleetrecover import limits
 from fleetrecover.commands import election
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.election import Candidate
+from fleetrecover.commands.shell import quote
 from fleetrecover.facts import Definition
 from fleetrecover.frozen import frozen
 from fleetrecover.runtime import Runtime
@@ -113,7 +114,7 @@ class CheckFiles(Step, OwnAffair):
     def explain(self, rt: Runtime) -> Explained:
         return Explained(
             "see that every file that its command names is there",
-            tuple(f"[ -e {path} ]" for path in self.files),
+            tuple(f"[ -e {quote(path)} ]" for path in self.files),
             "",
             "none is missing",
             "",

@@ -10,6 +10,7 @@ from fleetrecover.commands import actions, seed
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.distributions import keep_bootstrap
 from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.shell import quote
 from fleetrecover.etcd.log import Position
 from fleetrecover.etcd.seed import Seed
 from fleetrecover.facts import Definition
@@ -58,7 +59,7 @@ class SeedData(Step):
         commands = (
             *(action.command.display for action in quarantine_removed(self, rt, self.quarantine)),
             self.begin().command.display,
-            f"cat {source}/snap/db   (on {self.source}) > {part}/member/snap/db   (its SHA-256 is compared)",
+            f"cat {quote(source)}/snap/db   (on {self.source}) > {quote(part)}/member/snap/db   (its SHA-256 is compared)",
             f"write {part}/member/snap/*.snap and {part}/member/wal/*.wal: {self.source}'s, the log as member "
             f"{self.seed.node_id:x}'s, its end in term {self.seed.term}: {removals(self.seed)}, commit {self.seed.end}",
             actions.rename_part(self.paths, "partial", "work").command.display,
@@ -68,7 +69,7 @@ class SeedData(Step):
             commands,
             f"{self.need / 1e6:,.0f} MB and a margin are free",
             f"its log, read again, has all that {self.source}'s has, and that end; the databases have one SHA-256",
-            f"rm -rf {part} (a copy of ours)",
+            f"rm -rf {quote(part)} (a copy of ours)",
         )
 
 

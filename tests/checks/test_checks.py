@@ -153,9 +153,9 @@ def test_versions_that_differ() -> None:
     seen = whole()
     status = seen.node("n2").status
     assert status is not None
-    made = report(changed(seen, "n2", status=replace(status, version="9.9.9")))
+    made = report(changed(seen, "n2", status=replace(status, version="3.5.16")))
     assert bad(made) == {"versions": ["versions-differ"]}
-    assert "9.9.9 on n2" in made.findings[0].message
+    assert "3.5.16 on n2" in made.findings[0].message
 
 
 def test_a_login_that_may_not_write() -> None:

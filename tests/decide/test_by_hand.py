@@ -8,9 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.decide.by_hand import on_host, put_back, to_restore
-from fleetrecover.facts import Keep, Pin
+from fleetrecover.decide.by_hand import on_host, put_back, set_aside, to_restore
+from fleetrecover.facts import DataDir, Keep, Pin
 from fleetrecover.model import Fleet, Host, SshSettings
+from fleetrecover.runtime import containers, static_pod, systemd
 from tests.decide.surveys import node, survey
 
 HOST = Host("etcd1", "10.0.0.1")
@@ -58,3 +59,15 @@ def test_a_database_is_restored_by_the_tool_that_can(runtime: str, tool: str) ->
 def test_of_two_runs_that_have_set_data_aside_the_younger_is_undone_first() -> None:
     keeps = tuple(Keep(run, f"/k/{run}", Pin(run, "prod", "etcd1", "", "reset"), original=True) for run in ("r1", "r2"))
     assert put_back(node(1, keeps=keeps)).startswith("`fleetrecover undo r2`")
+
+
+def test_paths_with_a_space_stay_one_word() -> None:
+    data = DataDir("/my etcd", "/my etcd", True, True, "/my etcd.fleetrecover", wal="/my wal")
+    *_, remote = shlex.split(on_host(Fleet("c", ()), HOST, set_aside(data, "old")))
+    assert shlex.split(remote) == ["mv", "/my etcd/member", "/my etcd/member.old", "&&", "mv", "/my wal", "/my wal.old"]
+
+
+@pytest.mark.parametrize("hand", [containers.Containers().hand, systemd.TypedByHand(), static_pod.TypedByHand()])
+def test_a_directory_with_a_space_is_copied_as_one_word(hand) -> None:
+    *_, source, target = shlex.split(hand.copy_out("etcd", "/my etcd", "/my copy"))
+    assert (source.endswith("/my etcd"), target) == (True, "/my copy")

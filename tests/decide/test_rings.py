@@ -171,7 +171,7 @@ def test_what_the_plan_would_be_refused_for_is_said_before() -> None:
     found = combine(seen, diagnose(seen, Wish()), wish=Wish())
     assert (found.verdict, found.diagnosis.remedy) == (Verdict.QUORUM_LOST, Remedy.BLOCKED)
     assert found.diagnosis.cause is not None and found.diagnosis.cause in found.diagnosis.findings
-    assert "etcd1 has no etcd container" in found.next and "resets a copy" not in found.next
+    assert "etcd1 has no etcd container" in found.next and "Next:" not in found.next
 
 
 def test_what_is_blocked_promises_nothing_by_the_way() -> None:

@@ -21,6 +21,7 @@ from fleetrecover.facts import (
     StarterKind,
     Survey,
 )
+from fleetrecover.report.document import judgement_document
 from fleetrecover.verify import whole_fleet
 from tests.decide import surveys
 from tests.decide.surveys import survey
@@ -320,7 +321,7 @@ def test_old_data_on_a_host_that_is_no_member() -> None:
     assert told(idle) == "old data and a container that starts on it: n3, n4"
     for name in ("n1", "n2"):
         seen = changed(seen, name, status=None, members=None)
-    assert told(seen) == "none that could start on old data"
+    assert told(seen) == "no member list is available"
 
 
 def test_two_sides_are_told_against_each_other() -> None:
@@ -475,3 +476,25 @@ def test_the_content_is_held_against_the_proof(
     found = check("revision", whole(), replace(SAME, then=then), expected)
     assert (found.ok, found.detail) == (good, said)
     assert check("revision", whole(), None, expected).ok
+
+
+def test_each_container_without_a_restart_policy_gets_its_own_command() -> None:
+    seen = whole()
+    for name in ("n1", "n2", "n3"):
+        [own] = seen.node(name).containers
+        seen = changed(seen, name, containers=(replace(own, name=f"etcd-{name}", restart_policy="no"),))
+    [check] = [each for each in judge(seen, SAME, whole_fleet(seen)).checks if each.name == "restart policies"]
+    for number in (1, 2, 3):
+        assert f'`ssh 10.0.0.{number} "docker update --restart=always etcd-n{number}"`' in check.detail
+
+
+def test_a_check_that_could_not_be_made_is_unknown_and_fails_nothing() -> None:
+    seen = whole()
+    assert {each["status"] for each in judgement_document(judge(seen, SAME, whole_fleet(seen)))["checks"]} == {"ok"}
+    seen = replace(
+        seen, nodes=(*seen.nodes, NodeFacts(replace(seen.nodes[0].host, name="n4", address="10.0.0.4"), False))
+    )
+    told = judgement_document(judge(seen, SAME, Expectation(("n1", "n2", "n3"), {"n4": "declared dead"})))
+    unknown = {each["name"] for each in told["checks"] if each["status"] == "unknown"}
+    assert unknown == {"no alarm", "no force flag", "no second container", "no returned member"}
+    assert told["whole"]

@@ -65,3 +65,13 @@ def test_a_program_reads_what_was_not_seen() -> None:
         seen = changed(seen, name, **away)
     rows = {each["name"]: each for each in check_document(check_all(observed(seen)))["checks"]}
     assert (rows["clock"]["ok"], rows["clock"]["unseen"]) == (False, ["n1", "n2", "n3"])
+
+
+@pytest.mark.parametrize("whole_list", [True, False])
+def test_a_check_that_skipped_a_host_is_unknown(whole_list: bool) -> None:
+    seen = changed(whole(), "n3", reachable=False, problem=Problem("unreachable", "n3: no answer"))
+    report, screen = check_all(observed(seen)), Screen(80)
+    print_check(screen.out, report, whole=whole_list)
+    assert not [line for line in screen.lines if line.startswith("ok ")]
+    assert "clocks" in screen.text.partition("unknown ")[2]
+    assert {each["name"]: each["status"] for each in check_document(report)["checks"]}["clock"] == "unknown"

@@ -12,6 +12,7 @@ import pytest
 
 from fleetrecover import cli
 from fleetrecover.journal import Journal
+from fleetrecover.report import markdown
 from fleetrecover.report.html import render
 from fleetrecover.report.story import document, tell
 
@@ -170,3 +171,13 @@ class TestTheCommand:
     def test_a_file_that_cannot_be_written(self, state: Path, capsys: pytest.CaptureFixture[str]) -> None:
         assert cli.run(["report", "r2026", "--html", os.fspath(state / "nowhere" / "x.html")]) == 3
         assert "cannot be written" in capsys.readouterr().err
+
+
+def test_a_recovery_of_one_member_of_three_is_not_green() -> None:
+    check = {"name": "no force flag", "ok": True, "detail": "on no container; not known: etcd2, etcd3 were not reached"}
+    report = {"members": ["etcd1"], "missing": ["etcd2", "etcd3"], "checks": [check]}
+    story = tell("r1", "prod", [begin(), event("end", outcome="recovered", report=report)])
+    assert '<span class="doubt">recovered (1 of 3 members)</span>' in render(story)
+    assert '<td class="doubt">unknown</td>' in render(story)
+    assert "recovered (1 of 3 members)" in markdown.render(story)
+    assert "| unknown | no force flag |" in markdown.render(story)

@@ -35,7 +35,9 @@ def test_the_next_command_has_what_was_said_already() -> None:
     assert next_of(lost, Wish(frozenset({"n3"}))).count("--dead n3`") == 2
     assert "`fleetrecover recover --dead n3`" in str(diagnose(lost, Wish()).cause)
     shorter = FakeFleet.broken(3, wiped=1).survey()
-    assert "`fleetrecover recover --survivor n2` resets" in next_of(shorter, Wish(survivor="n2"))
+    assert "`fleetrecover recover --survivor n2` will recover the cluster from n2" in next_of(
+        shorter, Wish(survivor="n2")
+    )
     assert "`fleetrecover recover` starts" in next_of(shorter, Wish())
 
 

@@ -477,3 +477,13 @@ def test_a_snapshot_is_known_by_a_member_that_only_a_database_names() -> None:
     members = (Member(0x77, "x", ("https://192.0.2.1:2380",)),)
     survey = surveys.survey(surveys.node(1, db=replace(surveys.database(9), members=members)))
     assert not r.is_of_another(survey, situation(survey, chosen=replace(CHOSEN, members=members)))
+
+
+def test_a_host_without_a_container_keeps_its_peer_address() -> None:
+    """SSH reaches it on a management network, where its etcd does not listen."""
+    fleet = FakeFleet.broken(3)
+    fleet.node("n3").container = None
+    seen = fleet.survey()
+    seen = otherwise(seen, "n3", host=replace(seen.node("n3").host, address="192.0.2.3"))
+    [new] = [step for step in make(seen).steps if isinstance(step, s.StartNew)]
+    assert "--initial-advertise-peer-urls=https://10.0.0.3:2380" in new.spec.argv

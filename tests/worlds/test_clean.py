@@ -22,3 +22,17 @@ def test_what_an_undo_took_out_is_ahead_by_what_was_written_after_the_reset() ->
     assert say(made, "undo", run=run).code == 0
     assert say(made, "recover").message == "recovered"
     assert "is 3 revisions ahead of what serves" in say(made, "clean", run=run).message
+
+
+def test_undo_is_not_suggested_for_what_an_undo_took_out() -> None:
+    """That run is undone already: `undo` would print "Nothing to do"."""
+    made = lives.serving(3, random.Random("taken out"), 20)
+    wiped(made, "n2", "n3")
+    say(made, "recover")
+    made.client_writes(3)
+    run = max(made.host("n1").kept)
+    say(made, "undo", run=run)
+    say(made, "recover")
+    [(hint, _, _)] = say(made, "clean", run=run).hints
+    assert "fleetrecover undo" not in hint
+    assert "`fleetrecover snapshot restore --replace-living n1:" in hint and "/withdrawn/member/snap/db`" in hint

@@ -1,0 +1,65 @@
+"""What a command says before it asks, and what it suggests next, is what will happen."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+
+import pytest
+
+from fleetrecover.decide.undo import make_undo
+from fleetrecover.decide.words import Wish
+from fleetrecover.errors import Refused
+from fleetrecover.facts import Keep, Pin
+from tests.decide.test_resume import RUN, finish
+from tests.decide.test_undo import UndoFleet
+from tests.golden.fleets import away, interrupted, lost, serving, situation_of, wiped_last
+from tests.golden.stage import ENDLESS, say
+
+
+def said(fleet: UndoFleet, *words: str, height: int = ENDLESS) -> str:
+    return re.sub(r"\s+", " ", say(situation_of(fleet), words, height=height).text)
+
+
+@pytest.mark.parametrize(("wal", "method"), [(False, "reseed"), (True, "reset")])
+def test_diagnose_names_the_method_that_recover_uses(wal: bool, method: str) -> None:
+    assert f"Next: `fleetrecover recover` will {method} " in said(lost(wal=wal), "diagnose")
+    assert f"Method: {method}:" in said(lost(wal=wal), "recover")
+
+
+@pytest.mark.parametrize(
+    ("fleet", "works"), [(lost(), True), (lost(nodes=1, wiped=0), False), (wiped_last(serving()), False)]
+)
+def test_recover_promises_undo_only_where_it_works(fleet: UndoFleet, works: bool) -> None:
+    assert ("fleetrecover undo" in said(fleet, "recover")) is works
+    finish(fleet, Wish())
+    if works:
+        assert make_undo(fleet.survey(), RUN).stages
+    else:
+        with pytest.raises(Refused):
+            make_undo(fleet.survey(), RUN)
+
+
+def test_an_interrupted_repair_is_not_offered_an_undo() -> None:
+    told = said(interrupted(wiped_last(serving()), "Join"), "diagnose")
+    assert "has not been finished" in told and "fleetrecover undo" not in told
+    assert "fleetrecover undo" in said(interrupted(lost(), "Join"), "diagnose")
+
+
+def test_verify_does_not_suggest_a_recover_that_has_nothing_to_do() -> None:
+    fleet = away(serving(), "n3")
+    assert "Nothing to do" in said(fleet, "plan")
+    assert "`fleetrecover recover`" not in said(fleet, "verify")
+
+
+@pytest.mark.parametrize("height", [ENDLESS, 12])
+def test_clean_finished_shows_everything_that_the_answer_removes(height: int) -> None:
+    fleet, runs = serving(), {"r1": 10, "r2": 20, "r3": 30}
+    for node in fleet.nodes:
+        for run, size in runs.items():
+            keep = Keep(run, f"/var/lib/etcd.fleetrecover/{run}", Pin(run, "fake", "n1", "", "repair"))
+            node.keeps[run] = replace(keep, finished=True, bytes=size * 10**6)
+    told = said(fleet, "clean", "--finished", height=height)
+    for run, size in runs.items():
+        assert f"Run {run}: {3 * size}.0 MB" in told
+    assert "This frees 180.0 MB (60.0 MB on n1, 60.0 MB on n2, 60.0 MB on n3)" in told
