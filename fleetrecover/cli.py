@@ -9,6 +9,7 @@ import errno
 import os
 import re
 import select
+import shlex
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
@@ -325,6 +326,7 @@ def planned(plan: Any) -> None:
     """Tell which stages come, in their order, to who shows where we are."""
     closing = getattr(plan, "closing", None)  # what undoes or cleans has none
     settings.waits.plan = tuple(part.name for part in (*plan.stages, *([closing] if closing else ())))
+    settings.waits.undoable = getattr(plan, "undoable", True)
 
 
 def confirmer(fleet: Fleet, yes: str | None) -> Any:
@@ -487,7 +489,7 @@ def plan(
     document = plan_document(found, diagnosis, made)
     if output is not None:
         write_private(output, plan_text(document))
-        say(f"saved to {output}; `fleetrecover recover --plan {output}` does just this or nothing")
+        say(f"saved to {output}; `fleetrecover recover --plan {shlex.quote(str(output))}` does just this or nothing")
     if settings.json:
         print_json(document)
     else:

@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -354,7 +355,10 @@ def _refuse_foreign(path: Path) -> None:
     except OSError:
         return
     if found.st_uid not in (0, os.getuid()) or found.st_mode & 0o022:
-        raise InputError(f"Bad owner or permissions on {path}", hint=f"`chmod go-w {path}`; it must be yours or root's")
+        raise InputError(
+            f"Bad owner or permissions on {path}",
+            hint=f"`chmod go-w {shlex.quote(str(path))}`; it must be yours or root's",
+        )
 
 
 def _split(text: str, place: _Place) -> list[str]:
