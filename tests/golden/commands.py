@@ -151,6 +151,7 @@ def _etcdctl() -> Iterator[Made]:
     yield "Etcdctl.members", CTL.members()
     yield "Etcdctl.alarms", CTL.alarms()
     yield "Etcdctl.hashkv", CTL.hashkv(30)
+    yield "Etcdctl.hash_keys", CTL.hash_keys(30)
     yield "Etcdctl.key_count", CTL.key_count()
     yield "Etcdctl.add", CTL.add("n2", ["https://b:2380", "https://c:2380"], learner=False)
     yield "Etcdctl.add learner", CTL.add("n2", ["https://b:2380"], learner=True)

@@ -282,6 +282,33 @@ done
 sum=$((0x$(printf '%.8s' "$sum")))
 printf '[{"HashKV":{"header":{"revision":%s},"hash":%s,"compact_revision":-2}}]\n' "$3" "$sum"
 
+=== Etcdctl.hash_keys
+hashkv: at most 900.0 s, 8388608 bytes, exit codes 0
+shown: docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=120s get --from-key --consistency=s -w json --rev=30 --limit=500 KEY | sha256sum  # for each page
+get() { docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=120s get --from-key --consistency=s -w json "$@"; }
+rev=30 limit=500
+from= sum=
+while :; do
+  summary=$({ get --rev="$rev" --limit="$limit" -- "$from" && echo '{complete'; } | tr '{' '\n' | awk '
+    /^"key":/ {
+      print | "sha256sum"; last = substr($0, 8, index(substr($0, 8), "\"") - 1); more = index($0, "],\"more\":true"); next
+    }
+    match($0, /"revision":[0-9]+/) { revision = substr($0, RSTART + 11, RLENGTH - 11) }
+    /^complete$/ { complete = 1 }
+    END { print "" | "sha256sum"; if (close("sha256sum") || !complete) exit 1; print revision, more + 0, last }') || exit 1
+  set -- $summary
+  [ "${#1}" = 64 ] && [ "$#" -ge 4 ] || { echo "a page of keys could not be hashed" >&2; exit 1; }
+  [ "$rev" != 0 ] || rev=$3
+  sum=$(printf '%s\n' "$sum$1" | sha256sum) || exit 1
+  [ "$4" != 0 ] || break
+  next=$(printf '%s\n' "$5" | base64 -d | od -An -v -to1 | tr -d '\n' | sed 's/ 000.*//; s/ /\\/g')
+  next=$(printf "$next.")
+  [ "${next%.}" != "$from" ] || limit=$((limit * 2))
+  from=${next%.}
+done
+sum=$((0x$(printf '%.8s' "$sum")))
+printf '[{"HashKV":{"header":{"revision":%s},"hash":%s,"compact_revision":-2}}]\n' "$3" "$sum"
+
 === Etcdctl.key_count
 key-count: at most 70.0 s, 8388608 bytes, exit codes 0
 p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null) || :
