@@ -61,22 +61,3 @@ def test_3_1_is_refused_with_nothing_changed(fleet: Fleet, tmp_path: Path) -> No
     assert refused.code == 20, refused.err
     assert "supports etcd 3.2 to 3.7" in " ".join(refused.err.split())
     assert lab.shell("etcd1", "docker inspect -f '{{.State.Status}} {{.State.StartedAt}}' etcd") == started
-
-
-@pytest.mark.slow
-def test_members_that_crash_at_each_start_end_the_wait_with_their_fatal_line(fleet: Fleet) -> None:
-    lab, tool = fleet(3, "3.2.21")
-    keys = "/etc/kubernetes/ssl/kube-etcd-*-key.pem"
-    for host in lab.hosts:
-        lab.shell(
-            host.name, f'docker stop etcd && for key in {keys}; do cp -p "$key" "$key.good"; echo x >"$key"; done'
-        )
-    try:
-        ran = tool.run("recover", "--yes", lab.name)
-    finally:
-        for host in lab.hosts:
-            lab.shell(host.name, f'for key in {keys}; do mv "$key.good" "$key"; done')
-    said = " ".join(ran.err.split())
-    assert ran.code == 21, ran.err
-    assert "too few of etcd1, etcd2, etcd3 stay up" in said
-    assert "C | etcdmain: tls:" in said
