@@ -10,11 +10,13 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+import yaml
 
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.inventory import load_fleet
 from fleetrecover.lab import Lab
 from fleetrecover.lab.kubelets import alone
+from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import runtime_of
 from tests.e2e.conftest import ELECTION
 from tests.e2e.test_recover import assert_whole, lose_two_at_rest
@@ -131,3 +133,28 @@ def test_a_host_without_a_manifest_gets_one_of_its_own(three: tuple[Lab, Tool]) 
     assert "--initial-cluster-state=existing" in made and "--force-new-cluster" not in made
     for host in lab.hosts:
         assert lab.client().verify(acknowledged, host.name).missing == ()
+
+
+@pytest.mark.slow
+def test_a_second_static_etcd_keeps_running(three: tuple[Lab, Tool]) -> None:
+    """Its container is also called etcd, in kube-system."""
+    lab, tool = three
+    path, pid = "/etc/kubernetes/manifests/etcd-events.yaml", ["pgrep", "-f", "name=[e]vents"]
+    pod = yaml.safe_load(lab.shell("etcd1", "cat /etc/kubernetes/manifests/etcd.yaml"))
+    pod["metadata"]["name"] = "etcd-events"
+    [container] = pod["spec"]["containers"]
+    urls = [f"--{flag}-client-urls=http://127.0.0.1:2479" for flag in ("listen", "advertise")]
+    flags = ["--name=events", "--data-dir=/events", "--listen-peer-urls=http://127.0.0.1:2480", *urls]
+    container["command"] = [container["command"][0], *flags]
+    lab.write("etcd1", path, yaml.safe_dump(pod).encode())
+    wait_until(lambda: lab.exec("etcd1", pid).returncode == 0, "the second etcd")
+    written = lab.client().fill("/before/", 20)
+    assert tool.run("diagnose").code == 0
+    before = lab.exec("etcd1", pid).stdout
+    for name in ("etcd2", "etcd3"):
+        lab.shell(name, "systemctl stop kubelet")
+        lab.wipe(name)
+    assert tool.recover(lab.name).document["outcome"] == "recovered"
+    assert lab.exec("etcd1", pid).stdout == before
+    assert_whole(lab, tool, written)
+    lab.shell("etcd1", f"rm {path}")
