@@ -8,7 +8,7 @@ JOBS ?= 5
 # hundreds of processes are started by the tests: none compiles the sources anew, whatever the machine's default is
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: help drill test check lint types unit lab-tools browser e2e nightly fault-matrix soak mutants wheel pyz deb docs clean
+.PHONY: help drill test test-all check lint types unit lab-tools browser e2e nightly fault-matrix soak mutants wheel pyz deb docs clean
 
 help:  ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 18
@@ -27,7 +27,7 @@ browser:  ## install what shows a report as a person sees it; where apt has none
 	  || DEBIAN_FRONTEND=noninteractive apt-get install -qq --yes --no-install-recommends chromium chromium-driver >/dev/null \
 	  || echo "no chromium here: the tests of a report in a real browser are skipped" >&2
 
-test: lab-tools browser  ## every test, the lab's too
+test: lab-tools browser  ## check, the longer unit tests and the main scenarios on real hosts: at most 20 minutes
 	@$(MAKE) --no-print-directory lint types
 	@$(BIN)/pytest -m "not slow" -n $(JOBS) --dist worksteal --no-loadscope-reorder --durations=15
 
@@ -47,11 +47,15 @@ unit: $(READY)
 e2e: lab-tools  ## only the tests on the lab
 	@$(BIN)/pytest -m lab -n $(JOBS) --dist worksteal --no-loadscope-reorder --durations=15
 
-nightly: lab-tools  ## what takes too long for every change
-	@$(BIN)/python -m tests.worlds --worlds 100000
-	@$(BIN)/python -m tests.simulation --histories 100000
-	@$(BIN)/python -m tests.etcd.fuzz
-	@FLEETRECOVER_WORLDS=$$(date +%j%H) $(BIN)/pytest -m slow --durations=15
+test-all: export FLEETRECOVER_SEED ?= 1
+test-all: export PYTEST_ADDOPTS += --hypothesis-seed=$(FLEETRECOVER_SEED)
+test-all: test  ## every test, on fixed seeds: hours
+	@$(BIN)/python -m tests.worlds --worlds 100000 --seed $(FLEETRECOVER_SEED)
+	@$(BIN)/python -m tests.simulation --histories 100000 --seed $(FLEETRECOVER_SEED)
+	@$(BIN)/python -m tests.etcd.fuzz 1000000 $(FLEETRECOVER_SEED)
+	@$(BIN)/pytest -m slow --durations=15
+
+nightly: test-all  ## another name for test-all
 
 fault-matrix: lab-tools  ## break everything at every moment, run again; writes docs/fault-matrix.md
 	@$(BIN)/python -m benchmarks.fault_matrix $(ARGS)

@@ -125,6 +125,7 @@ def test_a_member_that_is_started_is_waited_for(bench: Bench) -> None:
     assert bench.applier.moments == {"writable": bench.now}
 
 
+@pytest.mark.long
 def test_one_that_never_answers_is_told_with_its_last_words(bench: Bench) -> None:
     bench.comes = False
     bench.cluster.serving.clear()
@@ -323,6 +324,7 @@ def test_a_learner_is_promoted_when_it_has_caught_up(bench: Bench) -> None:
     assert bench.names().count("member-promote") == 7
 
 
+@pytest.mark.long
 def test_one_that_never_catches_up_is_told(bench: Bench) -> None:
     bench.cluster.lagging = 10**6
     with pytest.raises(FleetRecoverError, match="in sync with leader"):

@@ -25,7 +25,7 @@ from fleetrecover.model import Command, Fleet, Host
 from fleetrecover.run_config import read_config
 from fleetrecover.runtime.inspected import container_facts
 from fleetrecover.survey import take_survey
-from tests.commands.shells import NAMES, SHELLS
+from tests.commands.shells import EACH_SHELL
 from tests.etcd.writers import WalWriter, put
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.transport import Answer, FakeTransport, Reply, failed
@@ -205,7 +205,8 @@ def listed(shell: list[str], data: Path, wal: str = "", *, root: bool = False) -
     return probes.parse_listing(str(data), said)
 
 
-@pytest.mark.parametrize("shell", SHELLS, ids=NAMES)
+@pytest.mark.sampled(first=2, every=5)
+@pytest.mark.parametrize("shell", EACH_SHELL)
 @pytest.mark.parametrize(
     "shut", ["etcd", "etcd/member", "etcd/member/wal", "etcd/member/snap", "etcd/member/wal/0.wal", "."]
 )
@@ -218,7 +219,8 @@ def test_the_first_thing_that_may_not_be_read_is_named(shell: list[str], place: 
         (place / shut).chmod(0o755)
 
 
-@pytest.mark.parametrize("shell", SHELLS, ids=NAMES)
+@pytest.mark.sampled(first=0)
+@pytest.mark.parametrize("shell", EACH_SHELL)
 def test_a_wal_apart_is_listed_in_place_of_the_members(shell: list[str], place: Path) -> None:
     (place / "link").symlink_to(place / "wal")
     found = listed(shell, place / "etcd", str(place / "link"))
@@ -230,7 +232,7 @@ def test_a_wal_apart_is_listed_in_place_of_the_members(shell: list[str], place: 
 
 
 @pytest.mark.skipif(os.getuid() != 0, reason="who is not root may write in what is his own")
-@pytest.mark.parametrize("shell", SHELLS, ids=NAMES)
+@pytest.mark.parametrize("shell", EACH_SHELL)
 def test_where_nothing_may_be_written(shell: list[str], place: Path) -> None:
     assert listed(shell, place / "etcd").data.unwritable == str((place / "etcd").resolve())
     assert listed(shell, place / "etcd", root=True).data.unwritable == ""

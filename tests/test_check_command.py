@@ -120,6 +120,7 @@ def test_all_of_nothing_and_both_options(run: Any, tmp_path: Path) -> None:
     assert run("check", "--all", str(tmp_path), "--without", "etcd1")[0] == 2
 
 
+@pytest.mark.long
 def test_never_more_clusters_at_once_than_that_and_every_transport_is_closed(tmp_path: Path) -> None:
     for number in range(30):
         (tmp_path / f"{number:02}.toml").write_text(inventory(f"c{number:02}"))
@@ -184,6 +185,7 @@ def estate(folder: Path, count: int) -> tuple[int, int, str]:
     return sum(len(each.asked) for each in made), most[0], metrics.text()
 
 
+@pytest.mark.long
 def test_twice_as_many_clusters_are_twice_the_work_and_no_more_is_held(tmp_path: Path) -> None:
     asked, _, _ = estate(tmp_path / "few", 10)
     twice, held, _ = estate(tmp_path / "more", 20)

@@ -50,6 +50,7 @@ def run(tmp_path: Path, *words: str, stdout: int | None = None, **environment: s
     )
 
 
+@pytest.mark.sampled(first=2)
 @pytest.mark.parametrize("words", [("--help",), ("snapshot", "--help"), ("lab", "--help"), ()])
 def test_help_is_never_cut_off(tmp_path: Path, words: tuple[str, ...]) -> None:
     done = run(tmp_path, *words)
@@ -62,12 +63,14 @@ def test_help_is_never_cut_off(tmp_path: Path, words: tuple[str, ...]) -> None:
     assert not told.startswith("fleetrecover: Usage")
 
 
+@pytest.mark.sampled(first=3)
 @pytest.mark.parametrize("words", [("-V",), ("--version",), ("--json", "-V"), ("survey", "--version")])
 def test_the_version(tmp_path: Path, words: tuple[str, ...]) -> None:
     done = run(tmp_path, *words)
     assert (done.returncode, done.stdout) == (0, f"fleetrecover {__version__}\n")
 
 
+@pytest.mark.long
 def test_the_first_word_of_a_survey_is_who_is_asked(tmp_path: Path) -> None:
     done = run(tmp_path, "survey")
     assert done.returncode == 0, done.stderr
@@ -91,6 +94,7 @@ def on_a_terminal(tmp_path: Path, *words: str, **environment: str) -> str:
     return said.decode()
 
 
+@pytest.mark.long
 def test_colours_on_a_terminal_and_none_with_no_color(tmp_path: Path) -> None:
     assert "\x1b[" in on_a_terminal(tmp_path, "diagnose")
     assert "\x1b[" not in on_a_terminal(tmp_path, "diagnose", NO_COLOR="1")
@@ -102,6 +106,7 @@ def test_colours_on_a_terminal_and_none_with_no_color(tmp_path: Path) -> None:
 # --- exit codes ---
 
 
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize(
     ("words", "code"),
     [
@@ -143,6 +148,7 @@ def test_init_says_what_diagnose_says_of_a_host_key() -> None:
 # --- runs ---
 
 
+@pytest.mark.long
 def test_a_report_by_the_last_four_characters(tmp_path: Path) -> None:
     runs = [f"r2026010{n}T120000Z-ab{n}{n}" for n in range(1, 8)]
     for name in runs:
@@ -164,6 +170,7 @@ def test_options_that_may_stand_anywhere_are_moved_to_the_front() -> None:
     assert cli.command_of(cli.hoist(["undo", "r1", "--inventory", "x"])) == "undo"
 
 
+@pytest.mark.long
 def test_a_method_that_is_not_there(tmp_path: Path) -> None:
     for command in ("plan", "recover"):
         done = run(tmp_path, command, "--method", "reseat")

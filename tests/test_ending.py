@@ -47,6 +47,7 @@ def _signals() -> Iterator[None]:
         signal.signal(number, handler)
 
 
+@pytest.mark.sampled(first=4)
 @pytest.mark.parametrize("name", ["SIGINT", "SIGTERM", "SIGHUP"])
 @pytest.mark.parametrize("where", [MAIN, THREAD], ids=["main", "thread"])
 def test_a_signal_leaves_nothing_secret(tmp_path: Path, name: str, where: str) -> None:

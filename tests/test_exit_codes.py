@@ -102,6 +102,7 @@ def test_a_task_of_fab_and_a_save_where_nobody_can_be_reached(run: Any) -> None:
     assert run(*NOBODY, "snapshot", "save")[0] == 20
 
 
+@pytest.mark.sampled(first=1)
 @pytest.mark.parametrize(
     "words", [["survey"], ["diagnose"], ["verify"], ["plan"], ["snapshot", "list"], ["snapshot", "status"]]
 )

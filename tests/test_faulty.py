@@ -14,6 +14,7 @@ from fleetrecover.session import new_run
 KINDS = ("kill", "power", "cut", "dockerd", "dockerd-crash", "none")
 
 
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("mend_after", [None, 3.0])
 @pytest.mark.parametrize("elsewhere", [False, True])
 def test_each_kind_of_fault_can_be_laid_over_the_program(

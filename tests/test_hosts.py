@@ -118,6 +118,7 @@ def test_a_bad_ssh_configuration_is_exit_3_with_file_and_line(
     assert "prot" in said
 
 
+@pytest.mark.long
 def test_paramiko_is_not_imported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("FLEETRECOVER_INVENTORY", str(tmp_path / "hosts.toml"))
     code = (

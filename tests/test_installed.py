@@ -25,7 +25,7 @@ BARE = (PYTHON, "dpkg", "dash", "libc-bin", "coreutils", "diffutils")
 """What a Debian with nothing on it but that Python has, as far as dpkg and we need it."""
 INVENTORY = 'cluster = "p"\n[[hosts]]\nname = "a"\naddress = "127.0.0.1"\nport = 1\n'
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.slow
 
 
 def said(*argv: str) -> str:

@@ -68,6 +68,7 @@ def interrupted(
     return process.wait(), seen.decode()
 
 
+@pytest.mark.long
 def test_in_the_middle_of_a_step_it_says_which_and_what_to_type(tmp_path: Path) -> None:
     body = """
     def run(means, wish, agreed=None):
@@ -82,6 +83,7 @@ def test_in_the_middle_of_a_step_it_says_which_and_what_to_type(tmp_path: Path) 
     assert "AwaitQuorum" not in said and "Traceback" not in said
 
 
+@pytest.mark.long
 def test_steps_on_other_threads_are_named_too(tmp_path: Path) -> None:
     body = """
     def run(means, wish, agreed=None):
@@ -99,6 +101,7 @@ def test_steps_on_other_threads_are_named_too(tmp_path: Path) -> None:
     assert "in the middle of etcd1: wait for a leader; etcd2: make it a voter. It may still run on etcd1, etcd2" in said
 
 
+@pytest.mark.long
 def test_what_is_let_go_of_meanwhile_is_said_at_once(tmp_path: Path) -> None:
     """The nodes' holds are released before the last word; a step that ends meanwhile was still in the middle."""
     body = """
@@ -117,6 +120,7 @@ def test_what_is_let_go_of_meanwhile_is_said_at_once(tmp_path: Path) -> None:
     assert said.index("letting go of the nodes") < said.index("RELEASED") < said.index("in the middle of etcd1")
 
 
+@pytest.mark.long
 def test_at_the_question_there_is_a_new_line_and_nothing_was_changed(tmp_path: Path, terminal: int) -> None:
     body = "recover.recover = lambda *_, **__: cli.ask('prod', None)"
     code, said = interrupted(tmp_path, body, "recover", marker="anything else to leave: ", stdin=terminal)
@@ -124,6 +128,7 @@ def test_at_the_question_there_is_a_new_line_and_nothing_was_changed(tmp_path: P
     assert said.endswith("anything else to leave: \nfleetrecover: interrupted; nothing was changed\n")
 
 
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("words", [("survey",), ("--json", "diagnose"), ("verify",)])
 def test_a_look_changes_nothing(tmp_path: Path, words: tuple[str, ...]) -> None:
     body = """

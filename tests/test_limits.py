@@ -50,6 +50,7 @@ def test_the_page_is_what_the_code_says() -> None:
     assert (ROOT / "docs/limits.md").read_text() == page(), "python -m tests.limits >docs/limits.md"
 
 
+@pytest.mark.long
 def test_no_wait_stands_anywhere_else() -> None:
     """The lab, which only builds what we practise on, has its own."""
     files = [path for path in (ROOT / "fleetrecover").rglob("*.py") if "lab" not in path.parts]

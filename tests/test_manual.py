@@ -48,6 +48,7 @@ def test_bash_completes() -> None:
     assert "--fetch" in completed("fleetrecover", "snapshot", "save", "--")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("shell", manual.SHELLS)
 def test_each_shell_can_read_its_script(shell: str) -> None:
     script = manual.completion(shell)

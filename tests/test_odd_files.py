@@ -168,6 +168,7 @@ def run(
 MAKERS = (of_init, of_hosts, of_inspect)
 
 
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("make", MAKERS)
 def test_a_changed_file(
     make: Maker, tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch

@@ -73,6 +73,7 @@ def fine(node: NodeFacts) -> bool:
     return node.accessible and node.hostname == node.name and len(node.containers) == 1 and node.data is not None
 
 
+@pytest.mark.sampled(first=12, every=5)
 @pytest.mark.parametrize("seed", range(60))
 def test_a_survey_has_a_row_for_an_odd_node(seed: int) -> None:
     found = take_survey(
@@ -84,6 +85,7 @@ def test_a_survey_has_a_row_for_an_odd_node(seed: int) -> None:
     assert found.nodes[1].reachable, "it answers: it can never be declared dead for what it says"
 
 
+@pytest.mark.sampled(first=7, every=5)
 @pytest.mark.parametrize("seed", range(40))
 def test_the_other_looks_have_a_row_for_it_too(seed: int) -> None:
     listed = list_snapshots(FLEET, fleet_with(odd(f"list {seed}")))

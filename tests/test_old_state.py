@@ -150,6 +150,7 @@ def test_a_run_left_open_by_the_version_before_is_resumed(data: Path) -> None:
     assert not any(isinstance(step, CopyData | Quarantine | Adopt) for step in plan.steps)
 
 
+@pytest.mark.long
 def test_a_run_left_by_the_version_before_is_undone(data: Path) -> None:
     seen = look_at_kept(survey(data), Local(), RUN)  # type: ignore[arg-type]
     [original] = seen.node("n1").keep(RUN).kept or ()  # type: ignore[union-attr]
@@ -171,6 +172,7 @@ def test_a_run_left_by_the_version_before_is_undone(data: Path) -> None:
     assert (keep_of(data).undone, keep_of(data).undoing, keep_of(data).withdrawn) == (True, False, ("withdrawn",))
 
 
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("buckets", [{}, {b"meta": {}}], ids=["3.4", "3.5"])
 def test_a_database_that_etcd_made_and_never_wrote_to_is_nothing(data: Path, buckets: Tree) -> None:
     """An emptied disk's container was started again: it made its database, found no member, and ended without a log."""
@@ -236,6 +238,7 @@ def test_the_hold_and_the_running_script_of_the_version_before(data: Path) -> No
     assert Local().run(actions.still_held().guarded(paths.hold, "new")).ok
 
 
+@pytest.mark.long
 def test_the_names_of_what_is_kept_are_those_of_the_version_before(data: Path) -> None:
     """Every part of a run's directory, by its old name."""
     run = Path(f"{data}.fleetrecover") / RUN

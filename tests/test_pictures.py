@@ -10,6 +10,7 @@ import pytest
 from tests.pictures import DRAWN, LANGUAGES, ROOT, drawn, pictures, run_id
 
 
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("ending", LANGUAGES)
 @pytest.mark.parametrize("name", pictures())
 def test_a_picture_is_what_a_terminal_shows_today(name: str, ending: str) -> None:

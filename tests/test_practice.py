@@ -66,6 +66,7 @@ def test_the_time_is_until_all_served_for_good() -> None:
     assert gone.stop() is None
 
 
+@pytest.mark.long
 def test_the_shell_finds_the_inventory_and_notes_what_is_typed(tmp_path: Path) -> None:
     place = tmp_path / "with space"
     logins = {"etcd1": ["ssh", "-V", "-o", "a b"]}

@@ -166,6 +166,7 @@ def test_laid_out_anew_it_is_still_the_same(tmp_path: Path) -> None:
     assert read_plan(path) == before
 
 
+@pytest.mark.long
 def test_a_saved_plan_of_another_fleet_or_another_run_is_refused(
     tmp_path: Path, play: Callable[..., list[str | None]]
 ) -> None:

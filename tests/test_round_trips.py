@@ -83,11 +83,13 @@ def look(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Look:
     return take
 
 
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("serves", [True, False])
 def test_a_survey_is_four_conversations_one_after_another(look: Look, serves: bool) -> None:
     assert len(waited := look(serves=serves)[1]) <= 4, waited
 
 
+@pytest.mark.long
 def test_what_has_not_changed_is_not_read_again(look: Look, tmp_path: Path) -> None:
     memory = Memory()
     first, _ = look(memory=memory)

@@ -75,6 +75,7 @@ FLEETS = [
 ]
 
 
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("made", FLEETS)
 def test_the_same_judgement_at_each_step(made: dict[str, Any]) -> None:
     count = 0
@@ -85,6 +86,7 @@ def test_the_same_judgement_at_each_step(made: dict[str, Any]) -> None:
     assert count > 1
 
 
+@pytest.mark.long
 def test_the_same_judgement_in_drawn_worlds() -> None:
     """Every kind of break that the worlds draw, with the words that the operator typed there."""
     verdicts = set()
@@ -277,6 +279,7 @@ def test_a_redacted_file_names_nobody_and_is_judged_alike() -> None:
     assert [host.name for host in made.survey.fleet.hosts] == list(called.values())
 
 
+@pytest.mark.long
 def test_drawn_worlds_are_judged_alike_without_their_names() -> None:
     for seed in range(15):
         held = SavedSurvey(draw(seed).world.survey(True))

@@ -53,6 +53,7 @@ def shown(document: Any) -> Any:
     return json.loads(dumps(document))
 
 
+@pytest.mark.long
 def test_documents_of_drawn_worlds() -> None:
     held = [SavedSurvey(draw(seed).world.survey(True)) for seed in range(25)]
     held += [SavedSurvey(FakeFleet.broken(3, wiped=2).survey()), SavedSurvey(telling())]
@@ -160,6 +161,7 @@ def test_the_validator_can_fail() -> None:
 SHOWN = ("check", "report", "hosts", "run-config", "inspect", "snapshot-list")
 
 
+@pytest.mark.sampled(first=2)
 @pytest.mark.parametrize("name", SHOWN)
 def test_what_a_command_prints_over_the_fakes(name: str) -> None:
     shot = SHOTS[name]

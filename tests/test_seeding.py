@@ -30,11 +30,13 @@ from fleetrecover.facts import Survey
 from fleetrecover.journal import Journal
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.runtime.containers import Containers
-from tests.commands.shells import NAMES, SHELLS, program
+from tests.commands.shells import SHELLS, program
 from tests.decide import surveys
 from tests.etcd import cases
 from tests.etcd.reseeding import seeded
 from tests.test_scrub import Silent
+
+pytestmark = pytest.mark.long
 
 RUN, TOKEN, TERM = "r1", "token", 1_000_000_007
 
@@ -223,7 +225,8 @@ def world(tmp_path: Path, version: str = "3.5.16", shell: list[str] | None = Non
 
 
 @pytest.mark.parametrize(
-    ("version", "shell"), [("3.3.25", SHELLS[0]), *(("3.5.16", shell) for shell in SHELLS)], ids=["3.3.25", *NAMES]
+    ("version", "shell"),
+    [pytest.param("3.3.25", SHELLS[0], id="3.3.25"), *(pytest.param("3.5.16", shell, id=shell[0]) for shell in SHELLS)],
 )
 def test_every_host_gets_it_as_its_own_members_and_it_is_adopted(
     version: str, shell: list[str], tmp_path: Path
@@ -323,6 +326,7 @@ HALF_DONE: dict[str, Callable[[Path], None]] = {
 """What etcd starts with silently, or not at all: found on real etcd with half-done data."""
 
 
+@pytest.mark.slow
 def test_what_lies_ready_and_is_not_right_is_made_anew(tmp_path: Path) -> None:
     """Each flaw on one host, in turn; every one is found before anything is put in place, and mended."""
     made = world(tmp_path)

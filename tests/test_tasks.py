@@ -31,6 +31,7 @@ ORDER = [
 ]
 
 
+@pytest.mark.long
 def test_the_tasks_are_listed_in_the_runbooks_order() -> None:
     done = subprocess.run(
         [sys.executable, "-m", "fabric", "--list"],

@@ -49,13 +49,14 @@ def made(name: str, capsys: pytest.CaptureFixture[str]) -> list[str]:
     return judge(expect, (said.out + said.err).replace(str(HERE / name), ""), code, value)
 
 
+@pytest.mark.sampled(first=1, every=5)
 @pytest.mark.parametrize("name", OWN)
 def test_what_is_right(name: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     monkeypatch.setattr(ansible_tool, "installed", lambda: None)
     assert made(name, capsys) == []
 
 
-@pytest.mark.long
+@pytest.mark.sampled(first=0, every=3)
 @pytest.mark.skipif(ANSIBLE is None, reason="ansible-core is not installed")
 @pytest.mark.parametrize("name", [name for name in OWN if (HERE / name / "ansible-says.json").exists()])
 def test_as_ansible_reads_it(name: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:

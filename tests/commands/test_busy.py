@@ -15,10 +15,10 @@ from fleetrecover.commands.base import BUSY, LOST_HOLD, Action, busy_with
 from fleetrecover.commands.environment import LOGIN
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.model import Command, Result
-from tests.commands.shells import NAMES, SHELLS, begin, program, run
+from tests.commands.shells import EACH_SHELL, begin, program, run
 
 HOLDER = {"token": "t", "run": "r1", "who": "ann", "host": "bastion 1", "pid": 7, "born": "9", "since": "now"}
-pytestmark = pytest.mark.parametrize("shell", SHELLS, ids=NAMES)
+pytestmark = pytest.mark.parametrize("shell", EACH_SHELL)
 BOOT = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
 
 
@@ -80,6 +80,7 @@ def test_the_next_one_is_refused_while_one_runs_and_told_how_long_it_may_take(
     assert (tmp_path / "done").exists()
 
 
+@pytest.mark.sampled(first=1)
 @pytest.mark.parametrize("how", ["released", "broken"])
 def test_the_mark_outlives_the_hold(shell: list[str], tmp_path: Path, paths: RunPaths, how: str) -> None:
     """Ctrl-C lets the hold go, and a dead bastion's hold is broken: the script on the node goes on."""
@@ -94,6 +95,7 @@ def test_the_mark_outlives_the_hold(shell: list[str], tmp_path: Path, paths: Run
     assert run(shell, quick(tmp_path).guarded(paths.hold, "second")).returncode == 0
 
 
+@pytest.mark.sampled(first=1)
 @pytest.mark.parametrize("how", ["released", "broken"])
 def test_a_script_of_the_version_before_is_waited_for_too(
     shell: list[str], tmp_path: Path, paths: RunPaths, how: str
@@ -115,6 +117,7 @@ def test_a_script_of_the_version_before_is_waited_for_too(
     assert run(shell, quick(tmp_path).guarded(paths.hold, "second")).returncode == 0
 
 
+@pytest.mark.sampled(first=2)
 @pytest.mark.parametrize("what", ["gone", "another process of that number", "before a reboot", "nonsense", "empty"])
 def test_a_mark_of_which_the_process_is_gone_is_removed(
     shell: list[str], tmp_path: Path, paths: RunPaths, what: str
@@ -173,6 +176,7 @@ def test_who_lost_the_hold_while_it_waited_for_its_turn_writes_nothing(
     assert not mark(paths).exists()
 
 
+@pytest.mark.sampled(first=0)
 def test_of_many_at_once_one_at_a_time_runs(shell: list[str], tmp_path: Path, paths: RunPaths) -> None:
     """Also where the mark of a process that is gone is in the way, which each of them finds and takes away."""
     take(shell, paths, "t")
@@ -201,6 +205,7 @@ def test_who_was_taking_a_mark_away_and_is_gone_is_in_nobodys_way(
     assert not list(mark(paths).parent.glob("busy*"))
 
 
+@pytest.mark.sampled(first=0)
 def test_a_copy_ends_with_its_connection(shell: list[str], tmp_path: Path, paths: RunPaths) -> None:
     """The ssh server's process, of which it is a descendant, goes away: what can be thrown away does not go on."""
     take(shell, paths, "t")
@@ -226,6 +231,7 @@ def test_a_copy_ends_with_its_connection(shell: list[str], tmp_path: Path, paths
             until_gone(pid)
 
 
+@pytest.mark.sampled(first=0)
 def test_a_copy_of_the_container_engines_ends_with_the_connection_of_its_client(
     shell: list[str], tmp_path: Path, paths: RunPaths
 ) -> None:

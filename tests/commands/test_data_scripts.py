@@ -63,6 +63,7 @@ def keep(data: Path, paths: RunPaths, work: Path, need: int = 4096) -> Action:
 # --- --work-dir --------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.long
 def test_keeping_elsewhere_and_putting_back(data: Path, paths: RunPaths, tmp_path: Path) -> None:
     """The one elsewhere is the original, what stood in place the working copy; undo brings it back, and can be repeated."""
     before, work = content(data / "member"), tmp_path / "spare"

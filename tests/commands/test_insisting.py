@@ -5,6 +5,8 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from fleetrecover import limits
 from fleetrecover.commands.etcdctl import ALARMED, REFUSED, insisting
 from fleetrecover.model import Command
@@ -20,11 +22,13 @@ def run(directory: Path, script: str, **how: object) -> tuple[int, str, str, int
     return done.returncode, done.stdout, done.stderr, len((directory / "tries").read_text().splitlines())
 
 
+@pytest.mark.long
 def test_only_what_ended_well_is_told(tmp_path: Path) -> None:
     script = 'echo "said $n"; echo "why $n" >&2; [ "$n" = 3 ]'
     assert run(tmp_path, script) == (0, "said 3\n", "why 3\n", 3)
 
 
+@pytest.mark.long
 def test_it_ends_with_what_the_last_try_said(tmp_path: Path) -> None:
     code, out, said, tries = run(tmp_path, 'echo out; echo "why $n" >&2; exit 4')
     assert (code, out, said) == (4, "", f"why {tries}\n")

@@ -21,7 +21,7 @@ def succeeds(command: str, shell: str) -> bool:
 
 
 @pytest.mark.parametrize("address", ["127.0.0.1", "::1"])
-@pytest.mark.parametrize("shell", ["sh", "bash", "busybox"])
+@pytest.mark.parametrize("shell", ["sh", *(pytest.param(name, marks=pytest.mark.long) for name in ("bash", "busybox"))])
 def test_who_waits_to_be_let_in_is_seen(address: str, shell: str) -> None:
     if shutil.which(shell) is None:
         pytest.skip(f"no {shell} is here")

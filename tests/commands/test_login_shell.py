@@ -23,10 +23,14 @@ from fleetrecover.commands.login_shell import (
 )
 from fleetrecover.errors import FormatError
 from fleetrecover.model import Command, Result
-from tests.commands.shells import SHELLS, program, run
+from tests.commands.shells import EACH_SHELL, program, run
 
 IMAGE = "sha256:" + "5" * 64
-LOGIN_SHELLS = [name for name in ("dash", "bash", "fish", "tcsh", "zsh", "ksh") if shutil.which(name)]
+LOGIN_SHELLS = [
+    pytest.param(name, marks=() if name == "dash" else pytest.mark.long)
+    for name in ("dash", "bash", "fish", "tcsh", "zsh", "ksh")
+    if shutil.which(name)
+]
 
 ENGINE = """
 printf '%s\\n' "$@" >"{seen}"
@@ -126,7 +130,7 @@ OFFERS = {
 
 
 # busybox has an `id` of its own, which a stand-in does not replace
-@pytest.mark.parametrize("shell", [shell for shell in SHELLS if shell[0] != "busybox"], ids=" ".join)
+@pytest.mark.parametrize("shell", [shell for shell in EACH_SHELL if shell.id != "busybox"])
 @pytest.mark.parametrize("case", OFFERS)
 def test_what_a_host_offers(case: str, shell: list[str], tmp_path: Path) -> None:
     uid, docker, wanted = OFFERS[case]

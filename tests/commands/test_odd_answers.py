@@ -33,6 +33,7 @@ def test_no_module_with_probes_is_forgotten() -> None:
     assert len(PROBES) >= 30
 
 
+@pytest.mark.sampled(first=1, every=5)
 @pytest.mark.parametrize("name", PROBES)
 def test_any_answer_is_a_value_or_a_format_error(name: str) -> None:
     rng, probe = random.Random(f"{SEED} {name}"), PROBES[name]
@@ -44,6 +45,7 @@ def test_any_answer_is_a_value_or_a_format_error(name: str) -> None:
             assert error.message
 
 
+@pytest.mark.long
 def test_any_inspect_is_a_container_or_an_error_of_ours() -> None:
     rng = random.Random(f"{SEED} inspect")
     sound = {"Id": "a", "Name": "/etcd", "Config": {"Image": "etcd", "Cmd": ["etcd"]}, "State": {}, "HostConfig": {}}

@@ -19,9 +19,9 @@ import pytest
 
 from fleetrecover.commands import pods
 from fleetrecover.model import Command, Result
-from tests.commands.shells import NAMES, SHELLS, program, run
+from tests.commands.shells import EACH_SHELL, program, run
 
-pytestmark = pytest.mark.parametrize("shell", SHELLS, ids=NAMES)
+pytestmark = pytest.mark.parametrize("shell", EACH_SHELL)
 
 # The kubelet's etcd is a process: its number is in the file `etcd`. Each call is told, by its verb.
 CRICTL = r"""

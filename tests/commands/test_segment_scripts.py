@@ -11,7 +11,7 @@ import pytest
 from fleetrecover import bounds
 from fleetrecover.commands.probes import wal_file
 from fleetrecover.model import Result
-from tests.commands.shells import NAMES, SHELLS, program, run
+from tests.commands.shells import EACH_SHELL, program, run
 
 MIB = bounds.MIB
 SIZE = 8 * MIB
@@ -39,7 +39,7 @@ def preallocated(path: Path, pieces: dict[int, bytes]) -> bytes:
     return path.read_bytes()
 
 
-@pytest.mark.parametrize("shell", SHELLS, ids=NAMES)
+@pytest.mark.parametrize("shell", EACH_SHELL)
 @pytest.mark.parametrize("tool", ["filefrag", "none", "odd words"])
 @pytest.mark.parametrize("kind", WRITTEN)
 def test_all_that_was_written_comes(tmp_path: Path, kind: str, tool: str, shell: list[str]) -> None:

@@ -19,6 +19,7 @@ def sh(script: str) -> subprocess.CompletedProcess[bytes]:
     return subprocess.run(["sh"], input=script.encode(), capture_output=True, check=False)
 
 
+@pytest.mark.long
 @settings(deadline=None)
 @given(st.lists(WORDS, min_size=1, max_size=4))
 def test_quoted_words_arrive_as_they_were(words: list[str]) -> None:
@@ -26,6 +27,7 @@ def test_quoted_words_arrive_as_they_were(words: list[str]) -> None:
     assert sh(script).stdout == "".join(f"{word}\1" for word in words).encode()
 
 
+@pytest.mark.long
 @settings(deadline=None)
 @given(st.binary(max_size=300))
 def test_printf_prints_exactly_these_bytes(data: bytes) -> None:
@@ -52,6 +54,7 @@ def test_half_of_a_surrogate_pair_is_refused() -> None:
         shell.quote("a\ud800")
 
 
+@pytest.mark.sampled(first=14)
 @pytest.mark.parametrize("name", ["plain", "with space", "quote'd", "-dash", "täst"])
 @pytest.mark.parametrize("data", [b"", b"text\n", bytes(range(256)) * 30])
 def test_write_file(tmp_path: Path, name: str, data: bytes) -> None:

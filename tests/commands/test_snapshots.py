@@ -20,13 +20,13 @@ from fleetrecover.model import Command, Result
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.snapshots.schedule import problem_of
 from tests.commands import shells
+from tests.commands.shells import EACH_SHELL
 from tests.snapshots.files import rke_zip, snapshot
 
-SHELLS = [shell for shell in (["dash"], ["bash"], ["busybox", "sh"]) if shutil.which(shell[0])]
 WHOLE = snapshot()
 
 
-@pytest.fixture(params=SHELLS, ids=lambda shell: shell[0])
+@pytest.fixture(params=EACH_SHELL)
 def shell(request: pytest.FixtureRequest) -> list[str]:
     """Each shell in turn."""
     found: list[str] = request.param
@@ -208,6 +208,7 @@ def test_it_saves_checks_and_keeps_the_newest_of_its_own(shell: list[str], tmp_p
     assert (status.outcome, status.name, status.every, status.keep, status.failures) == ("saved", new, 1, 3, 0)
 
 
+@pytest.mark.sampled(first=1, every=5)
 @pytest.mark.parametrize("trouble", ["unhealthy", "unsavable", "damaged", "cut", "empty"])
 def test_it_never_removes_while_no_new_one_succeeds(shell: list[str], tmp_path: Path, trouble: str) -> None:
     """rancher#36492: good snapshots were pruned after the outage."""
@@ -230,6 +231,7 @@ def test_it_never_removes_while_no_new_one_succeeds(shell: list[str], tmp_path: 
     assert len(node.names) == 1, "now it goes on"
 
 
+@pytest.mark.sampled(first=0)
 def test_age_never_removes_the_newest(shell: list[str], tmp_path: Path) -> None:
     node = Node(tmp_path, shell, keep=9, keep_for=60)
     for name in node.old(1, 2, 3):
@@ -243,6 +245,7 @@ def test_age_never_removes_the_newest(shell: list[str], tmp_path: Path) -> None:
     assert node.names == {last}
 
 
+@pytest.mark.long
 def test_it_removes_nothing_when_the_cluster_was_emptied(shell: list[str], tmp_path: Path) -> None:
     """Its disks were emptied, and etcd serves anew: each good new snapshot would push out one of what there was."""
     node = Node(tmp_path, shell, keep=2)
@@ -261,6 +264,7 @@ def test_it_removes_nothing_when_the_cluster_was_emptied(shell: list[str], tmp_p
     assert len(node.names) == 2, "what was there serves again"
 
 
+@pytest.mark.long
 def test_it_goes_on_where_etcd_does_not_tell_its_revision(shell: list[str], tmp_path: Path) -> None:
     """Who has users and roles asks who we are: a snapshot can be taken all the same, and such a cluster was not emptied."""
     node = Node(tmp_path, shell, keep=2)
@@ -297,6 +301,7 @@ def newest(node: Node) -> str:
     return dict(line.partition("=")[::2] for line in lines)["name"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("keep", [1, 2, 6])
 def test_a_clock_that_was_ahead(shell: list[str], tmp_path: Path, keep: int) -> None:
     """Names of a time that is yet to come are the oldest: else each new one would be removed as it is written."""
@@ -323,6 +328,7 @@ def test_a_time_of_writing_that_is_yet_to_come_counts_as_old(shell: list[str], t
     assert node.names == {good, newest(node)}
 
 
+@pytest.mark.sampled(first=0)
 def test_a_clock_that_has_gone_back(shell: list[str], tmp_path: Path) -> None:
     """What was written last is kept, though every name that is there is younger."""
     node = Node(tmp_path, shell, keep=2)
@@ -355,6 +361,7 @@ def test_a_clock_that_stands_still(shell: list[str], tmp_path: Path) -> None:
     assert (node.snapshots / only).read_bytes() == b"the older one"
 
 
+@pytest.mark.long
 def test_ages_mean_nothing_right_after_a_jump(shell: list[str], tmp_path: Path) -> None:
     """The clock is suddenly years ahead: by their age all would go at once."""
     node = Node(tmp_path, shell, keep=9, keep_for=3600)

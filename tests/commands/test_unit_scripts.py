@@ -17,9 +17,9 @@ from fleetrecover.commands.managers import starters
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.facts import Starter
 from fleetrecover.model import Command, Result
-from tests.commands.shells import NAMES, SHELLS, program, run
+from tests.commands.shells import EACH_SHELL, program, run
 
-pytestmark = pytest.mark.parametrize("shell", SHELLS, ids=NAMES)
+pytestmark = pytest.mark.parametrize("shell", EACH_SHELL)
 UNIT = "etcd.service"
 
 # A little systemd: a unit is a directory with a file `state` in it, and starts unless its drop-in's assertion fails.
@@ -136,6 +136,7 @@ def test_held_it_does_not_start_and_nothing_was_stopped(world: World) -> None:
     assert run(world.shell, Command("x", f"systemctl start {UNIT}"), world.tools, WORLD=str(world.root)).returncode == 1
 
 
+@pytest.mark.sampled(first=1, every=5)
 @pytest.mark.parametrize(
     ("state", "was"),
     [
@@ -181,6 +182,7 @@ def test_a_systemd_that_does_not_take_the_drop_in_is_not_believed(world: World) 
     assert world.read("containers/abc") == "etcd1 running"
 
 
+@pytest.mark.sampled(first=0)
 def test_what_is_starting_is_let_come_up_first(world: World) -> None:
     """Between its ExecStartPre and its start it still makes a container; then no more."""
     world.write("sub", "start-pre\nstart\nrunning")
@@ -188,6 +190,7 @@ def test_what_is_starting_is_let_come_up_first(world: World) -> None:
     assert (world.root / "told").read_text().count("show") >= 5
 
 
+@pytest.mark.sampled(first=0)
 def test_one_that_is_starting_for_ever_is_refused(world: World) -> None:
     world.write("sub", "\n".join(["start"] * 100))
     held = units.hold_unit(world.paths, UNIT)

@@ -18,7 +18,9 @@ from fleetrecover.commands.probes import DataListing
 from fleetrecover.commands.trial import copy_for_trial
 from fleetrecover.facts import Keep
 from fleetrecover.runtime.containers import Containers
-from tests.commands.shells import NAMES, SHELLS, program
+from tests.commands.shells import EACH_SHELL, program
+
+pytestmark = pytest.mark.long
 
 RUN = "r1"
 PROGRAMS = ("mv", "cp", "ln", "rm", "rmdir", "mkdir", "diff", "sync")
@@ -102,7 +104,7 @@ WHOLE = {"db": "the database", "0.wal": "the log", "1.wal": "more of the log"}
 OURS = WHOLE | {"2.wal": "written by the reset"}
 
 
-@pytest.fixture(params=["beside", "inside", "another filesystem"])
+@pytest.fixture(params=["beside", "inside", pytest.param("another filesystem", marks=pytest.mark.slow)])
 def place(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Place]:
     root = tmp_path / "node"
     if request.param == "beside":
@@ -147,8 +149,7 @@ def test_a_move_that_is_killed_anywhere(place: Place) -> None:
     assert stop > 4
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("place", ["another filesystem"], indirect=True)
+@pytest.mark.parametrize("place", [pytest.param("another filesystem", marks=pytest.mark.slow)], indirect=True)
 def test_undo_that_is_killed_anywhere_after_the_copy_was_adopted(place: Place) -> None:
     """Byte for byte as it was, whenever and however often; what was in place is withdrawn, with its log."""
     back = actions.put_data_back(Containers("true").quiet, place.paths, str(place.data))
@@ -206,8 +207,7 @@ def test_undo_before_the_adoption_has_ended(place: Place) -> None:
     assert place.picture() == place.before
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("place", ["another filesystem"], indirect=True)
+@pytest.mark.parametrize("place", [pytest.param("another filesystem", marks=pytest.mark.slow)], indirect=True)
 def test_work_dir_takes_the_data_and_the_log_is_kept_beside_itself(place: Place) -> None:
     """With --work-dir, killed anywhere: the copy to be worked on is in one piece, and undo gives everything back."""
     keep = actions.keep_elsewhere(
@@ -238,7 +238,8 @@ def test_work_dir_takes_the_data_and_the_log_is_kept_beside_itself(place: Place)
     assert stop > 12
 
 
-@pytest.mark.parametrize("shell", SHELLS, ids=NAMES)
+@pytest.mark.sampled(first=0)
+@pytest.mark.parametrize("shell", EACH_SHELL)
 def test_in_every_shell(place: Place, shell: list[str]) -> None:
     """All of it, one after the other."""
     spare = place.root / "spare"

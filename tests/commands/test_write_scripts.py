@@ -13,9 +13,9 @@ from fleetrecover.etcd.log import HardState
 from fleetrecover.etcd.wal import Append
 from fleetrecover.model import Command
 from fleetrecover.runtime.containers import Containers
-from tests.commands.shells import NAMES, SHELLS, program, run
+from tests.commands.shells import EACH_SHELL, program, run
 
-pytestmark = pytest.mark.parametrize("shell", SHELLS, ids=NAMES)
+pytestmark = pytest.mark.parametrize("shell", EACH_SHELL)
 RECORD = b"\x01\x02\xff\x00\x07"
 
 

@@ -148,6 +148,7 @@ def worlds() -> Iterator[tuple[FakeFleet, Wish]]:
             yield left_behind(running=running, keep=keep), Wish()
 
 
+@pytest.mark.long
 def test_every_world_of_the_fakes(monkeypatch: pytest.MonkeyPatch) -> None:
     count = 0
     for fleet, wish in worlds():

@@ -139,6 +139,7 @@ def test_it_is_set_right_whatever_interrupts_it(nodes: int, serving: bool) -> No
     assert {member.id: member.peer_urls for member in fleet.live if member.id <= 2} == {1: (url(2),), 2: (url(1),)}
 
 
+@pytest.mark.long
 def test_two_that_do_not_hear_each_other_are_not_waited_for() -> None:
     """The third disk is lost: both have sound data, and could be started for ever without electing a leader."""
     fleet = swapped(serving=False)
@@ -153,6 +154,7 @@ def test_two_that_do_not_hear_each_other_are_not_waited_for() -> None:
     assert interrupted_everywhere(fleet, Wish()) > 10
 
 
+@pytest.mark.long
 def test_a_survivor_whose_address_was_changed_gets_its_own_before_anybody_is_added() -> None:
     """Nobody has the old one; while others are members it may be another way to the host, alone it is what joiners are told."""
     fleet = FakeFleet.broken(3, wiped=2)

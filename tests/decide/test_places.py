@@ -93,6 +93,7 @@ def test_a_work_directory_that_will_not_do(work: WorkDir, free: int, why: str) -
         plan_of(survey_with(FakeFleet.broken(3, wiped=2), "n1", size=SIZE, free=free), work)
 
 
+@pytest.mark.long
 def test_replanning_after_every_effect_without_naming_the_directory_again() -> None:
     """Wherever it was interrupted, the node tells where the original is; the end is the same."""
     fleet = FakeFleet.broken(3, wiped=2)

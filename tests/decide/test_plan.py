@@ -383,6 +383,7 @@ def degraded(nodes: int, lost: int, *, gone: int = 0) -> FakeFleet:
     return fleet
 
 
+@pytest.mark.sampled(first=1)
 @pytest.mark.parametrize(("nodes", "lost"), [(5, 2), (7, 3), (7, 2), (4, 1)])
 def test_all_that_are_gone_are_removed_before_anybody_is_added(nodes: int, lost: int) -> None:
     fleet = degraded(nodes, lost)

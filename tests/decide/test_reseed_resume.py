@@ -43,6 +43,7 @@ def broken(nodes: int, wiped: int, dead: int, version: str) -> tuple[FakeFleet, 
     return fleet, Wish(dead=gone, method=RESEED)
 
 
+@pytest.mark.sampled(first=4)
 @pytest.mark.parametrize(
     ("nodes", "wiped", "dead", "version"),
     [pytest.param(*case, marks=BY_SIZE.get(case[0], ())) for case in CASES],
@@ -53,7 +54,13 @@ def test_replanning_after_every_effect_comes_to_the_same_end(nodes: int, wiped: 
 
 
 @pytest.mark.parametrize(
-    ("nodes", "wiped", "dead"), [(3, 2, 0), (3, 1, 1), (4, 2, 0), pytest.param(5, 3, 0, marks=pytest.mark.long)]
+    ("nodes", "wiped", "dead"),
+    [
+        (3, 2, 0),
+        (3, 1, 1),
+        pytest.param(4, 2, 0, marks=pytest.mark.slow),
+        pytest.param(5, 3, 0, marks=pytest.mark.slow),
+    ],
 )
 def test_a_quorum_that_starts_first_comes_to_the_same_end(nodes: int, wiped: int, dead: int) -> None:
     fleet, wish = broken(nodes, wiped, dead, "3.4.23")
@@ -299,6 +306,7 @@ def test_clones_of_another_membership_are_made_anew() -> None:
     assert interrupted_everywhere(fleet, lost) > 3
 
 
+@pytest.mark.sampled(first=1)
 @pytest.mark.parametrize("wiped", [1, 2])
 def test_a_host_that_was_no_member_comes_in_when_quorum_stands(wiped: int) -> None:
     """Three members, and a fourth host that has only its container: it is told in the plan, and added afterwards."""

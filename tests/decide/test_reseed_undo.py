@@ -21,8 +21,9 @@ def broken(nodes: int, wiped: int, dead: int) -> tuple[UndoFleet, Wish]:
     return fleet, Wish(dead=gone, method=RESEED)
 
 
+@pytest.mark.sampled(first=1)
 @pytest.mark.parametrize(
-    ("nodes", "wiped", "dead"), [pytest.param(*c, marks=[pytest.mark.long] if c[0] > 3 else []) for c in CASES]
+    ("nodes", "wiped", "dead"), [pytest.param(*c, marks=[pytest.mark.slow] if c[0] > 3 else []) for c in CASES]
 )
 def test_from_wherever_it_was_stopped_all_is_put_back(nodes: int, wiped: int, dead: int) -> None:
     """After each step; then it can be recovered anew, by either method."""
@@ -40,8 +41,9 @@ def test_from_wherever_it_was_stopped_all_is_put_back(nodes: int, wiped: int, de
     assert tried > 8
 
 
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize(
-    ("nodes", "wiped", "dead"), [pytest.param(*c, marks=[pytest.mark.long] if c[0] > 3 else []) for c in CASES]
+    ("nodes", "wiped", "dead"), [pytest.param(*c, marks=[pytest.mark.slow] if c[0] > 3 else []) for c in CASES]
 )
 def test_recover_or_undo_after_every_interruption_of_every_undo(nodes: int, wiped: int, dead: int) -> None:
     """Either recover is refused and undo puts everything back; or it goes on to a whole cluster, and nothing starts too early."""

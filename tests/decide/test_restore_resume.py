@@ -109,6 +109,7 @@ def broken(nodes: int, wiped: int, dead: int, without: int, *, wal: bool = False
     return fleet
 
 
+@pytest.mark.sampled(first=2)
 @pytest.mark.parametrize("wal", [False, True], ids=["", "wal apart"])
 @pytest.mark.parametrize(
     ("nodes", "wiped", "dead", "without"), [(1, 0, 0, 0), (3, 1, 0, 0), (3, 0, 1, 1), (3, 2, 0, 1)]

@@ -32,6 +32,7 @@ def kinds(plan: r.RestorePlan, node: str) -> list[type[s.Step]]:
     return [type(step) for step in plan.steps if step.node == node]
 
 
+@pytest.mark.sampled(first=2, every=5)
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize(("nodes", "wiped", "without"), CASES)
 def test_after_every_effect(kind: str, nodes: int, wiped: int, without: int) -> None:

@@ -94,7 +94,7 @@ def assert_whole(fleet: FakeFleet, diagnosis: Diagnosis, wish: Wish) -> None:
             assert not node.containers[0].forced
 
 
-BY_SIZE = {5: pytest.mark.long, 6: pytest.mark.long, 7: pytest.mark.slow}
+BY_SIZE = dict.fromkeys((4, 5, 6, 7), pytest.mark.slow)
 
 CASES = [
     (nodes, wiped, dead, version)
@@ -105,6 +105,7 @@ CASES = [
 ]
 
 
+@pytest.mark.sampled(first=4)
 @pytest.mark.parametrize(
     ("nodes", "wiped", "dead", "version"),
     [pytest.param(*case, marks=BY_SIZE.get(case[0], ())) for case in CASES],
@@ -116,7 +117,11 @@ def test_replanning_after_every_effect_comes_to_the_same_end(nodes: int, wiped: 
     assert interrupted_everywhere(fleet, wish) > 0
 
 
-@pytest.mark.parametrize(("nodes", "wiped", "dead", "version"), [case for case in CASES if case[0] in (1, 3, 4)])
+@pytest.mark.sampled(first=4)
+@pytest.mark.parametrize(
+    ("nodes", "wiped", "dead", "version"),
+    [pytest.param(*case, marks=BY_SIZE.get(case[0], ())) for case in CASES if case[0] in (1, 3, 4)],
+)
 def test_with_a_wal_directory_of_its_own(nodes: int, wiped: int, dead: int, version: str) -> None:
     """The same where data and log are moved one after the other: no etcd is ever started on one of them alone."""
     fleet = FakeFleet.broken(nodes, wiped, dead, version, wal=True)

@@ -86,6 +86,7 @@ def pair(tmp_path: Path) -> CertificateFiles:
     return CertificateFiles(str(cert), str(key), str(ca))
 
 
+@pytest.mark.long
 def test_files_that_are_as_they_should_be_have_no_fault(pair: CertificateFiles) -> None:
     [found] = ask(pair)
     assert found.states == ("there", "there", "there")
@@ -93,6 +94,7 @@ def test_files_that_are_as_they_should_be_have_no_fault(pair: CertificateFiles) 
     assert (read.faults, read.problem, read.key_matches, read.ca_matches) == ((), None, True, True)
 
 
+@pytest.mark.sampled(first=1)
 @pytest.mark.parametrize("which", ["cert", "key", "ca"])
 @pytest.mark.parametrize(
     ("how", "told"),

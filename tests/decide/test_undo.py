@@ -111,9 +111,10 @@ def put_back(fleet: UndoFleet) -> None:
 CASES = [(2, 1, 0), (3, 2, 0), (3, 1, 1), (3, 0, 2), (4, 2, 1), (5, 3, 0)]
 
 
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("wal", [False, True], ids=["", "wal apart"])
 @pytest.mark.parametrize(
-    ("nodes", "wiped", "dead"), [pytest.param(*case, marks=[pytest.mark.long] if case[0] > 4 else []) for case in CASES]
+    ("nodes", "wiped", "dead"), [pytest.param(*case, marks=[pytest.mark.slow] if case[0] > 3 else []) for case in CASES]
 )
 def test_undo_after_every_effect(nodes: int, wiped: int, dead: int, wal: bool) -> None:
     """Wherever recover was interrupted, and wherever undo was interrupted after that."""

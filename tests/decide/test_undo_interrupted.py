@@ -62,10 +62,11 @@ def goes_on_or_back(half: UndoFleet, wish: Wish, before: object) -> bool:
     return refused
 
 
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize(
     ("nodes", "wiped", "dead", "wal"),
     [
-        *(pytest.param(*case, False, marks=[pytest.mark.long] if case[0] > 4 else []) for case in CASES),
+        *(pytest.param(*case, False, marks=[pytest.mark.slow] if case[0] > 3 else []) for case in CASES),
         *((3, 2, 0, True), (3, 1, 1, True)),
     ],
 )

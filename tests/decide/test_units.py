@@ -69,10 +69,17 @@ def change(survey: Survey, number: int, **parts: object) -> Survey:
 # --- to the end, from wherever it was interrupted ---
 
 
+@pytest.mark.sampled(first=4)
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize(
     ("nodes", "wiped", "version"),
-    [(1, 0, "3.4.23"), (3, 2, "3.3.25"), (3, 2, "3.4.23"), (3, 1, "3.4.23"), (5, 2, "3.4.23")],
+    [
+        (1, 0, "3.4.23"),
+        (3, 2, "3.3.25"),
+        (3, 2, "3.4.23"),
+        (3, 1, "3.4.23"),
+        pytest.param(5, 2, "3.4.23", marks=pytest.mark.slow),
+    ],
 )
 def test_a_recovery_interrupted_anywhere_ends_with_the_units_as_they_were(
     kind: str, nodes: int, wiped: int, version: str
@@ -103,8 +110,9 @@ def test_where_its_unit_has_given_up_it_is_the_unit_that_is_to_be_started() -> N
     assert said == 'the unit etcd.service makes it: `ssh 10.0.0.1 "systemctl start etcd.service"`'
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("unit", [*KINDS.values(), QUADLET])
-@pytest.mark.parametrize(("nodes", "wiped"), [(3, 2), pytest.param(4, 2, marks=pytest.mark.long)])
+@pytest.mark.parametrize(("nodes", "wiped"), [(3, 2), pytest.param(4, 2, marks=pytest.mark.slow)])
 def test_undo_after_every_effect_gives_the_units_back(unit: Unit, nodes: int, wiped: int) -> None:
     """As they were, with the data that was; who had none, or has forgotten some, stays held: it would begin another cluster."""
     fleet = lost(unit, nodes, wiped)

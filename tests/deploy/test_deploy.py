@@ -29,6 +29,7 @@ def estate(folder: Path, *clusters: str) -> Path:
     return folder
 
 
+@pytest.mark.slow
 @needs_ansible
 def test_the_role_gathers_one_table_of_all_zones(tmp_path: Path) -> None:
     north, south = estate(tmp_path / "north", "alpha", "beta"), estate(tmp_path / "south", "gamma")

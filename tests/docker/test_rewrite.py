@@ -475,6 +475,7 @@ def test_who_a_container_is() -> None:
 OCTET = st.integers(0, 255)
 
 
+@pytest.mark.long
 @given(st.lists(st.tuples(OCTET, OCTET, OCTET, OCTET), min_size=3, max_size=6, unique=True))
 def test_an_exchange_touches_its_own_address_only_and_can_be_turned_back(
     parts: list[tuple[int, int, int, int]],

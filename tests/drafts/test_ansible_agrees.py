@@ -23,6 +23,7 @@ from tests.drafts.generated_inventories import write_inventory
 needs_ansible = pytest.mark.skipif(importlib.util.find_spec("ansible") is None, reason="ansible-core is not installed")
 
 
+@pytest.mark.sampled(first=0)
 @needs_ansible
 @pytest.mark.parametrize(
     "count", [10, pytest.param(100, marks=pytest.mark.long), pytest.param(1000, marks=pytest.mark.slow)]

@@ -171,6 +171,7 @@ def test_the_command(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None
     assert "not a host" in capsys.readouterr().err
 
 
+@pytest.mark.sampled(first=9)
 @pytest.mark.parametrize(
     ("word", "said"),
     [

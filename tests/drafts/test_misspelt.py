@@ -46,6 +46,7 @@ ODD_NODES: dict[str, tuple[dict[str, object], str, str]] = {
 }
 
 
+@pytest.mark.sampled(first=6, every=5)
 @pytest.mark.parametrize("form", ["cluster.yml", "cluster.rkestate", "rancher.yml"])
 @pytest.mark.parametrize("case", ODD_NODES)
 def test_a_word_of_a_node(case: str, form: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -133,6 +134,7 @@ ODD_VARIABLES = {
 }
 
 
+@pytest.mark.sampled(first=6, every=5)
 @pytest.mark.parametrize("form", ["ini", "yml", "group_vars", "list.json"])
 @pytest.mark.parametrize("word", ODD_VARIABLES)
 def test_a_variable_of_ansible(word: str, form: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

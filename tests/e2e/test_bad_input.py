@@ -51,6 +51,7 @@ def test_healthy_and_degraded(fleet: Fleet) -> None:
     assert everything(lab) == degraded
 
 
+@pytest.mark.slow
 def test_names_that_are_not_there(fleet: Fleet) -> None:
     """No such host in --dead or --survivor."""
     lab, tool = fleet(3)
@@ -96,6 +97,7 @@ def test_wrong_login_and_no_sudo(fleet: Fleet, tmp_path: Path) -> None:
     assert (allowed.code, allowed.document["verdict"]) == (0, "healthy"), allowed.err
 
 
+@pytest.mark.slow
 def test_no_engine_on_a_node(fleet: Fleet) -> None:
     """Where docker does not answer nothing can be stopped, so its voter is not accounted for."""
     lab, tool = fleet(3)
@@ -111,6 +113,7 @@ def test_no_engine_on_a_node(fleet: Fleet) -> None:
         lab.start_dockerd("etcd3")
 
 
+@pytest.mark.slow
 def test_no_etcd_container_anywhere(fleet: Fleet) -> None:
     """Without any container nobody knows the command: refused, and the data stays where it is."""
     lab, tool = fleet(3)

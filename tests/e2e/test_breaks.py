@@ -18,7 +18,7 @@ from tests.e2e.conftest import Fleet
 from tests.e2e.scenes import lose_two
 from tests.e2e.tool import Ran, Tool, tree_hash
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 MEMBER = "/var/lib/etcd/member"
 HOSTS = ("etcd1", "etcd2", "etcd3")
@@ -61,7 +61,6 @@ def recover(lab: Lab, tool: Tool, *words: str) -> Ran:
     return tool.run("recover", "--yes", lab.name, *words)
 
 
-@pytest.mark.slow
 def test_1_one_wiped_and_ones_network_cut(fleet: Fleet) -> None:
     lab, tool = fleet()
     keys = written(lab)
@@ -78,7 +77,6 @@ def test_1_one_wiped_and_ones_network_cut(fleet: Fleet) -> None:
     assert_brought_back(lab, tool, keys)
 
 
-@pytest.mark.slow
 def test_2_two_powered_off_and_their_disks_wiped(fleet: Fleet) -> None:
     lab, tool = fleet()
     keys = written(lab)
@@ -95,7 +93,6 @@ def test_2_two_powered_off_and_their_disks_wiped(fleet: Fleet) -> None:
     assert_brought_back(lab, tool, keys)
 
 
-@pytest.mark.slow
 def test_3_all_stopped_and_none_starts_by_itself(fleet: Fleet) -> None:
     lab, tool = fleet()
     keys = written(lab)
@@ -108,7 +105,6 @@ def test_3_all_stopped_and_none_starts_by_itself(fleet: Fleet) -> None:
     assert_all_there(lab, tool, keys)
 
 
-@pytest.mark.slow
 def test_4_wiped_and_cut_but_mended_first(fleet: Fleet) -> None:
     lab, tool = fleet()
     keys = written(lab)
@@ -117,7 +113,6 @@ def test_4_wiped_and_cut_but_mended_first(fleet: Fleet) -> None:
     assert_brought_back(lab, tool, keys)
 
 
-@pytest.mark.slow
 def test_5_two_disks_are_full(fleet: Fleet) -> None:
     """The full disks are named, with what to do; once there is space the same command ends it."""
     lab, tool = fleet()
@@ -136,7 +131,6 @@ def test_5_two_disks_are_full(fleet: Fleet) -> None:
     assert_brought_back(lab, tool, keys)
 
 
-@pytest.mark.slow
 def test_7_a_stale_copy_on_one_and_another_wiped(fleet: Fleet) -> None:
     lab, tool = fleet()
     lab.shell("etcd2", f"docker stop etcd; cp -a {MEMBER} /var/lib/older; docker start etcd")
@@ -158,7 +152,6 @@ def test_7_a_stale_copy_on_one_and_another_wiped(fleet: Fleet) -> None:
     assert_all_there(lab, tool, keys)
 
 
-@pytest.mark.slow
 def test_8_two_emptied_and_a_forced_container_made_by_hand(fleet: Fleet) -> None:
     """Its start cuts off what was not known to be decided, which then is in one database only: who joins would lack it."""
     lab, tool = fleet()
@@ -190,7 +183,6 @@ def test_9_the_container_is_renamed_on_one_and_removed_on_another(fleet: Fleet) 
         assert lab.shell(name, "docker ps --all --format '{{.Names}}'").split() == ["etcd"]
 
 
-@pytest.mark.slow
 def test_10_a_certificate_is_gone_and_a_key_is_empty(fleet: Fleet) -> None:
     """Both files are named before anything waits; put back, the same command ends it."""
     lab, tool = fleet()
@@ -212,7 +204,6 @@ def test_10_a_certificate_is_gone_and_a_key_is_empty(fleet: Fleet) -> None:
     assert_brought_back(lab, tool, keys)
 
 
-@pytest.mark.slow
 def test_11_the_engine_is_stopped_on_two(fleet: Fleet) -> None:
     """The cause is named, and nobody is told to declare a host dead that answers."""
     lab, tool = fleet()
@@ -230,7 +221,6 @@ def test_11_the_engine_is_stopped_on_two(fleet: Fleet) -> None:
     assert_brought_back(lab, tool, keys)
 
 
-@pytest.mark.slow
 def test_13_a_finished_run_is_undone_and_then_recovered(fleet: Fleet) -> None:
     """The emptied members never begin anew beside the one with the data."""
     lab, tool = fleet()
@@ -263,7 +253,6 @@ def test_15_a_living_host_with_the_best_log_is_called_dead(fleet: Fleet) -> None
     assert_brought_back(lab, tool, keys)
 
 
-@pytest.mark.slow
 def test_12_the_terminal_is_closed_in_the_middle(fleet: Fleet) -> None:
     """Ctrl-C says what was being done and what to type; the same command goes on."""
     lab, tool = fleet()

@@ -19,6 +19,7 @@ from tests.e2e.test_recover import assert_whole
 from tests.e2e.tool import Tool
 
 pytestmark = [
+    pytest.mark.slow,
     pytest.mark.lab,
     pytest.mark.timeout(1800),
     pytest.mark.skipif(bool(crio.missing()), reason=crio.missing()),

@@ -15,7 +15,7 @@ from tests.e2e.conftest import Fleet
 from tests.e2e.scenes import EXT4, image_on, lose_two
 from tests.e2e.tool import Tool, tree_hash
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 MEMBER = "/var/lib/etcd/member"
 SPARE = "/mnt/spare"
@@ -145,7 +145,6 @@ def test_no_space_for_a_copy(fleet: Fleet) -> None:
         assert lab.shell("etcd1", f"ls {kept}").split() == ["original", "withdrawn"]
 
 
-@pytest.mark.slow
 def test_a_copy_that_takes_no_space(fleet: Fleet) -> None:
     """On btrfs there is not enough for a copy, and it needs none: it is tried, and then done, without --work-dir."""
     make = shutil.which("mkfs.btrfs")

@@ -43,7 +43,7 @@ def lose_two(lab: Lab, own: str, *, start: bool) -> tuple[dict[str, str], str, l
     return lose_two_at_rest(lab, f"systemctl disable {UNITS[own]} 2>/dev/null", enable)
 
 
-@pytest.mark.parametrize(("own", "start"), [("k3s", False), ("rke2", True)])
+@pytest.mark.parametrize(("own", "start"), [("k3s", False), pytest.param("rke2", True, marks=pytest.mark.slow)])
 def test_two_disks_of_three_are_lost(fleet: Fleet, own: str, start: bool) -> None:
     """Whole by its own service, nothing lost, whole again after a power cut, and taken back, byte for byte where none ran."""
     lab, tool = fleet(3, "3.5.30", runtime=own)
@@ -91,6 +91,7 @@ def test_a_first_server_that_has_bootstrapped_a_new_cluster(fleet: Fleet, tmp_pa
     assert [path for path in written if TOKEN.encode() in path.read_bytes()] == []
 
 
+@pytest.mark.slow
 def test_an_etcd_that_its_service_has_left_running(fleet: Fleet) -> None:
     """`systemctl stop rke2-server` ends no etcd: it is seen to run, and is ended gently before its data are moved."""
     lab, tool = fleet(3, "3.5.30", runtime="rke2")

@@ -34,6 +34,7 @@ def test_the_drill_goes_either_way(tmp_path: Path, words: tuple[str, ...], metho
     assert json.loads(journal.read_text().splitlines()[-1])["report"]["method"] == method
 
 
+@pytest.mark.slow
 def test_a_drill_beside_the_leftover_of_a_killed_one(tmp_path: Path) -> None:
     """Killed in the middle, the next one, of the program as `uv tool install` leaves it, clears up, and shows that not one
     acknowledged key is missing.
@@ -57,6 +58,7 @@ def test_a_drill_beside_the_leftover_of_a_killed_one(tmp_path: Path) -> None:
     assert name not in Lab.names()
 
 
+@pytest.mark.slow
 def test_a_drill_that_a_person_plays(tmp_path: Path) -> None:
     """On a terminal of its own: a prompt, one wrong step, the right one, `exit`, and the score of just that.
 

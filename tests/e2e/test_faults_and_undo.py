@@ -6,7 +6,7 @@ import pytest
 
 from tests.e2e.faults import some_cells, some_version
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600), pytest.mark.slow]
 
 
 def test_undo_puts_all_back() -> None:

@@ -38,6 +38,7 @@ def lose_two_and_kill_the_recovery(lab: Lab, tool: Tool) -> None:
     first.communicate()
 
 
+@pytest.mark.slow
 def test_fenced_nodes_stay_down_whoever_tries(fleet: Fleet) -> None:
     """A reboot, a restart of dockerd, and what Rancher's agent or a person would type; then the same command finishes."""
     lab, tool = fleet(3, "3.4.23")
@@ -83,6 +84,7 @@ def test_an_etcd_that_its_engine_has_lost_sight_of(fleet: Fleet) -> None:
     assert etcds(lab) == dict.fromkeys(HOSTS, 1)
 
 
+@pytest.mark.slow
 def test_rke_that_makes_the_container_anew_in_the_middle(fleet: Fleet) -> None:
     """`rke up` finds no container named etcd and runs a new one, on the emptied directory: that one is set aside, too."""
     lab, tool = fleet(3, "3.5.30")
@@ -99,6 +101,7 @@ def test_rke_that_makes_the_container_anew_in_the_middle(fleet: Fleet) -> None:
     assert checked.code == 0, checked.out
 
 
+@pytest.mark.slow
 def test_two_that_were_declared_dead_come_back(fleet: Fleet) -> None:
     """Found, said loudly, not taken for members; the same command makes new ones of them, and the old data is kept."""
     lab, tool = fleet(3, "3.5.30")

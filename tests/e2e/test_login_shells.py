@@ -16,7 +16,7 @@ from tests.e2e.conftest import Fleet
 from tests.e2e.test_recover import assert_whole, lose_disks
 from tests.e2e.tool import original_containers
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 SHELLS = {"etcd1": "fish", "etcd2": "tcsh", "etcd3": "ash", "etcd4": "bash", "etcd5": "bash"}
 """Whose login shell is what; the machine's packages of the same names, but for ash, which is busybox's."""

@@ -18,7 +18,7 @@ from tests.e2e.test_data_directories import everything_is_there
 from tests.e2e.test_drill import fab
 from tests.e2e.tool import Ran, Tool, state_of
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 HOSTS = ("etcd1", "etcd2", "etcd3")
 OPENSSH = 'client = "openssh"'
@@ -93,7 +93,6 @@ def without_nsenter(lab: Lab) -> Iterator[None]:
             lab.shell(name, "mv /usr/bin/nsenter.away /usr/bin/nsenter")
 
 
-@pytest.mark.long
 def test_of_the_docker_group_alone(fleet: Fleet, tmp_path: Path) -> None:
     """Where that does not help: every command says so before anything else, and changes nothing; as root all goes on."""
     lab, tool = fleet(3)
@@ -130,7 +129,6 @@ def test_of_the_docker_group_alone(fleet: Fleet, tmp_path: Path) -> None:
         assert {name: state_of(lab, name) for name in HOSTS} == before
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("lines", [('user = "ops"', "sudo = true"), ('user = "nosudo"',), ('user = "nosudo"', OPENSSH)])
 def test_all_of_it(fleet: Fleet, tmp_path: Path, lines: tuple[str, ...]) -> None:
     """A login that is not root, with sudo or docker: recovered whole, undone, recovered again, a snapshot saved and restored."""

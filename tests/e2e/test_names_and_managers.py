@@ -9,7 +9,7 @@ from tests.e2e.conftest import Fleet
 from tests.e2e.test_recover import assert_whole, lose_disks
 from tests.e2e.tool import leader_of, state_of
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 HOSTS = ("etcd1", "etcd2", "etcd3")
 

@@ -95,6 +95,7 @@ def until(tool: Tool, event: str, **fields: str) -> None:
     raise AssertionError(f"there was no {event} {fields}")
 
 
+@pytest.mark.slow
 def test_the_jump_host_drops_in_the_middle(fleet: Fleet, tmp_path: Path) -> None:
     """While the reset runs, all connections break and the jump host is away for a moment: the same run goes on.
 

@@ -11,7 +11,7 @@ import pytest
 from tests.e2e.conftest import Fleet
 from tests.e2e.tool import Tool
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
 def lasting(document: Any) -> Any:

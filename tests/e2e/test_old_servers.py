@@ -13,7 +13,7 @@ from tests.e2e.conftest import Fleet
 from tests.e2e.scenes import lose_two
 from tests.e2e.tool import Tool
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 # Whatever is not said, this machine's sshd would do better; the login key is ed25519, which 6.5 brought.
 OLD = {

@@ -73,6 +73,7 @@ def test_a_lease_that_ends_in_quarantine_is_no_write_of_the_survivor(
     assert f"up to {revision} it has the survivor's hash" in check.detail
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", VERSIONS)
 def test_a_cluster_that_was_compacted_up_to_its_last_write(fleet: Fleet, version: str) -> None:
     """As the cure of NOSPACE leaves it: etcd then refuses a hash at that revision, unless it is called 0."""
@@ -84,6 +85,7 @@ def test_a_cluster_that_was_compacted_up_to_its_last_write(fleet: Fleet, version
     assert tool.recover(lab.name).document["hash_equal"] is True
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", VERSIONS)
 def test_an_alarm_is_seen_on_every_member(fleet: Fleet, version: str) -> None:
     """From 3.4 on the list is asked for only where the status has an error."""

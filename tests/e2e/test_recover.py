@@ -19,7 +19,6 @@ from tests.e2e.tool import Tool, leader_of, original_containers, restart_policy,
 pytestmark = pytest.mark.lab
 
 ENDS = ("3.3.25", *(pytest.param(each, marks=pytest.mark.slow) for each in ("3.4.23", "3.6.14")), "3.5.30")
-"""The oldest and the newest; those between them at night."""
 NEWEST = (*(pytest.param(each, marks=pytest.mark.slow) for each in ("3.3.25", "3.4.23", "3.6.14")), "3.5.30")
 
 
@@ -117,6 +116,7 @@ def assert_whole(lab: Lab, tool: Tool, acknowledged: dict[str, str]) -> None:
     assert checked.document["hash_equal"] is True
 
 
+@pytest.mark.slow
 def test_a_survivor_without_a_container_gets_one_by_the_line_that_is_said(fleet: Fleet) -> None:
     """Made after another's, and not started: beside two disks that were emptied it could elect one of them."""
     lab, tool = fleet(3)
@@ -138,6 +138,7 @@ def test_a_survivor_without_a_container_gets_one_by_the_line_that_is_said(fleet:
     assert original_containers(lab) == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", ENDS)
 def test_two_of_three_lost(fleet: Fleet, version: str) -> None:
     """Killed all at once under load, two disks lost: what the readable log holds is there, on three healthy members."""
@@ -156,6 +157,7 @@ def test_two_of_three_lost(fleet: Fleet, version: str) -> None:
     assert original_containers(lab) == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", NEWEST)
 def test_three_of_five_lost(fleet: Fleet, version: str) -> None:
     """Five members, three disks lost."""
@@ -188,6 +190,7 @@ def lag_and_kill(lab: Lab) -> dict[str, str]:
     return acknowledged
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", NEWEST)
 def test_two_of_three_disks_readable_the_better_log_is_chosen(fleet: Fleet, version: str) -> None:
     """Two logs of three are proof: not one acknowledged write is missing, though the other log lacks 300 of them."""
@@ -206,6 +209,7 @@ def test_two_of_three_disks_readable_the_better_log_is_chosen(fleet: Fleet, vers
     assert tree_hash(lab, "etcd1", kept) == before
 
 
+@pytest.mark.slow
 def test_two_members_with_their_data_are_started_not_reset(fleet: Fleet) -> None:
     """Where a quorum of members has its data, Raft itself chooses the better log; nothing is reset."""
     lab, tool = fleet(3)
@@ -235,6 +239,7 @@ def test_the_same_command_again_and_a_power_cut_of_every_host_after_the_recovery
         assert "force-new-cluster" not in lab.shell(host.name, "docker inspect $(docker ps -aq)")
 
 
+@pytest.mark.slow
 def test_an_unreachable_node_that_nobody_declared_dead_blocks(fleet: Fleet) -> None:
     """It may be serving on the other side: exit 12, and nothing changed anywhere. Declared dead, it does not block."""
     lab, tool = fleet(3)
@@ -257,6 +262,7 @@ def test_an_unreachable_node_that_nobody_declared_dead_blocks(fleet: Fleet) -> N
         assert lab.client().verify(acknowledged, name).missing == ()
 
 
+@pytest.mark.slow
 def test_a_replaced_host_gets_image_and_command_from_the_survivor(fleet: Fleet) -> None:
     """A bare node in the place of a lost one: no container, no image, no data. Registries may be out of reach."""
     lab, tool = fleet(3)

@@ -12,9 +12,9 @@ from tests.e2e.tool import Tool, original_containers
 
 pytestmark = pytest.mark.lab
 
-# the newest with every change, the oldest, without learners, where a member is replaced; the others at night
+# `make test` uses 3.5.30, and 3.3.25, which has no learners, where a member is replaced
 VERSIONS = (*(pytest.param(each, marks=pytest.mark.slow) for each in ("3.3.25", "3.4.23", "3.6.14", "3.7.1")), "3.5.30")
-REPLACED = ("3.3.25", *(pytest.param(each, marks=pytest.mark.slow) for each in ("3.4.23", "3.6.14", "3.7.1")), "3.5.30")
+REPLACED = ("3.3.25", *(pytest.param(each, marks=pytest.mark.slow) for each in ("3.4.23", "3.6.14", "3.7.1", "3.5.30")))
 
 STOPPED = "until docker update --restart=always etcd; do sleep 0.2; done; docker stop etcd"
 """An engine does not take the policy while the container is ending."""
@@ -60,6 +60,7 @@ def test_a_wiped_member_is_replaced(fleet: Fleet, version: str) -> None:
     assert tool.run("verify", "--json").code == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", VERSIONS)
 def test_a_stopped_member_is_started(fleet: Fleet, version: str) -> None:
     lab, tool = fleet(3, version)
@@ -85,6 +86,7 @@ def test_a_dead_member_is_removed(fleet: Fleet, version: str) -> None:
     assert_whole(lab, tool, keys)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", VERSIONS)
 def test_a_member_without_container_gets_one(fleet: Fleet, version: str) -> None:
     lab, tool = fleet(3, version)
@@ -94,6 +96,7 @@ def test_a_member_without_container_gets_one(fleet: Fleet, version: str) -> None
     assert_whole(lab, tool, keys)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", VERSIONS)
 def test_two_of_three_stopped_are_started(fleet: Fleet, version: str) -> None:
     lab, tool = fleet(3, version)
@@ -108,6 +111,7 @@ def test_two_of_three_stopped_are_started(fleet: Fleet, version: str) -> None:
     assert original_containers(lab) == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", VERSIONS)
 def test_all_three_killed_and_stopped_are_started(fleet: Fleet, version: str) -> None:
     """Killed under load, so the commit on disk lags: a start, unlike a reset, needs no help to keep the tail."""
@@ -125,6 +129,7 @@ def test_all_three_killed_and_stopped_are_started(fleet: Fleet, version: str) ->
     assert_whole(lab, tool, keys)
 
 
+@pytest.mark.slow
 def test_one_wiped_and_one_stopped_start_first_then_replace(fleet: Fleet) -> None:
     lab, tool = fleet(3, "3.4.23")
     keys = written(lab)

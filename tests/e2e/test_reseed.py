@@ -17,8 +17,8 @@ from tests.e2e.tool import Tool, original_containers, tree_hash
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
 MEMBER = "/var/lib/etcd/member"
-EACH_TIME = ((3, "3.4.23"), (3, "3.6.14"))
-NIGHTLY = ((3, "3.3.25"), (3, "3.5.16"), (3, "3.5.30"), (3, "3.7.1"), (5, "3.6.14"), (5, "3.7.1"))
+EACH_TIME = ((3, "3.4.23"),)
+NIGHTLY = ((3, "3.3.25"), (3, "3.5.16"), (3, "3.5.30"), (3, "3.6.14"), (3, "3.7.1"), (5, "3.6.14"), (5, "3.7.1"))
 WORLDS = (*EACH_TIME, *(pytest.param(*each, marks=pytest.mark.slow) for each in NIGHTLY))
 
 
@@ -61,6 +61,7 @@ def test_a_majority_lost(fleet: Fleet, nodes: int, version: str) -> None:
     assert {host.name: picture(lab, host.name) for host in lab.hosts} == was
 
 
+@pytest.mark.slow
 def test_a_quorum_serves_before_the_others_have_their_data(fleet: Fleet) -> None:
     """`--writable-first`: who follows is the member that it was, by its own definition, and lacks nothing."""
     lab, tool = fleet(3, "3.5.16")
@@ -95,6 +96,7 @@ def test_the_dead_are_removed_in_the_log_and_refused_when_they_come_back(fleet: 
     assert_whole(lab, tool, acknowledged)
 
 
+@pytest.mark.slow
 def test_one_that_remains_alone_starts_on_what_was_booted(fleet: Fleet) -> None:
     """It has taken a snapshot by which it is alone, and everything that was acknowledged; the others come in again later."""
     lab, tool = fleet(3, "3.4.23")
@@ -137,6 +139,7 @@ def test_a_reseed_is_finished_or_undone_whatever_fails(version: str, share: int,
     some_cells(version, share, undo=undo, job="reseed")
 
 
+@pytest.mark.slow
 def test_data_that_is_sent_packed(fleet: Fleet, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """As over a narrow line; whether this one is narrow is a matter of the clock, and is not asked."""
     lab, tool = fleet(3, "3.5.16")

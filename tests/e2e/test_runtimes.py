@@ -96,7 +96,7 @@ def test_the_contract_with_systemd(fleet: Fleet) -> None:
     contract.lives(node_of(lab, lab.hosts[0].name, Systemd()), PATHS, DATA)
 
 
-@pytest.mark.parametrize("kind", ["docker", "process"])
+@pytest.mark.parametrize("kind", [pytest.param("docker", marks=pytest.mark.slow), "process"])
 def test_the_contract(three: tuple[Lab, Tool], kind: str) -> None:
     lab, _ = three
     if kind == "process":
@@ -111,6 +111,7 @@ def definitions(lab: Lab) -> dict[str, tuple[Definition | None, str]]:
     return {name: (one.spec, one.restart_policy) for name, one in found.items()}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", ["reset", "reseed"])
 def test_two_disks_of_three_are_lost_where_no_engine_runs(three: tuple[Lab, Tool], method: str) -> None:
     """Whole, nothing lost, every definition as it was, whole again after a power cut, and taken back byte by byte."""

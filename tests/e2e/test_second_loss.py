@@ -12,7 +12,7 @@ from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
 from tests.e2e.snapshots import content
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
 def test_the_survivor_burns_when_the_others_have_its_data_beside_their_own(fleet: Fleet) -> None:

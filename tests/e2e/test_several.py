@@ -33,7 +33,8 @@ def assert_one_command(lab: Lab, tool: Tool, keys: dict[str, str], hosts: tuple[
     return ran
 
 
-@pytest.mark.parametrize(("count", "lost"), [(5, 2), pytest.param(7, 3, marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize(("count", "lost"), [(5, 2), (7, 3)])
 def test_all_killed_and_several_disks_lost(fleet: Fleet, count: int, lost: int) -> None:
     lab, tool = fleet(count)
     keys = written(lab)
@@ -102,6 +103,7 @@ def assert_placed(lab: Lab) -> None:
         lab.wait_healthy()
 
 
+@pytest.mark.slow
 def test_two_disks_were_exchanged_and_a_leader_was_found(fleet: Fleet) -> None:
     """It serves, but the two do not hear each other: one more failure, and it does not."""
     lab, tool = fleet(3)
@@ -120,6 +122,7 @@ def test_two_disks_were_exchanged_and_a_leader_was_found(fleet: Fleet) -> None:
     assert [tool.run(word).code for word in ("verify", "diagnose", "recover")] == [0, 0, 0]
 
 
+@pytest.mark.slow
 def test_two_disks_were_exchanged_and_the_third_is_lost(fleet: Fleet) -> None:
     """The two that are left never hear each other: it takes a reset, and the survivor gets its host's URL before any add."""
     lab, tool = fleet(3)

@@ -22,12 +22,12 @@ pytestmark = pytest.mark.lab
 
 VERSIONS = (
     "3.3.25",
-    *(pytest.param(each, marks=pytest.mark.slow) for each in ("3.4.23", "3.5.16", "3.5.30", "3.7.1")),
-    "3.6.14",
+    *(pytest.param(each, marks=pytest.mark.slow) for each in ("3.4.23", "3.5.16", "3.5.30", "3.6.14", "3.7.1")),
 )
-"""The oldest and the newest; those between them at night."""
+"""`make test` uses the oldest, `make test-all` every version."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", VERSIONS)
 def test_everything_lost(fleet: Fleet, version: str, tmp_path: Path) -> None:
     """Saved under load, data, containers and snapshots destroyed: every key up to the snapshot is there, the hash equal.
@@ -73,7 +73,7 @@ def test_everything_lost(fleet: Fleet, version: str, tmp_path: Path) -> None:
     assert tool.run("verify", "--json").code == 0
 
 
-@pytest.mark.parametrize("version", ["3.4.23", "3.5.30"])
+@pytest.mark.parametrize("version", [pytest.param("3.4.23", marks=pytest.mark.slow), "3.5.30"])
 def test_a_database_without_a_log_is_restored_by_the_line_that_is_said(fleet: Fleet, version: str) -> None:
     """Two disks are lost, and the log on the third is damaged: typed as it stands, the line brings everything back.
 
@@ -98,6 +98,7 @@ def test_a_database_without_a_log_is_restored_by_the_line_that_is_said(fleet: Fl
     assert tool.run("diagnose").code == 0
 
 
+@pytest.mark.slow
 def test_a_host_that_a_restore_has_left_out_comes_back(fleet: Fleet) -> None:
     """It has a user that the snapshot had not, which raises no revision: both sides are shown, and a word brings it in."""
     lab, tool = fleet(3, "3.5.30")
@@ -117,6 +118,7 @@ def test_a_host_that_a_restore_has_left_out_comes_back(fleet: Fleet) -> None:
     assert len(content(lab, "etcd3")) == 50
 
 
+@pytest.mark.slow
 def test_clean_knows_what_restores_have_left_behind(fleet: Fleet) -> None:
     """Twice restored, with raised revisions: the old data's five writes are nowhere else, however many have come since."""
     lab, tool = fleet(3, "3.5.30")

@@ -48,6 +48,7 @@ def kept_still(fleet: Fleet) -> tuple[Lab, Tool, dict[str, tuple[str, str]]]:
     return lab, tool, {host.name: matrix.picture(lab, host.name) for host in lab.hosts}
 
 
+@pytest.mark.slow
 def test_killed_and_undone(fleet: Fleet) -> None:
     """All is back, byte for byte, and `recover` leaves it alone until then."""
     lab, tool, before = kept_still(fleet)
@@ -90,6 +91,7 @@ def test_interrupted_resumed_and_undone(fleet: Fleet) -> None:
     assert (again.code, again.document["outcome"]) == (0, "nothing")
 
 
+@pytest.mark.slow
 def test_onto_hosts_that_have_nothing(fleet: Fleet, tmp_path: Path) -> None:
     """No host has its container, two lack the image, helpers of a failed restore lie around, the directory is a link."""
     lab, tool = fleet(3, "3.5.16", kubernetes=True)
@@ -120,6 +122,7 @@ def test_onto_hosts_that_have_nothing(fleet: Fleet, tmp_path: Path) -> None:
     assert len(tool.run("snapshot", "list", "--json", "--no-loss").document["snapshots"]) == 2
 
 
+@pytest.mark.slow
 def test_fewer_hosts_and_one_without_a_container(fleet: Fleet) -> None:
     """One host is dead, another has lost its container: the cluster comes back with two, one made from the other."""
     lab, tool = fleet(3, kubernetes=True)

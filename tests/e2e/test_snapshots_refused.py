@@ -15,7 +15,7 @@ from tests.e2e.conftest import Fleet
 from tests.e2e.snapshots import DIRECTORY, restored, saved, wait
 from tests.e2e.tool import Ran, state_of
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
 def zip_of(entries: dict[str, bytes]) -> bytes:
@@ -29,7 +29,6 @@ def zip_of(entries: dict[str, bytes]) -> bytes:
     return sink.getvalue()
 
 
-@pytest.mark.slow
 def test_what_is_not_to_be_trusted_is_refused_before_anything_is_touched(fleet: Fleet, tmp_path: Path) -> None:
     """Damaged, hostile, mistyped: each is refused with its reason, by `list` and by `restore`; nothing changes."""
     lab, tool = fleet(3)

@@ -7,7 +7,7 @@ import pytest
 from tests.e2e.conftest import Fleet
 from tests.e2e.snapshots import DIRECTORY, saved, wait
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
 def test_prune(fleet: Fleet) -> None:

@@ -63,6 +63,7 @@ def lose_two(lab: Lab) -> tuple[dict[str, str], str]:
     return acknowledged, leader
 
 
+@pytest.mark.slow
 def test_the_contract(three: tuple[Lab, Tool]) -> None:
     lab, _ = three
     fleet = load_fleet(lab.inventory)
@@ -75,7 +76,8 @@ def test_the_contract(three: tuple[Lab, Tool]) -> None:
     ("method", "version"),
     [
         ("reseed", "3.5.16"),
-        ("reset", "3.5.30"),  # after a reset before 3.5.26 something is left to be done, which is exit code 10
+        # after a reset before 3.5.26 something is left to be done, which is exit code 10
+        pytest.param("reset", "3.5.30", marks=pytest.mark.slow),
         pytest.param("reseed", "3.6.14", marks=pytest.mark.slow),
         pytest.param("reset", "3.6.14", marks=pytest.mark.slow),
     ],
@@ -108,6 +110,7 @@ def test_two_disks_of_three_are_lost(three: tuple[Lab, Tool], method: str, versi
     assert tree_hash(lab, leader, f"{DATA}/member") == tree
 
 
+@pytest.mark.slow
 def test_one_that_lost_its_disk_is_repaired(three: tuple[Lab, Tool]) -> None:
     """The others have quorum; their etcds are not touched."""
     lab, tool = three
@@ -121,6 +124,7 @@ def test_one_that_lost_its_disk_is_repaired(three: tuple[Lab, Tool]) -> None:
     assert_whole(lab, tool, acknowledged)
 
 
+@pytest.mark.slow
 def test_a_host_without_a_manifest_gets_one_of_its_own(three: tuple[Lab, Tool]) -> None:
     """A new machine under the old address: made after another's, joined, and handed over to its kubelet."""
     lab, tool = three

@@ -56,7 +56,7 @@ def lose_two(lab: Lab) -> tuple[dict[str, str], str, list[str]]:
     ("method", "version"),
     [
         ("reset", "3.4.23"),
-        ("reseed", "3.5.30"),
+        pytest.param("reseed", "3.5.30", marks=pytest.mark.slow),
         pytest.param("reset", "3.5.30", marks=pytest.mark.slow),
         pytest.param("reseed", "3.4.23", marks=pytest.mark.slow),
     ],
@@ -102,6 +102,7 @@ def test_debians_package_as_shipped(fleet: Fleet, tmp_path: Path, method: str, v
     assert_whole(lab, tool, acknowledged)
 
 
+@pytest.mark.slow
 def test_one_disk_is_lost_while_the_others_serve(fleet: Fleet) -> None:
     lab, tool = fleet(3, runtime="systemd")
     before = definitions(lab)
@@ -114,6 +115,7 @@ def test_one_disk_is_lost_while_the_others_serve(fleet: Fleet) -> None:
     assert_whole(lab, tool, written)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("step", "command", "kind"),
     [
@@ -175,6 +177,7 @@ def test_a_snapshot_is_saved_and_restored(fleet: Fleet) -> None:
         assert lab.client().verify(written, host.name).whole
 
 
+@pytest.mark.slow
 def test_a_new_host_comes_in_by_anothers_unit(fleet: Fleet) -> None:
     """A host that has nothing of etcd but certificates gets programs, unit and data; and goes on after a power cut."""
     lab, tool = fleet(3, runtime="systemd")

@@ -41,6 +41,7 @@ def test_a_trial_says_what_each_candidate_would_be(fleet: Fleet, version: str) -
     assert leftovers(lab, "etcd1") == leftovers(lab, "etcd2") == ""
 
 
+@pytest.mark.slow
 def test_what_a_killed_trial_leaves_is_named_and_removed_by_the_next(fleet: Fleet) -> None:
     lab, tool, _ = broken(fleet, "3.4.23")
     running = tool.start("diagnose", "--dead", "etcd3", "--trial")
@@ -57,6 +58,7 @@ def test_what_a_killed_trial_leaves_is_named_and_removed_by_the_next(fleet: Flee
     assert leftovers(lab, "etcd1") == ""
 
 
+@pytest.mark.slow
 def test_there_is_nothing_to_try_while_quorum_stands(fleet: Fleet) -> None:
     _, tool = fleet(3, "3.4.23")
     assert tool.run("diagnose", "--trial", "--json").code == 20

@@ -70,6 +70,7 @@ def test_undo_after_a_whole_recovery(fleet: Fleet) -> None:
     assert tool.recover(lab.name, "--method", "reset").document["outcome"] == "recovered"
 
 
+@pytest.mark.slow
 def test_undo_starts_what_ran_and_says_who_is_away(fleet: Fleet) -> None:
     """An unreachable node is said, the rest is done; the same command finishes it."""
     lab, tool = fleet(3, "3.4.23")
@@ -89,6 +90,7 @@ def test_undo_starts_what_ran_and_says_who_is_away(fleet: Fleet) -> None:
     assert "etcd" not in lab.shell("etcd3", "docker ps -a --format '{{.Names}}'")
 
 
+@pytest.mark.slow
 def test_clean_wants_a_whole_cluster_and_frees_space(fleet: Fleet) -> None:
     """Refused while a member is away; then the run's directory is gone and the cluster as good as before."""
     lab, tool = fleet(3, "3.4.23")
@@ -109,6 +111,7 @@ def test_clean_wants_a_whole_cluster_and_frees_space(fleet: Fleet) -> None:
     assert tool.run("verify").code == 0
 
 
+@pytest.mark.slow
 def test_two_operators_and_a_holder_that_slept(fleet: Fleet, tmp_path: Path) -> None:
     """The second gets 23 and is told who; a stopped holder is taken over from, and writes nothing when it wakes."""
     lab, tool = fleet(3, "3.4.23")
@@ -136,6 +139,7 @@ def test_two_operators_and_a_holder_that_slept(fleet: Fleet, tmp_path: Path) -> 
     assert other.run("verify").code == 0
 
 
+@pytest.mark.slow
 def test_a_killed_holder_does_not_block(fleet: Fleet) -> None:
     """Its process is gone on this machine, so nobody waits for its counter."""
     lab, tool = fleet(3, "3.4.23")

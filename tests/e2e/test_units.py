@@ -15,6 +15,7 @@ from tests.e2e.test_recover import assert_whole, write_and_kill
 from tests.e2e.tool import RESTLESS, Tool, leader_of, tree_hash
 
 pytestmark = [
+    pytest.mark.slow,
     pytest.mark.lab,
     pytest.mark.skipif(not systemd.PROGRAM.exists(), reason="systemd is not installed on this machine"),
 ]

@@ -17,7 +17,7 @@ from tests.e2e.conftest import Fleet
 from tests.e2e.test_recover import assert_whole, lose_disks, write_and_kill
 from tests.e2e.tool import Tool, leader_of, original_containers, restart_policy, tree_hash
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 NEW = ("3.6.14", pytest.param("3.7.1", marks=pytest.mark.slow))
 
@@ -38,7 +38,6 @@ def test_two_disks_lost_under_load_and_a_power_cut_after_it(fleet: Fleet, versio
     assert_whole(lab, tool, acknowledged)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("version", ["3.6.14", "3.7.1"])
 def test_five_members_three_disks_lost_and_all_taken_back(fleet: Fleet, version: str) -> None:
     """`undo` puts every byte back where it was."""
@@ -70,7 +69,6 @@ def lead(lab: Lab, name: str) -> None:
         assert moved.returncode == 0, moved.stderr
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("old", "new"), [("3.5.30", "3.6.14"), ("3.6.14", "3.7.1")])
 def test_a_rolling_upgrade_that_was_caught_by_the_loss(fleet: Fleet, old: str, new: str) -> None:
     """One of three is upgraded, and only its disk is left: whose etcd could not join it is named, nothing is touched.
@@ -125,7 +123,6 @@ def test_what_joins_on_3_5_16_leave_behind_is_said_by_all(fleet: Fleet) -> None:
     assert tool.run("verify", "--json").code == 10
 
 
-@pytest.mark.slow
 def test_the_way_to_3_6_is_barred_until_it_is_done_as_said(fleet: Fleet) -> None:
     """Promotions on 3.5.16 stop 3.6.14. Each brought to a later 3.5, each started once more: `verify` is silent, 3.6 starts."""
     lab, tool = fleet(3, "3.5.16")
@@ -152,7 +149,6 @@ def test_the_way_to_3_6_is_barred_until_it_is_done_as_said(fleet: Fleet) -> None
     assert [each["code"] for each in checked.document["findings"] if each["code"].startswith("v2")] == ["v2-entries"]
 
 
-@pytest.mark.slow
 def test_a_ghost_of_the_runbook_kills_3_6_and_is_cured_as_said(fleet: Fleet) -> None:
     """`--force-new-cluster` by hand on 3.5.16 leaves who it removed in the database; 3.6.14 dies of his removal."""
     lab, tool = fleet(3, "3.5.16")

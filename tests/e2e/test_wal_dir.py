@@ -15,7 +15,7 @@ from tests.e2e.scenes import image_on
 from tests.e2e.snapshots import restored, saved
 from tests.e2e.tool import Tool, tree_hash
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 MEMBER = "/var/lib/etcd/member"
 WALS = {

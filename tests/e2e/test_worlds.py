@@ -1,6 +1,7 @@
 """Random worlds on real hosts, brought back by the program's own words alone, none by more than five commands.
 
-A dozen before each merge, two hundred at night; $FLEETRECOVER_WORLDS says which. The lines of `pytest -s` that begin with | are a
+`make test` plays three, `make test-all` two hundred; $FLEETRECOVER_WORLDS says which.
+The lines of `pytest -s` that begin with | are a
 table of them.
 """
 
@@ -47,7 +48,7 @@ def one_world(fleet: Fleet, seed: str, hosts: int = 3, runtime: str = "docker") 
 
 
 @pytest.mark.lab
-@pytest.mark.parametrize("number", range(FEW))
+@pytest.mark.parametrize("number", [pytest.param(n, marks=pytest.mark.slow if n >= 3 else ()) for n in range(FEW)])
 def test_a_world(fleet: Fleet, number: int) -> None:
     one_world(fleet, seed_of(number))
 

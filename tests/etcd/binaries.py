@@ -22,8 +22,8 @@ from fleetrecover.lab import gobuild, packages
 PACKAGES = {"3.3.25": "3.3.25+dfsg-6+b6", "3.4.23": "3.4.23-4+b4", "3.5.16": "3.5.16-4", "3.5.30": "3.5.30-2"}
 VERSIONS = tuple(PACKAGES)
 BUILT = tuple(gobuild.pinned())
-ALL = [*VERSIONS, BUILT[0], *(pytest.param(version, marks=pytest.mark.slow) for version in BUILT[1:])]
-"""For `parametrize`: of the versions that are built, one with every change, the others at night."""
+ALL = [pytest.param(version, marks=() if version == "3.5.30" else pytest.mark.slow) for version in (*VERSIONS, *BUILT)]
+"""For `parametrize`: `make test` uses 3.5.30, `make test-all` every version. Building 3.6 and 3.7 takes minutes."""
 
 
 class MissingBinary(RuntimeError):

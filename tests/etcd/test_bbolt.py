@@ -25,6 +25,7 @@ class Recorder:
         return [self.data[offset : offset + size] for offset, size in ranges]
 
 
+@pytest.mark.sampled(first=22)
 @pytest.mark.parametrize("inline", [True, False])
 @pytest.mark.parametrize("page_size", [4096, 16384, 65536])
 @pytest.mark.parametrize("keys", [0, 1, 50, 5000])

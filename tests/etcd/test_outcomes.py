@@ -7,8 +7,12 @@ import pytest
 from tests.etcd.fuzz import TARGETS
 from tests.etcd.outcomes import digests, kept, outcome
 
+LONG = ("wal, 3.6.14, resealed", "wal, 3.7.1, resealed")
 
-@pytest.mark.parametrize("name", [target.name for target in TARGETS])
+
+@pytest.mark.parametrize(
+    "name", [pytest.param(each.name, marks=pytest.mark.long if each.name in LONG else ()) for each in TARGETS]
+)
 def test_what_is_told_of_it(name: str) -> None:
     was, now = kept()[name], digests(name)
     changed = [number for number, (old, new) in enumerate(zip(was, now, strict=True)) if old != new]

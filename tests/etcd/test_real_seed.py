@@ -19,7 +19,7 @@ from tests.etcd.cluster import Cluster, Node, written_under_load
 from tests.etcd.reseeding import read, seed_from
 
 EVERY = (*binaries.VERSIONS, *binaries.BUILT)
-EACH_TIME = (("3.4.23", False), ("3.5.16", True), (binaries.BUILT[0], True))
+EACH_TIME = (("3.5.16", True),)
 NIGHTLY = [(version, snap) for version in EVERY for snap in (False, True)]
 WORLDS = [pytest.param(*each, marks=() if each in EACH_TIME else pytest.mark.slow) for each in NIGHTLY]
 pytestmark = pytest.mark.lab
@@ -77,6 +77,7 @@ def test_every_member_at_hand_has_all_and_the_dead_are_gone(version: str, snap: 
 HISTORIES = int(os.environ.get("FLEETRECOVER_HISTORIES", "12"))
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(7200)
 @pytest.mark.parametrize(
     ("version", "histories"),

@@ -128,6 +128,7 @@ def test_three_every_acknowledged_write_is_in_the_best_log(version: str) -> None
         assert set(range(last + 1)) <= seen
 
 
+@pytest.mark.sampled(first=3)
 def test_raised_commit_is_read_back(version: str) -> None:
     for directory in cases.directories(version, "three").values():
         log = directory.log()
@@ -204,6 +205,7 @@ def test_flipped_byte_of_a_snapshot_is_seen(version: str) -> None:
     assert not snapshot.verify(io.BytesIO(bytes(content))).sound
 
 
+@pytest.mark.sampled(first=0)
 def test_no_flipped_bit_goes_unnoticed(version: str) -> None:
     """Any bit of the records: damage, or the same log when it is a bit of the padding. Never a shorter log."""
     directory = cases.directories(version, "single")["n1"]

@@ -139,6 +139,7 @@ def test_four_bytes_reach_any_checksum(crc: int, wanted: int) -> None:
     assert crc32c(reaching(crc, wanted), crc) == wanted
 
 
+@pytest.mark.long
 @given(
     entries=st.lists(st.binary(max_size=300), max_size=40),
     cuts=st.sets(st.integers(0, 40), max_size=3),
@@ -196,6 +197,7 @@ def test_on_its_own_member_a_real_log_keeps_every_byte() -> None:
     assert seen >= 8
 
 
+@pytest.mark.long
 def test_a_real_log_of_another_member_reads_back() -> None:
     for _, parts, log, snaps in recorded():
         seed = Seed.of(log, 0xABCDEF, log.hard_state.term + 1000, ())

@@ -224,6 +224,7 @@ def dies(cluster: Cluster, node: Node, version: str) -> str:
     return cluster.log(node)
 
 
+@pytest.mark.slow
 @pytest.mark.lab
 def test_promotions_of_3_5_16_stop_3_6_and_are_found_before_and_cured_by_3_5_30(tmp_path: Path) -> None:
     """What a join as a learner leaves behind, ours too."""
@@ -275,6 +276,7 @@ def test_a_peer_url_that_3_5_16_changed_is_another_on_3_6_until_it_is_given_agai
         assert settled(cluster) == [Differences()]
 
 
+@pytest.mark.slow
 @pytest.mark.lab
 def test_what_3_5_published_stops_3_7_until_3_6_has_taken_a_snapshot(tmp_path: Path) -> None:
     """Names and versions went through the v2 store, which 3.7 does not know; it reads all that is behind the snapshot."""
@@ -304,6 +306,7 @@ def ask_v2(node: Node, method: str) -> None:
         assert answer.status in (200, 201)
 
 
+@pytest.mark.slow
 @pytest.mark.lab
 @pytest.mark.parametrize(("snapshots", "says"), [("10", "illegal v2store content"), ("10000", "disallowed v2 WAL")])
 def test_v2_keys_stop_3_6_and_are_found_before_and_cured_by_their_deletion(
@@ -360,6 +363,7 @@ def insist(cluster: Cluster, *words: str) -> str:
     raise AssertionError(done.stderr)
 
 
+@pytest.mark.slow
 @pytest.mark.lab
 def test_a_ghost_of_a_forced_3_5_16_kills_3_6_and_is_found_before_and_cured_by_3_5_30(tmp_path: Path) -> None:
     """A reset by hand: its removals stand at indexes that the database has applied already."""

@@ -817,6 +817,7 @@ def test_huge_conf_state_is_refused() -> None:
         read_log(cluster().snapshot(2, 4, list(range(1, 50_000))).done())
 
 
+@pytest.mark.long
 @pytest.mark.timeout(60)
 def test_search_for_later_flushes_is_bounded() -> None:
     """Behind a torn record, heads of records that each claim megabytes, so that each would have to be hashed."""

@@ -24,6 +24,7 @@ def size_for(hosts: int) -> tuple[int, int]:
     return (80, 24) if hosts <= 3 else (100, 40)
 
 
+@pytest.mark.sampled(first=0, every=5)
 @pytest.mark.parametrize("name", names())
 def test_every_answer_fits(name: str) -> None:
     there = scene(name)
@@ -39,6 +40,7 @@ def test_every_answer_fits(name: str) -> None:
         assert not too_wide, (words, too_wide)
 
 
+@pytest.mark.sampled(first=5, every=5)
 @pytest.mark.parametrize("name", names())
 def test_what_is_left_out_is_shown_by_the_command_that_is_named(name: str) -> None:
     there = scene(name)

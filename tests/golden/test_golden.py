@@ -36,6 +36,7 @@ def same(kept: str, now: str, name: str) -> None:
     pytest.fail("\n".join([*told[:SHOWN], wanted]) + more, pytrace=False)
 
 
+@pytest.mark.sampled(first=1)
 @pytest.mark.parametrize("name", names())
 def test_a_scene(name: str) -> None:
     scripts: dict[str, str] = {}
@@ -51,6 +52,7 @@ def test_a_scene(name: str) -> None:
     same((TEXTS / f"{name}.txt").read_text(), text, name)
 
 
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("name", SHOTS)
 def test_a_command_on_a_terminal(name: str) -> None:
     text = shot_text(SHOTS[name])
@@ -76,6 +78,7 @@ def test_every_command_is_on_a_terminal() -> None:
     assert commands - typed == set(NO_SHOTS)
 
 
+@pytest.mark.sampled(first=1)
 @pytest.mark.parametrize("name", SHOTS)
 def test_without_colours_it_is_the_same(name: str) -> None:
     plain, coloured = (seen_on(SHOTS[name], 80, colours=colours) for colours in (False, True))
@@ -116,6 +119,7 @@ def test_nothing_is_kept_that_nobody_asks_for_and_not_too_much() -> None:
     assert set(read_scripts(SCRIPTS.read_text())) <= set(re.findall(r"[a-zA-Z.-]+\.[0-9a-f]{5}(?=[ \n])", text))
 
 
+@pytest.mark.sampled(first=2)
 @pytest.mark.parametrize(
     ("name", "width", "height"),
     [

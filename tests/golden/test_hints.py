@@ -71,6 +71,7 @@ def parsed(words: list[str]) -> None:
     command.make_context(name, words, parent=above)
 
 
+@pytest.mark.long
 def test_every_command_of_ours_that_is_named_can_be_typed() -> None:
     ours = sorted({each for each in named() if each.startswith("fleetrecover ")} - set(NOT_WHOLE))
     assert len(ours) > 25
@@ -211,6 +212,7 @@ def longest(fleet: UndoFleet) -> int:
     return max(node.log.last.index for node in fleet.survey().nodes if node.log is not None)
 
 
+@pytest.mark.sampled(first=1, every=5)
 @pytest.mark.parametrize(
     ("name", "takes_back"), [*((name, False) for name in FLEETS), *((name, True) for name in RESTORES)]
 )
@@ -226,6 +228,7 @@ def test_whoever_types_what_is_said_has_a_whole_cluster(name: str, takes_back: b
     assert sum(not command.startswith("diagnose") for command in person.typed) <= 5, person.typed
 
 
+@pytest.mark.sampled(first=3, every=5)
 @pytest.mark.parametrize("seed", SEEDS)
 def test_the_drawn_scenes_are_followed_to_an_end(seed: int) -> None:
     """The operator of the worlds goes by the hints alone; a ring, a refused hint and a loss are failures."""

@@ -76,6 +76,7 @@ class TestLayout:
         assert subnet.prefixlen == 24
         assert not any(subnet.overlaps(ipaddress.ip_network(text)) for text in taken)
 
+    @pytest.mark.long
     def test_no_subnet_left_is_said(self) -> None:
         with pytest.raises(InputError, match="no free"):
             layout.choose_subnet("000000", ["10.0.0.0/8"])

@@ -59,6 +59,7 @@ class TestHosts:
             lab.power_off("etcd9")
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not systemd.PROGRAM.exists(), reason="systemd is not installed on this machine")
 @pytest.mark.parametrize("runtime", ["systemd", "docker,systemd"])
 def test_etcd_may_be_a_unit(runtime: str) -> None:
@@ -97,6 +98,7 @@ class TestBreaking:
         for one in lab.hosts:
             assert client.verify(acknowledged, one.name).whole
 
+    @pytest.mark.slow
     def test_the_minority_notices_a_cut_cable(self, lab: Lab) -> None:
         client = lab.client()
         lab.cut("etcd1")
@@ -190,6 +192,7 @@ class TestShapes:
 
 
 class TestReset:
+    @pytest.mark.slow
     @pytest.mark.parametrize("version", ["3.3.25", "3.5.16", "3.5.30", "3.4.23"])
     def test_another_version(self, shared: Lab, version: str) -> None:
         shared.reset_etcd(version)
@@ -198,6 +201,7 @@ class TestReset:
             assert shared.client().verify(written, one.name).whole
         assert f", {version}, " in shared.etcdctl("etcd1", "endpoint", "status").stdout
 
+    @pytest.mark.slow
     def test_everything_broken_at_once_is_repaired(self, lab: Lab) -> None:
         lab.client().put("/old", "x")
         lab.power_off("etcd1")
@@ -307,7 +311,9 @@ MOMENTS: dict[str, Callable[[Path, str], bool]] = {
 
 
 class TestCleanliness:
-    @pytest.mark.parametrize("moment", list(MOMENTS))
+    @pytest.mark.parametrize(
+        "moment", [pytest.param(each, marks=() if each == "at the end" else pytest.mark.slow) for each in MOMENTS]
+    )
     def test_a_killed_up_is_cleared_away(self, base: Path, moment: str, tmp_path: Path) -> None:
         path, said = base / "killed", tmp_path / "said"
         with said.open("w") as sink:
@@ -321,6 +327,7 @@ class TestCleanliness:
         assert leftovers(path) == []
         assert list(base.iterdir()) == []
 
+    @pytest.mark.slow
     def test_up_after_a_killed_up_and_a_second_lab_beside(self, base: Path, shared: Lab) -> None:
         path = base / "killed"
         child = subprocess.Popen([sys.executable, "-c", UP, str(base)], stdout=subprocess.DEVNULL)
@@ -342,11 +349,13 @@ class TestCleanliness:
             Lab.up("killed", nodes=1, directory=base)
         assert leftovers(base / "killed") == []
 
+    @pytest.mark.slow
     def test_a_version_that_is_not_to_be_had(self, base: Path) -> None:
         with pytest.raises(InputError, match=r"no etcd 0\.0\.1; it has .*3\.4\.23"):
             Lab.up("killed", nodes=1, etcd="0.0.1", directory=base)
         assert leftovers(base / "killed") == []
 
+    @pytest.mark.slow
     def test_a_lab_whose_state_is_gone_can_be_cleared(self, base: Path) -> None:
         Lab.up("killed", nodes=1, directory=base)
         (base / "killed/lab.json").write_text("{")

@@ -35,6 +35,7 @@ def entries() -> list[Entry]:
     return [entry for entry in catalogue("zh") if not entry.context]
 
 
+@pytest.mark.long
 def test_what_a_person_meets_first_is_translated(found: list[Text], entries: list[Entry]) -> None:
     known = {entry.text for entry in entries if entry.translation}
     for floor, some in ((FIRST_FLOOR, [t for t in found if not t.place.startswith(LATER)]), (FLOOR, found)):
@@ -43,6 +44,7 @@ def test_what_a_person_meets_first_is_translated(found: list[Text], entries: lis
         assert 1 - len(missing) / len(some) >= floor, told
 
 
+@pytest.mark.long
 def test_little_is_translated_that_nobody_says(found: list[Text], entries: list[Entry]) -> None:
     there = {text.template for text in found}
     unused = [entry.text for entry in entries if entry.text not in there]

@@ -48,6 +48,7 @@ def test_a_long_answer_of_a_node_is_left_alone() -> None:
         assert chinese().told(text) == text
 
 
+@pytest.mark.long
 @given(
     st.lists(
         st.sampled_from([*HEARD, "n1", "`rm -rf /a; b`", ": ", "; ", " on ", "(", ")", "12", "\n", " to ", ", "]),
@@ -81,6 +82,7 @@ def test_english_costs_nothing() -> None:
     assert spoken() is None and told(text) is text
 
 
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("name", ["lost", "all-down", "recovered", "healthy-but-ill", "drawn-654", "drawn-59"])
 def test_the_same_is_said_and_would_be_done(name: str) -> None:
     """In both languages: the exit code, the plan, every number and command; and nearly nothing stays English."""

@@ -13,6 +13,7 @@ from tests.golden.test_golden import same
 from tests.language.shots import KEPT, NAMES, shot
 
 
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("name", NAMES)
 def test_a_chinese_terminal(name: str) -> None:
     """When a message has changed: `python -m tests.language --write` (it needs its translation, too)."""

@@ -35,6 +35,7 @@ def test_one_without_a_reason_is_refused() -> None:
         read(ENTRY.format("a  →  b", " "))
 
 
+@pytest.mark.slow
 def test_every_entry_is_still_a_mutant() -> None:
     listed = read(LISTED.read_text())
     made = [m for file in {known.file for known in listed} for m in mutants(Path(file), (ROOT / file).read_text())]

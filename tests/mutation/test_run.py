@@ -14,6 +14,8 @@ from tests.mutation.equivalent import LISTED
 from tests.mutation.operators import mutants
 from tests.mutation.typed import refused, written
 
+pytestmark = pytest.mark.long
+
 
 def told(tmp_path: Path, *words: str) -> tuple[int, str]:
     """One run over a file of the program, by few tests."""
@@ -22,7 +24,7 @@ def told(tmp_path: Path, *words: str) -> tuple[int, str]:
     return done.returncode, done.stdout + done.stderr
 
 
-@pytest.mark.long  # the type checker is started for those that live
+@pytest.mark.slow  # the type checker is started for those that live
 def test_mutants_are_killed(tmp_path: Path) -> None:
     code, said = told(tmp_path, "fleetrecover/plain.py", "--sample", "20", "--tests", "tests/test_plain.py")
     found = re.search(r"(\d+) of 20 mutants killed", said)
@@ -36,7 +38,7 @@ def test_where_no_test_enters_it_says_so(tmp_path: Path) -> None:
     assert "no test enters any function of these files" in said
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_what_the_type_checker_refuses_is_not_left() -> None:
     """`make check` has both; the comments of the mutant's function are lost, and nothing else of the file."""
     path = Path("fleetrecover/plain.py")
@@ -58,7 +60,7 @@ def test_it():
 """
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_test_that_cannot_be_run_twice_kills_nothing(tmp_path: Path) -> None:
     (tmp_path / "test_once.py").write_text(ONCE)
     code, said = told(tmp_path, "fleetrecover/plain.py", "--all", "--no-types", "--tests", f"{tmp_path}/test_once.py")

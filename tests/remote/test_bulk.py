@@ -106,6 +106,7 @@ def test_a_client_that_cannot_start() -> None:
         ProcessWire(["/nonexistent/ssh"], 5)
 
 
+@pytest.mark.sampled(first=1)
 @pytest.mark.parametrize("script", ["echo no route >&2; exit 255", "exec sleep 4731"])
 def test_a_client_that_does_not_come_up(script: str) -> None:
     with pytest.raises(BulkUnavailable):

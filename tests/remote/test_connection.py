@@ -60,7 +60,7 @@ PARAMIKO_ONLY = {
 }
 
 
-@pytest.fixture(params=["paramiko", "begun", "openssh"], autouse=True)
+@pytest.fixture(params=["paramiko", pytest.param("begun", marks=pytest.mark.slow), "openssh"], autouse=True)
 def kind(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     """Each test is for both ways of carrying commands: they are the same to whoever uses them.
 
@@ -381,6 +381,7 @@ def test_a_name_that_does_not_exist() -> None:
     assert "no-such-host.invalid" in error.message
 
 
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("greeting", [b"", b"SSH-2.0-Silent\r\n", b"SSH-2.0-"])
 def test_a_server_that_accepts_and_says_nothing(greeting: bytes) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:

@@ -108,6 +108,7 @@ def test_ctrl_c_ends_it_at_once_and_the_program_too() -> None:
     assert result.stdout == "interrupted\n"
 
 
+@pytest.mark.sampled(first=2)
 @pytest.mark.parametrize("heavy", ["paramiko", "fabric", "tenacity"])
 def test_importing_the_package_imports_nothing_heavy(heavy: str) -> None:
     code = f"import sys, fleetrecover.remote, fleetrecover.remote.fanout; sys.exit({heavy!r} in sys.modules)"

@@ -49,7 +49,7 @@ class Shell:
 WAYS = {f"{name}{'-in place' * in_place}": (name, in_place) for name in sorted(SHELLS) for in_place in (False, True)}
 
 
-@pytest.fixture(params=WAYS)
+@pytest.fixture(params=[pytest.param(way, marks=() if way.startswith("dash") else pytest.mark.long) for way in WAYS])
 def shell(request: pytest.FixtureRequest, tmp_path: Path) -> Shell:
     name, in_place = WAYS[request.param]
     (tmp_path / "bin").mkdir()
@@ -132,6 +132,7 @@ def test_each_command_has_its_own_code_and_output(shell: Shell) -> None:
     assert err == [b"", b"two\n", b"", b"", b""]
 
 
+@pytest.mark.long
 def test_what_a_login_has_started_outlives_the_alarm(shell: Shell) -> None:
     """A recorder of the session, say: it is in the shell's process group, and none of ours."""
     kept = Kept(shell, f"sleep 4709 >/dev/null 2>&1 &\nrecorder=$!\n{OPENING}")
@@ -198,6 +199,7 @@ def test_a_script_longer_than_a_pipe_holds(shell: Shell) -> None:
     assert run(shell, f": {'x' * 300_000}\necho done")[1] == [b"done\n"]
 
 
+@pytest.mark.sampled(first=0, every=5)
 @pytest.mark.parametrize(
     "script",
     [
@@ -215,12 +217,14 @@ def test_the_alarm_ends_the_whole_group(shell: Shell, script: str) -> None:
     assert left("sleep 4711", shell) == []
 
 
+@pytest.mark.sampled(first=0)
 def test_what_ignores_the_alarm_is_killed(shell: Shell) -> None:
     codes, _, _ = run(shell, Command("stubborn", 'trap "" TERM; sleep 4712; sleep 4712', timeout=1))
     assert codes == [TIMED_OUT]
     assert left("sleep 4712", shell) == []
 
 
+@pytest.mark.sampled(first=0)
 def test_children_that_ignore_the_alarm_are_killed_with_it(shell: Shell) -> None:
     codes, _, _ = run(shell, Command("stubborn child", '(trap "" TERM; sleep 4713) & wait', timeout=1))
     assert codes == [TIMED_OUT]
@@ -355,6 +359,7 @@ class Kept:
         return self.process.returncode
 
 
+@pytest.mark.sampled(first=0)
 def test_a_shell_is_fed_one_batch_after_another(shell: Shell) -> None:
     kept = Kept(shell)
     assert kept.run("echo one\n", "echo two >&2; exit 3") == [(0, b"one\n", b""), (3, b"", b"two\n")]
@@ -385,6 +390,7 @@ def test_commands_that_end_soon_share_a_clock_which_is_gone_with_the_shell(shell
     assert left("sleep 4700", shell) == []
 
 
+@pytest.mark.sampled(first=0)
 def test_a_clock_that_rings_too_early_ends_nobody(shell: Shell) -> None:
     """It was wound for a command before: the one that runs has its own time, and its own exit code."""
     kept = Kept(shell)
@@ -409,6 +415,7 @@ def test_a_shell_whose_reader_has_gone_leaves_nothing_behind(shell: Shell) -> No
     assert left("sleep 4719", shell) == left("sleep 4720", shell) == []
 
 
+@pytest.mark.sampled(first=0)
 def test_a_shell_that_is_fed_nothing_more_ends_by_itself(shell: Shell) -> None:
     """Whoever was cut off for good cannot say so: its shell would wait for hours, as root."""
     idle = f"sleep {limits.IDLE_SHELL}"

@@ -59,6 +59,7 @@ def test_closing_ends_the_command_and_what_it_has_started() -> None:
         pass
 
 
+@pytest.mark.long
 def test_a_command_that_will_not_end_is_killed() -> None:
     proxy = ProxySocket("sh -c 'trap \"\" TERM; echo up; while :; do sleep 4752; done'")
     assert proxy.recv(10) == b"up\n"

@@ -249,6 +249,7 @@ def entry(directory: Path, case: Case, client: str) -> dict[str, Any]:
     return found
 
 
+@pytest.mark.sampled(first=11, every=5)
 @pytest.mark.skipif(not find_client(), reason="needs the ssh client")
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
 def test_it_is_as_ssh_has_it(tmp_path: Path, case: Case) -> None:
@@ -399,6 +400,7 @@ def test_a_client_from_before_ssh_g_is_not_asked(tmp_path: Path) -> None:
     assert entry(tmp_path, case, str(stub))["port"] == 2222
 
 
+@pytest.mark.long
 def test_a_client_that_never_answers(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("fleetrecover.limits.SSH_CONFIG", 0.3)
     stub = tmp_path / "ssh"

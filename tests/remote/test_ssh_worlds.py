@@ -17,7 +17,7 @@ from fleetrecover.remote.resolved import find_client
 from fleetrecover.remote.settings import Settings
 from tests.remote.ssh_worlds import World, make
 
-pytestmark = pytest.mark.skipif(not find_client(), reason="needs the ssh client: it is the judge")
+pytestmark = [pytest.mark.skipif(not find_client(), reason="needs the ssh client: it is the judge"), pytest.mark.long]
 
 IN_CI = 100
 NIGHTLY = 2000

@@ -138,6 +138,7 @@ def test_prose_is_wrapped_between_words_on_a_terminal_and_nowhere_else() -> None
 # --- what is shown of a fleet ---
 
 
+@pytest.mark.sampled(first=6)
 @pytest.mark.parametrize("width", [80, 100, 160])
 @pytest.mark.parametrize("nodes", [3, 5, 7])
 def test_nothing_is_wider_than_the_screen(nodes: int, width: int) -> None:

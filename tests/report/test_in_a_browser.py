@@ -13,6 +13,8 @@ from tests.report.browser import Browser, browser
 from tests.report.test_picture import WHOLE
 from tests.report.test_story import KILLED, NASTY, RESUMED
 
+pytestmark = pytest.mark.long
+
 RUNS = {"whole": WHOLE, "resumed": [*KILLED, *RESUMED]}
 
 WIDER = """

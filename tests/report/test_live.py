@@ -76,6 +76,7 @@ def test_bytes_reach_the_wait_of_the_thread_that_moves_them() -> None:
     assert [wait.node for wait in waits.picture().open] == ["etcd2"]
 
 
+@pytest.mark.long
 def test_nothing_is_ever_wider_or_higher_than_the_terminal_and_no_word_is_cut() -> None:
     dice = random.Random(7)
     for _ in range(2000):
@@ -104,6 +105,7 @@ def test_of_many_hosts_those_that_are_waited_for_longest_are_shown() -> None:
     assert lines[-1] == "  and 21 more hosts, 6 of them busy"
 
 
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize(
     ("environment", "drawn"),
     [
@@ -151,6 +153,7 @@ err.print("the end")
 """
 
 
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize(("columns", "rows"), [(80, 24), (100, 40), (160, 50), (24, 8), (80, 4), (15, 24)])
 def test_all_that_was_said_stands_in_the_scrollback_and_nothing_of_the_view(columns: int, rows: int) -> None:
     told = seen(STORY, columns, rows)
@@ -168,6 +171,7 @@ def test_all_that_was_said_stands_in_the_scrollback_and_nothing_of_the_view(colu
     assert ("etcd2" in told.screens[0] or "more host" in told.screens[0]) == fits
 
 
+@pytest.mark.long
 def test_a_question_stands_alone_until_it_is_answered() -> None:
     told = seen(
         """
@@ -199,6 +203,7 @@ with shown(waits, ["etcd1"]):
     assert "it goes on" in on and "etcd1" in on[-1]
 
 
+@pytest.mark.long
 def test_ctrl_c_clears_it_and_is_answered_below_what_was_said() -> None:
     told = seen(
         """
@@ -227,6 +232,7 @@ with listening(waits) as heard:
     assert told.screens[-1].count("etcd2") == 0
 
 
+@pytest.mark.long
 def test_steps_are_known_to_the_view_by_the_events_alone() -> None:
     told = seen(
         """

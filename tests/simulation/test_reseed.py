@@ -16,6 +16,7 @@ def played(histories: int, rules: Rules | None = None, *, until_wrong: bool = Fa
     return tally
 
 
+@pytest.mark.long
 def test_nothing_that_was_promised_is_lost_and_nothing_since() -> None:
     seen = played(800)
     assert seen.failures == []
@@ -35,6 +36,7 @@ def test_the_same_in_a_hundred_thousand() -> None:
     assert seen.complete > 20_000
 
 
+@pytest.mark.sampled(first=1)
 @pytest.mark.parametrize(
     "broken",
     [

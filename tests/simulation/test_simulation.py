@@ -30,6 +30,7 @@ def counted() -> Count:
     return count
 
 
+@pytest.mark.long
 def test_no_acknowledged_write_is_lost_where_the_choice_says_so(counted: Count) -> None:
     assert counted.failures == []
     assert counted.wrong == 0
@@ -65,12 +66,14 @@ def test_a_seam_behind_a_snapshot_is_told_by_no_log() -> None:
     assert (count.failures, count.outside) == ([], 4)
 
 
+@pytest.mark.long
 def test_the_old_electorates_lose_writes_in_the_same_histories(counted: Count) -> None:
     """So the histories can tell a good rule from a bad one."""
     assert counted.old_complete > 8000
     assert counted.old_lost > 0
 
 
+@pytest.mark.long
 def test_disks_that_were_tampered_with_are_there_and_noticed(counted: Count) -> None:
     assert counted.tampered > 300
     assert counted.split > 100
@@ -131,6 +134,7 @@ def test_the_model_finds_the_fault_of_accusing_too_soon(monkeypatch: pytest.Monk
     assert lost(monkeypatch)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("database", [True, False])
 def test_logs_that_are_read_by_their_snapshot_records_alone(monkeypatch: pytest.MonkeyPatch, database: bool) -> None:
     """As etcd 3.7 starts without .snap files. Who was removed stands in the database; without it sound disks are accused."""
@@ -141,6 +145,7 @@ def test_logs_that_are_read_by_their_snapshot_records_alone(monkeypatch: pytest.
 # --- the model and the real formats ---
 
 
+@pytest.mark.long
 def test_the_models_disks_read_the_same_through_real_bytes() -> None:
     """Written as a WAL and .snap files and read by the real reader, a disk of the model says what the model says of it."""
     seen: Counter[str] = Counter()

@@ -15,6 +15,8 @@ from fleetrecover import errors
 from fleetrecover.manual import Entry, all_entries
 from tests.report.browser import browser
 
+pytestmark = pytest.mark.long
+
 ROOT = Path(__file__).parents[2]
 COMMAND = re.compile(r"(?:^ *|`|\$ |then )fleetrecover ((?:[^`\n;|#<>&]|<(?=\w))*)", re.MULTILINE)
 LINK = re.compile(r"(?<!!)\[[^\]]*\]\(([^)\s]+)\)")

@@ -93,6 +93,7 @@ def test_a_bomb_that_lies_about_its_size_is_cut() -> None:
     assert len(sink.getvalue()) <= len(WHOLE) + (1 << 20)
 
 
+@pytest.mark.long
 def test_a_gzip_bomb_is_cut_at_the_limit() -> None:
     sink = io.BytesIO()
     with pytest.raises(FormatError, match="not read any further"):

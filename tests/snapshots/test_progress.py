@@ -5,7 +5,11 @@ from __future__ import annotations
 import subprocess
 import sys
 
+import pytest
+
 from tests.report.screens import seen
+
+pytestmark = pytest.mark.long
 
 PROGRAM = """
 import io

@@ -16,7 +16,7 @@ from fleetrecover.model import Command, Host, Result
 from fleetrecover.reading import Reader
 from fleetrecover.runtime import Listed
 from fleetrecover.runtime.systemd import Systemd
-from tests.commands.shells import NAMES, SHELLS, program, run
+from tests.commands.shells import EACH_SHELL, program, run
 from tests.systemd.test_settings import found, part
 
 HOME = "/var/lib/rancher/k3s/server/db/etcd"
@@ -165,7 +165,7 @@ def test_where_its_token_is(tmp_path, files, line, source):
     assert server(tmp_path, files, f"-d {tmp_path}/k3s", line).server.token_source == source
 
 
-@pytest.mark.parametrize("shell", SHELLS, ids=NAMES)
+@pytest.mark.parametrize("shell", EACH_SHELL)
 def test_another_clusters_files_are_moved_aside_and_restored(tmp_path, shell):
     top, names = tmp_path / "server", ("tls/etcd/server-ca.crt", "cred/passwd", "token")
     data, paths = top / "db/etcd", RunPaths(f"{top}/db/etcd.fleetrecover", "r1")

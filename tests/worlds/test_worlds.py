@@ -29,7 +29,7 @@ from tests.worlds.seams import exchanged
 
 LIVES = 40
 WORLDS = 100
-"""In the unit suite; `make test` plays thrice as many more, and `python -m tests.worlds --worlds 100000` is for the night."""
+"""`make test` plays so many; `make test-all` plays three times as many more, and 100,000 with `python -m tests.worlds`."""
 
 
 @pytest.fixture
@@ -38,7 +38,8 @@ def product() -> Iterator[None]:
         yield
 
 
-@pytest.mark.parametrize("part", [0, *(pytest.param(n, marks=pytest.mark.long) for n in (1, 2, 3))])
+@pytest.mark.long
+@pytest.mark.parametrize("part", [0, *(pytest.param(n, marks=pytest.mark.slow) for n in (1, 2, 3))])
 def test_worlds(product: None, part: int) -> None:
     """No invariant is broken but in ways that are written down as known."""
     first = int(os.environ[WORLDS_SEED]) * 1000 + part * WORLDS
@@ -52,7 +53,8 @@ def test_worlds(product: None, part: int) -> None:
     )
 
 
-@pytest.mark.parametrize("part", [0, *(pytest.param(n, marks=pytest.mark.long) for n in (1, 2, 3))])
+@pytest.mark.long
+@pytest.mark.parametrize("part", [0, *(pytest.param(n, marks=pytest.mark.slow) for n in (1, 2, 3))])
 @pytest.mark.parametrize(("kind", "lived"), [("lives", live), ("people", live_with_people)])
 def test_lives(product: None, part: int, kind: str, lived: Callable[[int], Life]) -> None:
     """Whatever is typed in whatever order, over several outages: nothing that was acknowledged vanishes from the last disk.
@@ -251,6 +253,7 @@ SABOTAGES: list[tuple[str, Any, str, Callable[..., Any], int]] = [
 ]
 
 
+@pytest.mark.sampled(first=1)
 @pytest.mark.parametrize(
     ("invariant", "place", "name", "worse", "last"),
     SABOTAGES,
@@ -283,6 +286,7 @@ def kinds(invariant: str, seed: str) -> set[str]:
     return {failure.kind for failure in judge_world(seed)[1] if failure.invariant == invariant}
 
 
+@pytest.mark.long
 def test_seeds_are_told(product: None) -> None:
     """Every failure names a seed that shows it again."""
     count = Count()
