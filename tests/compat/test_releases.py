@@ -1,0 +1,78 @@
+"""Programs written against a release keep working, and what a release stored still opens."""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+import sys
+from collections.abc import Iterable
+from pathlib import Path
+
+import pytest
+
+from tests.compat import stored, surface
+
+HERE = Path(__file__).parent
+RELEASES = sorted(path.stem for path in HERE.glob("*.json"))
+PYTHON_NAMES = ("python-documented", "python-other")
+
+
+def record(release: str) -> dict:
+    return json.loads((HERE / f"{release}.json").read_text())
+
+
+def accepted(release: str, part: str) -> list[str]:
+    """The breaks of one part that RELEASE.accepted.txt lists."""
+    lines = (HERE / f"{release}.accepted.txt").read_text().splitlines()
+    return sorted(line for line in lines if line.startswith(f"{part}: "))
+
+
+def as_listed(part: str, breaks: Iterable[str]) -> list[str]:
+    """Breaks as lines of that list: what the release offered, without today's state, which may change again."""
+    return sorted(f"{part}: {re.split(r', and |, with its module', each)[0]}" for each in breaks)
+
+
+@pytest.fixture(scope="module")
+def checkout(tmp_path_factory: pytest.TempPathFactory) -> surface.Release:
+    return surface.Release(HERE.parents[1], tmp_path_factory.mktemp("home"))
+
+
+@pytest.mark.parametrize(
+    ("release", "part"),
+    [
+        pytest.param(release, part, marks=() if part in PYTHON_NAMES else pytest.mark.long)
+        for release in RELEASES
+        for part, offered in record(release).items()
+        if offered
+    ],
+)
+def test_what_a_release_offered_is_still_offered(checkout: surface.Release, release: str, part: str) -> None:
+    _, breaks = surface.PARTS[part]
+    found, listed = as_listed(part, breaks(checkout, record(release)[part])), accepted(release, part)
+    new = [line for line in found if line not in listed]
+    assert not new, "\n".join(["these break the release:", *new])
+    repaired = [line for line in listed if line not in found]
+    assert not repaired, "\n".join([f"remove these from {release}.accepted.txt:", *repaired])
+
+
+@pytest.mark.parametrize(
+    ("release", "case"),
+    [
+        pytest.param(release, case, id=f"{release}-{case['what']}")
+        for release in RELEASES
+        for case in json.loads((stored.STORED / release / "expected.json").read_text())
+    ],
+)
+def test_what_a_release_stored_still_opens(release: str, case: dict, tmp_path: Path) -> None:
+    home = shutil.copytree(stored.STORED / release, tmp_path / release)
+    program = [str(Path(sys.executable).with_name("fleetrecover"))]
+    assert list(stored.problems(program, case, home)) == []
+
+
+def test_a_missing_name_and_a_moved_parameter_are_breaks(checkout: surface.Release) -> None:
+    offered = {"fleetrecover.etcd.wal": {"never_there": "", "read_log": "(another_name)"}}
+    assert as_listed("python", surface.python_breaks(checkout, offered)) == [
+        "python: fleetrecover.etcd.wal:never_there is gone",
+        "python: fleetrecover.etcd.wal:read_log was (another_name)",
+    ]
