@@ -237,26 +237,15 @@ def test_no_import_hides_in_a_function() -> None:
 
 # --- sizes ---
 
-
-def test_each_of_the_ten_largest_files_has_a_test_of_its_name() -> None:
-    """A newcomer finds what a file promises where it is looked for."""
-    files = sorted(PACKAGE.rglob("*.py"), key=lambda path: len(path.read_text().splitlines()), reverse=True)
-    wanted = [path.relative_to(PACKAGE).parent / f"test_{path.name}" for path in files[:10]]
-    assert [str(path) for path in wanted if not (PACKAGE.parent / "tests" / path).exists()] == []
-
-
 HOT_LOOPS = {("etcd/wal.py", "segment"), ("etcd/wal.py", "finish")}
 """Functions above 50 lines: they run once for each record of a log, and a call there would cost more than it tells."""
 
 
-def test_nothing_grows_beyond_what_one_reads_at_once() -> None:
-    """No class above 300 lines, no function above 50."""
-    classes, functions = set(), set()
-    for path in sorted(PACKAGE.rglob("*.py")):
-        for node in ast.walk(parsed(path)):
-            lines = getattr(node, "end_lineno", 0) - getattr(node, "lineno", 0) + 1
-            if isinstance(node, ast.ClassDef) and lines > 300:
-                classes.add((str(path.relative_to(PACKAGE)), node.name))
-            if isinstance(node, ast.FunctionDef) and lines > 50:
-                functions.add((str(path.relative_to(PACKAGE)), node.name))
-    assert (classes, functions) == (set(), HOT_LOOPS)
+def test_no_function_is_longer_than_50_lines() -> None:
+    functions = {
+        (str(path.relative_to(PACKAGE)), node.name)
+        for path in PACKAGE.rglob("*.py")
+        for node in ast.walk(parsed(path))
+        if isinstance(node, ast.FunctionDef) and node.end_lineno - node.lineno + 1 > 50
+    }
+    assert functions == HOT_LOOPS

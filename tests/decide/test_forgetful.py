@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.decide.candidates import _too_many, newborn
-from fleetrecover.decide.survivor import Candidate, Choice, ProofKind, choose_survivor
+from fleetrecover.decide.survivor import Candidate, Choice, NoChoice, ProofKind, choose_survivor
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import VoterChange
 from fleetrecover.etcd.wal import read_log
@@ -71,6 +71,15 @@ def test_one_that_meets_them_by_way_of_another_log_has_not() -> None:
     assert aside(led, early, shorter) == {"etcd2": "unproven", "etcd3": "unproven"}
     late = log(2, [(4, 9)], snapshot=(3, 700), first=701, voters=FIVE)
     assert aside(led, late) == {}, "it was there when the cluster was old"
+
+
+def test_a_fork_is_found_though_snapshots_have_left_no_index_in_both_logs() -> None:
+    """etcd1 was reset by hand and served alone, while etcd2 and etcd3 kept their quorum. Both sides acknowledged writes."""
+    alone = log(1, [(4, 100)], snapshot=(4, 25000), first=25001, voters=(1,), removed=(2, 3))
+    other = log(2, [(7, 100)], snapshot=(7, 40000), first=40001)
+    choice = choose_survivor([candidate(alone), candidate(other)], {})
+    assert isinstance(choice, NoChoice)
+    assert choice.contradiction
 
 
 def test_removed_members_that_may_have_decided_among_themselves() -> None:
