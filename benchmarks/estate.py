@@ -20,9 +20,9 @@ def measured(count: int) -> tuple[float, float]:
     from fleetrecover.checking import check_many
     from fleetrecover.model import Fleet
     from fleetrecover.report.metrics import Metrics
+    from tests.cli.test_check import AWAY, inventory
     from tests.fakes.transport import FakeTransport
-    from tests.test_check_command import AWAY, inventory
-    from tests.test_odd_nodes import sound
+    from tests.survey.test_malformed_answers import sound
 
     def reach(fleet: Fleet) -> FakeTransport:
         away = int(fleet.cluster[1:]) % 2

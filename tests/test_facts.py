@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Keep, Pin, Role, settle
-from tests.decide.surveys import container, node
+from tests.fakes.surveys import container, node
 
 RUN = "r20260101T000000Z-abcd"
 OURS = container(labels={RUN_LABEL: RUN, ROLE_LABEL: Role.JOINING.value})

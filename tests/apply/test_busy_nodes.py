@@ -13,7 +13,7 @@ from fleetrecover.commands.base import BUSY, TIMED_OUT
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, OutcomeUnknown, Unreachable
 from fleetrecover.journal import Journal
-from tests.decide import surveys
+from tests.fakes import surveys
 from tests.fakes.transport import FakeTransport, failed
 
 KEEP = s.KeepData("etcd1", RunPaths("/d.fleetrecover", "r1"), "/d")

@@ -13,10 +13,10 @@ from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError
 from fleetrecover.journal import Journal
 from fleetrecover.undo import Undoer
-from tests.decide import surveys
+from tests.fakes import surveys
 from tests.fakes.nodes import make_container
 from tests.fakes.transport import FakeTransport, failed
-from tests.test_scrub import Silent
+from tests.records.test_redact import Silent
 
 PASSING = failed(1, "Error response from daemon: Cannot update container 57968c: runc did not terminate successfully")
 FENCE = s.Fence(

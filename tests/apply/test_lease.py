@@ -18,7 +18,7 @@ from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import Held, Refused, StoppedPartWay
 from fleetrecover.facts import Hold, NodeFacts
 from fleetrecover.reading import Memory, Reader
-from tests.decide import surveys
+from tests.fakes import surveys
 from tests.fakes.transport import FakeTransport, failed
 
 PATHS = RunPaths("/var/lib/etcd.fleetrecover", "r1")

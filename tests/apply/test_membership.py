@@ -20,13 +20,13 @@ from fleetrecover.facts import Container
 from fleetrecover.journal import Journal
 from fleetrecover.model import Command, Host
 from fleetrecover.remote import WaitTimeout
-from tests.decide import surveys
+from tests.apply.test_stages import Conversations, Onlooker
 from tests.etcd.writers import WalWriter, add
+from tests.fakes import surveys
 from tests.fakes.cluster import Cluster, Engine, Listed
 from tests.fakes.nodes import make_container
 from tests.fakes.transport import Reply, failed
-from tests.test_apply_stages import Conversations, Onlooker
-from tests.test_scrub import Silent
+from tests.records.test_redact import Silent
 
 PATHS = RunPaths("/d.fleetrecover", "r1")
 URL = {1: "https://10.0.0.1:2380", 2: "https://10.0.0.2:2380"}

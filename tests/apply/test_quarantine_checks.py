@@ -19,11 +19,11 @@ from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.errors import CommandFailed, FleetRecoverError
 from fleetrecover.journal import Journal
 from fleetrecover.seeding import Booted
-from tests.decide import surveys
-from tests.decide.logs import log
 from tests.etcd.test_seed import REVOKE, written
+from tests.fakes import surveys
+from tests.fakes.logs import log
 from tests.fakes.transport import FakeTransport, failed
-from tests.test_scrub import Silent
+from tests.records.test_redact import Silent
 
 PATHS = RunPaths("/d.fleetrecover", "r1")
 QUARANTINE = s.Quarantine("etcd1", PATHS, "/d", ContainerSpec("img"), "quarantine", 1, 40)

@@ -31,10 +31,10 @@ from fleetrecover.journal import Journal
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.runtime.containers import Containers
 from tests.commands.shells import SHELLS, program
-from tests.decide import surveys
 from tests.etcd import cases
 from tests.etcd.reseeding import seeded
-from tests.test_scrub import Silent
+from tests.fakes import surveys
+from tests.records.test_redact import Silent
 
 pytestmark = pytest.mark.long
 

@@ -19,8 +19,8 @@ from fleetrecover.model import Command, Host, Result
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps.words import kinds
 from fleetrecover.undo import Undoer
-from tests.decide import surveys
-from tests.test_scrub import Silent
+from tests.fakes import surveys
+from tests.records.test_redact import Silent
 
 BASE = ("etcd1", RunPaths("/d.fleetrecover", "r1", "/fast/etcd"), "/d")
 TARGET = s.FenceTarget("c" * 64, "etcd", "etcd.kept")

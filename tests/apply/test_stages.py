@@ -19,7 +19,7 @@ from fleetrecover.errors import CommandFailed, FleetRecoverError, Held, OutcomeU
 from fleetrecover.facts import Pin
 from fleetrecover.journal import Journal
 from fleetrecover.model import Command, Host, Result
-from tests.decide import surveys
+from tests.fakes import surveys
 from tests.fakes.transport import FakeTransport, failed, reply
 
 PATHS = RunPaths("/d.fleetrecover", "r1")

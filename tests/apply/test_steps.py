@@ -20,12 +20,12 @@ from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import CommandFailed, Refused
 from fleetrecover.etcd.log import Append, HardState
 from fleetrecover.model import Command, Host
-from tests import test_proof
-from tests.decide.logs import log
+from tests.apply import test_quarantine_checks as test_proof
+from tests.apply.test_membership import JOIN, OWN, PATHS, URL, Bench
+from tests.apply.test_stages import Onlooker
 from tests.fakes.cluster import Cluster, Engine, Listed
+from tests.fakes.logs import log
 from tests.fakes.transport import failed
-from tests.test_apply_members import JOIN, OWN, PATHS, URL, Bench
-from tests.test_apply_stages import Onlooker
 
 BASE = ("etcd1", PATHS, "/d")
 SPEC = container_spec(OWN[1].spec)

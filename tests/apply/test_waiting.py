@@ -16,13 +16,13 @@ from fleetrecover.commands import election
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import CommandFailed, FleetRecoverError, OddAnswer, Unreachable, Unsupported
 from fleetrecover.remote import WaitTimeout
-from tests import test_proof
+from tests.apply import test_quarantine_checks as test_proof
+from tests.apply.test_membership import ADD, JOIN, OWN, PATHS, PROMOTE, REMOVE, START, URL, Bench
+from tests.apply.test_stages import Onlooker
 from tests.commands.test_election import MEMBER
-from tests.decide import surveys
+from tests.fakes import surveys
 from tests.fakes.cluster import UNHEALTHY, Cluster, Engine, Listed
 from tests.fakes.transport import failed
-from tests.test_apply_members import ADD, JOIN, OWN, PATHS, PROMOTE, REMOVE, START, URL, Bench
-from tests.test_apply_stages import Onlooker
 
 BASE = ("etcd1", PATHS, "/d")
 SPEC = container_spec(OWN[1].spec)

@@ -21,8 +21,8 @@ from fleetrecover.etcd.log import V2Left
 from fleetrecover.facts import Certificate, FileFault, PeerPort, Problem, Starter, StarterKind, Survey
 from fleetrecover.report.metrics import Metrics
 from tests.checks.exposition import read
-from tests.decide.test_verdict import SAME, changed, whole, with_container
-from tests.decide.test_versions import commanded
+from tests.diagnosis.rules.test_versions import commanded
+from tests.diagnosis.test_verification import SAME, changed, whole, with_container
 
 NAMES = ("n1", "n2", "n3")
 

@@ -13,10 +13,10 @@ from fleetrecover.errors import RemoteError, Unreachable
 from fleetrecover.facts import Keep, Problem
 from fleetrecover.report.document import log_document
 from fleetrecover.session import new_run
-from tests.decide.logs import log
-from tests.decide.surveys import node, survey
+from tests.fakes.logs import log
+from tests.fakes.surveys import node, survey
 from tests.fakes.transport import FakeTransport
-from tests.test_odd_nodes import odd, sound
+from tests.survey.test_malformed_answers import odd, sound
 
 INVENTORY = """cluster = "prod"
 [[hosts]]

@@ -125,7 +125,7 @@ def test_paramiko_is_not_imported(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
         "import sys\nfrom fleetrecover.cli import run\nassert run(['hosts', '--json']) == 0\n"
         "assert not {'paramiko', 'fabric', 'tenacity'} & set(sys.modules), sorted(sys.modules)"
     )
-    root = Path(__file__).parents[1]
+    root = Path(__file__).parents[2]
     subprocess.run([sys.executable, "-c", code], check=True, stdout=subprocess.DEVNULL, cwd=root)
 
 

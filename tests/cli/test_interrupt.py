@@ -16,7 +16,7 @@ import pytest
 from fleetrecover.interrupt import told
 from fleetrecover.report.waits import Wait, Waits
 
-ROOT = Path(__file__).parents[1]
+ROOT = Path(__file__).parents[2]
 INVENTORY = 'cluster = "prod"\n[[hosts]]\nname = "etcd1"\naddress = "192.0.2.1"\n'
 DRIVER = """
 import signal, sys, threading, time

@@ -19,7 +19,7 @@ from tests.etcd import fuzz
 
 IN_CI, NIGHTLY = 50, 1000
 FIRST = int(os.environ.get("FLEETRECOVER_FILES_SEED", "11"))
-CASES = Path(__file__).parent / "cases"
+CASES = Path(__file__).parents[1] / "cases"
 
 # what stands in such files, and in places where it does not belong
 PIECES = (

@@ -19,7 +19,7 @@ from fleetrecover.journal import Journal
 from fleetrecover.model import Host
 from tests import forked
 
-ROOT = Path(__file__).parents[1]
+ROOT = Path(__file__).parents[2]
 NOWHERE = 'cluster = "prod"\n[ssh]\nknown_hosts = "known_hosts"\nconnect_timeout = 1\n' + "".join(
     f'[[hosts]]\nname = "etcd{n}"\naddress = "127.0.0.1"\nport = {n}\n' for n in (1, 2, 3)
 )

@@ -17,8 +17,8 @@ from fleetrecover.errors import InputError, Refused
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import Keep, LiveMember, NodeFacts, Pin, Problem
 from fleetrecover.model import Host
-from tests.decide.logs import log
-from tests.decide.surveys import container, members, node, status, survey
+from tests.fakes.logs import log
+from tests.fakes.surveys import container, members, node, status, survey
 
 RUN = "r20260101T000000Z-abcd"
 

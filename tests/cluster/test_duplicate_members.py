@@ -10,10 +10,10 @@ import pytest
 from fleetrecover.decide import same_machine
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import NodeFacts
-from tests.decide.logs import log
-from tests.decide.surveys import container, node, status, survey
-from tests.decide.test_open_run import keep
+from tests.cluster.test_open_runs import keep
+from tests.fakes.logs import log
 from tests.fakes.nodes import make_container
+from tests.fakes.surveys import container, node, status, survey
 
 EQUAL = log(1, [(2, 20)])
 AHEAD = log(1, [(2, 25)])

@@ -21,8 +21,8 @@ from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import VoterChange
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import Keep, NodeFacts, Pin, Proof, Survey
-from tests.decide.logs import log
-from tests.decide.surveys import database, node, status, survey
+from tests.fakes.logs import log
+from tests.fakes.surveys import database, node, status, survey
 
 FIRST, SECOND = "r20260101T000000Z-aaaa", "r20260102T000000Z-bbbb"
 NEW = MARGIN + 4

@@ -8,9 +8,9 @@ from fleetrecover.decide.diagnosis import diagnose
 from fleetrecover.decide.open_run import find_open_run
 from fleetrecover.decide.seen import Seen, best_seen, given_up
 from fleetrecover.decide.words import Wish
-from tests.decide.logs import log
-from tests.decide.surveys import database, node, survey
-from tests.decide.test_open_run import keep
+from tests.cluster.test_open_runs import keep
+from tests.fakes.logs import log
+from tests.fakes.surveys import database, node, survey
 
 
 @pytest.mark.parametrize(("kind", "hosts"), [("reset", {"etcd2"}), ("repair", set())])

@@ -32,8 +32,8 @@ from fleetrecover.decide.sides import (
 from fleetrecover.decide.words import Wish
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import Keep, NodeFacts, Pin, Proof, Restored
-from tests.decide.logs import log
-from tests.decide.surveys import container, database, members, node, status, survey
+from tests.fakes.logs import log
+from tests.fakes.surveys import container, database, members, node, status, survey
 
 RUN = "r20260101T000000Z-abcd"
 DOWN = (container("exited"),)

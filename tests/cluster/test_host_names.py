@@ -8,7 +8,7 @@ import pytest
 
 from fleetrecover.decide.host_names import as_called_here, naming_of
 from fleetrecover.facts import Keep, Pin, Proof, Survey
-from tests.decide.surveys import node, survey
+from tests.fakes.surveys import node, survey
 
 
 def begun(survivor: str, *hosts: str, naming: str, dead: tuple[str, ...] = ()) -> Survey:

@@ -13,8 +13,8 @@ from fleetrecover.docker.argv import from_argv
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Keep, NodeFacts, Pin, Role, settle
 from fleetrecover.systemd.unit import UnitSpec
-from tests.decide.logs import log
-from tests.decide.surveys import container, node, survey
+from tests.fakes.logs import log
+from tests.fakes.surveys import container, node, survey
 
 RUN = "r20260101T000000Z-abcd"
 

@@ -11,9 +11,9 @@ from fleetrecover.decide.in_place import adopted, evidence_moved
 from fleetrecover.decide.kept import Ahead, ahead_of_serving, left_by_runs
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import Keep, KeptData, NodeFacts
-from tests.decide.logs import log
-from tests.decide.surveys import node, status, survey
-from tests.decide.test_partings import AT, FIRST, NEW, SECOND, kept
+from tests.cluster.test_fork_points import AT, FIRST, NEW, SECOND, kept
+from tests.fakes.logs import log
+from tests.fakes.surveys import node, status, survey
 
 LATER = replace(AT, revision=50, index=60, ended=NEW, term=2 * NEW)
 

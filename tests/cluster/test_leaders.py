@@ -8,8 +8,8 @@ import pytest
 
 from fleetrecover.decide.leaders import has_just_gone, led_finding, other_quorum
 from fleetrecover.decide.membership import seats_of
-from tests.decide.logs import configuration, log
-from tests.decide.surveys import node, status, survey
+from tests.fakes.logs import configuration, log
+from tests.fakes.surveys import node, status, survey
 
 
 @pytest.mark.parametrize(("engine", "gone"), [("20.10", True), (None, False)])

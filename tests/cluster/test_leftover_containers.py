@@ -6,7 +6,7 @@ import pytest
 
 from fleetrecover.decide.leftovers import leftovers
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
-from tests.decide.surveys import container, node
+from tests.fakes.surveys import container, node
 
 
 @pytest.mark.parametrize(

@@ -22,9 +22,9 @@ from fleetrecover.decide.membership import (
 )
 from fleetrecover.etcd.membership import Configuration, Member
 from fleetrecover.model import Host
-from tests.decide.logs import configuration, log
-from tests.decide.surveys import container, node, status, survey
+from tests.fakes.logs import configuration, log
 from tests.fakes.nodes import make_container
+from tests.fakes.surveys import container, node, status, survey
 
 
 @pytest.mark.parametrize("voters", range(1, 12))

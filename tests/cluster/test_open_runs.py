@@ -12,10 +12,10 @@ from fleetrecover.decide.open_run import close_stale, find_open_run, run_finding
 from fleetrecover.decide.resume import _pinned_choice
 from fleetrecover.decide.words import Wish
 from fleetrecover.facts import Keep, NodeFacts, Pin
-from tests.decide.logs import log
-from tests.decide.surveys import container, node, status, survey
-from tests.decide.test_diagnosis import off
-from tests.decide.test_regrown import DEAD, adopted, chief
+from tests.cluster.test_post_reset_membership import DEAD, adopted, chief
+from tests.diagnosis.test_diagnose import off
+from tests.fakes.logs import log
+from tests.fakes.surveys import container, node, status, survey
 
 EARLY, LATE = "2026-01-01T10:00:00Z", "2026-01-02T10:00:00Z"
 

@@ -27,10 +27,10 @@ from fleetrecover.etcd.log import Log
 from fleetrecover.facts import NodeFacts, Problem, Survey
 from fleetrecover.steps import AddMember, RemoveMember, UpdateMember
 from fleetrecover.verify import whole_fleet
-from tests.decide import surveys
-from tests.decide.logs import configuration, log
-from tests.decide.test_resume import all_steps, assert_whole, finish, interrupted_everywhere, planned
+from tests.fakes import surveys
+from tests.fakes.logs import configuration, log
 from tests.fakes.nodes import FakeFleet, address, make_container, make_log
+from tests.planning.test_resume import all_steps, assert_whole, finish, interrupted_everywhere, planned
 
 
 def url(number: int) -> str:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from fleetrecover.decide.policies import policy_to_give, true_policy
-from tests.decide.surveys import container, node
-from tests.decide.test_open_run import keep
+from tests.cluster.test_open_runs import keep
+from tests.fakes.surveys import container, node
 
 ID, ASIDE = container().id, "etcd.fleetrecover-r1"
 

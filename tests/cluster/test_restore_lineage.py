@@ -10,8 +10,8 @@ import pytest
 from fleetrecover.decide.kept import ahead_of_serving
 from fleetrecover.decide.restores import beyond_served, raised, restores
 from fleetrecover.facts import Keep, KeptData, Pin, Restored, Survey
-from tests.decide import surveys
-from tests.decide.surveys import members, survey
+from tests.fakes import surveys
+from tests.fakes.surveys import members, survey
 
 OLD, FIRST, SECOND = 9, 5, 6
 """Clusters: the one that was there, and what two restores have made."""

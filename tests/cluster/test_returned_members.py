@@ -11,11 +11,11 @@ from fleetrecover.decide.seen import best_seen
 from fleetrecover.decide.verdict import Expectation, judge
 from fleetrecover.decide.words import Remedy, Verdict, Wish
 from fleetrecover.facts import NodeFacts, Survey
-from tests.decide import surveys
-from tests.decide.logs import log
-from tests.decide.surveys import members, status, survey
-from tests.decide.test_resume import finish
+from tests.fakes import surveys
+from tests.fakes.logs import log
 from tests.fakes.nodes import CLUSTER, FakeFleet, make_log
+from tests.fakes.surveys import members, status, survey
+from tests.planning.test_resume import finish
 
 
 def with_old_ones(count: int) -> FakeFleet:

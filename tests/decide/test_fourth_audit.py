@@ -36,11 +36,11 @@ from fleetrecover.facts import Certificate, EtcdStatus, Problem, Survey
 from fleetrecover.model import Fleet
 from fleetrecover.snapshots.catalogue import make_catalogue, snapshot_finding
 from fleetrecover.snapshots.prune import superfluous
-from tests.decide import surveys
-from tests.decide.logs import log
-from tests.decide.test_restore_resume import NEIGHBOURS, broken
+from tests.fakes import surveys
+from tests.fakes.logs import log
+from tests.planning.test_restore import make
+from tests.planning.test_restore_resume import NEIGHBOURS, broken
 from tests.snapshots.test_prune import HOURS, START, file, scheduled
-from tests.snapshots.test_restore_plan import make
 from tests.worlds import lives
 from tests.worlds.hosts import host_address, own_container
 from tests.worlds.lives import on_disks

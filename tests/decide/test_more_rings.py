@@ -18,12 +18,12 @@ from fleetrecover.errors import Refused
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Keep, Pin, Problem, Role, Survey
-from tests.decide.logs import candidate, log
-from tests.decide.surveys import container, database, members, node, status, survey
-from tests.decide.test_diagnosis import DOWN, off
-from tests.decide.test_plan import PATHS, degraded, of
-from tests.decide.test_resume import finish
+from tests.diagnosis.test_diagnose import DOWN, off
+from tests.fakes.logs import candidate, log
 from tests.fakes.nodes import FakeFleet, make_log
+from tests.fakes.surveys import container, database, members, node, status, survey
+from tests.planning.test_planner import PATHS, degraded, of
+from tests.planning.test_resume import finish
 
 
 def test_a_stopped_member_with_the_force_flag_makes_room_for_the_one_that_is_rebuilt() -> None:

@@ -24,11 +24,11 @@ from fleetrecover.model import Host as Address
 from fleetrecover.snapshots import prune
 from fleetrecover.snapshots.catalogue import make_catalogue
 from fleetrecover.snapshots.restore import Means, Wanted, _Looker
-from tests.decide import surveys
+from tests.apply.test_reseed import LocalTransport
+from tests.fakes import surveys
 from tests.fakes.nodes import address
 from tests.snapshots.files import snapshot
 from tests.snapshots.test_prune import HOURS, START, file, scheduled
-from tests.test_seeding import LocalTransport
 from tests.worlds import hosts as hosts_of
 from tests.worlds import lives
 from tests.worlds import world as world_of

@@ -13,7 +13,7 @@ from fleetrecover.decide.diagnosis import diagnose
 from fleetrecover.decide.words import Wish
 from fleetrecover.facts import Survey
 from fleetrecover.runtime import runtime_of
-from tests.decide.test_verdict import changed, whole
+from tests.diagnosis.test_verification import changed, whole
 
 ROOM = ("compact 12", "--command-timeout=10m defrag --cluster", "alarm disarm")
 

@@ -18,8 +18,8 @@ from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange
 from fleetrecover.facts import Keep, NodeFacts, Pin, Problem
 from fleetrecover.model import Host
-from tests.decide.logs import log
-from tests.decide.surveys import container, database, members, node, status, survey
+from tests.fakes.logs import log
+from tests.fakes.surveys import container, database, members, node, status, survey
 
 RUN = "r20260101T000000Z-abcd"
 DOWN = (container("exited"),)

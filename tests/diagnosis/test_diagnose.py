@@ -17,9 +17,9 @@ from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, Wish
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import Position
 from fleetrecover.facts import Keep, NodeFacts, Pin, Problem, Survey
-from tests.decide.logs import FIVE, configuration, log
-from tests.decide.surveys import container, database, members, node, status, survey
+from tests.fakes.logs import FIVE, configuration, log
 from tests.fakes.nodes import make_container
+from tests.fakes.surveys import container, database, members, node, status, survey
 
 DOWN = (container("exited"),)
 MUTE = Problem("command", "endpoint-status: exit code 1: context deadline exceeded")

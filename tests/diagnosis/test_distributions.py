@@ -9,7 +9,7 @@ from fleetrecover.decide.plan import make_plan
 from fleetrecover.decide.reseed import SPARE, Reseeding, need, reseeding
 from fleetrecover.facts import Server
 from fleetrecover.steps import AdoptSeed
-from tests.decide.test_reseed import ALL, container, data, fleet
+from tests.planning.methods.test_reseed import ALL, container, data, fleet
 
 DIRECTORY = "/var/lib/rancher/k3s/server"
 

@@ -13,8 +13,8 @@ from fleetrecover.decide.words import Remedy, Wish
 from fleetrecover.facts import Container, Keep, NodeFacts, Pin, Survey
 from fleetrecover.hold import not_taken
 from fleetrecover.model import Command, Result
-from tests.decide.logs import log
-from tests.decide.surveys import container, members, node, status, survey
+from tests.fakes.logs import log
+from tests.fakes.surveys import container, members, node, status, survey
 
 MB = 1 << 20
 

@@ -17,8 +17,8 @@ from fleetrecover.decide.words import Wish
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RUN_LABEL, Keep, NodeFacts, Survey
 from fleetrecover.model import EtcdSettings
-from tests.decide.logs import log
-from tests.decide.surveys import container, node, survey
+from tests.fakes.logs import log
+from tests.fakes.surveys import container, node, survey
 
 NOUNS = {"docker": "container", "podman": "container", "systemd": "service", "static-pod": "pod"}
 

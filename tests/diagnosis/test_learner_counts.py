@@ -6,8 +6,8 @@ import pytest
 
 from fleetrecover.decide.diagnosis import diagnose
 from fleetrecover.decide.words import Remedy, Wish
-from tests.decide.logs import log
-from tests.decide.surveys import node, survey
+from tests.fakes.logs import log
+from tests.fakes.surveys import node, survey
 
 
 @pytest.mark.parametrize(

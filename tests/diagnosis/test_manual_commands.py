@@ -12,7 +12,7 @@ from fleetrecover.decide.by_hand import on_host, put_back, set_aside, to_restore
 from fleetrecover.facts import DataDir, Keep, Pin
 from fleetrecover.model import Fleet, Host, SshSettings
 from fleetrecover.runtime import containers, static_pod, systemd
-from tests.decide.surveys import node, survey
+from tests.fakes.surveys import node, survey
 
 HOST = Host("etcd1", "10.0.0.1")
 ELSEWHERE = SshSettings("root", 2222, Path("/keys/id"), Path("/keys/known hosts"), "ops@gate:22")

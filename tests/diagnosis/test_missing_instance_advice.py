@@ -7,9 +7,9 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.decide.absent import model_for, no_container
-from tests.decide.logs import log
-from tests.decide.surveys import node, survey
+from tests.fakes.logs import log
 from tests.fakes.nodes import make_container
+from tests.fakes.surveys import node, survey
 
 
 def test_the_model_is_another_host_with_an_etcd_and_rather_one_with_data() -> None:

@@ -26,7 +26,7 @@ from fleetrecover.model import Fleet, Host, Result
 from fleetrecover.report.console import print_survey
 from fleetrecover.snapshots.listing import list_snapshots
 from fleetrecover.snapshots.rights import refuse_without_snapshots
-from tests.decide.surveys import node, survey
+from tests.fakes.surveys import node, survey
 from tests.fakes.transport import FakeTransport
 
 OP = "op (uid 1000)"

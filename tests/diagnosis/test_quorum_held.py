@@ -10,9 +10,9 @@ from fleetrecover.decide.diagnosis import diagnose
 from fleetrecover.decide.membership import seats_of
 from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, Wish
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, NodeFacts
-from tests.decide.logs import configuration, log
-from tests.decide.surveys import container, members, node, status, survey
-from tests.decide.test_open_run import keep
+from tests.cluster.test_open_runs import keep
+from tests.fakes.logs import configuration, log
+from tests.fakes.surveys import container, members, node, status, survey
 
 
 def serves(number: int, *voters: int, **more: Any) -> NodeFacts:

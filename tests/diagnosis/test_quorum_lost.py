@@ -14,11 +14,11 @@ from fleetrecover.decide.survivor import Aside, NoChoice
 from fleetrecover.decide.words import Remedy, Verdict, Wish
 from fleetrecover.errors import InputError
 from fleetrecover.facts import IN_CONTAINER, NodeFacts, Problem
-from tests.decide.logs import log
-from tests.decide.surveys import container, database, node, survey
-from tests.decide.test_chosen import SOUND
-from tests.decide.test_open_run import keep
+from tests.cluster.test_open_runs import keep
+from tests.fakes.logs import log
 from tests.fakes.nodes import make_container
+from tests.fakes.surveys import container, database, node, survey
+from tests.survivor.test_choice_during_a_run import SOUND
 
 DOWN = (container("exited"),)
 

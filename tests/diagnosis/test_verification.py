@@ -23,11 +23,11 @@ from fleetrecover.facts import (
 )
 from fleetrecover.report.document import judgement_document
 from fleetrecover.verify import whole_fleet
-from tests.decide import surveys
-from tests.decide.surveys import survey
-from tests.decide.test_placement import swapped
-from tests.decide.test_resume import RUN, finish
+from tests.cluster.test_placement import swapped
+from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet
+from tests.fakes.surveys import survey
+from tests.planning.test_resume import RUN, finish
 
 SAME = Hashes(30, {"n1": (7, 0), "n2": (7, 0), "n3": (7, 0)})
 

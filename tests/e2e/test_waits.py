@@ -17,9 +17,9 @@ from fleetrecover.lab.system import wait_until
 from fleetrecover.remote import open_transport
 from fleetrecover.session import hold_nodes, run_paths
 from fleetrecover.survey import take_survey
+from tests.apply.test_stages import Onlooker
 from tests.e2e.conftest import Fleet
 from tests.e2e.tool import leader_of
-from tests.test_apply_stages import Onlooker
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 

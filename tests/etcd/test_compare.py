@@ -9,7 +9,7 @@ import pytest
 
 from fleetrecover.etcd.log import Log, Position, compare_logs
 from fleetrecover.etcd.membership import VoterChange
-from tests.decide.logs import log
+from tests.fakes.logs import log
 
 
 def fork(one: Log, other: Log) -> int | None:

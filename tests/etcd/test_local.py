@@ -16,10 +16,10 @@ from fleetrecover.etcd.frames import CRC, FRAME, STATE, frame_record, span_of
 from fleetrecover.etcd.local import Inspection, inspect
 from fleetrecover.etcd.log import Broken, Log, Torn
 from fleetrecover.etcd.membership import ConfChange, Configuration, Member
-from tests.decide.logs import log
-from tests.decide.surveys import database
 from tests.etcd import cases
 from tests.etcd.writers import DbWriter, WalWriter, etcd_db
+from tests.fakes.logs import log
+from tests.fakes.surveys import database
 
 
 def lay_out(root: Path, version: str, case: str, name: str) -> Path:

@@ -20,12 +20,12 @@ from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange, Member, VoterChange
 from fleetrecover.etcd.stores import Differences, differences, named
 from fleetrecover.etcd.wal import load_log
-from tests.decide.logs import THREE, log
-from tests.decide.surveys import database
 from tests.etcd import binaries, cases
 from tests.etcd.cluster import Cluster, Node
 from tests.etcd.writers import cluster as cluster_of_three
 from tests.etcd.writers import conf_change
+from tests.fakes.logs import THREE, log
+from tests.fakes.surveys import database
 
 
 def member(number: int, *, learner: bool = False) -> Member:

@@ -25,8 +25,8 @@ from fleetrecover.recover import effective
 from fleetrecover.report.document import diagnosis_document, plan_document, survey_document
 from fleetrecover.saved import SavedSurvey
 from fleetrecover.snapshots.catalogue import Catalogue, Found, Row, State
-from tests.decide.surveys import members, node, survey
 from tests.fakes.nodes import FakeFleet, make_log
+from tests.fakes.surveys import members, node, survey
 from tests.worlds.breaks import draw
 
 RUN, STARTED = "r20260101T000000Z-0001", "2026-01-01T00:00:00.000Z"

@@ -28,13 +28,13 @@ from fleetrecover.recover import Recovery
 from fleetrecover.report.document import plan_document
 from fleetrecover.report.files import plan_text, read_plan, write_private
 from fleetrecover.survey import _ask_again
-from tests.decide.logs import log
-from tests.decide.surveys import container, database, members, node, status, survey
-from tests.decide.test_diagnosis import off
-from tests.decide.test_resume import finish
+from tests.diagnosis.test_diagnose import off
+from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet, make_container
+from tests.fakes.surveys import container, database, members, node, status, survey
 from tests.fakes.transport import FakeTransport, failed
-from tests.test_scrub import Silent
+from tests.planning.test_resume import finish
+from tests.records.test_redact import Silent
 
 
 class Confirmed(Exception):

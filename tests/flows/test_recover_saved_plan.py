@@ -22,10 +22,10 @@ from fleetrecover.journal import Journal, summary
 from fleetrecover.recover import Recovery, recover
 from fleetrecover.report.document import plan_document
 from fleetrecover.report.files import Saved, plan_text, read_plan
-from tests.decide.test_plan import changed, degraded
-from tests.decide.test_resume import finish
 from tests.fakes.nodes import FakeFleet, make_log
-from tests.test_scrub import Silent
+from tests.planning.test_planner import changed, degraded
+from tests.planning.test_resume import finish
+from tests.records.test_redact import Silent
 
 Looked = tuple[Survey, Diagnosis, Plan | None]
 

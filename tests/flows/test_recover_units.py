@@ -20,11 +20,11 @@ from fleetrecover.errors import CommandFailed, FleetRecoverError, StoppedPartWay
 from fleetrecover.facts import Survey
 from fleetrecover.journal import Journal
 from fleetrecover.undo import Undoer
-from tests.decide import surveys
+from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet, Unit
 from tests.fakes.transport import FakeTransport, failed
-from tests.test_recover import World, world
-from tests.test_scrub import Silent
+from tests.flows.test_recover import World, world
+from tests.records.test_redact import Silent
 
 __all__ = ["world"]
 
@@ -94,7 +94,7 @@ def test_what_the_hold_shows_otherwise_ends_the_run_and_lets_the_units_go(
         fleet = FakeFleet.broken(1)
         for node in fleet.nodes:
             node.unit = None
-        from tests.test_recover import mended
+        from tests.flows.test_recover import mended
 
         other = mended()
     seen = units(managed(), managed(), other)

@@ -11,8 +11,8 @@ from fleetrecover.decide import restore as r
 from fleetrecover.decide.units import HOLD
 from fleetrecover.errors import StoppedPartWay
 from fleetrecover.snapshots import restore as flow
-from tests.decide.test_restore_units import managed
-from tests.decide.test_units import REMAKES
+from tests.planning.test_restore_units import managed
+from tests.planning.test_units import REMAKES
 
 
 class Recorder:

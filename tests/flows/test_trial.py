@@ -17,8 +17,8 @@ from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.errors import CommandFailed, Held, Refused
 from fleetrecover.facts import Survey
 from fleetrecover.journal import past_runs, read_events
-from tests.decide.logs import log
-from tests.decide.surveys import container, node, survey
+from tests.fakes.logs import log
+from tests.fakes.surveys import container, node, survey
 from tests.fakes.transport import FakeTransport
 
 

@@ -17,9 +17,9 @@ from fleetrecover.decide.kept import Loss
 from fleetrecover.errors import Refused
 from fleetrecover.facts import KeptData, Survey
 from fleetrecover.steps import BeginUndo
-from tests.decide.test_resume import RUN
-from tests.decide.test_undo import UndoFleet, picture, recovered
 from tests.fakes.nodes import FakeFleet
+from tests.planning.test_resume import RUN
+from tests.planning.test_undo import UndoFleet, picture, recovered
 
 
 class World:

@@ -9,8 +9,6 @@ from fleetrecover.checks.base import SnapshotSeen
 from fleetrecover.decide.verdict import Hashes
 from fleetrecover.decide.words import Wish
 from fleetrecover.facts import RESEED, WorkDir
-from tests.decide.test_restore_resume import broken as to_restore
-from tests.decide.test_resume import RUN
 from tests.fakes.nodes import FakeFleet, Unit
 from tests.golden.fleets import (
     away,
@@ -32,6 +30,8 @@ from tests.golden.fleets import (
     with_units,
 )
 from tests.golden.stage import Situation
+from tests.planning.test_restore_resume import broken as to_restore
+from tests.planning.test_resume import RUN
 from tests.worlds.breaks import draw
 
 TAKEN = 1767225600.0

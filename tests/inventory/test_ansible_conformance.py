@@ -18,7 +18,7 @@ from fleetrecover.drafts.ansible_yaml import read_list
 from fleetrecover.drafts.draft import Draft, shared
 from fleetrecover.errors import InputError
 from tests.conftest import SEED
-from tests.drafts.generated_inventories import write_inventory
+from tests.inventory.generated_inventories import write_inventory
 
 needs_ansible = pytest.mark.skipif(importlib.util.find_spec("ansible") is None, reason="ansible-core is not installed")
 

@@ -10,7 +10,7 @@ from fleetrecover.errors import InputError
 from fleetrecover.inventory import SECTIONS, load_fleet
 from fleetrecover.model import Fleet, Host
 
-EXAMPLE = Path(__file__).parents[1] / "hosts.example.toml"
+EXAMPLE = Path(__file__).parents[2] / "hosts.example.toml"
 HOST = '[[hosts]]\nname = "etcd1"\naddress = "10.0.0.11"\n'
 MINIMAL = f'cluster = "prod"\n{HOST}'
 

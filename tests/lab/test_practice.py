@@ -172,5 +172,5 @@ def test_what_makes_no_sense_is_refused(words: list[str], monkeypatch: pytest.Mo
 
 @pytest.mark.parametrize("page", ["practice.md", "practice.zh.md"])
 def test_the_page_tells_of_every_break(page: str) -> None:
-    text = (Path(__file__).parents[1] / "docs" / page).read_text(encoding="utf-8")
+    text = (Path(__file__).parents[2] / "docs" / page).read_text(encoding="utf-8")
     assert set(BREAKAGES) <= set(re.findall(r"`([a-z-]+)`", text))

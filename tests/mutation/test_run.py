@@ -26,14 +26,14 @@ def told(tmp_path: Path, *words: str) -> tuple[int, str]:
 
 @pytest.mark.slow  # the type checker is started for those that live
 def test_mutants_are_killed(tmp_path: Path) -> None:
-    code, said = told(tmp_path, "fleetrecover/plain.py", "--sample", "20", "--tests", "tests/test_plain.py")
+    code, said = told(tmp_path, "fleetrecover/plain.py", "--sample", "20", "--tests", "tests/util/test_text.py")
     found = re.search(r"(\d+) of 20 mutants killed", said)
     assert found and code == int(found[1] != "20"), said
     assert int(found[1]) > 0, said
 
 
 def test_where_no_test_enters_it_says_so(tmp_path: Path) -> None:
-    code, said = told(tmp_path, "fleetrecover/decide/room.py", "--sample", "3", "--tests", "tests/test_plain.py")
+    code, said = told(tmp_path, "fleetrecover/decide/room.py", "--sample", "3", "--tests", "tests/util/test_text.py")
     assert code != 0
     assert "no test enters any function of these files" in said
 

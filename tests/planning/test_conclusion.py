@@ -17,11 +17,11 @@ from fleetrecover.decide.verdict import Hashes
 from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, Wish
 from fleetrecover.errors import Degraded, FleetRecoverError
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role, Survey
-from tests.decide import surveys
-from tests.decide.test_placement import swapped
-from tests.decide.test_plan import degraded, left_behind
-from tests.decide.test_resume import CASES, RUN, all_steps, finish, planned
+from tests.cluster.test_placement import swapped
+from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet
+from tests.planning.test_planner import degraded, left_behind
+from tests.planning.test_resume import CASES, RUN, all_steps, finish, planned
 
 Break = Callable[[FakeFleet], None]
 

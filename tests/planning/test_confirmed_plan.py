@@ -11,8 +11,8 @@ from fleetrecover.decide.plan import Plan
 from fleetrecover.decide.survivor import Choice, ProofKind
 from fleetrecover.decide.words import Wish
 from fleetrecover.errors import StoppedPartWay
-from tests.decide.test_resume import planned
 from tests.fakes.nodes import FakeFleet
+from tests.planning.test_resume import planned
 
 
 @pytest.fixture

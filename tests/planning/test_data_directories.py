@@ -15,8 +15,8 @@ from fleetrecover.errors import Refused
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.facts import Survey, WorkDir
 from fleetrecover.steps import CopyData, KeepElsewhere, ProbeReflink
-from tests.decide.test_resume import RUN, all_steps, assert_whole, finish
 from tests.fakes.nodes import FakeFleet
+from tests.planning.test_resume import RUN, all_steps, assert_whole, finish
 
 WISH = Wish()
 SIZE = 10**9

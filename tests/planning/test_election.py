@@ -14,8 +14,8 @@ from fleetrecover.docker.spec import container_spec
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import RESEED, RESET, NodeFacts, Survey
 from fleetrecover.steps import AwaitQuorum, StartOriginal
-from tests.decide import logs
-from tests.decide.test_reseed import changed, fleet
+from tests.fakes import logs
+from tests.planning.methods.test_reseed import changed, fleet
 
 ALL = ("n1", "n2", "n3")
 FILES = {

@@ -9,9 +9,9 @@ from fleetrecover.decide.plan import Plan
 from fleetrecover.decide.survivor import Choice, choose_survivor
 from fleetrecover.decide.words import Diagnosis, Remedy, Verdict
 from fleetrecover.facts import Problem
-from tests.decide.logs import candidate, log
-from tests.decide.surveys import node, survey
-from tests.decide.test_diagnosis import off
+from tests.diagnosis.test_diagnose import off
+from tests.fakes.logs import candidate, log
+from tests.fakes.surveys import node, survey
 
 
 def test_a_host_that_is_left_out_is_unreachable_only_where_it_is() -> None:

@@ -11,7 +11,7 @@ from fleetrecover.decide.feasible import feasible, left_out, sober
 from fleetrecover.decide.finding import Finding, Severity
 from fleetrecover.decide.plan import Plan
 from fleetrecover.decide.words import Diagnosis, OpenRun, Remedy, Verdict, Wish
-from tests.decide.test_reseed import changed, fleet
+from tests.planning.methods.test_reseed import changed, fleet
 
 AUTH = Finding(Severity.ERROR, None, "auth-enabled", "authentication is on")
 PROMISE = "`fleetrecover recover` does it"

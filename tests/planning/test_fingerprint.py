@@ -12,9 +12,9 @@ from fleetrecover.decide.plan import Plan, fingerprint, make_plan
 from fleetrecover.decide.words import Remedy, Wish
 from fleetrecover.facts import Hold, Keep, Pin, Survey
 from fleetrecover.steps import AddMember, KeepData, KeepElsewhere, StartOriginal, Step
-from tests.decide.test_plan import changed, degraded
-from tests.decide.test_resume import finish, planned
 from tests.fakes.nodes import FakeFleet, make_log
+from tests.planning.test_planner import changed, degraded
+from tests.planning.test_resume import finish, planned
 
 
 def grown(survey: Survey, name: str) -> Survey:

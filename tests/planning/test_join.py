@@ -11,8 +11,8 @@ from fleetrecover.decide.membership import Seat
 from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, Wish
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, NodeFacts, Role
 from fleetrecover.steps import Join, KeepData, Promote
-from tests.decide.test_reseed import changed, fleet
 from tests.fakes.nodes import make_container
+from tests.planning.methods.test_reseed import changed, fleet
 
 
 def joining(*containers: Container, seats: tuple[Seat, ...] = ()) -> tuple[Joining, NodeFacts, NodeFacts]:

@@ -6,7 +6,7 @@ import pytest
 
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.decide.aside import aside_targets
-from tests.decide.surveys import container, node
+from tests.fakes.surveys import container, node
 
 PATHS = RunPaths.of(None, "r2")
 

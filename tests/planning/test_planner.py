@@ -25,9 +25,9 @@ from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Keep, Pin, Proof, Role, Survey
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.runtime.definitions import ContainerDefinitions
-from tests.decide import surveys
-from tests.decide.test_resume import NEXT, RUN, all_steps, assert_whole, finish, interrupted_everywhere, planned
+from tests.fakes import surveys
 from tests.fakes.nodes import CLUSTER, DATA, FakeFleet, address, make_log
+from tests.planning.test_resume import NEXT, RUN, all_steps, assert_whole, finish, interrupted_everywhere, planned
 
 PATHS = RunPaths(DATA + ".fleetrecover", RUN)
 

@@ -15,11 +15,11 @@ from fleetrecover.decide.plan import Maker
 from fleetrecover.decide.words import Wish
 from fleetrecover.errors import Refused
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Keep, NodeFacts, Pin, Problem, Survey
-from tests.decide.logs import log
-from tests.decide.surveys import database
-from tests.decide.test_plan import changed, degraded, made
-from tests.decide.test_resume import NEXT, RUN
+from tests.fakes.logs import log
 from tests.fakes.nodes import CLUSTER, Unit, address, make_log
+from tests.fakes.surveys import database
+from tests.planning.test_planner import changed, degraded, made
+from tests.planning.test_resume import NEXT, RUN
 
 
 @cache

@@ -21,12 +21,12 @@ from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import EtcdStatus, Keep, Pin, Problem, Survey
 from fleetrecover.runtime.containers import Containers
-from tests.decide import surveys
-from tests.decide.logs import log
-from tests.decide.test_plan import changed as otherwise
-from tests.decide.test_repairing import made_by
-from tests.decide.test_reseed import container, data
+from tests.fakes import surveys
+from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet, Unit
+from tests.planning.methods.test_reseed import container, data
+from tests.planning.test_planner import changed as otherwise
+from tests.planning.test_repair import made_by
 
 CHOSEN = r.Chosen("snap", "a" * 64, "b" * 64, 1 << 20, 77)
 OLD, NEW = Tool("etcdctl", False), Tool("etcdutl", True)

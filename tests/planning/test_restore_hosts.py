@@ -18,10 +18,10 @@ from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, EtcdStatus, Survey
-from tests.decide import surveys
-from tests.decide.test_plan import changed
+from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet
-from tests.snapshots.test_restore_plan import CHOSEN, NEW, OLD, make, situation, state, with_keep
+from tests.planning.test_planner import changed
+from tests.planning.test_restore import CHOSEN, NEW, OLD, make, situation, state, with_keep
 
 
 @cache

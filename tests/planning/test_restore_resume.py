@@ -14,9 +14,9 @@ from fleetrecover.commands.snapshots import RestoreState
 from fleetrecover.decide import restore as r
 from fleetrecover.decide import undo as u
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
-from tests.decide.test_undo import UndoFleet, picture
 from tests.fakes.nodes import Effect, FakeFleet, Node, make_container, make_log
-from tests.snapshots.test_restore_plan import make
+from tests.planning.test_restore import make
+from tests.planning.test_undo import UndoFleet, picture
 
 RUN = "r1"
 NEIGHBOURS = ("etcd-rolling-snapshots", "kube-apiserver")

@@ -12,9 +12,9 @@ from fleetrecover.decide.room import JOIN_MARGIN, SPACE_MARGIN, Room
 from fleetrecover.decide.words import Wish
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Keep, NodeFacts, Proof, WorkDir
-from tests.decide.logs import log
-from tests.decide.surveys import database, node, survey
-from tests.decide.test_resume import RUN
+from tests.fakes.logs import log
+from tests.fakes.surveys import database, node, survey
+from tests.planning.test_resume import RUN
 
 SIZE, LOG, M = 10**9, 10**8, SPACE_MARGIN
 WORK = WorkDir("/spare", "/spare", 10**10)

@@ -20,9 +20,9 @@ from fleetrecover.decide.survivor import Choice, ProofKind
 from fleetrecover.decide.words import Remedy, Wish
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, EtcdStatus, Keep, NodeFacts, Pin, Role, Survey
 from fleetrecover.steps import Fence, OpenRun, Promote, PutContainerBack, RemoveMember, StartOriginal
-from tests.decide.logs import log
-from tests.decide.surveys import container, database, members, node, status, survey
-from tests.decide.test_plan import degraded, of
+from tests.fakes.logs import log
+from tests.fakes.surveys import container, database, members, node, status, survey
+from tests.planning.test_planner import degraded, of
 
 RUN = "r20260101T000000Z-abcd"
 

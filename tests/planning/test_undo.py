@@ -13,8 +13,8 @@ from fleetrecover.decide import undo as u
 from fleetrecover.decide.words import Remedy, Wish
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Problem, Role, Survey
-from tests.decide.test_resume import NEXT, RUN, all_steps, finish, planned
 from tests.fakes.nodes import Effect, FakeFleet, Node
+from tests.planning.test_resume import NEXT, RUN, all_steps, finish, planned
 
 
 class UndoFleet(FakeFleet):

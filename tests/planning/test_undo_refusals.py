@@ -12,11 +12,11 @@ from fleetrecover.commands.snapshots import RestoreState
 from fleetrecover.decide import undo as u
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, ROLE_LABEL, RUN_LABEL, Container, Keep, KeptData, NodeFacts, Pin, Problem, Proof
-from tests.decide.logs import log
-from tests.decide.surveys import container, node, status, survey
-from tests.decide.test_regrown import adopted, gone, ready
-from tests.decide.test_regrown import chief as survivor
-from tests.decide.test_resume import NEXT, RUN
+from tests.cluster.test_post_reset_membership import adopted, gone, ready
+from tests.cluster.test_post_reset_membership import chief as survivor
+from tests.fakes.logs import log
+from tests.fakes.surveys import container, node, status, survey
+from tests.planning.test_resume import NEXT, RUN
 
 OWN = container()
 AWAY = NodeFacts(node(3).host, reachable=False, problem=Problem("unreachable", "no answer"))

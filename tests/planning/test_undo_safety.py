@@ -15,11 +15,11 @@ from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import Container, Keep, KeptData, NodeFacts, Pin, Proof, Survey
 from fleetrecover.steps import PutContainerBack
-from tests.decide import surveys
-from tests.decide.logs import log
-from tests.decide.surveys import survey
-from tests.decide.test_resume import RUN
-from tests.decide.test_undo import UndoFleet, recovered
+from tests.fakes import surveys
+from tests.fakes.logs import log
+from tests.fakes.surveys import survey
+from tests.planning.test_resume import RUN
+from tests.planning.test_undo import UndoFleet, recovered
 
 PATH = f"/var/lib/etcd.fleetrecover/{RUN}"
 

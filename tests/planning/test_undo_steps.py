@@ -11,11 +11,11 @@ from fleetrecover import steps as s
 from fleetrecover.decide.undo import UndoPlan, make_undo
 from fleetrecover.errors import Refused
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, KeptData, NodeFacts, Starter
-from tests.decide.logs import log
-from tests.decide.surveys import container, node, survey
-from tests.decide.test_resume import NEXT, RUN
-from tests.decide.test_undo_exactly import OWN, kept
+from tests.fakes.logs import log
 from tests.fakes.nodes import Unit, fleeting, make_container
+from tests.fakes.surveys import container, node, survey
+from tests.planning.test_resume import NEXT, RUN
+from tests.planning.test_undo_refusals import OWN, kept
 
 S = TypeVar("S", bound=s.Step)
 

@@ -10,10 +10,10 @@ from fleetrecover import steps as s
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.decide.units import Units, unheld
 from fleetrecover.facts import Container, NodeFacts
-from tests.decide.surveys import node, survey
-from tests.decide.test_resume import NEXT, RUN
-from tests.decide.test_undo_exactly import OWN
-from tests.decide.test_undo_steps import ASIDE, FLEETING, IDLE, REMAKES
+from tests.fakes.surveys import node, survey
+from tests.planning.test_resume import NEXT, RUN
+from tests.planning.test_undo_refusals import OWN
+from tests.planning.test_undo_steps import ASIDE, FLEETING, IDLE, REMAKES
 
 WHERE = (RunPaths.of(node(1).data, RUN), "/var/lib/etcd")
 ONE, TWO = (node(number, starters=(REMAKES,)) for number in (1, 2))

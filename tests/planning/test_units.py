@@ -22,10 +22,10 @@ from fleetrecover.errors import Refused
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Keep, NodeFacts, Survey
 from fleetrecover.runtime import remakes
 from fleetrecover.steps.words import headline, limit_of
-from tests.decide import surveys
-from tests.decide.test_resume import RUN, all_steps, assert_whole, finish, interrupted_everywhere, planned
-from tests.decide.test_undo import UndoFleet, put_back
+from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet, Unit, fleeting
+from tests.planning.test_resume import RUN, all_steps, assert_whole, finish, interrupted_everywhere, planned
+from tests.planning.test_undo import UndoFleet, put_back
 
 REMAKES, ATTACHES, QUADLET = Unit(), Unit(remakes=False), Unit(vanishes=True)
 KINDS = {
@@ -292,7 +292,7 @@ def test_a_step_that_nothing_holds_a_unit_for_is_refused() -> None:
 
 def test_a_second_starter_is_not_hidden_by_a_unit_that_can_be_held() -> None:
     """A unit and cron: the unit is held, and cron refuses the plan all the same."""
-    from tests.decide.test_untouchable import CRON
+    from tests.diagnosis.rules.test_unsafe_nodes import CRON
 
     survey = lost().survey()
     nodes = (replace(survey.nodes[0], starters=(*survey.nodes[0].starters, CRON)), *survey.nodes[1:])
@@ -320,7 +320,7 @@ def test_which_names_a_unit_may_be_about() -> None:
 
 
 def test_only_a_unit_makes_containers_anew() -> None:
-    from tests.decide.test_untouchable import CRON
+    from tests.diagnosis.rules.test_unsafe_nodes import CRON
 
     survey = lost().survey()
     node = survey.nodes[0]

@@ -22,8 +22,8 @@ from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import Keep, Pin, Survey, WorkDir
 from fleetrecover.runtime.containers import Containers
-from tests.decide.surveys import database
 from tests.fakes.nodes import DATA, WAL, FakeFleet
+from tests.fakes.surveys import database
 
 RUN = "r1"
 

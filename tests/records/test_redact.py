@@ -14,7 +14,7 @@ from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.errors import CommandFailed
 from fleetrecover.journal import Journal
 from fleetrecover.model import Command
-from tests.decide import surveys
+from tests.fakes import surveys
 from tests.fakes.transport import FakeTransport, failed
 
 SECRET = "hunter2-planted"

@@ -41,10 +41,10 @@ from fleetrecover.saved import SavedSurvey
 from fleetrecover.snapshots.save import Saved
 from fleetrecover.steps import Fence
 from tests.fakes.nodes import FakeFleet
+from tests.flows.test_offline import telling
 from tests.golden.standins import catalogue
 from tests.golden.terminals import SHOTS, seen_on
 from tests.schemas import HOME, check, schema, wrong
-from tests.test_saved import telling
 from tests.worlds.breaks import draw
 
 

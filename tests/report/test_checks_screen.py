@@ -9,7 +9,7 @@ from fleetrecover.checks.table import ALL, check_all
 from fleetrecover.facts import Problem
 from fleetrecover.report.checks import check_document, print_check, print_clusters
 from tests.checks.test_checks import asked, observed
-from tests.decide.test_verdict import changed, whole
+from tests.diagnosis.test_verification import changed, whole
 from tests.report.test_console import Screen
 
 

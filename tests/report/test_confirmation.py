@@ -13,7 +13,7 @@ from fleetrecover.decide.words import Wish
 from fleetrecover.report import console
 from fleetrecover.report.last_word import last_word
 from fleetrecover.steps import Fence, Stage
-from tests.decide.test_verdict import changed, whole
+from tests.diagnosis.test_verification import changed, whole
 from tests.report.test_console import RUN, Screen, fleet
 
 

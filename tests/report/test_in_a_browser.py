@@ -10,8 +10,8 @@ import pytest
 from fleetrecover.report import html
 from fleetrecover.report.story import tell
 from tests.report.browser import Browser, browser
-from tests.report.test_picture import WHOLE
-from tests.report.test_story import KILLED, NASTY, RESUMED
+from tests.report.test_svg import WHOLE
+from tests.report.test_timeline import KILLED, NASTY, RESUMED
 
 pytestmark = pytest.mark.long
 

@@ -15,7 +15,7 @@ from fleetrecover.decide.plan import make_plan
 from fleetrecover.decide.words import Wish
 from fleetrecover.journal import Journal
 from fleetrecover.report.document import diagnosis_document, plan_document
-from tests.test_saved import NAMES, telling
+from tests.flows.test_offline import NAMES, telling
 
 RUN = "r20260101T000000Z-0001"
 

@@ -13,7 +13,7 @@ from fleetrecover.report.picture import GAP, placed
 from fleetrecover.report.story import Story, tell
 from fleetrecover.report.summary import kept, members, summary
 from fleetrecover.steps.words import name_of
-from tests.report.test_story import KILLED, NASTY, RESUMED, begin
+from tests.report.test_timeline import KILLED, NASTY, RESUMED, begin
 
 CHOICE = {
     "name": "etcd1",

@@ -20,8 +20,8 @@ from fleetrecover.report.judged import choice_lines, print_diagnosis, print_find
 from fleetrecover.report.tables import wrapped
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.steps import AwaitQuorum
-from tests.decide.test_restore_resume import broken as restoring
 from tests.fakes.nodes import FakeFleet
+from tests.planning.test_restore_resume import broken as restoring
 from tests.report.test_console import Screen
 
 

@@ -10,7 +10,7 @@ from fleetrecover.docker.argv import from_argv
 from fleetrecover.facts import RUN_LABEL
 from fleetrecover.runtime.inspected import defined_by
 from fleetrecover.runtime.one_cluster import across_hosts, of_one_cluster
-from tests.decide.surveys import container
+from tests.fakes.surveys import container
 
 CLUSTER = "--initial-cluster=n1=https://10.0.0.1:2380,n2=https://10.0.0.2:2380"
 WORKLOAD = "--label=io.kubernetes.pod.namespace=kube-system --label=io.kubernetes.pod.uid=1b4e28ba-2fa1-11d2"

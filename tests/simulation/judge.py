@@ -39,7 +39,7 @@ WORSE: Mapping[str, Rule] = {
     "last index without term": lambda c: c.log.last.index,
     "commit": lambda c: c.log.commit,
 }
-"""Those of facts/ETCD.md §3 that a log alone can follow; the others are in tests/decide/test_worse_rules.py."""
+"""Those of facts/ETCD.md §3 that a log alone can follow; the others are in tests/survivor/test_alternative_rules.py."""
 
 
 @dataclass

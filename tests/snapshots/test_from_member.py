@@ -13,10 +13,10 @@ from fleetrecover.facts import Problem
 from fleetrecover.snapshots.catalogue import State
 from fleetrecover.snapshots.of_member import OfMembers, named_member
 from fleetrecover.snapshots.transfer import silent
-from tests.decide.surveys import node, survey
+from tests.apply.test_reseed import LocalTransport
 from tests.etcd.writers import etcd_db
+from tests.fakes.surveys import node, survey
 from tests.snapshots.files import snapshot
-from tests.test_seeding import LocalTransport
 
 SEEN = survey(node(1), node(2))
 

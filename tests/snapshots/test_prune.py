@@ -19,7 +19,7 @@ from fleetrecover.errors import Refused
 from fleetrecover.snapshots import prune as flow
 from fleetrecover.snapshots.catalogue import Catalogue, Found, State, make_catalogue
 from fleetrecover.snapshots.prune import Pruning, automatic, points_in_time, superfluous
-from tests.decide.surveys import node, status, survey
+from tests.fakes.surveys import node, status, survey
 from tests.odd import SEED
 
 START = datetime(2026, 1, 1, tzinfo=UTC)

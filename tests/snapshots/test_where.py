@@ -17,10 +17,10 @@ from fleetrecover.snapshots.catalogue import make_catalogue, named_time, select
 from fleetrecover.snapshots.listing import local_file, named_by_path
 from fleetrecover.snapshots.restore import Means, Wanted, _Looker
 from fleetrecover.snapshots.save import Saved
-from tests.decide.surveys import node, survey
+from tests.fakes.surveys import node, survey
 from tests.fakes.transport import FakeTransport
 from tests.snapshots.test_prune import file
-from tests.test_odd_nodes import INSPECT
+from tests.survey.test_malformed_answers import INSPECT
 
 DIRECTORY = "/opt/rke/etcd-snapshots"
 ZIP, BARE = "2022-11-16T03:42:54Z_etcd.zip", "16.12.2019_backup"

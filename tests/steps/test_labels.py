@@ -19,8 +19,8 @@ from fleetrecover.plain import counted
 from fleetrecover.remote.retry import MEMBER_ADD_POLICY, PROMOTE_POLICY
 from fleetrecover.steps import Deeds, EnsureImage, MarkUndone, OwnAffair, SendSnapshot, Step
 from fleetrecover.steps.words import kinds, limit_of, name_of
-from tests.decide.surveys import node, survey
 from tests.fakes.nodes import FakeFleet
+from tests.fakes.surveys import node, survey
 
 
 def test_every_step_has_a_name_of_its_own() -> None:

@@ -9,8 +9,8 @@ from fleetrecover.decide.in_place import evidence_moved
 from fleetrecover.errors import RemoteError
 from fleetrecover.facts import RESET, RESTORE, Keep, NodeFacts, Pin
 from fleetrecover.survey import REREADS, just_started, read_again, read_early
-from tests.decide.logs import log
-from tests.decide.surveys import container, node, status, survey
+from tests.fakes.logs import log
+from tests.fakes.surveys import container, node, status, survey
 
 STOPPED = {"containers": (container("exited"),)}
 

@@ -29,7 +29,7 @@ from tests.commands.shells import EACH_SHELL
 from tests.etcd.writers import WalWriter, put
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.transport import Answer, FakeTransport, Reply, failed
-from tests.test_odd_nodes import sound
+from tests.survey.test_malformed_answers import sound
 
 
 def inspected(

@@ -14,8 +14,8 @@ from fleetrecover.decide.words import Wish
 from fleetrecover.etcd.log import V2Left
 from fleetrecover.facts import Certificate, FileFault, Problem, Survey
 from fleetrecover.steps import AddMember, SeedData, Stage, Step
-from tests.decide.test_reseed import ALL, UNIT, changed, database, log
 from tests.fakes.nodes import FakeFleet
+from tests.planning.methods.test_reseed import ALL, UNIT, changed, database, log
 
 RESET = Wish(method="reset")
 GOOD = Certificate("/c.pem", "", "", "", False, (), None, None)

@@ -14,10 +14,10 @@ from fleetrecover.errors import FleetRecoverError, OddAnswer, Refused
 from fleetrecover.facts import Keep, KeptData, NodeFacts, Survey
 from fleetrecover.kept import look_at_kept
 from fleetrecover.model import Command, Host, Result
-from tests.decide.surveys import node, status, survey
 from tests.etcd.writers import DbWriter, revision
 from tests.fakes.nodes import CLUSTER
-from tests.test_old_state import ORIGINAL, RUN, Local, lay
+from tests.fakes.surveys import node, status, survey
+from tests.flows.test_previous_release_state import ORIGINAL, RUN, Local, lay
 
 WRITES = {number: b"value %d" % number for number in range(2, 12)}
 

@@ -13,7 +13,7 @@ from fleetrecover.facts import Proof, Survey
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.reading import Memory
 from fleetrecover.verify import foretell, take_hashes, whole_fleet
-from tests.decide.test_verdict import whole
+from tests.diagnosis.test_verification import whole
 
 REVISIONS = {"n1": 41, "n2": 40, "n3": 41}
 

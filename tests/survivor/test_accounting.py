@@ -13,10 +13,10 @@ from fleetrecover.decide.membership import homes_of, seats_of
 from fleetrecover.decide.words import Wish
 from fleetrecover.facts import NodeFacts, Problem
 from fleetrecover.model import Host
-from tests.decide.logs import configuration, log
-from tests.decide.surveys import container, database, node, status, survey
-from tests.decide.test_diagnosis import off
+from tests.diagnosis.test_diagnose import off
+from tests.fakes.logs import configuration, log
 from tests.fakes.nodes import make_container
+from tests.fakes.surveys import container, database, node, status, survey
 
 
 def test_a_learner_was_never_one_who_could_serve_by_itself() -> None:

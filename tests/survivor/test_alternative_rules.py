@@ -13,7 +13,7 @@ import pytest
 
 from fleetrecover.decide.survivor import Candidate, Choice, ProofKind, choose_survivor
 from fleetrecover.etcd.log import Log
-from tests.decide.logs import log
+from tests.fakes.logs import log
 
 
 @dataclass(frozen=True)

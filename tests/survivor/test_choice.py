@@ -17,7 +17,7 @@ from fleetrecover.decide.survivor import (
     electorates,
 )
 from fleetrecover.etcd.membership import ConfChange, Member, VoterChange
-from tests.decide.logs import FIVE, candidate, log
+from tests.fakes.logs import FIVE, candidate, log
 from tests.fakes.nodes import make_log
 
 NAMES = {number: f"etcd{number}" for number in range(1, 9)}

@@ -12,9 +12,9 @@ from fleetrecover.decide.candidates import LOG_LOST
 from fleetrecover.decide.finding import Severity
 from fleetrecover.decide.survivor import Aside, Choice, NoChoice, ProofKind
 from fleetrecover.facts import NodeFacts, Problem, Survey
-from tests.decide.logs import log
-from tests.decide.surveys import database, node, survey
-from tests.decide.test_open_run import keep
+from tests.cluster.test_open_runs import keep
+from tests.fakes.logs import log
+from tests.fakes.surveys import database, node, survey
 
 SOUND = Choice("etcd1", "its log ends last", ProofKind.COMPLETE, 2, 2, 3, (), ("etcd1",))
 

@@ -11,7 +11,7 @@ from fleetrecover.decide.electorates import _agreed, _reach, before_last_change,
 from fleetrecover.decide.survivor import Candidate, Choice, NoChoice, ProofKind, choose_survivor
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange, VoterChange
-from tests.decide.logs import FIVE, candidate, log
+from tests.fakes.logs import FIVE, candidate, log
 
 FOUR = (1, 2, 3, 4)
 

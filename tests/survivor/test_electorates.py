@@ -12,8 +12,8 @@ from fleetrecover.decide.survivor import Candidate, Choice, ProofKind, choose_su
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange, VoterChange
 from fleetrecover.etcd.wal import read_log
-from tests.decide.logs import candidate, log
 from tests.etcd.writers import WalWriter, add, cluster, conf_change, snap
+from tests.fakes.logs import candidate, log
 
 MEMBERS = tuple((number, f"n{number}", False) for number in (1, 2, 3, 4))
 

@@ -23,8 +23,8 @@ from fleetrecover.decide.survivor import ProofKind
 from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, Wish
 from fleetrecover.facts import Certificate, PeerPort, Sign
 from fleetrecover.model import Result
-from tests.decide.logs import FIVE, log
-from tests.decide.surveys import container, members, node, status, survey
+from tests.fakes.logs import FIVE, log
+from tests.fakes.surveys import container, members, node, status, survey
 
 NOON = int(datetime(2026, 1, 2, 12, tzinfo=UTC).timestamp())
 

@@ -12,9 +12,9 @@ from fleetrecover.decide.membership import Seat
 from fleetrecover.decide.moments import seconds
 from fleetrecover.decide.survivor import Choice, ProofKind
 from fleetrecover.facts import NodeFacts, Sign
-from tests.decide.logs import log
-from tests.decide.surveys import container, node, survey
-from tests.decide.test_evidence import NOON
+from tests.fakes.logs import log
+from tests.fakes.surveys import container, node, survey
+from tests.survivor.test_evidence import NOON
 
 WAL, NEXT = "0000000000000000-0000000000000000.wal", "0000000000000001-0000000000000065.wal"
 SIGNS = (Sign(WAL, NOON - 300), Sign(NEXT, NOON - 100), Sign("db", NOON - 100))

@@ -7,8 +7,8 @@ import pytest
 from fleetrecover.decide.survivor import Choice, ProofKind, choose_survivor
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.wal import read_log
-from tests.decide.logs import candidate
 from tests.etcd.writers import WalWriter, cluster, conf_change, put, snap
+from tests.fakes.logs import candidate
 
 
 def begun(member: int = 1) -> WalWriter:

@@ -11,8 +11,8 @@ from fleetrecover.decide.survivor import Candidate, Choice, NoChoice, ProofKind,
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import VoterChange
 from fleetrecover.etcd.wal import read_log
-from tests.decide.logs import FIVE, candidate, log
 from tests.etcd.writers import WalWriter, cluster, snap
+from tests.fakes.logs import FIVE, candidate, log
 
 
 def chosen(*logs: Log | Candidate) -> Choice:

@@ -19,9 +19,9 @@ from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange
 from fleetrecover.facts import NodeFacts, Problem
-from tests.decide.logs import configuration, log
-from tests.decide.surveys import container, node, survey
-from tests.decide.test_chosen import SOUND
+from tests.fakes.logs import configuration, log
+from tests.fakes.surveys import container, node, survey
+from tests.survivor.test_choice_during_a_run import SOUND
 
 FOUR = (1, 2, 3, 4)
 

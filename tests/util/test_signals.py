@@ -16,10 +16,10 @@ from fleetrecover import cli, ending
 from fleetrecover.ending import HEEDED, Terminated, heed_signals, scratch
 from fleetrecover.hold import Holder, NodeHold
 from fleetrecover.session import run_paths
-from tests.decide.surveys import node
+from tests.fakes.surveys import node
 from tests.fakes.transport import FakeTransport
 
-PROJECT = Path(__file__).parents[1]
+PROJECT = Path(__file__).parents[2]
 SLEEP = "[time.sleep(0.1) for _ in range(600)]"
 """Not at one go: a signal that comes right before a sleep begins is heeded when that ends."""
 WAIT = f"print('ready', flush=True); {SLEEP}\n"

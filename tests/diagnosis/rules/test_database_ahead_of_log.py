@@ -11,8 +11,8 @@ from fleetrecover.decide.unlogged import applies_nothing, behind_its_database, u
 from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, Wish
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import NodeFacts
-from tests.decide.logs import log
-from tests.decide.surveys import container, database, members, node, status, survey
+from tests.fakes.logs import log
+from tests.fakes.surveys import container, database, members, node, status, survey
 
 CUT = log(1, [(2, 14), (3, 3)], voters=(1,), removed=(2, 3), writes=9)
 STOPPED = {"containers": (container("exited"),)}

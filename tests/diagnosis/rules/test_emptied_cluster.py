@@ -10,7 +10,7 @@ from fleetrecover.decide.conclusion import conclude
 from fleetrecover.decide.emptied import emptied
 from fleetrecover.decide.words import Verdict, Wish
 from fleetrecover.facts import Keep, NodeFacts, Pin, Proof, Survey
-from tests.decide import surveys
+from tests.fakes import surveys
 from tests.golden.fleets import lost, recovered, serving
 
 

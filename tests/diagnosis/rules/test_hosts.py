@@ -11,8 +11,8 @@ import pytest
 from fleetrecover.decide.surroundings import SPACE_MARGIN, surroundings
 from fleetrecover.etcd.bbolt import Alarm
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Certificate, DataDir, FileFault, Keep, NodeFacts, PeerPort, Pin
-from tests.decide.surveys import TAKEN, container, database, node, status, survey
-from tests.decide.test_evidence import certificate
+from tests.fakes.surveys import TAKEN, container, database, node, status, survey
+from tests.survivor.test_evidence import certificate
 
 NOW = datetime.fromisoformat(TAKEN).timestamp()
 DAY = 86400

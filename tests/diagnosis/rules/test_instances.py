@@ -10,10 +10,10 @@ from fleetrecover.decide.finding import Finding, Severity
 from fleetrecover.decide.node_findings import node_findings
 from fleetrecover.decide.words import Wish
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, NodeFacts, Problem
-from tests.decide.logs import log
-from tests.decide.surveys import container, members, node, status, survey
-from tests.decide.test_diagnosis import off
-from tests.decide.test_open_run import keep
+from tests.cluster.test_open_runs import keep
+from tests.diagnosis.test_diagnose import off
+from tests.fakes.logs import log
+from tests.fakes.surveys import container, members, node, status, survey
 
 SERVES: dict[str, Any] = {"status": status(1, healthy=True, leader=1), "members": members(1)}
 

@@ -17,11 +17,11 @@ from fleetrecover.errors import Refused
 from fleetrecover.facts import ROLE_LABEL, Keep, Starter, Survey
 from fleetrecover.recover import refuse
 from fleetrecover.steps import Fence
-from tests.decide.logs import log
-from tests.decide.surveys import members, node, status, survey
-from tests.decide.test_resume import RUN, finish
-from tests.decide.test_taken_back import database
+from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet, Unit, fleeting, make_container
+from tests.fakes.surveys import members, node, status, survey
+from tests.planning.test_resume import RUN, finish
+from tests.planning.test_undo_safety import database
 
 
 def auto_removed(fleet: FakeFleet, *numbers: int) -> FakeFleet:

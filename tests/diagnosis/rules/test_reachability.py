@@ -15,11 +15,11 @@ from fleetrecover.decide.membership import Seat, seats_of
 from fleetrecover.decide.words import Wish
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import NodeFacts, Problem, Survey
-from tests.decide.logs import configuration, log
-from tests.decide.surveys import node, status, survey
-from tests.decide.test_dead import named
-from tests.decide.test_diagnosis import off
+from tests.cluster.test_declared_dead import named
+from tests.diagnosis.test_diagnose import off
+from tests.fakes.logs import configuration, log
 from tests.fakes.nodes import make_container
+from tests.fakes.surveys import node, status, survey
 
 FIRST = node(1, log(1, [(2, 20)]))
 CLOSED = replace(off(2), problem=Problem("login", "it does not let op in", "see its keys"))

@@ -20,11 +20,11 @@ from fleetrecover.etcd.membership import ConfChange
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import RESEED, RESET, ROLE_LABEL, RUN_LABEL, Keep, NodeFacts, Pin, Role
 from fleetrecover.steps import OpenRun
-from tests.decide.logs import candidate, log
-from tests.decide.surveys import container, database, node, status, survey
-from tests.decide.test_partings import AT, FIRST, SECOND, kept
-from tests.decide.test_resume import NEXT, RUN
+from tests.cluster.test_fork_points import AT, FIRST, SECOND, kept
+from tests.fakes.logs import candidate, log
 from tests.fakes.nodes import FakeFleet
+from tests.fakes.surveys import container, database, node, status, survey
+from tests.planning.test_resume import NEXT, RUN
 
 DOWN = (container("exited"),)
 

@@ -16,7 +16,7 @@ from fleetrecover.decide.rights import engine_advice
 from fleetrecover.facts import ROLE_LABEL, Problem, Starter, StarterKind
 from fleetrecover.model import Result
 from fleetrecover.runtime import lines_about, managers_of, on_again
-from tests.decide.surveys import container, node, status, survey
+from tests.fakes.surveys import container, node, status, survey
 
 UNIT = """units
 Id=etcd.service

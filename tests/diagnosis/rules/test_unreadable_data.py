@@ -10,9 +10,9 @@ from fleetrecover.decide.diagnosis import diagnose
 from fleetrecover.decide.unread import CODE, made_anew, unread_finding, without_database
 from fleetrecover.decide.words import Remedy, Verdict, Wish
 from fleetrecover.facts import NodeFacts, Problem
-from tests.decide.logs import log
-from tests.decide.surveys import container, database, node, survey
+from tests.fakes.logs import log
 from tests.fakes.nodes import make_container
+from tests.fakes.surveys import container, database, node, survey
 
 DOWN = (container("exited"),)
 FAILED = Problem("format", "data-listing: exit code 1: Input/output error")

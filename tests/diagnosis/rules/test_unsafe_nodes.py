@@ -17,9 +17,9 @@ from fleetrecover.docker.argv import from_argv
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, NodeFacts, Problem, Role, Starter, StarterKind
-from tests.decide.logs import log
-from tests.decide.surveys import container, node, status, survey
+from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet
+from tests.fakes.surveys import container, node, status, survey
 
 PATHS = RunPaths("/var/lib/etcd.fleetrecover", "r1")
 BASE = ("etcd1", PATHS, "/var/lib/etcd")

@@ -14,8 +14,8 @@ from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.log import V2Left
 from fleetrecover.etcd.membership import Member, VoterChange
 from fleetrecover.facts import NodeFacts, Survey
-from tests.decide.logs import log
-from tests.decide.surveys import database, members, node, status, survey
+from tests.fakes.logs import log
+from tests.fakes.surveys import database, members, node, status, survey
 
 
 def stored(*learners: int, more: tuple[int, ...] = (), version: str = "3.5.0") -> DbFacts:

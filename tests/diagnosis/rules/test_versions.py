@@ -28,8 +28,8 @@ from fleetrecover.etcd.log import V2Left
 from fleetrecover.facts import RESEED, Container, Sign, Survey
 from fleetrecover.lab import layout, rke
 from fleetrecover.runtime.inspected import container_facts
-from tests.decide.logs import log
-from tests.decide.surveys import container, database, members, node, status, survey
+from tests.fakes.logs import log
+from tests.fakes.surveys import container, database, members, node, status, survey
 
 
 def of_version(version: str, **more: object) -> DbFacts:

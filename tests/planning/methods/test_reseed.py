@@ -60,9 +60,9 @@ from fleetrecover.steps import (
     stage,
 )
 from fleetrecover.steps.words import limit_of, name_of
-from tests.decide import test_plan
-from tests.decide.surveys import status
 from tests.fakes.nodes import FakeFleet, address, make_container, make_log, voters_only
+from tests.fakes.surveys import status
+from tests.planning import test_planner as test_plan
 
 ALL = Wish(method=RESEED)
 

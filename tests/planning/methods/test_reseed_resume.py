@@ -23,8 +23,8 @@ from fleetrecover.facts import RESEED, NodeFacts, Pin, Proof
 from fleetrecover.runtime.definitions import ContainerDefinitions
 from fleetrecover.steps import AddMember, AdoptSeed, Fence, Join, SeedData, StartOriginal
 from fleetrecover.steps import OpenRun as OpenStep
-from tests.decide.test_resume import BY_SIZE, RUN, all_steps, assert_whole, finish, interrupted_everywhere, planned
 from tests.fakes.nodes import FakeFleet, make_log
+from tests.planning.test_resume import BY_SIZE, RUN, all_steps, assert_whole, finish, interrupted_everywhere, planned
 
 CASES = [
     (nodes, wiped, dead, version)
