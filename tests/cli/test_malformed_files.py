@@ -1,6 +1,6 @@
 """Files that are given, changed at random, through the command line: an answer or an error in our words, never a traceback.
 
-What nodes answer is changed in test_odd_nodes.py, etcd's own files at length in etcd/fuzz.py.
+What nodes answer is changed in survey/test_malformed_answers.py, etcd's own files at length in etcd/fuzz.py.
 """
 
 from __future__ import annotations

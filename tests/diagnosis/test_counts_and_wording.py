@@ -1,4 +1,4 @@
-"""Small words and counts that a verdict hangs on: what a changed line had not been noticed for."""
+"""Counts and short phrases in a diagnosis that an operator acts on."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""States that no generator draws, from an audit by hand: each was answered wrongly."""
+"""A second host or disk is lost during or after a run: the best remaining data is never given up."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a run leaves, or finds, that no rerun came out of: each now has an end."""
+"""States in which running the same command again could make no progress, and how each is resolved."""
 
 from __future__ import annotations
 

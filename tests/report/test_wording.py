@@ -1,4 +1,4 @@
-"""What was found wrong by reading the kept outputs as the one who is called at night: each word with its reason."""
+"""Wording of reports: suggested commands keep the options given, plurals are right, nothing is said twice."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a choice rests on, number by number and word by word: each line here was changed once, and no other test had noticed."""
+"""The reasons and numbers that the choice of a survivor reports."""
 
 from __future__ import annotations
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 from collections.abc import Iterator
 
 import pytest
@@ -16,6 +17,11 @@ def product() -> Iterator[None]:
     """Import it, and every test of the module acts on worlds."""
     with exchanged():
         yield
+
+
+def serving(size: int, writes: int = 20) -> World:
+    """A healthy cluster that has taken some writes; the same one every time."""
+    return lives.serving(size, random.Random("a scenario"), writes)
 
 
 def say(made: World, verb: str, *dead: str, run: str | None = None, survivor: str | None = None) -> Answer:

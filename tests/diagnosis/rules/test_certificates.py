@@ -1,0 +1,119 @@
+"""Certificates that have expired or are not valid yet."""
+
+from __future__ import annotations
+
+import ipaddress
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+
+import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.serialization import Encoding
+from cryptography.x509.oid import NameOID
+
+from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
+from fleetrecover.decide.certificates import read_certificate
+from fleetrecover.decide.diagnosis import diagnose
+from fleetrecover.decide.surroundings import surroundings
+from fleetrecover.decide.words import Verdict, Wish
+from fleetrecover.facts import Certificate, Problem, Survey
+from tests.fakes import surveys
+from tests.worlds.typed import (
+    product,  # noqa: F401 - pytest finds the fixture by its name
+    serving,
+    stopped,
+)
+
+
+def with_expired(seen: Survey) -> Survey:
+    """Every host's certificate has expired, and so no etcdctl, and no peer, is let in."""
+    late = Certificate(
+        "/c.pem",
+        "kube-etcd",
+        not_before="2024-12-01T00:00:00Z",
+        not_after="2025-12-01T00:00:00Z",
+        expired=True,
+        names=(),
+        key_matches=True,
+        ca_matches=True,
+    )
+    mute = Problem("command", "endpoint-status: x509: certificate has expired or is not yet valid")
+    return replace(
+        seen,
+        nodes=tuple(
+            replace(
+                node,
+                certificates=(late,),
+                status=None,
+                members=None,
+                alarms=None,
+                status_problem=mute if node.up else None,
+            )
+            for node in seen.nodes
+        ),
+    )
+
+
+@pytest.mark.parametrize("runs", [True, False])
+def test_expired_certificates_are_renewed_before_anything_is_stopped_or_started(runs: bool) -> None:
+    """All certificates have expired; nothing else is wrong. "etcd runs, but could not be asked": "`docker update --restart=no
+    etcd && docker stop etcd`, then run the same command again"; after that "they can simply be started", 90 s, and again.
+    Where disks are lost, too, data is moved for a cluster that nobody can ask. A file that is missing blocks all of this.
+    """
+    made = serving(3)
+    if not runs:
+        stopped(made)
+    found = diagnose(with_expired(made.survey()), Wish())
+    first = found.refusal or found.cause
+    assert first is not None and first.code == "certificate-expired", f"{found.remedy}: {first and first.advice}"
+    assert found.verdict is (Verdict.UNDETERMINED if runs else Verdict.QUORUM_LOST)
+    seen = with_expired(made.survey())
+    one_less = replace(seen, nodes=(replace(seen.nodes[0], containers=()), *seen.nodes[1:]))
+    assert diagnose(one_less, Wish()).verdict is found.verdict
+
+
+def test_a_ca_that_has_expired_is_seen() -> None:
+    """RKE1's and kubeadm's CAs live ten years, and a rotation gives certificates that outlive them. etcd refuses every peer and
+    client then (tried on real etcd 3.5.16), and nothing is said of it: neither by `check`, nor by `diagnose`.
+    """
+    now = datetime(2026, 1, 2, tzinfo=UTC)
+    authority, key = ec.generate_private_key(ec.SECP256R1()), ec.generate_private_key(ec.SECP256R1())
+
+    def issue(name: str, public: ec.EllipticCurvePublicKey, days: int) -> bytes:
+        subject, issuer = (x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, each)]) for each in (name, "kube-ca"))
+        built = x509.CertificateBuilder(issuer, subject, public, 7, now - timedelta(300), now + timedelta(days))
+        named = x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address("10.0.0.1"))])
+        return built.add_extension(named, critical=False).sign(authority, hashes.SHA256()).public_bytes(Encoding.PEM)
+
+    files = CertificateFiles("/c.pem", "/k.pem", "/ca.pem")
+    cert, ca = issue("kube-etcd", key.public_key(), 3000), issue("kube-ca", authority.public_key(), -1)
+    read = read_certificate(CertificateBytes(files, cert, ca, None), now)
+    seen = surveys.survey(surveys.node(1, certificates=(read,)))
+    assert [found.code for found in surroundings(seen) if found.code.startswith("certificate")]
+
+
+def test_certificates_that_are_not_valid_yet_are_no_reason_to_renew_them() -> None:
+    """After the power cut all clocks are years behind (no battery, no NTP yet). "certificate is not valid before 2025-06-01":
+    "renew it (RKE: `rke cert rotate`), then give the same command again". A new one is no older, so it is said again. That the
+    clocks are wrong is known, and stands below as a warning.
+    """
+    made = serving(3)
+    stopped(made)
+    early = Certificate(
+        "/c.pem",
+        "kube-etcd",
+        not_before="2025-06-01T00:00:00Z",
+        not_after="2035-06-01T00:00:00Z",
+        expired=True,
+        names=(),
+        key_matches=True,
+        ca_matches=True,
+    )
+    seen = made.survey()
+    behind = -6 * 365 * 86400.0
+    seen = replace(seen, nodes=tuple(replace(node, certificates=(early,), clock_offset=behind) for node in seen.nodes))
+    found = diagnose(seen, Wish())
+    first = found.refusal or found.cause
+    assert first is None or "chrony" in first.advice or "clock" in first.advice, f"{first.message} -> {first.advice}"

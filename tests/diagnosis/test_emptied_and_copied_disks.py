@@ -1,0 +1,87 @@
+"""Disks that were emptied and bootstrapped again, and disks that are copies of one member."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from fleetrecover import steps as s
+from fleetrecover.decide.diagnosis import diagnose
+from fleetrecover.decide.same_machine import same_machine
+from fleetrecover.decide.sides import never_written
+from fleetrecover.decide.survivor import Choice, ProofKind, choose_survivor
+from fleetrecover.decide.words import Wish
+from fleetrecover.etcd.log import Log
+from tests.diagnosis.test_diagnose import DOWN, off
+from tests.fakes.logs import candidate, log
+from tests.fakes.surveys import container, database, node, status, survey
+from tests.planning.test_planner import degraded, of
+
+
+def begun(snapshot: int, *, writes: int = 0) -> Log:
+    return log(1, [(1, 5), (4, 7)], voters=(1,), removed=(2, 3, 4, 5), snapshot=(1, snapshot), writes=writes)
+
+
+def test_an_emptied_disk_that_is_tried_again_and_again_may_begin_anew_meanwhile() -> None:
+    """What it has written by the time it is stopped is moved away, else the joiner would start on it."""
+    fleet = degraded(3, 1)
+    three = fleet.node("n3")
+    assert three.container is not None
+    three.container = replace(three.container, state="restarting")
+    steps = [step for step in of(fleet).steps if step.node == "n3"]
+    assert [type(step) for step in steps if isinstance(step, s.Fence | s.KeepData | s.AddMember)] == [
+        s.Fence,
+        s.KeepData,
+        s.AddMember,
+    ]
+    assert [step.part for step in steps if isinstance(step, s.KeepData)] == ["discarded-unread"]
+
+
+@pytest.mark.parametrize(
+    ("snapshot", "writes", "proof"), [(5, 0, "best"), (6, 0, "all"), (5, 1, "all"), (0, 0, "best")]
+)
+def test_a_snapshot_of_the_first_members_alone_tells_of_no_write(snapshot: int, writes: int, proof: str) -> None:
+    choice = choose_survivor([candidate(begun(snapshot, writes=writes))], {})
+    assert isinstance(choice, Choice)
+    assert choice.proof is (ProofKind.BEST if proof == "best" else ProofKind.COMPLETE)
+
+
+def test_nor_is_it_empty_where_its_database_may_have_been_restored() -> None:
+    assert never_written(node(1, begun(5), db=database(1), containers=(container("exited"),)))
+    assert not never_written(node(1, begun(5), db=database(9)))
+    assert not never_written(node(1, begun(5), db=None)), "its database is not known"
+    assert not never_written(node(1, begun(6), db=database(1)))
+
+
+def test_of_two_that_claim_to_be_one_member_an_empty_one_is_moved_away_too() -> None:
+    """To stop it is not enough: it would still be counted as the member."""
+    said = replace(status(1, healthy=True, leader=1), revision=1)
+    empty = node(1, log(1, [(1, 3), (3, 4)], salt=9, writes=0), status=said, db=database(1))
+    full = node(3, log(1, [(1, 3), (2, 8)], commit=10, writes=6), db=database(7), containers=DOWN)
+    found = diagnose(survey(empty, off(2), full), Wish(frozenset({"etcd2"})))
+    assert found.cause is not None
+    assert found.cause.code == "same-machine"
+    assert found.cause.advice.startswith('to go on from etcd3: `ssh 10.0.0.1 "docker stop -t 30 etcd && mv ')
+    assert "to go on from etcd1" not in found.cause.advice
+
+
+def test_all_copies_of_a_member_are_moved_away_by_one_line() -> None:
+    """They were told one after another (a night on the lab). Never what may be the member's own data, or better."""
+    down = (container("exited"),)
+    one, two, three = (node(n, log(1, [(2, 9)]), containers=down) for n in (1, 2, 3))
+    assert three.data is not None
+    both = 'for host in 10.0.0.2 10.0.0.3; do ssh $host "mv /var/lib/etcd/member /var/lib/etcd/member.copy"; done'
+    alone = 'ssh 10.0.0.2 "mv /var/lib/etcd/member /var/lib/etcd/member.copy"'
+    for third, line in (
+        (three, both),
+        (replace(three, log=log(1, [(2, 12)])), alone),
+        (replace(three, log=log(1, [(1, 2), (3, 7)])), alone),
+        (replace(three, data=replace(three.data, has_member=False)), alone),
+        (node(3, log(3, [(2, 9)]), containers=down), alone),
+    ):
+        assert f"etcd1 is where its peer URL leads: `{line}`" in same_machine(survey(one, two, third))[0].advice
+    known: dict[str, Any] = {"machine": "m", "boot": "b", "hostname": "h"}
+    twice = survey(replace(one, **known), two, replace(three, **known))
+    assert f"`{alone}`" in same_machine(twice)[0].advice, "one machine under two names"

@@ -1,0 +1,56 @@
+"""An etcd that the operator stopped with the suggested command is still known, and starts again later."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+from dataclasses import replace
+from pathlib import Path
+
+from fleetrecover.decide.by_hand import to_stop
+from tests.planning.test_restore_resume import broken
+from tests.worlds.typed import (
+    product,  # noqa: F401 - pytest finds the fixture by its name
+    say,
+    serving,
+)
+
+
+def test_who_was_stopped_as_we_say_starts_again_after_the_next_power_cut() -> None:
+    """We say "`docker update --restart=no etcd && docker stop etcd`, then run the same command again" where etcd cannot be asked
+    or is slow, or two sides serve. `recover` starts them and ends with 0, without a word; `verify`: 0, "Nothing to do". The next
+    power cut takes the cluster away. Only a warning of `diagnose`, and a remark within a good check of `verify`, tell of it.
+    """
+    made = serving(3)
+    line = to_stop(made.survey(), made.survey().nodes[0])
+    for host in made.hosts:
+        for container in host.containers:
+            if "--restart=no" in line:
+                host.change(container.id, restart_policy="no")
+            made.stop(host, container.id)
+    made.settle()
+    assert say(made, "recover").code == 0
+    looked = say(made, "verify")
+    for trouble in ("off", ""):
+        for host in made.hosts:
+            made.power(host, trouble)
+    assert made.leader() is not None or looked.code != 0, f"verify {looked.code}, and nothing starts after a reboot"
+
+
+def test_a_static_pod_that_is_stopped_as_we_say_is_still_known(tmp_path: Path) -> None:
+    """`mv …/manifests/etcd.yaml /root/ && mv …/manifests/etcd.yaml /root/`: the second one fails. And where it lies then we do
+    not look: "n1 has no etcd pod, so its command is not known": "create it again as whatever made it does (RKE: `rke up`)".
+    """
+    seen = broken(1, 0, 0, 0).survey()
+    seen = replace(seen, fleet=replace(seen.fleet, etcd=replace(seen.fleet.etcd, runtime="static-pod")))
+    found = re.fullmatch(r'ssh \S+ "(.*)"', to_stop(seen, seen.nodes[0]))
+    assert found is not None
+    manifests = tmp_path / "manifests"
+    (tmp_path / "root").mkdir()
+    manifests.mkdir()
+    (manifests / "etcd.yaml").write_text("kind: Pod")
+    typed = found[1].replace("/etc/kubernetes/manifests", str(manifests)).replace("/root/", f"{tmp_path}/root/")
+    done = subprocess.run(["sh", "-c", typed], capture_output=True, text=True, check=False)
+    assert not (manifests / "etcd.yaml").exists()
+    looked_at = (tmp_path / "manifests.fleetrecover" / "etcd.yaml").exists()
+    assert done.returncode == 0 and looked_at, f"{found[1]}: {done.stderr.strip()}"

@@ -1,0 +1,93 @@
+"""A restore when hosts may still serve, a host comes back, or the snapshot file is gone."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from fleetrecover.commands.snapshots import RestoreState
+from fleetrecover.decide.dead import refuse_living_dead
+from fleetrecover.decide.diagnosis import diagnose
+from fleetrecover.decide.words import Remedy, Verdict, Wish
+from fleetrecover.errors import FleetRecoverError, InputError, Refused, Undetermined
+from fleetrecover.facts import EtcdStatus, Problem
+from fleetrecover.snapshots.restore import Means, Wanted, _Looker
+from tests.apply.test_reseed import LocalTransport
+from tests.fakes import surveys
+from tests.planning.test_restore import make
+from tests.planning.test_restore_resume import NEIGHBOURS, broken
+from tests.snapshots.files import snapshot
+
+
+def test_a_restore_is_finished_where_its_file_is_not_at_hand_any_more(tmp_path: Path) -> None:
+    """It was given as a file of a bastion that burned down (or lay on a host that did), and has moved data. It stands
+    whole on every node, checked, as the run's `snapshot.db`; "the same command again" says that there is no such
+    file.
+    """
+    content, run = snapshot(10), "r20260101T000000Z-abcd"
+    (tmp_path / "snapshots").mkdir()
+    kept = tmp_path / "etcd.fleetrecover" / run
+    kept.mkdir(parents=True)
+    (kept / "snapshot.db").write_bytes(content)
+    there = surveys.node(1)
+    assert there.data is not None
+    there = replace(there, data=replace(there.data, keep_root=str(kept.parent)))
+    seen = surveys.survey(there)
+    fleet = replace(seen.fleet, etcd=replace(seen.fleet.etcd, snapshots=str(tmp_path / "snapshots")))
+    means = Means(fleet, LocalTransport(), SimpleNamespace(note=lambda _: None), lambda *_: None)
+    note: dict[str, Any] = {"snapshot": "/root/before.db", "identity": content[-32:].hex(), "size": len(content)}
+    states = {"etcd1": RestoreState(note, frozenset({"snapshot.db", "original", "adopted"}))}
+    looker = _Looker(means, Wanted("/root/before.db"), tmp_path)
+    try:
+        found = looker.choose(replace(seen, fleet=fleet), note, states, run)
+    except InputError as error:
+        pytest.fail(f"{error.message} -> {error.hint}")
+    assert found.identity == note["identity"]
+
+
+@pytest.mark.parametrize("how", ["slow", "mute"])
+def test_a_restore_does_not_fence_what_may_be_serving_unless_that_is_said(how: str) -> None:
+    """GRAVE. All three run and name a leader, but reads time out (a slow disk); or etcdctl does not work there. `diagnose`
+    blocks ("a member that goes on naming one proves that it lives with a quorum behind it"); `snapshot restore` stops all
+    of them and puts the snapshot in place, without --replace-living and without a word that the cluster may serve.
+    """
+    fleet = broken(3, 0, 0, 0)
+    seen = fleet.survey()
+    nodes = []
+    for number, node in enumerate(seen.nodes, 1):
+        up = replace(node, containers=tuple(replace(each, state="running") for each in node.containers))
+        why = "etcdserver: request timed out"
+        slow = EtcdStatus("3.4.23", number, 7, 1, 3, 50, 30, 1, is_learner=False, healthy=False, problem=why)
+        mute = Problem("command", "endpoint-status: etcdctl: not found")
+        nodes.append(replace(up, status=slow) if how == "slow" else replace(up, status_problem=mute))
+    seen = replace(seen, nodes=tuple(nodes))
+    assert diagnose(seen, Wish()).verdict is Verdict.UNDETERMINED
+    with pytest.raises((Refused, Undetermined)):
+        make(seen)
+
+
+def test_a_restore_is_finished_though_a_host_that_was_left_out_is_back() -> None:
+    """n3 was declared dead; n1 and n2 serve the restored data, and the run is not closed yet (a check has failed, or it was
+    interrupted). n3 is switched on. With `--dead n3`: "leave --dead n3 out"; without: "run r1 restores on n1, n2; now it would
+    be n1, n2, n3": "undo r1, then restore anew"; `recover`: "finish it: the same snapshot restore again". Only an undo is
+    left, which takes out what was written since.
+    """
+    fleet = broken(3, 0, 1, 0)
+    fleet.do(fleet.plan(("n3",)).steps)
+    assert all(fleet.node(name).serving for name in ("n1", "n2"))
+    fleet.node("n3").accessible = True
+    fleet.states["n3"], fleet.running["n3"] = RestoreState(), set(NEIGHBOURS)
+    told = []
+    for dead in ((), ("n3",)):
+        try:
+            refuse_living_dead(fleet.survey(), Wish(frozenset(dead)))
+            fleet.plan(dead)
+            return
+        except FleetRecoverError as error:
+            told.append(f"{error.message} -> {error.hint}")
+    assert diagnose(fleet.survey(), Wish()).remedy is Remedy.BLOCKED
+    pytest.fail("; ".join(told))

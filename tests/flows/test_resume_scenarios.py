@@ -1,0 +1,129 @@
+"""An interrupted run is finished safely after hosts have lost data or an empty cluster has started beside it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+
+import pytest
+
+from fleetrecover.facts import Survey
+from tests.worlds.lives import on_disks
+from tests.worlds.scenarios import begun_beside_the_run, disturbed, hint, interrupted
+from tests.worlds.seams import Command, type_in
+from tests.worlds.typed import (
+    new_machine,
+    on,
+    product,  # noqa: F401 - pytest finds the fixture by its name
+    say,
+    serving,
+    stopped,
+    wiped,
+)
+from tests.worlds.world import World
+
+
+def in_place_on(name: str) -> Callable[[World, str], bool]:
+    """Whether a reseed has put that host's new data in place, and nobody serves."""
+    return lambda made, run: (
+        made.host(name).disk is not None and "original" in made.host(name).kept[run].parts and made.leader() is None
+    )
+
+
+@pytest.mark.parametrize(("size", "lost"), [(2, ("n2",)), (3, ("n2", "n3")), (5, ("n3", "n4", "n5"))])
+def test_who_was_given_the_data_and_has_lost_it_again_is_not_waited_for(size: int, lost: tuple[str, ...]) -> None:
+    """The survivor has its new data in place, in which the others vote; their machines are replaced before they
+    start. Each `recover` waits 90 s for a quorum that cannot come, and says "run the same command again"; `diagnose`
+    names `recover`, too.
+    """
+    made = serving(size, 10)
+    wiped(made, *lost)
+    made, _ = disturbed(made, "burn", lost[0], in_place_on("n1"))
+    new_machine(made, *lost)
+    codes = [say(made, "recover").code for _ in range(3)]
+    assert codes[-1] in (0, 10), codes
+
+
+def test_a_member_that_the_inventory_lacks_does_not_keep_a_repair_open_for_ever(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """n3 serves and is missing in hosts.toml; n1 was wiped, and is mended. "everything was done, but the final check
+    failed", exit code 22, "`fleetrecover verify` looks again"; that: "`fleetrecover recover` closes the run that is
+    open"; which ends with 22 again. That n3 is to be added to the inventory is said by `diagnose` alone.
+    """
+    made = serving(3, 10)
+    wiped(made, "n1")
+    whole = World.survey
+
+    def without(seen: World, logs: bool = True) -> Survey:
+        found = whole(seen, logs)
+        return replace(found, fleet=made.fleet, nodes=tuple(node for node in found.nodes if node.name != "n3"))
+
+    made.fleet = replace(made.fleet, hosts=made.fleet.hosts[:2])
+    monkeypatch.setattr(World, "survey", without)
+    assert say(made, "recover").code in (10, 22)
+    again, looked = say(made, "recover"), say(made, "diagnose")
+    assert (again.code, looked.code) == (10, 10), f"{again.message} -> {hint(again)}"
+
+
+def test_a_run_is_not_closed_over_its_survivors_data_when_an_empty_cluster_was_begun_beside_it() -> None:
+    """GRAVE. All data lies in the open run's `original/`. `diagnose` and `verify`: 0, "all 3 members are voters, healthy
+    and agree"; `recover`: 0, "recovered", and closes the run; `clean` removes the only copy, without a question, as soon
+    as the new cluster has more revisions than the old one had.
+    """
+    made, run = begun_beside_the_run(writes=40)
+    before = on_disks(made)
+    looked, again = say(made, "diagnose"), say(made, "recover")
+    closed = made.host("n1").kept[run].finished
+    cleaned = say(made, "clean", run=run)
+    lost = len(before - on_disks(made))
+    told = f"diagnose {looked.code}, recover {again.code}, clean {cleaned.code}: {lost} writes are on no disk any more"
+    assert looked.code != 0 and not closed and not lost, told
+
+
+def test_an_empty_cluster_beside_an_open_runs_data_is_not_called_healthy() -> None:
+    """The same while the new cluster has fewer revisions: `diagnose` and `verify` say 0, "healthy", and `recover` ends with
+    22 ("revision 1; n1 had 21"), "the same command again", for ever. The way back is `undo`, once those containers are away.
+    """
+    made, run = begun_beside_the_run(writes=0)
+    possible = made.copy()
+    stopped(possible)
+    for host in possible.hosts:
+        host.containers = [each for each in host.containers if each.name != "etcd"]  # docker rm etcd
+    assert (say(possible, "undo", run=run).code, say(possible, "recover").code) == (0, 0)
+    assert possible.leader() is not None
+    looked = say(made, "diagnose")
+    codes = [say(made, "recover").code for _ in range(3)]
+    assert looked.code != 0, f"diagnose {looked.code}, {looked.message}; recover {codes}"
+
+
+def test_what_a_reseed_gave_to_others_is_gone_on_with_when_its_survivor_has_lost_its_own() -> None:
+    """GRAVE. A reseed serves, and is open still, since n3 was off at the end of it (for weeks, maybe); 30 writes more are
+    acknowledged. Then n1, its survivor, loses /var/lib/etcd, and n3 its own. n2 has all. "n1's disk lacks what was decided, and
+    n2's data is here now": "`fleetrecover undo RUN`, then `fleetrecover recover` goes on from the data of n2". That undo is
+    refused, "if it may be lost whatever it is: --accept-loss unknown"; and it is just what takes n2's data away: "recovered",
+    0, with what n1 had before the run.
+    """
+    made = serving(3)
+    wiped(made, "n2", "n3")
+    made, run = interrupted(
+        made,
+        kind="power",
+        name="n3",
+        where=lambda then, run: then.leader() is not None and not then.host("n1").kept[run].finished,
+    )
+    made.client_writes(30)
+    on(made, "n3")
+    wiped(made, "n1", "n3")
+    best = made.host("n2").disk
+    assert best is not None
+    answer, typed = say(made, "recover"), []
+    if answer.code not in (0, 10):
+        for whatever in (False, True):
+            undone = type_in(made, Command("undo", run=run, whatever=whatever))
+            typed.append(f"{undone.command}: {undone.code}")
+        typed.append(f"recover: {say(made, 'recover').code}")
+    leader = made.leader()
+    assert leader is not None and leader.disk is not None
+    lost = len(best.writes - leader.disk.writes)
+    assert not lost, f"{answer.message} -> {answer.hints[0][0]}; {typed}: {lost} acknowledged writes serve no more"

@@ -1,0 +1,88 @@
+"""Containers that carry --force-new-cluster, or that an earlier run left behind, when a member is started or joins."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from fleetrecover import steps as s
+from fleetrecover.decide.diagnosis import diagnose
+from fleetrecover.decide.plan import make_plan
+from fleetrecover.decide.words import Remedy, Wish
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Keep, Pin, Role
+from tests.fakes.nodes import FakeFleet, make_log
+from tests.planning.test_planner import PATHS, degraded
+from tests.planning.test_resume import finish
+
+
+def test_a_stopped_member_with_the_force_flag_makes_room_for_the_one_that_is_rebuilt() -> None:
+    fleet = FakeFleet.broken(3)
+    finish(fleet, Wish())
+    three = fleet.node("n3")
+    assert three.container is not None
+    three.container = replace(three.container, forced=True, state="exited")
+    seen = fleet.survey()
+    plan = make_plan(seen, diagnose(seen, Wish()), Wish(), run="r20260102T000000Z-beef", started="")
+    assert plan is not None
+    kinds = [type(step) for step in plan.steps if step.node == "n3"]
+    assert kinds.index(s.Fence) < kinds.index(s.StartRebuilt)
+
+
+@pytest.mark.parametrize("state", ["running", "exited"])
+def test_what_was_rebuilt_without_the_flag_gets_its_policy_back(state: str) -> None:
+    """It was taken by hand, as a hint had said; every later look missed it, and nothing gave it back."""
+    fleet = FakeFleet.broken(3)
+    finish(fleet, Wish())
+    run = "r20260102T000000Z-beef"
+    seen = fleet.survey()
+    one = seen.node("n1")
+    [own] = one.containers
+    labels = {RUN_LABEL: run, ROLE_LABEL: Role.MEMBER.value}
+    kept = replace(own, id="forced", name=f"etcd.fleetrecover-{run}", forced=True, state="exited", restart_policy="no")
+    rebuilt = replace(own, id="rebuilt", labels=labels, state=state, restart_policy="no")
+    keep = Keep(
+        run, PATHS.root, Pin(run, "fake", "", "", Remedy.REPAIR.value), containers=True, names={"forced": "etcd"}
+    )
+    one = replace(one, containers=(kept, rebuilt), keeps=(replace(keep, policies={"forced": "always"}),))
+    if state == "exited":
+        one = replace(one, status=None, members=None)
+    seen = replace(seen, nodes=(one, *seen.nodes[1:]))
+    plan = make_plan(seen, diagnose(seen, Wish()), Wish(), run=run, started="")
+    assert plan is not None
+    given = [step for step in plan.steps if isinstance(step, s.RestorePolicy)]
+    assert [(step.node, step.name, step.restart_policy) for step in given] == [("n1", "etcd", "always")]
+
+
+def test_a_joiner_on_data_that_it_cannot_go_on_with_is_taken_away_first() -> None:
+    fleet = degraded(3, 1)
+    seen = fleet.survey()
+    run = "r20260102T000000Z-beef"
+    three = seen.node("n3")
+    labels = {RUN_LABEL: run, ROLE_LABEL: Role.JOINING.value}
+    joiner = replace(three.containers[0], id="j", labels=labels, state="running")
+    own = replace(three.containers[0], name=f"etcd.fleetrecover-{run}")
+    stray = make_log(77, 3, 0)
+    assert three.data is not None
+    three = replace(three, containers=(own, joiner), log=stray, data=replace(three.data, has_member=True))
+    seen = replace(seen, nodes=(*seen.nodes[:2], three))
+    plan = make_plan(seen, diagnose(seen, Wish()), Wish(), run=run, started="")
+    assert plan is not None
+    kinds = [type(step) for step in plan.steps if step.node == "n3"]
+    assert kinds.index(s.RemoveLeftover) < kinds.index(s.KeepData) < kinds.index(s.AddMember)
+
+
+def test_what_an_earlier_run_left_in_the_way_of_one_that_is_started_is_no_reason_to_start_it_twice() -> None:
+    fleet = FakeFleet.broken(3)
+    finish(fleet, Wish())
+    seen = fleet.survey()
+    three = seen.node("n3")
+    labels = {RUN_LABEL: "r20251231T000000Z-0ld1", ROLE_LABEL: Role.JOINING.value}
+    joiner = replace(three.containers[0], id="j", labels=labels, state="exited")
+    own = replace(three.containers[0], name="etcd.fleetrecover-r20251231T000000Z-0ld1", state="exited")
+    three = replace(three, containers=(own, joiner), status=None, members=None)
+    plan = make_plan(
+        ill := replace(seen, nodes=(*seen.nodes[:2], three)), diagnose(ill, Wish()), Wish(), run="r2", started=""
+    )
+    assert plan is not None
+    assert [type(step) for step in plan.steps if step.node == "n3"].count(s.StartOriginal) == 1

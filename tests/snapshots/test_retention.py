@@ -1,0 +1,80 @@
+"""The last good snapshots are kept and offered, even after a wrong clock or an emptied cluster."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+
+import pytest
+
+from fleetrecover.snapshots import prune
+from fleetrecover.snapshots.catalogue import make_catalogue, snapshot_finding
+from fleetrecover.snapshots.prune import superfluous
+from tests.apply.test_reseed import LocalTransport
+from tests.fakes import surveys
+from tests.snapshots.test_prune import HOURS, START, file, scheduled
+
+
+def test_prune_keeps_the_last_snapshots_from_before_the_cluster_was_emptied(monkeypatch: pytest.MonkeyPatch) -> None:
+    """GRAVE. All disks were emptied and etcd has begun anew: it serves, and the schedule goes on. `diagnose` says "if
+    it is not new: `fleetrecover snapshot list` shows what can be restored", and `snapshot prune --keep 6` removes
+    just that.
+    """
+    said = replace(surveys.status(1, healthy=True, leader=1), revision=3)
+    seen = surveys.survey(surveys.node(1, status=said, members=surveys.members(1)))
+    good = [replace(file("etcd1", scheduled(hour * HOURS)), revision=50_000 + hour) for hour in range(6)]
+    empty = [replace(file("etcd1", scheduled(hour * HOURS)), revision=3) for hour in range(6, 12)]
+    monkeypatch.setattr(prune, "take_survey", lambda *_, **__: seen)
+    monkeypatch.setattr(prune, "refuse_without_snapshots", lambda *_: None)
+    monkeypatch.setattr(prune, "list_snapshots", lambda *_, **__: make_catalogue([*good, *empty]))
+    monkeypatch.setattr("fleetrecover.snapshots.schedule.status", lambda *_: [])
+    assert datetime.now(UTC) - START > timedelta(hours=12)
+    gone = prune.plan(seen.fleet, LocalTransport(), 6, 0, lambda *_: None).rows
+    assert not [row.first.revision for row in gone if (row.first.revision or 0) > 3]
+
+
+def test_prune_does_not_take_snapshots_of_a_clock_that_was_ahead_for_the_youngest() -> None:
+    """GRAVE. For six hours the clocks were a year ahead. `snapshot prune --keep 6` keeps just the six snapshots of those
+    hours, and removes every one that was taken since; `snapshot list` marks one of them as the newest. The script of the
+    schedule knows of this ("a name that is yet to come was given by a wrong clock: oldest"), the command does not.
+    """
+    ahead = [replace(file("etcd1", scheduled((hour + 8760) * HOURS)), revision=100 + hour) for hour in range(6)]
+    since = [replace(file("etcd1", scheduled(hour * HOURS)), revision=100 + hour) for hour in range(6, 18)]
+    found = make_catalogue([*ahead, *since])
+    gone = superfluous(found, 6, 0, START + timedelta(hours=18), HOURS).rows
+    assert max(row.first.revision or 0 for row in gone) < 117, "the last snapshot that was taken goes"
+
+
+def test_the_youngest_snapshot_is_named_too_where_an_older_one_has_more_revisions() -> None:
+    """A snapshot was restored two days ago, since bad data had been written; this etcd cannot raise revisions. Now all disks
+    are lost. "the best whole snapshot is" the one from before that restore, with the bad data and without the two days;
+    the same after an `undo` of a restore that had raised them by 10^9. The youngest is not mentioned.
+    """
+    files = [
+        replace(file("etcd1", scheduled(0)), revision=50_000),
+        replace(file("etcd1", scheduled(48 * HOURS)), revision=48_000),
+    ]
+    told = snapshot_finding(make_catalogue(files), log_readable=False)
+    assert told is not None
+    assert files[1].name in f"{told.message} {told.advice}"
+
+
+def test_prune_keeps_the_last_snapshots_though_this_machines_clock_is_late(monkeypatch: pytest.MonkeyPatch) -> None:
+    """GRAVE. It is typed on a laptop that is two hours late (its clock has local time, or it has slept). What was taken in
+    those two hours is "yet to come", and so the oldest: `snapshot prune --keep 6` removes the last two snapshots, and keeps six
+    older ones. How far the nodes' clocks are from ours is in every survey. `snapshot list` and `recover` call an older one the
+    youngest, too.
+    """
+    late, now = 2 * HOURS, datetime.now(UTC)
+    said = replace(surveys.status(1, healthy=True, leader=1), revision=1000)
+    seen = surveys.survey(
+        surveys.node(1, status=said, members=surveys.members(1), clock_offset=float(late))  # ahead of us by that
+    )
+    youngest = int((now - START + timedelta(seconds=late)).total_seconds()) - 60
+    files = [replace(file("etcd1", scheduled(youngest - hour * HOURS)), revision=100 - hour) for hour in range(12)]
+    monkeypatch.setattr(prune, "take_survey", lambda *_, **__: seen)
+    monkeypatch.setattr(prune, "refuse_without_snapshots", lambda *_: None)
+    monkeypatch.setattr(prune, "list_snapshots", lambda *_, **__: make_catalogue(files, now=now))
+    monkeypatch.setattr("fleetrecover.snapshots.schedule.status", lambda *_: [])
+    gone = prune.plan(seen.fleet, LocalTransport(), 6, 0, lambda *_: None).rows
+    assert 100 not in [row.first.revision for row in gone], "the last snapshot that was taken goes"
