@@ -22,7 +22,7 @@ def measured(count: int) -> tuple[float, float]:
     from fleetrecover.report.metrics import Metrics
     from tests.cli.test_check import AWAY, inventory
     from tests.fakes.transport import FakeTransport
-    from tests.survey.test_malformed_answers import sound
+    from tests.survey.builders import sound
 
     def reach(fleet: Fleet) -> FakeTransport:
         away = int(fleet.cluster[1:]) % 2

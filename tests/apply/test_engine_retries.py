@@ -15,8 +15,8 @@ from fleetrecover.journal import Journal
 from fleetrecover.undo import Undoer
 from tests.fakes import surveys
 from tests.fakes.nodes import make_container
+from tests.fakes.silent import Silent
 from tests.fakes.transport import FakeTransport, failed
-from tests.records.test_redact import Silent
 
 PASSING = failed(1, "Error response from daemon: Cannot update container 57968c: runc did not terminate successfully")
 FENCE = s.Fence(

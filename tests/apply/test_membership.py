@@ -25,8 +25,8 @@ from tests.etcd.writers import WalWriter, add
 from tests.fakes import surveys
 from tests.fakes.cluster import Cluster, Engine, Listed
 from tests.fakes.nodes import make_container
+from tests.fakes.silent import Silent
 from tests.fakes.transport import Reply, failed
-from tests.records.test_redact import Silent
 
 PATHS = RunPaths("/d.fleetrecover", "r1")
 URL = {1: "https://10.0.0.1:2380", 2: "https://10.0.0.2:2380"}

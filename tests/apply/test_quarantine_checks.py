@@ -22,8 +22,8 @@ from fleetrecover.seeding import Booted
 from tests.etcd.test_seed import REVOKE, written
 from tests.fakes import surveys
 from tests.fakes.logs import log
+from tests.fakes.silent import Silent
 from tests.fakes.transport import FakeTransport, failed
-from tests.records.test_redact import Silent
 
 PATHS = RunPaths("/d.fleetrecover", "r1")
 QUARANTINE = s.Quarantine("etcd1", PATHS, "/d", ContainerSpec("img"), "quarantine", 1, 40)

@@ -20,7 +20,7 @@ from fleetrecover.runtime import runtime_of
 from fleetrecover.steps.words import kinds
 from fleetrecover.undo import Undoer
 from tests.fakes import surveys
-from tests.records.test_redact import Silent
+from tests.fakes.silent import Silent
 
 BASE = ("etcd1", RunPaths("/d.fleetrecover", "r1", "/fast/etcd"), "/d")
 TARGET = s.FenceTarget("c" * 64, "etcd", "etcd.kept")

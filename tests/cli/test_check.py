@@ -19,7 +19,7 @@ from fleetrecover.model import Fleet
 from fleetrecover.report.metrics import Metrics
 from tests.checks.exposition import read
 from tests.fakes.transport import FakeTransport
-from tests.survey.test_malformed_answers import sound
+from tests.survey.builders import sound
 
 AWAY = Unreachable("etcd2", "it refused the connection", hint="start sshd there")
 

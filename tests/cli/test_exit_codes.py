@@ -16,7 +16,7 @@ from fleetrecover.session import new_run
 from tests.fakes.logs import log
 from tests.fakes.surveys import node, survey
 from tests.fakes.transport import FakeTransport
-from tests.survey.test_malformed_answers import odd, sound
+from tests.survey.builders import odd, sound
 
 INVENTORY = """cluster = "prod"
 [[hosts]]

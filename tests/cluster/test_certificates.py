@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives.serialization import Encoding
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.decide.certificates import file_findings, files_missing, nobody_let_in, read_certificate, validity
 from fleetrecover.facts import Certificate, FileFault
-from tests.diagnosis.test_diagnose import off
+from tests.diagnosis.builders import off
 from tests.fakes.surveys import TAKEN, node, survey
 
 NOW, SECOND, DAY = datetime.fromisoformat(TAKEN), timedelta(seconds=1), timedelta(days=1)

@@ -10,7 +10,7 @@ import pytest
 from fleetrecover.decide import same_machine
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import NodeFacts
-from tests.cluster.test_open_runs import keep
+from tests.cluster.builders import keep
 from tests.fakes.logs import log
 from tests.fakes.nodes import make_container
 from tests.fakes.surveys import container, node, status, survey

@@ -8,7 +8,7 @@ from fleetrecover.decide.diagnosis import diagnose
 from fleetrecover.decide.open_run import find_open_run
 from fleetrecover.decide.seen import Seen, best_seen, given_up
 from fleetrecover.decide.words import Wish
-from tests.cluster.test_open_runs import keep
+from tests.cluster.builders import keep
 from tests.fakes.logs import log
 from tests.fakes.surveys import database, node, survey
 

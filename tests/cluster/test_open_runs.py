@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Any
 
 import pytest
 
@@ -11,17 +10,12 @@ from fleetrecover.decide.diagnosis import diagnose
 from fleetrecover.decide.open_run import close_stale, find_open_run, run_finding, stale_findings
 from fleetrecover.decide.resume import _pinned_choice
 from fleetrecover.decide.words import Wish
-from fleetrecover.facts import Keep, NodeFacts, Pin
+from fleetrecover.facts import NodeFacts
+from tests.cluster.builders import LATE, keep
 from tests.cluster.test_post_reset_membership import DEAD, adopted, chief
-from tests.diagnosis.test_diagnose import off
+from tests.diagnosis.builders import off
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, status, survey
-
-EARLY, LATE = "2026-01-01T10:00:00Z", "2026-01-02T10:00:00Z"
-
-
-def keep(run: str, kind: str = "reset", survivor: str = "etcd1", started: str = EARLY, **parts: Any) -> Keep:
-    return Keep(run, f"/k/{run}", Pin(run, "prod", survivor, started, kind), containers=True, **parts)
 
 
 def closed(*nodes: NodeFacts) -> list[list[bool]]:

@@ -30,7 +30,7 @@ from fleetrecover.verify import whole_fleet
 from tests.fakes import surveys
 from tests.fakes.logs import configuration, log
 from tests.fakes.nodes import FakeFleet, address, make_container, make_log
-from tests.planning.test_resume import all_steps, assert_whole, finish, interrupted_everywhere, planned
+from tests.fakes.recovery import all_steps, assert_whole, finish, interrupted_everywhere, planned
 
 
 def url(number: int) -> str:

@@ -16,8 +16,8 @@ from fleetrecover.facts import RESEED, RESET, Keep, NodeFacts, Pin, Proof, Surve
 from tests.cluster.test_declared_dead import named
 from tests.fakes.logs import log
 from tests.fakes.nodes import make_container
+from tests.fakes.recovery import RUN
 from tests.fakes.surveys import node, status, survey
-from tests.planning.test_resume import RUN
 
 PROOF = Proof(20, 1, -1, member_id=1, cluster_id=9, version="3.4.23")
 RESEEDS = OpenRun(RUN, "etcd1", "reset", True, ("etcd1", "etcd2", "etcd3"), "", (), method=RESEED)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fleetrecover.decide.policies import policy_to_give, true_policy
-from tests.cluster.test_open_runs import keep
+from tests.cluster.builders import keep
 from tests.fakes.surveys import container, node
 
 ID, ASIDE = container().id, "etcd.fleetrecover-r1"

@@ -14,8 +14,8 @@ from fleetrecover.facts import NodeFacts, Survey
 from tests.fakes import surveys
 from tests.fakes.logs import log
 from tests.fakes.nodes import CLUSTER, FakeFleet, make_log
+from tests.fakes.recovery import finish
 from tests.fakes.surveys import members, status, survey
-from tests.planning.test_resume import finish
 
 
 def with_old_ones(count: int) -> FakeFleet:

@@ -21,12 +21,12 @@ from fleetrecover.decide.words import Remedy, Verdict, Wish
 from fleetrecover.errors import Degraded, InputError
 from fleetrecover.facts import Container, Keep, Pin, Problem, Survey
 from fleetrecover.steps import RemoveMember
-from tests.diagnosis.test_diagnose import DOWN, blocked, off
-from tests.diagnosis.test_diagnose import serving as begun
+from tests.diagnosis.builders import DOWN, blocked, off
+from tests.diagnosis.builders import serving as begun
 from tests.fakes.logs import log
 from tests.fakes.nodes import CLUSTER
 from tests.fakes.surveys import container, database, members, node, status, survey
-from tests.planning.test_planner import degraded, of
+from tests.planning.builders import degraded, of
 
 
 def serving(*numbers: int, listed: tuple[int, ...] = (1, 2, 3)) -> Survey:

@@ -13,32 +13,16 @@ from fleetrecover.decide.membership import seats_of
 from fleetrecover.decide.open_run import close_stale, find_open_run
 from fleetrecover.decide.sides import never_written
 from fleetrecover.decide.survivor import ProofKind
-from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, Wish
+from fleetrecover.decide.words import Remedy, Verdict, Wish
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import Position
 from fleetrecover.facts import Keep, NodeFacts, Pin, Problem, Survey
+from tests.diagnosis.builders import DOWN, blocked, off, serving
 from tests.fakes.logs import FIVE, configuration, log
 from tests.fakes.nodes import make_container
 from tests.fakes.surveys import container, database, members, node, status, survey
 
-DOWN = (container("exited"),)
 MUTE = Problem("command", "endpoint-status: exit code 1: context deadline exceeded")
-
-
-def blocked(found: Diagnosis, code: str) -> None:
-    """Nothing is done, and that is why."""
-    assert (found.verdict, found.remedy) == (Verdict.UNDETERMINED, Remedy.BLOCKED), found.why
-    assert found.cause is not None
-    assert found.cause.code == code
-    assert found.cause in found.findings
-    assert found.why == found.cause.message
-
-
-def off(number: int) -> NodeFacts:
-    """A host that does not answer at all."""
-    return node(
-        number, None, reachable=False, cli_version=None, containers=(), problem=Problem("unreachable", "no route to it")
-    )
 
 
 # --- an etcd that cannot be asked, or that names a leader ---
@@ -367,19 +351,6 @@ class TestSameMachine:
 
 
 # --- what is ahead of what serves ---
-
-
-def serving(number: int, *, commit: int = 9, revision: int = 1, term: int = 2, salt: int = 7) -> NodeFacts:
-    """A member of a quorum of etcd2 and etcd3 that has begun anew, under the ids of the very first members."""
-    said = replace(status(number, healthy=True, leader=2, commit=commit, term=term), revision=revision)
-    return node(
-        number,
-        log(number, [(1, 3), (term, commit - 3)], salt=salt, writes=max(0, revision - 1)),
-        status=said,
-        members=members(1, 2, 3),
-        db=database(revision),
-        made=1767355200.0,
-    )
 
 
 def unseated(**more: object) -> NodeFacts:

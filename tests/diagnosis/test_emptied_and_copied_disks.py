@@ -14,10 +14,10 @@ from fleetrecover.decide.sides import never_written
 from fleetrecover.decide.survivor import Choice, ProofKind, choose_survivor
 from fleetrecover.decide.words import Wish
 from fleetrecover.etcd.log import Log
-from tests.diagnosis.test_diagnose import DOWN, off
+from tests.diagnosis.builders import DOWN, off
 from tests.fakes.logs import candidate, log
 from tests.fakes.surveys import container, database, node, status, survey
-from tests.planning.test_planner import degraded, of
+from tests.planning.builders import degraded, of
 
 
 def begun(snapshot: int, *, writes: int = 0) -> Log:

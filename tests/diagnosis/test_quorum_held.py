@@ -10,7 +10,7 @@ from fleetrecover.decide.diagnosis import diagnose
 from fleetrecover.decide.membership import seats_of
 from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, Wish
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, NodeFacts
-from tests.cluster.test_open_runs import keep
+from tests.cluster.builders import keep
 from tests.fakes.logs import configuration, log
 from tests.fakes.surveys import container, members, node, status, survey
 

@@ -14,7 +14,7 @@ from fleetrecover.decide.survivor import Aside, NoChoice
 from fleetrecover.decide.words import Remedy, Verdict, Wish
 from fleetrecover.errors import InputError
 from fleetrecover.facts import IN_CONTAINER, NodeFacts, Problem
-from tests.cluster.test_open_runs import keep
+from tests.cluster.builders import keep
 from tests.fakes.logs import log
 from tests.fakes.nodes import make_container
 from tests.fakes.surveys import container, database, node, survey

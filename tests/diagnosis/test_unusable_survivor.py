@@ -12,11 +12,11 @@ from fleetrecover.decide.words import Remedy, Wish
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Keep, Pin, Problem, Survey
-from tests.diagnosis.test_diagnose import DOWN, off
+from tests.diagnosis.builders import DOWN, off
 from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet
+from tests.fakes.recovery import finish
 from tests.fakes.surveys import database, members, node, status, survey
-from tests.planning.test_resume import finish
 
 
 def healthy(count: int = 3) -> Survey:

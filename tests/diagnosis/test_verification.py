@@ -26,8 +26,8 @@ from fleetrecover.verify import whole_fleet
 from tests.cluster.test_placement import swapped
 from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet
+from tests.fakes.recovery import RUN, finish
 from tests.fakes.surveys import survey
-from tests.planning.test_resume import RUN, finish
 
 SAME = Hashes(30, {"n1": (7, 0), "n2": (7, 0), "n3": (7, 0)})
 

@@ -15,7 +15,7 @@ from fleetrecover.lab import Lab, crio
 from fleetrecover.lab.pods import reference
 from tests.e2e import test_static_pod as pods
 from tests.e2e.conftest import ELECTION
-from tests.e2e.test_recover import assert_whole
+from tests.e2e.outages import assert_whole
 from tests.e2e.tool import Tool
 
 pytestmark = [

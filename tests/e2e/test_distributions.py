@@ -10,7 +10,7 @@ from fleetrecover.lab import Lab, systemd
 from fleetrecover.lab.layout import UNITS
 from fleetrecover.lab.rancher import TOKEN
 from tests.e2e.conftest import Fleet
-from tests.e2e.test_recover import assert_whole, lose_two_at_rest, power_cut
+from tests.e2e.outages import assert_whole, lose_two_at_rest, power_cut
 from tests.e2e.tool import tree_hash
 
 pytestmark = [

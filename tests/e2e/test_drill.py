@@ -16,7 +16,7 @@ import pytest
 
 from fleetrecover.lab import Lab
 from tests.e2e.conftest import Fleet
-from tests.e2e.test_recover import lose_disks
+from tests.e2e.outages import lose_disks
 from tests.e2e.tool import ROOT, Tool
 from tests.wheels import installed_by_uv, wheelhouse
 

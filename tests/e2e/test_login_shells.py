@@ -13,7 +13,7 @@ import pytest
 from fleetrecover.lab import Lab
 from fleetrecover.lab.install import services_stay_down
 from tests.e2e.conftest import Fleet
-from tests.e2e.test_recover import assert_whole, lose_disks
+from tests.e2e.outages import assert_whole, lose_disks
 from tests.e2e.tool import original_containers
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]

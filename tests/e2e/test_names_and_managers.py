@@ -6,7 +6,7 @@ import pytest
 
 from fleetrecover.lab import Lab
 from tests.e2e.conftest import Fleet
-from tests.e2e.test_recover import assert_whole, lose_disks
+from tests.e2e.outages import assert_whole, lose_disks
 from tests.e2e.tool import leader_of, state_of
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]

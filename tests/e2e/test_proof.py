@@ -22,8 +22,8 @@ from fleetrecover.recover import Recovery, recover
 from fleetrecover.remote import open_transport
 from fleetrecover.runtime import LOOPBACK
 from fleetrecover.steps import ProveSeed
-from tests.apply.test_reseed import Quiet
 from tests.e2e.conftest import Fleet
+from tests.fakes.local import Quiet
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
 

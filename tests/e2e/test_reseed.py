@@ -10,8 +10,8 @@ from benchmarks.fault_matrix import picture
 from fleetrecover import seeding
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import some_cells
+from tests.e2e.outages import assert_whole, lose_most
 from tests.e2e.test_proof import reseeded
-from tests.e2e.test_recover import assert_whole, lose_most
 from tests.e2e.tool import Tool, original_containers, tree_hash
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]

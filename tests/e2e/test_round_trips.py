@@ -12,10 +12,10 @@ from fleetrecover.decide.words import Wish
 from fleetrecover.inventory import load_fleet
 from fleetrecover.recover import Recovery, recover
 from fleetrecover.remote import open_transport
-from tests.apply.test_reseed import Quiet
 from tests.e2e.conftest import Fleet
-from tests.e2e.test_recover import assert_whole, lose_most
+from tests.e2e.outages import assert_whole, lose_most
 from tests.fakes.counting import Counting, in_series
+from tests.fakes.local import Quiet
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1200)]
 

@@ -17,7 +17,7 @@ from fleetrecover.model import Command, Result
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.runtime.systemd import Systemd
 from tests.e2e.conftest import Fleet
-from tests.e2e.test_recover import write_and_kill
+from tests.e2e.outages import write_and_kill
 from tests.e2e.tool import Ran, Tool, tree_hash
 from tests.runtime import contract
 from tests.runtime.processes import ROOT, Processes, process

@@ -19,7 +19,7 @@ from fleetrecover.lab.kubelets import alone
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import runtime_of
 from tests.e2e.conftest import ELECTION
-from tests.e2e.test_recover import assert_whole, lose_two_at_rest
+from tests.e2e.outages import assert_whole, lose_two_at_rest
 from tests.e2e.test_runtimes import node_of
 from tests.e2e.tool import Tool, tree_hash
 from tests.runtime import contract

@@ -14,7 +14,7 @@ from fleetrecover.etcd.local import inspect
 from fleetrecover.etcd.log import Log
 from fleetrecover.lab import Lab
 from tests.e2e.conftest import Fleet
-from tests.e2e.test_recover import assert_whole, lose_disks, write_and_kill
+from tests.e2e.outages import assert_whole, lose_disks, write_and_kill
 from tests.e2e.tool import Tool, leader_of, original_containers, restart_policy, tree_hash
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]

@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from fleetrecover.decide.by_hand import to_stop
-from tests.planning.test_restore_resume import broken
+from tests.fakes.restore import broken
 from tests.worlds.typed import (
     product,  # noqa: F401 - pytest finds the fixture by its name
     say,

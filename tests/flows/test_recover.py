@@ -28,13 +28,13 @@ from fleetrecover.recover import Recovery
 from fleetrecover.report.document import plan_document
 from fleetrecover.report.files import plan_text, read_plan, write_private
 from fleetrecover.survey import _ask_again
-from tests.diagnosis.test_diagnose import off
+from tests.diagnosis.builders import off
 from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet, make_container
+from tests.fakes.recovery import finish
+from tests.fakes.silent import Silent
 from tests.fakes.surveys import container, database, members, node, status, survey
 from tests.fakes.transport import FakeTransport, failed
-from tests.planning.test_resume import finish
-from tests.records.test_redact import Silent
 
 
 class Confirmed(Exception):

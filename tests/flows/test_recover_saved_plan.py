@@ -23,9 +23,9 @@ from fleetrecover.recover import Recovery, recover
 from fleetrecover.report.document import plan_document
 from fleetrecover.report.files import Saved, plan_text, read_plan
 from tests.fakes.nodes import FakeFleet, make_log
-from tests.planning.test_planner import changed, degraded
-from tests.planning.test_resume import finish
-from tests.records.test_redact import Silent
+from tests.fakes.recovery import finish
+from tests.fakes.silent import Silent
+from tests.planning.builders import changed, degraded
 
 Looked = tuple[Survey, Diagnosis, Plan | None]
 

@@ -22,9 +22,9 @@ from fleetrecover.journal import Journal
 from fleetrecover.undo import Undoer
 from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet, Unit
+from tests.fakes.silent import Silent
 from tests.fakes.transport import FakeTransport, failed
 from tests.flows.test_recover import World, world
-from tests.records.test_redact import Silent
 
 __all__ = ["world"]
 

@@ -16,10 +16,10 @@ from fleetrecover.decide.words import Remedy, Verdict, Wish
 from fleetrecover.errors import FleetRecoverError, InputError, Refused, Undetermined
 from fleetrecover.facts import EtcdStatus, Problem
 from fleetrecover.snapshots.restore import Means, Wanted, _Looker
-from tests.apply.test_reseed import LocalTransport
 from tests.fakes import surveys
+from tests.fakes.local import LocalTransport
+from tests.fakes.restore import NEIGHBOURS, broken
 from tests.planning.test_restore import make
-from tests.planning.test_restore_resume import NEIGHBOURS, broken
 from tests.snapshots.files import snapshot
 
 

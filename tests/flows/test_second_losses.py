@@ -19,9 +19,9 @@ from fleetrecover.model import Host
 from fleetrecover.steps import OpenRun
 from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet, make_container
+from tests.fakes.recovery import NEXT, RUN, planned
 from tests.fakes.surveys import container, database, members, node, survey
 from tests.planning.methods.test_reseed_resume import begin
-from tests.planning.test_resume import NEXT, RUN, planned
 
 DOWN = (container("exited"),)
 NEW_TERM = 1_000_000_002

@@ -18,8 +18,8 @@ from fleetrecover.errors import Refused
 from fleetrecover.facts import KeptData, Survey
 from fleetrecover.steps import BeginUndo
 from tests.fakes.nodes import FakeFleet
-from tests.planning.test_resume import RUN
-from tests.planning.test_undo import UndoFleet, picture, recovered
+from tests.fakes.recovery import RUN
+from tests.fakes.undo import UndoFleet, picture, recovered
 
 
 class World:

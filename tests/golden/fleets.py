@@ -13,11 +13,11 @@ from fleetrecover.facts import RESET, Certificate, Container, Survey
 from fleetrecover.model import EtcdSettings
 from fleetrecover.systemd.unit import UnitSpec
 from tests.fakes.nodes import DATA, FakeFleet, Unit, fleeting
+from tests.fakes.recovery import RUN, all_steps, finish, planned
+from tests.fakes.restore import NEIGHBOURS, RestoreFleet
+from tests.fakes.restore import broken as to_restore
+from tests.fakes.undo import UndoFleet, put_back
 from tests.golden.stage import Situation
-from tests.planning.test_restore_resume import NEIGHBOURS, RestoreFleet
-from tests.planning.test_restore_resume import broken as to_restore
-from tests.planning.test_resume import RUN, all_steps, finish, planned
-from tests.planning.test_undo import UndoFleet, put_back
 
 
 class SeenFleet(UndoFleet):

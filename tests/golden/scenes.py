@@ -10,6 +10,8 @@ from fleetrecover.decide.verdict import Hashes
 from fleetrecover.decide.words import Wish
 from fleetrecover.facts import RESEED, WorkDir
 from tests.fakes.nodes import FakeFleet, Unit
+from tests.fakes.recovery import RUN
+from tests.fakes.restore import broken as to_restore
 from tests.golden.fleets import (
     away,
     half_undone,
@@ -30,8 +32,6 @@ from tests.golden.fleets import (
     with_units,
 )
 from tests.golden.stage import Situation
-from tests.planning.test_restore_resume import broken as to_restore
-from tests.planning.test_resume import RUN
 from tests.worlds.breaks import draw
 
 TAKEN = 1767225600.0

@@ -18,6 +18,9 @@ from fleetrecover import cli
 from fleetrecover.decide.undo import make_undo
 from fleetrecover.decide.words import Wish
 from tests.fakes.nodes import Unit, make_container
+from tests.fakes.recovery import all_steps, planned
+from tests.fakes.restore import RestoreFleet
+from tests.fakes.undo import UndoFleet
 from tests.golden.fleets import (
     SeenFleet,
     half_restored,
@@ -38,9 +41,6 @@ from tests.golden.fleets import (
 from tests.golden.scenes import SEEDS
 from tests.golden.stage import say
 from tests.golden.texts import TEXTS
-from tests.planning.test_restore_resume import RestoreFleet
-from tests.planning.test_resume import all_steps, planned
-from tests.planning.test_undo import UndoFleet
 from tests.worlds.judge import judge_world
 from tests.worlds.seams import exchanged
 

@@ -11,10 +11,10 @@ from fleetrecover.decide.undo import make_undo
 from fleetrecover.decide.words import Wish
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Keep, Pin
+from tests.fakes.recovery import RUN, finish
+from tests.fakes.undo import UndoFleet
 from tests.golden.fleets import away, interrupted, lost, serving, situation_of, wiped_last
 from tests.golden.stage import ENDLESS, say
-from tests.planning.test_resume import RUN, finish
-from tests.planning.test_undo import UndoFleet
 
 
 def said(fleet: UndoFleet, *words: str, height: int = ENDLESS) -> str:

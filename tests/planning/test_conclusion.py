@@ -20,8 +20,8 @@ from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role, Survey
 from tests.cluster.test_placement import swapped
 from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet
-from tests.planning.test_planner import degraded, left_behind
-from tests.planning.test_resume import CASES, RUN, all_steps, finish, planned
+from tests.fakes.recovery import CASES, RUN, all_steps, finish, planned
+from tests.planning.builders import degraded, left_behind
 
 Break = Callable[[FakeFleet], None]
 

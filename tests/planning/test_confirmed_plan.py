@@ -12,7 +12,7 @@ from fleetrecover.decide.survivor import Choice, ProofKind
 from fleetrecover.decide.words import Wish
 from fleetrecover.errors import StoppedPartWay
 from tests.fakes.nodes import FakeFleet
-from tests.planning.test_resume import planned
+from tests.fakes.recovery import planned
 
 
 @pytest.fixture

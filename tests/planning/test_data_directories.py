@@ -16,7 +16,7 @@ from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.facts import Survey, WorkDir
 from fleetrecover.steps import CopyData, KeepElsewhere, ProbeReflink
 from tests.fakes.nodes import FakeFleet
-from tests.planning.test_resume import RUN, all_steps, assert_whole, finish
+from tests.fakes.recovery import RUN, all_steps, assert_whole, finish
 
 WISH = Wish()
 SIZE = 10**9

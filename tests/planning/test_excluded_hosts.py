@@ -9,7 +9,7 @@ from fleetrecover.decide.plan import Plan
 from fleetrecover.decide.survivor import Choice, choose_survivor
 from fleetrecover.decide.words import Diagnosis, Remedy, Verdict
 from fleetrecover.facts import Problem
-from tests.diagnosis.test_diagnose import off
+from tests.diagnosis.builders import off
 from tests.fakes.logs import candidate, log
 from tests.fakes.surveys import node, survey
 

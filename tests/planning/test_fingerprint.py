@@ -13,8 +13,8 @@ from fleetrecover.decide.words import Remedy, Wish
 from fleetrecover.facts import Hold, Keep, Pin, Survey
 from fleetrecover.steps import AddMember, KeepData, KeepElsewhere, StartOriginal, Step
 from tests.fakes.nodes import FakeFleet, make_log
-from tests.planning.test_planner import changed, degraded
-from tests.planning.test_resume import finish, planned
+from tests.fakes.recovery import finish, planned
+from tests.planning.builders import changed, degraded
 
 
 def grown(survey: Survey, name: str) -> Survey:

@@ -12,7 +12,7 @@ from fleetrecover.decide.plan import Plan, check_plan, make_plan
 from fleetrecover.decide.words import Remedy, Wish
 from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.steps import AddMember, CopyData, Join, OpenRun, Quarantine, Stage, StartOriginal, Step
-from tests.diagnosis.test_diagnose import off
+from tests.diagnosis.builders import off
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.surveys import node, survey
 from tests.planning.test_data_directories import plan_of

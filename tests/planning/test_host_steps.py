@@ -16,10 +16,10 @@ from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import Unsupported
 from fleetrecover.facts import Container, Keep, NodeFacts, Pin, Proof, Survey
 from tests.fakes.nodes import CLUSTER, DATA, FakeFleet, make_log
+from tests.fakes.recovery import NEXT, RUN
 from tests.fakes.surveys import database, status
-from tests.planning.test_planner import PATHS, changed, degraded, made, maker
+from tests.planning.builders import PATHS, changed, degraded, made, maker
 from tests.planning.test_repair import ILL, OFF, made_by, own, whole
-from tests.planning.test_resume import NEXT, RUN
 
 BROKEN = FakeFleet.broken(3, wiped=2).survey()
 PIN = Pin(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset")

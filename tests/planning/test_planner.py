@@ -8,13 +8,12 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.decide.absent import model_for
 from fleetrecover.decide.diagnosis import diagnose
 from fleetrecover.decide.in_place import adopted
 from fleetrecover.decide.leftovers import leftovers
 from fleetrecover.decide.open_run import close_stale
-from fleetrecover.decide.plan import Maker, Plan, check_plan, made_like, make_plan
+from fleetrecover.decide.plan import Maker, Plan, check_plan, made_like
 from fleetrecover.decide.policies import true_policy
 from fleetrecover.decide.room import SPACE_MARGIN
 from fleetrecover.decide.words import OpenRun as UnderWay
@@ -22,31 +21,13 @@ from fleetrecover.decide.words import Remedy, Verdict, Wish
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import FleetRecoverError, Refused, Unsupported
 from fleetrecover.etcd.bbolt import DbFacts
-from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Keep, Pin, Proof, Role, Survey
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Keep, Pin, Proof, Role
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.runtime.definitions import ContainerDefinitions
 from tests.fakes import surveys
 from tests.fakes.nodes import CLUSTER, DATA, FakeFleet, address, make_log
-from tests.planning.test_resume import NEXT, RUN, all_steps, assert_whole, finish, interrupted_everywhere, planned
-
-PATHS = RunPaths(DATA + ".fleetrecover", RUN)
-
-
-def of(fleet: FakeFleet, wish: Wish | None = None) -> Plan:
-    _, plan = planned(fleet, wish or Wish())
-    assert plan is not None
-    return plan
-
-
-def changed(survey: Survey, name: str, **more: object) -> Survey:
-    """The same survey, but for some facts of a node."""
-    nodes = tuple(replace(n, **more) if n.name == name else n for n in survey.nodes)  # type: ignore[arg-type]
-    return replace(survey, nodes=nodes)
-
-
-def made(survey: Survey, wish: Wish | None = None, run: str = RUN) -> Plan:
-    wish = wish or Wish()
-    return make_plan(survey, diagnose(survey, wish), wish, run=run, started="2026-01-01T00:00:00Z")
+from tests.fakes.recovery import NEXT, RUN, all_steps, assert_whole, finish, interrupted_everywhere, planned
+from tests.planning.builders import PATHS, changed, degraded, left_behind, made, maker, of
 
 
 def steps_of(plan: Plan, kind: type[s.Step]) -> list[s.Step]:
@@ -149,10 +130,6 @@ def test_what_an_earlier_run_made_for_a_while_is_a_leftover() -> None:
         replace(own, id=str(n), labels={RUN_LABEL: run, ROLE_LABEL: role.value}) for n, (role, run) in enumerate(made)
     )
     assert [each.id for each in leftovers(surveys.node(1, containers=(own, *there)), RUN)] == ["0", "1"]
-
-
-def maker(seen: Survey) -> Maker:
-    return Maker(survey=seen, run=RUN, started="", tool="", diagnosis=diagnose(seen, Wish()), wish=Wish())
 
 
 def test_what_cannot_be_made_again_is_refused_by_name() -> None:
@@ -369,20 +346,6 @@ def test_a_run_that_only_repaired_is_not_the_one_that_resets() -> None:
 # --- several to replace ---
 
 
-def degraded(nodes: int, lost: int, *, gone: int = 0) -> FakeFleet:
-    """A cluster that serves; of its last members the data is lost, the very last are off."""
-    fleet = FakeFleet.broken(nodes)
-    for node in fleet.nodes:
-        node.data = make_log(node.number, nodes, 9)
-    finish(fleet, Wish())
-    for node in fleet.nodes[nodes - lost :]:
-        assert node.container is not None
-        node.container, node.data = replace(node.container, state="exited"), None
-    for node in fleet.nodes[nodes - gone :]:
-        node.accessible = False
-    return fleet
-
-
 @pytest.mark.sampled(first=1)
 @pytest.mark.parametrize(("nodes", "lost"), [(5, 2), (7, 3), (7, 2), (4, 1)])
 def test_all_that_are_gone_are_removed_before_anybody_is_added(nodes: int, lost: int) -> None:
@@ -450,26 +413,6 @@ def test_a_running_voter_is_not_stopped_while_quorum_may_rest_on_it() -> None:
 
 
 # --- our own joiner ---
-
-
-def left_behind(*, running: bool, keep: str) -> FakeFleet:
-    """A join that failed: our joiner has the name, the node's own container lies set aside; its run is over, or gone."""
-    fleet = degraded(3, 0)
-    node = fleet.node("n3")
-    own = node.container
-    assert own is not None
-    labels = {RUN_LABEL: RUN, ROLE_LABEL: Role.JOINING.value}
-    aside = replace(own, name=f"etcd.fleetrecover-{RUN}", state="exited", restart_policy="no")
-    joiner = replace(own, id="join9", labels=labels, state="running" if running else "exited", restart_policy="no")
-    node.container, node.others = aside, [joiner]
-    if not running:
-        node.data = None
-    pin = Pin(RUN, "fake", "", "2026-01-01T00:00:00Z", Remedy.REPAIR.value)
-    if keep != "gone":
-        node.keeps[RUN] = Keep(
-            RUN, PATHS.root, pin, containers=True, policies={own.id: "always"}, finished=keep == "finished"
-        )
-    return fleet
 
 
 @pytest.mark.parametrize("running", [True, False])

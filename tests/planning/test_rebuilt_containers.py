@@ -12,8 +12,8 @@ from fleetrecover.decide.plan import make_plan
 from fleetrecover.decide.words import Remedy, Wish
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Keep, Pin, Role
 from tests.fakes.nodes import FakeFleet, make_log
-from tests.planning.test_planner import PATHS, degraded
-from tests.planning.test_resume import finish
+from tests.fakes.recovery import finish
+from tests.planning.builders import PATHS, degraded
 
 
 def test_a_stopped_member_with_the_force_flag_makes_room_for_the_one_that_is_rebuilt() -> None:

@@ -17,9 +17,9 @@ from fleetrecover.errors import Refused
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Keep, NodeFacts, Pin, Problem, Survey
 from tests.fakes.logs import log
 from tests.fakes.nodes import CLUSTER, Unit, address, make_log
+from tests.fakes.recovery import NEXT, RUN
 from tests.fakes.surveys import database
-from tests.planning.test_planner import changed, degraded, made
-from tests.planning.test_resume import NEXT, RUN
+from tests.planning.builders import changed, degraded, made
 
 
 @cache

@@ -24,8 +24,8 @@ from fleetrecover.runtime.containers import Containers
 from tests.fakes import surveys
 from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet, Unit
+from tests.planning.builders import changed as otherwise
 from tests.planning.methods.test_reseed import container, data
-from tests.planning.test_planner import changed as otherwise
 from tests.planning.test_repair import made_by
 
 CHOSEN = r.Chosen("snap", "a" * 64, "b" * 64, 1 << 20, 77)

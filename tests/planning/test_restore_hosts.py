@@ -20,7 +20,7 @@ from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, EtcdStatus, Survey
 from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet
-from tests.planning.test_planner import changed
+from tests.planning.builders import changed
 from tests.planning.test_restore import CHOSEN, NEW, OLD, make, situation, state, with_keep
 
 

@@ -11,8 +11,8 @@ from fleetrecover.decide import restore as r
 from fleetrecover.decide.units import HOLD, RELEASE, TOUCHING
 from fleetrecover.errors import Refused
 from tests.fakes.nodes import Unit
+from tests.fakes.restore import RestoreFleet, broken
 from tests.planning.test_restore import make
-from tests.planning.test_restore_resume import RestoreFleet, broken
 from tests.planning.test_units import KINDS, REMAKES, SHUT, change, with_units
 
 CASES = [(1, 0, 0), (3, 1, 0), (3, 2, 1), (3, 0, 2)]

@@ -10,7 +10,7 @@ import pytest
 from fleetrecover.decide.own import own_name
 from fleetrecover.decide.words import Wish
 from tests.fakes.nodes import FakeFleet
-from tests.planning.test_resume import RUN, all_steps, finish, planned
+from tests.fakes.recovery import RUN, all_steps, finish, planned
 
 NAMES: dict[str, Callable[[int], tuple[str, str]]] = {
     # what the node's container is called, and what it is to be called in the end

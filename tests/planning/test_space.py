@@ -13,8 +13,8 @@ from fleetrecover.decide.words import Wish
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Keep, NodeFacts, Proof, WorkDir
 from tests.fakes.logs import log
+from tests.fakes.recovery import RUN
 from tests.fakes.surveys import database, node, survey
-from tests.planning.test_resume import RUN
 
 SIZE, LOG, M = 10**9, 10**8, SPACE_MARGIN
 WORK = WorkDir("/spare", "/spare", 10**10)

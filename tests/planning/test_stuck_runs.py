@@ -22,7 +22,7 @@ from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, EtcdStatus, Kee
 from fleetrecover.steps import Fence, OpenRun, Promote, PutContainerBack, RemoveMember, StartOriginal
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, database, members, node, status, survey
-from tests.planning.test_planner import degraded, of
+from tests.planning.builders import degraded, of
 
 RUN = "r20260101T000000Z-abcd"
 

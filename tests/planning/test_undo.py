@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import replace
 
 import pytest
@@ -13,100 +12,9 @@ from fleetrecover.decide import undo as u
 from fleetrecover.decide.words import Remedy, Wish
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Problem, Role, Survey
-from tests.fakes.nodes import Effect, FakeFleet, Node
-from tests.planning.test_resume import NEXT, RUN, all_steps, finish, planned
-
-
-class UndoFleet(FakeFleet):
-    """A fleet of values that knows the steps of undo and clean, too."""
-
-    def effects(self, step: s.Step) -> Iterator[Effect]:
-        node = self.node(step.node)
-        match step:
-            case s.OpenRun():
-                yield lambda: self._begin(node, step)
-                yield lambda: self._record(node, step)
-            case s.BeginUndo():
-                yield lambda: self._keep(node, step.paths, undoing=True, finished=False)
-            case s.RemoveOurs():
-                yield lambda: self._drop_ours(node)
-                yield lambda: self._drop_twins(node)
-            case s.PutDataBack():
-                yield lambda: self._together(node)
-                yield lambda: self._withdraw(node, step)
-                yield lambda: self._put_back(node, step)
-                yield lambda: self._together(node)
-            case s.PutContainerBack():
-                yield lambda: self._together(node)
-                yield lambda: self._change(node, step.container_id, name=step.name)
-                yield lambda: self._change(node, step.container_id, restart_policy=step.restart_policy)
-                if step.start:
-                    yield lambda: self._start(node, step.container_id)
-            case s.StartStopped():
-                pass
-            case s.MarkUndone():
-                yield lambda: self._together(node)
-                yield lambda: self._keep(node, step.paths, undone=True, undoing=False)
-            case s.RemoveKept():
-                for cid, _ in step.containers:
-                    node.others = [c for c in node.others if c.id != cid]
-                yield lambda: None
-            case s.RemoveRun():
-                yield lambda: self._forget(node, step.paths.run)
-            case _:
-                yield from super().effects(step)
-
-    def _drop_twins(self, node: Node) -> None:
-        node.others = [c for c in node.others if c.made_for is not Role.TWIN]
-        if node.container is not None and node.container.made_for is Role.TWIN:
-            node.container = None
-
-    def _record(self, node: Node, step: s.OpenRun) -> None:
-        keep = node.keeps[step.paths.run]
-        if keep.containers:
-            return
-        theirs = [c for c in node.containers if c.role is None]
-        self._keep(
-            node,
-            step.paths,
-            containers=True,
-            policies={c.id: c.restart_policy for c in theirs},
-            names={c.id: c.name for c in theirs},
-            ran=frozenset(c.id for c in theirs if c.running),
-            no_data=node.data is None,
-        )
-
-    def _withdraw(self, node: Node, step: s.PutDataBack) -> None:
-        assert node.serving is None, "data is moved while an etcd runs on it"
-        keep = node.keeps[step.paths.run]
-        if node.wal and not (keep.original or keep.no_data):
-            return  # it is back, and its log was the last
-        node.data, node.bare = None, False
-        self._keep(node, step.paths, proof=None)
-        self.live = [] if not any(n.serving for n in self.nodes) else self.live
-
-    def _put_back(self, node: Node, step: s.PutDataBack) -> None:
-        if node.kept is not None:
-            node.data, node.kept = node.kept, None
-            node.parted = (step.paths.run, "original") if node.wal else None
-            self._keep(node, step.paths, original=False)
-
-    def _forget(self, node: Node, run: str) -> None:
-        node.keeps.pop(run, None)
-        node.kept = None
-
-
-def picture(fleet: FakeFleet) -> list[object]:
-    """What must be as it was: containers with name, policy and state, and the data."""
-    return [([(c.id, c.name, c.restart_policy, c.state) for c in node.containers], node.data) for node in fleet.nodes]
-
-
-def put_back(fleet: UndoFleet) -> None:
-    plan = u.make_undo(fleet.survey(), RUN)
-    for stage in plan.stages:
-        fleet.do(stage.steps)
-    assert u.remains(fleet.survey(), RUN) == []
-
+from tests.fakes.nodes import FakeFleet
+from tests.fakes.recovery import NEXT, RUN, all_steps, finish, planned
+from tests.fakes.undo import UndoFleet, picture, put_back, recovered
 
 CASES = [(2, 1, 0), (3, 2, 0), (3, 1, 1), (3, 0, 2), (4, 2, 1), (5, 3, 0)]
 
@@ -143,12 +51,6 @@ def test_undo_after_every_effect(nodes: int, wiped: int, dead: int, wal: bool) -
                     assert picture(again) == before, (type(step).__name__, stop)
                     assert u.make_undo(again.survey(), RUN).stages == ()
     assert tried > 0
-
-
-def recovered() -> UndoFleet:
-    fleet = UndoFleet(FakeFleet.broken(3, wiped=2).nodes)
-    finish(fleet, Wish())
-    return fleet
 
 
 def test_it_says_what_clients_lose() -> None:

@@ -17,8 +17,8 @@ from fleetrecover.decide.words import Remedy, Wish
 from fleetrecover.facts import Pin
 from fleetrecover.steps import BeginUndo, CloseEarlier, CopyData, FinishRun, OpenRun
 from tests.fakes.nodes import FakeFleet
-from tests.planning.test_resume import NEXT, RUN, all_steps, assert_whole, finish, planned
-from tests.planning.test_undo import UndoFleet, picture, put_back, recovered
+from tests.fakes.recovery import NEXT, RUN, all_steps, assert_whole, finish, planned
+from tests.fakes.undo import UndoFleet, picture, put_back, recovered
 
 CASES = [(2, 1, 0), (3, 2, 0), (3, 1, 1), (4, 2, 1), (5, 3, 0)]
 

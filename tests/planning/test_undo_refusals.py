@@ -15,8 +15,8 @@ from fleetrecover.facts import RESEED, ROLE_LABEL, RUN_LABEL, Container, Keep, K
 from tests.cluster.test_post_reset_membership import adopted, gone, ready
 from tests.cluster.test_post_reset_membership import chief as survivor
 from tests.fakes.logs import log
+from tests.fakes.recovery import NEXT, RUN
 from tests.fakes.surveys import container, node, status, survey
-from tests.planning.test_resume import NEXT, RUN
 
 OWN = container()
 AWAY = NodeFacts(node(3).host, reachable=False, problem=Problem("unreachable", "no answer"))

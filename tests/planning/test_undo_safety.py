@@ -17,9 +17,9 @@ from fleetrecover.facts import Container, Keep, KeptData, NodeFacts, Pin, Proof,
 from fleetrecover.steps import PutContainerBack
 from tests.fakes import surveys
 from tests.fakes.logs import log
+from tests.fakes.recovery import RUN
 from tests.fakes.surveys import survey
-from tests.planning.test_resume import RUN
-from tests.planning.test_undo import UndoFleet, recovered
+from tests.fakes.undo import UndoFleet, recovered
 
 PATH = f"/var/lib/etcd.fleetrecover/{RUN}"
 

@@ -13,8 +13,8 @@ from fleetrecover.errors import Refused
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, KeptData, NodeFacts, Starter
 from tests.fakes.logs import log
 from tests.fakes.nodes import Unit, fleeting, make_container
+from tests.fakes.recovery import NEXT, RUN
 from tests.fakes.surveys import container, node, survey
-from tests.planning.test_resume import NEXT, RUN
 from tests.planning.test_undo_refusals import OWN, kept
 
 S = TypeVar("S", bound=s.Step)

@@ -10,8 +10,8 @@ from fleetrecover import steps as s
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.decide.units import Units, unheld
 from fleetrecover.facts import Container, NodeFacts
+from tests.fakes.recovery import NEXT, RUN
 from tests.fakes.surveys import node, survey
-from tests.planning.test_resume import NEXT, RUN
 from tests.planning.test_undo_refusals import OWN
 from tests.planning.test_undo_steps import ASIDE, FLEETING, IDLE, REMAKES
 

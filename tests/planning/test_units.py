@@ -24,8 +24,8 @@ from fleetrecover.runtime import remakes
 from fleetrecover.steps.words import headline, limit_of
 from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet, Unit, fleeting
-from tests.planning.test_resume import RUN, all_steps, assert_whole, finish, interrupted_everywhere, planned
-from tests.planning.test_undo import UndoFleet, put_back
+from tests.fakes.recovery import RUN, all_steps, assert_whole, finish, interrupted_everywhere, planned
+from tests.fakes.undo import UndoFleet, put_back
 
 REMAKES, ATTACHES, QUADLET = Unit(), Unit(remakes=False), Unit(vanishes=True)
 KINDS = {

@@ -15,16 +15,10 @@ from fleetrecover.errors import CommandFailed
 from fleetrecover.journal import Journal
 from fleetrecover.model import Command
 from tests.fakes import surveys
+from tests.fakes.silent import Silent
 from tests.fakes.transport import FakeTransport, failed
 
 SECRET = "hunter2-planted"
-
-
-class Silent:
-    """An onlooker who looks away."""
-
-    def __getattr__(self, name: str) -> object:
-        return lambda *_: None
 
 
 def make(tmp_path: Path) -> Applier:

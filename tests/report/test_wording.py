@@ -21,7 +21,7 @@ from fleetrecover.report.tables import wrapped
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.steps import AwaitQuorum
 from tests.fakes.nodes import FakeFleet
-from tests.planning.test_restore_resume import broken as restoring
+from tests.fakes.restore import broken as restoring
 from tests.report.test_console import Screen
 
 

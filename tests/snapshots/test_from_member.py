@@ -13,8 +13,8 @@ from fleetrecover.facts import Problem
 from fleetrecover.snapshots.catalogue import State
 from fleetrecover.snapshots.of_member import OfMembers, named_member
 from fleetrecover.snapshots.transfer import silent
-from tests.apply.test_reseed import LocalTransport
 from tests.etcd.writers import etcd_db
+from tests.fakes.local import LocalTransport
 from tests.fakes.surveys import node, survey
 from tests.snapshots.files import snapshot
 

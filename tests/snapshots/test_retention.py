@@ -10,8 +10,8 @@ import pytest
 from fleetrecover.snapshots import prune
 from fleetrecover.snapshots.catalogue import make_catalogue, snapshot_finding
 from fleetrecover.snapshots.prune import superfluous
-from tests.apply.test_reseed import LocalTransport
 from tests.fakes import surveys
+from tests.fakes.local import LocalTransport
 from tests.snapshots.test_prune import HOURS, START, file, scheduled
 
 

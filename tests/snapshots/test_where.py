@@ -20,7 +20,7 @@ from fleetrecover.snapshots.save import Saved
 from tests.fakes.surveys import node, survey
 from tests.fakes.transport import FakeTransport
 from tests.snapshots.test_prune import file
-from tests.survey.test_malformed_answers import INSPECT
+from tests.survey.builders import INSPECT
 
 DIRECTORY = "/opt/rke/etcd-snapshots"
 ZIP, BARE = "2022-11-16T03:42:54Z_etcd.zip", "16.12.2019_backup"

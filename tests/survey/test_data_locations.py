@@ -29,7 +29,7 @@ from tests.commands.shells import EACH_SHELL
 from tests.etcd.writers import WalWriter, put
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.transport import Answer, FakeTransport, Reply, failed
-from tests.survey.test_malformed_answers import sound
+from tests.survey.builders import sound
 
 
 def inspected(

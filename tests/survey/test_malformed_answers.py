@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import random
 from typing import Any
 
 import pytest
@@ -12,55 +11,18 @@ from fleetrecover.commands.probes import machine
 from fleetrecover.errors import FormatError, OddAnswer, RemoteError, TooMuch, Undetermined
 from fleetrecover.facts import NodeFacts
 from fleetrecover.hold import Holder, NodeHold
-from fleetrecover.model import Command, Fleet, Host
+from fleetrecover.model import Fleet, Host
 from fleetrecover.remote import fan_out, look_at
 from fleetrecover.session import run_paths
 from fleetrecover.snapshots import schedule
 from fleetrecover.snapshots.listing import list_snapshots
 from fleetrecover.survey import Reader, take_survey
 from fleetrecover.verify import verify
-from tests.fakes.transport import Answer, FakeTransport, Reply, failed
-from tests.odd import SEED, odd_answer
+from tests.fakes.transport import FakeTransport, failed
+from tests.survey.builders import INSPECT, odd, sound
 
 HOSTS = tuple(Host(f"etcd{number}", f"10.0.0.{number}") for number in (1, 2, 3))
 FLEET = Fleet("prod", HOSTS)
-INSPECT = """[{"Id": "aa", "Name": "/etcd", "Image": "sha256:e", "Created": "2026-01-01T00:00:00Z",
- "Config": {"Image": "etcd:v3.4.23", "Cmd": ["etcd", "--data-dir=/data", "--name=n"], "Labels": {}},
- "State": {"Status": "exited"}, "HostConfig": {"NetworkMode": "host", "Binds": ["/var/lib/etcd:/data"],
- "RestartPolicy": {"Name": "always"}},
- "Mounts": [{"Type": "bind", "Source": "/var/lib/etcd", "Destination": "/data", "RW": true, "Mode": "",
- "Propagation": "rprivate"}]}]"""
-
-
-def sound(number: int) -> dict[str, Answer]:
-    """What a node with a stopped etcd and no data answers."""
-    return {
-        "machine": f"hostname=etcd{number}\nmachine=m{number}\nclock=0\nuid=0\n",
-        "cli-version": "20.10\n",
-        "containers": INSPECT,
-        "images": "[]",
-        "data-listing": "real=/var/lib/etcd\nexists=1\nfree=1000000\n",
-        "signs": "",
-        "certificates": "",
-        "peer-ports": "",
-        "snapshot-listing": "real=/opt/rke/etcd-snapshots\nfree=1000\n",
-        "schedule-status": "clock=5\n",
-        "neighbours": "",
-        "*": "",
-    }
-
-
-def odd(seed: str) -> dict[str, Answer]:
-    """What a node answers that answers anything to everything, or one in three times what it should."""
-    rng = random.Random(f"{SEED} {seed}")
-    right = sound(2)
-
-    def answer(_host: Host, command: Command) -> Reply:
-        if rng.random() < 0.33:
-            return Reply(str(right.get(command.name, "")).encode())
-        return Reply(odd_answer(rng, command.script), odd_answer(rng, ""), rng.choice((0, 0, 0, 0, 1, 124)))
-
-    return {"*": answer}
 
 
 def fleet_with(answers: Any) -> FakeTransport:

@@ -14,8 +14,8 @@ from fleetrecover.model import Command, Host, Result
 from fleetrecover.remote.bulk import ProcessWire
 from fleetrecover.remote.conversation import Conversation
 from fleetrecover.survey import Reader, read_remote_log
-from tests.apply.test_reseed import LocalTransport
 from tests.etcd.writers import WalWriter, put
+from tests.fakes.local import LocalTransport
 
 ENTRIES, ENTRY = 64, MIB // 4
 

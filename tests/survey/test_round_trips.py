@@ -17,8 +17,8 @@ from fleetrecover.survey import Memory, begin_survey, take_survey
 from tests.etcd.writers import WalWriter, etcd_db, put
 from tests.fakes.counting import Counting, in_series
 from tests.fakes.transport import Answer, FakeTransport, Reply
+from tests.survey.builders import sound
 from tests.survey.test_data_locations import inspected
-from tests.survey.test_malformed_answers import sound
 
 HOSTS = tuple(Host(f"etcd{number}", f"10.0.0.{number}") for number in (1, 2, 3))
 HERE = ("data-listing", "wal-file", "ranges", "stamps", "signs", "made")

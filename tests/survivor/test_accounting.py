@@ -13,7 +13,7 @@ from fleetrecover.decide.membership import homes_of, seats_of
 from fleetrecover.decide.words import Wish
 from fleetrecover.facts import NodeFacts, Problem
 from fleetrecover.model import Host
-from tests.diagnosis.test_diagnose import off
+from tests.diagnosis.builders import off
 from tests.fakes.logs import configuration, log
 from tests.fakes.nodes import make_container
 from tests.fakes.surveys import container, database, node, status, survey

@@ -12,7 +12,7 @@ from fleetrecover.decide.candidates import LOG_LOST
 from fleetrecover.decide.finding import Severity
 from fleetrecover.decide.survivor import Aside, Choice, NoChoice, ProofKind
 from fleetrecover.facts import NodeFacts, Problem, Survey
-from tests.cluster.test_open_runs import keep
+from tests.cluster.builders import keep
 from tests.fakes.logs import log
 from tests.fakes.surveys import database, node, survey
 

@@ -10,8 +10,8 @@ from fleetrecover.decide.finding import Finding, Severity
 from fleetrecover.decide.node_findings import node_findings
 from fleetrecover.decide.words import Wish
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, NodeFacts, Problem
-from tests.cluster.test_open_runs import keep
-from tests.diagnosis.test_diagnose import off
+from tests.cluster.builders import keep
+from tests.diagnosis.builders import off
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, members, node, status, survey
 

@@ -19,8 +19,8 @@ from fleetrecover.recover import refuse
 from fleetrecover.steps import Fence
 from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet, Unit, fleeting, make_container
+from tests.fakes.recovery import RUN, finish
 from tests.fakes.surveys import members, node, status, survey
-from tests.planning.test_resume import RUN, finish
 from tests.planning.test_undo_safety import database
 
 

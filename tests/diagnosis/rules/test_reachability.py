@@ -16,7 +16,7 @@ from fleetrecover.decide.words import Wish
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import NodeFacts, Problem, Survey
 from tests.cluster.test_declared_dead import named
-from tests.diagnosis.test_diagnose import off
+from tests.diagnosis.builders import off
 from tests.fakes.logs import configuration, log
 from tests.fakes.nodes import make_container
 from tests.fakes.surveys import node, status, survey

@@ -23,8 +23,8 @@ from fleetrecover.steps import OpenRun
 from tests.cluster.test_fork_points import AT, FIRST, SECOND, kept
 from tests.fakes.logs import candidate, log
 from tests.fakes.nodes import FakeFleet
+from tests.fakes.recovery import NEXT, RUN
 from tests.fakes.surveys import container, database, node, status, survey
-from tests.planning.test_resume import NEXT, RUN
 
 DOWN = (container("exited"),)
 

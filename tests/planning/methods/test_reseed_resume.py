@@ -24,7 +24,7 @@ from fleetrecover.runtime.definitions import ContainerDefinitions
 from fleetrecover.steps import AddMember, AdoptSeed, Fence, Join, SeedData, StartOriginal
 from fleetrecover.steps import OpenRun as OpenStep
 from tests.fakes.nodes import FakeFleet, make_log
-from tests.planning.test_resume import BY_SIZE, RUN, all_steps, assert_whole, finish, interrupted_everywhere, planned
+from tests.fakes.recovery import BY_SIZE, RUN, all_steps, assert_whole, finish, interrupted_everywhere, planned
 
 CASES = [
     (nodes, wiped, dead, version)

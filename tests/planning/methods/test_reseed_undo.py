@@ -8,8 +8,8 @@ from fleetrecover.decide import undo as u
 from fleetrecover.decide.words import Wish
 from fleetrecover.facts import RESEED
 from tests.fakes.nodes import FakeFleet
-from tests.planning.test_resume import RUN, assert_whole, finish
-from tests.planning.test_undo import UndoFleet, picture, put_back
+from tests.fakes.recovery import RUN, assert_whole, finish
+from tests.fakes.undo import UndoFleet, picture, put_back
 from tests.planning.test_undo_interrupted import goes_on_or_back, interrupted, stopped_everywhere
 
 CASES = [(2, 1, 0), (3, 0, 2), (3, 2, 0), (3, 1, 1), (5, 2, 1)]
