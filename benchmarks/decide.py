@@ -26,10 +26,11 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from benchmarks.histories import MEMORY, Member, ask, kill, ports, start, wait_serving
 from fleetrecover.commands import probes
 from fleetrecover.etcd.wal import needed_files
-from fleetrecover.inventory import load_fleet
+from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab
 from fleetrecover.remote import SshTransport
-from fleetrecover.survey import Reader, read_remote_db, read_remote_log
+from fleetrecover.survey.reader import Reader, read_remote_db
+from fleetrecover.survey.wal import read_remote_log
 
 VERSION = "3.5.16"
 VALUE = 50_000

@@ -17,7 +17,7 @@ SIZES = (125, 250, 500)
 
 def measured(count: int) -> tuple[float, float]:
     """Seconds, and the most memory that was in use, in MB, for so many inventories."""
-    from fleetrecover.checking import check_many
+    from fleetrecover.flows.check import check_many
     from fleetrecover.model import Fleet
     from fleetrecover.report.metrics import Metrics
     from tests.cli.test_check import AWAY, inventory

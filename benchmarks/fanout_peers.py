@@ -18,7 +18,7 @@ AT_ONCE = 64
 
 def fleetrecover(port: int, directory: Path, scripts: list[str], hosts: list[str]) -> None:
     """One batch of reads for each host, in a process that begins as the program's does."""
-    from fleetrecover.start import collect_seldom
+    from fleetrecover.cli.entry import collect_seldom
 
     collect_seldom()
     from fleetrecover.model import Command, Fleet, Host, SshSettings

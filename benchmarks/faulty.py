@@ -20,13 +20,15 @@ from pathlib import Path
 from typing import IO, Any, TypeVar
 
 from benchmarks.shapes import SHAPES
-from fleetrecover import apply, cli, hold, limits, remote
-from fleetrecover.apply import driver, lane, membership
+from fleetrecover import apply, limits, remote
+from fleetrecover.apply import driver, lease, membership
+from fleetrecover.apply import driver as lane
+from fleetrecover.cli import root
 from fleetrecover.commands.base import LOST_HOLD
 from fleetrecover.errors import RemoteError
 from fleetrecover.lab import Lab
 from fleetrecover.model import Command, Host, Result
-from fleetrecover.outcome import Outcome
+from fleetrecover.records.results import Outcome
 from fleetrecover.remote.connection import SshTransport
 
 SURVIVOR = "etcd1"
@@ -249,7 +251,7 @@ def wrap(fault: Fault) -> None:
     _put(apply.Applier, "step", step)
     _put(lane, "together", together)
     if fault.elsewhere:
-        _put(hold, "this_machine", lambda: "another-bastion 0")
+        _put(lease, "this_machine", lambda: "another-bastion 0")
     if fault.kind not in ("kill", "none") and fault.mend_after is None:
         for where, name, total in ((driver, "RECONNECT", 6.0), (membership, "PROMOTE", 15.0)):
             quick = replace(getattr(limits, name), total=total)
@@ -268,7 +270,7 @@ def main(argv: Sequence[str]) -> int:
     """Run the command line in `argv[1:]` with the fault in the file `argv[0]`."""
     wrap(Fault.load(Path(argv[0])))
     try:
-        return cli.run(argv[1:])
+        return root.run(argv[1:])
     except RemoteError as error:
         print(f"fault of the program: {error!r}", file=sys.stderr)
         return 1

@@ -35,12 +35,13 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from fleetrecover.decide.survivor import Candidate, Choice, NoChoice, ProofKind, choose_survivor
 from fleetrecover.etcd.entries import parse_entry
 from fleetrecover.etcd.frames import ENTRY, FRAME, parse_record, span_of
 from fleetrecover.etcd.local import inspect
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.wal import raise_commit
+from fleetrecover.survivor.candidates import Candidate
+from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
 from tests.etcd import binaries
 
 BEGIN, END = "<!-- histories: begin -->", "<!-- histories: end -->"

@@ -45,8 +45,8 @@ from pathlib import Path
 from statistics import median
 
 from benchmarks import direct
-from fleetrecover.drill import leader_of
 from fleetrecover.lab import Lab, rke
+from fleetrecover.lab.drill import leader_of
 from tests.e2e.proxy import Proxy, proxied
 from tests.e2e.test_networks import inventory
 

@@ -57,14 +57,15 @@ from benchmarks.reseed_world import (
     stop_all,
     wait_until,
 )
-from fleetrecover.decide.membership import Seat, logs_needed
-from fleetrecover.decide.reseed import Heir, Reseeding
-from fleetrecover.decide.survivor import Candidate, Choice, ProofKind, choose_survivor
+from fleetrecover.cluster.members import Seat, logs_needed
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.local import inspect
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.etcd.stores import Differences, differences
 from fleetrecover.lab.rke import version_tuple
+from fleetrecover.planning.methods.reseed_preflight import Heir, Reseeding
+from fleetrecover.survivor.candidates import Candidate
+from fleetrecover.survivor.choice import Choice, ProofKind, choose_survivor
 from tests.etcd import binaries
 from tests.etcd.reseeding import read, seed_from
 

@@ -1,5 +1,5 @@
 """`python -m fleetrecover`."""
 
-from fleetrecover.start import main
+from fleetrecover.cli.entry import main
 
 main()

@@ -15,7 +15,7 @@ from typing import Any
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.config import EtcdConfig
-from fleetrecover.etcd.wal import Log
+from fleetrecover.etcd.log import Log
 from fleetrecover.frozen import frozen
 from fleetrecover.model import Fleet, Host
 from fleetrecover.systemd.unit import UnitSpec

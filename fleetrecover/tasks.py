@@ -14,7 +14,9 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
-from fleetrecover import cli, of_locale
+from fleetrecover import of_locale
+from fleetrecover.cli import root
+from fleetrecover.cli.context import settings
 from fleetrecover.errors import Degraded, QuorumLost
 from fleetrecover.language import speak, told
 from fleetrecover.remote.fab import as_task, list_tasks_in_order
@@ -25,7 +27,7 @@ Text = str | None
 def program(inventory: Text, *words: str, then: str = "") -> None:
     """Run the program itself; its exit code becomes the task's. `then` is the task after it, where there is anything to mend."""
     front = ["--inventory", inventory] if inventory else []
-    code = cli.run([*front, *words])
+    code = root.run([*front, *words])
     if then and code in (0, Degraded.code, QuorumLost.code):
         print(told(f"next: `fab {then}`"), file=sys.stderr)
     if code:
@@ -86,7 +88,7 @@ def diagnose(_: Any, inventory: Text = None, dead: Text = None, survivor: Text =
 @runbook_task
 def plan(_: Any, inventory: Text = None, dead: Text = None, survivor: Text = None) -> None:
     """3. Every step with its exact commands; read only."""
-    cli.settings.by_hand = again(dead, survivor)
+    settings.by_hand = again(dead, survivor)
     program(inventory, "plan", "--method", "reset", *named(dead, survivor))  # a reseed is done as a whole
 
 

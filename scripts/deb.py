@@ -23,14 +23,15 @@ from pyz import ROOT, distributions, files
 
 sys.path.insert(0, str(ROOT))
 
-from fleetrecover import __version__, manual
+from fleetrecover import __version__
+from fleetrecover.cli import manpage
 
 PYTHON = f"python3.{sys.version_info[1]}"
 HOME = "usr/lib/fleetrecover"
 LAUNCHER = f"""#!/usr/bin/{PYTHON} -I
 import sys
 sys.path.insert(0, "/{HOME}/site")
-from fleetrecover.start import main
+from fleetrecover.cli.entry import main
 main()
 """
 CONTROL = """Package: fleetrecover
@@ -90,10 +91,10 @@ def documents() -> dict[str, bytes]:
     """The manual page, completions and papers, by their paths."""
     share, papers = "usr/share", "usr/share/doc/fleetrecover"
     return {
-        f"{share}/man/man1/fleetrecover.1.gz": gzip.compress(manual.page().encode(), mtime=0),
-        f"{share}/bash-completion/completions/fleetrecover": manual.completion("bash").encode(),
-        f"{share}/zsh/vendor-completions/_fleetrecover": manual.completion("zsh").encode(),
-        f"{share}/fish/vendor_completions.d/fleetrecover.fish": manual.completion("fish").encode(),
+        f"{share}/man/man1/fleetrecover.1.gz": gzip.compress(manpage.page().encode(), mtime=0),
+        f"{share}/bash-completion/completions/fleetrecover": manpage.completion("bash").encode(),
+        f"{share}/zsh/vendor-completions/_fleetrecover": manpage.completion("zsh").encode(),
+        f"{share}/fish/vendor_completions.d/fleetrecover.fish": manpage.completion("fish").encode(),
         f"{papers}/changelog.gz": gzip.compress((ROOT / "CHANGELOG.md").read_bytes(), mtime=0),
         f"{papers}/examples/hosts.toml": (ROOT / "hosts.example.toml").read_bytes(),
         f"{papers}/copyright": copyright_text().encode(),

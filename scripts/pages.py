@@ -21,10 +21,10 @@ ROOT = Path(__file__).parents[1]
 sys.path.insert(0, str(ROOT))
 
 from fleetrecover import errors  # noqa: E402
-from fleetrecover.cli_group import EXAMPLES  # noqa: E402
+from fleetrecover.cli.group import EXAMPLES  # noqa: E402
+from fleetrecover.cli.manpage import Entry, all_entries  # noqa: E402
 from fleetrecover.language.reader import chinese  # noqa: E402
 from fleetrecover.language.template import parse  # noqa: E402
-from fleetrecover.manual import Entry, all_entries  # noqa: E402
 from tests.language.extract import Text, of_expression  # noqa: E402
 
 PACKAGE = ROOT / "fleetrecover"

@@ -43,7 +43,7 @@ if not os.path.isdir(home):
 if os.stat(home).st_uid != os.getuid():
     sys.exit(f"{{home}} belongs to somebody else; it is not run")
 sys.path.insert(0, os.path.join(home, "site"))
-from fleetrecover.start import main
+from fleetrecover.cli.entry import main
 main()
 '''
 

@@ -34,7 +34,7 @@ def _program(words: Sequence[str], environment: Mapping[str, str], directory: st
         os.dup2(opened, number)
         os.close(opened)
     sys.argv = ["fleetrecover", *words]
-    from fleetrecover.start import main
+    from fleetrecover.cli.entry import main
 
     try:
         main()

@@ -18,16 +18,17 @@ from fleetrecover.commands import (
     etcdctl,
     evidence,
     login_shell,
-    managers,
     pods,
     probes,
     programs,
     seed,
     services,
     snapshots,
+    supervisors,
 )
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.schedule import SchedulePaths
 from fleetrecover.model import Result
 from fleetrecover.runtime.containers import Containers
 
@@ -111,8 +112,8 @@ def _sample(name: str, hint: Any) -> Any:
         "paths": RunPaths("/d.fleetrecover", "r1", "/w al/wal"),
     }
     origin = typing.get_origin(hint)
-    if hint is snapshots.SchedulePaths:
-        return snapshots.SchedulePaths("/opt/rke/etcd-snapshots")
+    if hint is SchedulePaths:
+        return SchedulePaths("/opt/rke/etcd-snapshots")
     if origin in (Sequence, tuple, list):
         [inner, *_] = typing.get_args(hint)
         if inner == seed.Range:
@@ -142,7 +143,7 @@ def every_probe() -> Iterator[tuple[str, Probe[Any]]]:
         probes,
         containers,
         evidence,
-        managers,
+        supervisors,
         login_shell,
         snapshots,
         services,

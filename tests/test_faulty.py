@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from benchmarks.faulty import RUN_ID, Fault, Point
-from fleetrecover.session import new_run
+from fleetrecover.flows.session import new_run
 
 KINDS = ("kill", "power", "cut", "dockerd", "dockerd-crash", "none")
 

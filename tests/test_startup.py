@@ -10,15 +10,15 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover import start
-from fleetrecover.journal import Journal
+from fleetrecover.cli import entry
+from fleetrecover.records.journal import Journal
 
 ROOT = Path(__file__).parents[1]
 SLOW = {"fabric", "paramiko", "invoke", "tenacity", "cryptography", "crc32c", "yaml", "_ssl", "pydantic"}
 """What only a command that reaches a node, or looks into a certificate, needs."""
 COUNT = """
 import contextlib, io, json, sys
-from fleetrecover.cli import run
+from fleetrecover.cli.root import run
 with contextlib.redirect_stdout(io.StringIO()) as out:
     code = run(sys.argv[1:])
 print(json.dumps([code, out.getvalue(), sorted(sys.modules)]))
@@ -64,7 +64,7 @@ def test_help_imports_nothing_that_works(tmp_path: Path, words: tuple[str, ...],
 
 QUICK = """
 import json, sys
-from fleetrecover.start import main
+from fleetrecover.cli.entry import main
 main()
 print(json.dumps(sorted(sys.modules)), file=sys.stderr)
 """
@@ -77,23 +77,23 @@ def test_the_parser_is_not_imported_for_help_and_version(tmp_path: Path, word: s
     done = subprocess.run(argv, capture_output=True, text=True, cwd=tmp_path, env=environment, check=True)
     assert {name for name in json.loads(done.stderr) if name.startswith("fleetrecover")} == {
         "fleetrecover",
-        "fleetrecover.start",
+        "fleetrecover.cli.entry",
     }
     assert not {"typer", "rich", "dataclasses", "typing"} & set(json.loads(done.stderr))
     assert done.stdout == imported(tmp_path, word, COLUMNS="80")[0]
 
 
 def test_the_kept_help_is_what_the_parser_prints() -> None:
-    assert start.page() == start.made(), "write it anew: python -m fleetrecover.start"
-    assert start.page("zh") == start.made("zh"), "write it anew: python -m fleetrecover.start"
+    assert entry.page() == entry.made(), "write it anew: python -m fleetrecover.cli.entry"
+    assert entry.page("zh") == entry.made("zh"), "write it anew: python -m fleetrecover.cli.entry"
 
 
 def test_a_narrow_terminal_has_its_help_made_for_it(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "60")
-    assert start.quick(["--help"]) is None
+    assert entry.quick(["--help"]) is None
     monkeypatch.setenv("COLUMNS", "200")
-    assert start.quick(["--help"]) == start.page()
-    assert start.quick(["diagnose", "--help"]) is None
+    assert entry.quick(["--help"]) == entry.page()
+    assert entry.quick(["diagnose", "--help"]) is None
 
 
 def test_runs_and_their_json_import_nothing_that_judges(tmp_path: Path) -> None:
@@ -106,7 +106,7 @@ def test_runs_and_their_json_import_nothing_that_judges(tmp_path: Path) -> None:
 def test_a_part_is_imported_when_it_is_wanted(tmp_path: Path) -> None:
     told, modules = imported(tmp_path, "lab", "--help")
     assert "power-off" not in told and "break" in told
-    assert "fleetrecover.lab.cli" in modules
+    assert "fleetrecover.cli.subcommands.lab" in modules
     assert "cryptography" not in modules
 
 
@@ -118,7 +118,7 @@ def test_past_runs_are_told_without_the_parser_and_as_it_tells_them(words: tuple
     environment = {**os.environ, "PYTHONPATH": str(ROOT), "FLEETRECOVER_STATE": str(tmp_path)}
     argv = [sys.executable, "-c", QUICK, *words]
     done = subprocess.run(argv, capture_output=True, text=True, cwd=tmp_path, env=environment, check=True)
-    assert not {"typer", "fleetrecover.cli"} & set(json.loads(done.stderr))
+    assert not {"typer", "fleetrecover.cli.root"} & set(json.loads(done.stderr))
     assert "ab12" in done.stdout
     assert done.stdout == imported(tmp_path, *words)[0]
     journal.path.write_text("not JSON\n\n{}\n")
@@ -129,7 +129,7 @@ def test_past_runs_are_told_without_the_parser_and_as_it_tells_them(words: tuple
 def test_a_terminal_hears_of_us_before_anything_is_imported() -> None:
     """That alone takes most of the tenth of a second after which a person wonders."""
     code = (
-        "import json, sys; from fleetrecover.start import greet; said = greet(['diagnose']); "
+        "import json, sys; from fleetrecover.cli.entry import greet; said = greet(['diagnose']); "
         "print(json.dumps([said, sorted(sys.modules)]), flush=True)"
     )
     mine, theirs = os.openpty()
@@ -146,5 +146,5 @@ def test_a_terminal_hears_of_us_before_anything_is_imported() -> None:
     finally:
         os.close(mine)
         os.close(theirs)
-    assert {name for name in modules if name.startswith("fleetrecover")} == {"fleetrecover", "fleetrecover.start"}
+    assert {name for name in modules if name.startswith("fleetrecover")} == {"fleetrecover", "fleetrecover.cli.entry"}
     assert not {"typer", "rich", "dataclasses"} & set(modules)

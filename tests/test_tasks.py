@@ -14,11 +14,13 @@ from typing import Any
 
 import pytest
 
-from fleetrecover import cli, single
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.plan import make_plan
-from fleetrecover.decide.words import Wish
-from fleetrecover.outcome import Outcome
+from fleetrecover.cli import root
+from fleetrecover.cli.context import settings
+from fleetrecover.cluster.options import Wish
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.flows import single_step
+from fleetrecover.planning.planner import make_plan
+from fleetrecover.records.results import Outcome
 from fleetrecover.steps import AddMember
 from tests.fakes.nodes import FakeFleet
 from tests.golden.fleets import lost
@@ -46,7 +48,7 @@ def test_the_tasks_are_listed_in_the_runbooks_order() -> None:
 
 
 def test_every_task_of_a_step_is_one_that_fab_has() -> None:
-    assert set(single.TASKS) <= set(ORDER)
+    assert set(single_step.TASKS) <= set(ORDER)
 
 
 def test_a_task_shows_only_what_it_does_and_ends_with_the_next(
@@ -62,14 +64,14 @@ def test_a_task_shows_only_what_it_does_and_ends_with_the_next(
 
     def do_next(means: Any, wish: Wish, task: str, host: str | None) -> tuple[Outcome, ...]:
         means.confirm(survey, judged, plan)
-        chosen, _ = single.ready(plan, task, host)
+        chosen, _ = single_step.ready(plan, task, host)
         return tuple(Outcome(type(step).__name__, step.node, 0.1) for step in chosen)
 
-    monkeypatch.setattr(cli, "reached", reached)
-    monkeypatch.setattr(single, "do_next", do_next)
-    monkeypatch.setattr(cli.settings, "_consoles", {})
-    monkeypatch.setattr(cli.settings, "json", False)
-    assert cli.run(["step", "fence", "--yes", survey.fleet.cluster]) == 0
+    monkeypatch.setattr(root, "reached", reached)
+    monkeypatch.setattr(single_step, "do_next", do_next)
+    monkeypatch.setattr(settings, "_consoles", {})
+    monkeypatch.setattr(settings, "json", False)
+    assert root.run(["step", "fence", "--yes", survey.fleet.cluster]) == 0
     shown = capsys.readouterr()
     assert shown.out == "fence: done on n1, n2, n3; next: `fab keep-data` (move the data aside, on n1)\n"
     assert "fab fence, of run r1: quorum-lost" in shown.err
@@ -86,11 +88,11 @@ def test_the_runbook_is_gone_through_by_typing_what_comes_next() -> None:
         survey = fleet.survey()
         judged = diagnose(survey, Wish())
         plan = make_plan(survey, judged, Wish(), run="r1", started="", tool="")
-        chosen, first = single.ready(plan, task, None)
+        chosen, first = single_step.ready(plan, task, None)
         assert chosen, f"after {typed}: {task} can do nothing, first comes {first}"
         fleet.do(chosen)
         typed.append(task)
-        told = re.search(r"next: `fab ([a-z-]+)`", single.what_next(plan, chosen))
+        told = re.search(r"next: `fab ([a-z-]+)`", single_step.what_next(plan, chosen))
         if told is None:
             break
         task = told.group(1)
@@ -106,10 +108,10 @@ def test_what_another_node_still_needs_for_itself_holds_up_no_step_of_this_one(t
         survey = fleet.survey()
         plan = make_plan(survey, diagnose(survey, Wish()), Wish(), run="r1", started="", tool="")
         if name == task and host is not None:
-            early, first = single.ready(plan, name, "n3")
+            early, first = single_step.ready(plan, name, "n3")
             assert not early
             assert "n2" in first or "on n3" in first
-        chosen, first = single.ready(plan, name, host)
+        chosen, first = single_step.ready(plan, name, host)
         assert chosen, first
         assert host is None or {step.node for step in chosen} == {host}
         fleet.do(chosen)
@@ -120,16 +122,16 @@ def test_a_nodes_own_affair_stands_before_its_own_next_step() -> None:
     for name in ("fence", "keep-data", "reset", "start"):
         survey = fleet.survey()
         plan = make_plan(survey, diagnose(survey, Wish()), Wish(), run="r1", started="", tool="")
-        fleet.do(single.ready(plan, name, None)[0])
+        fleet.do(single_step.ready(plan, name, None)[0])
     survey = fleet.survey()
     plan = make_plan(survey, diagnose(survey, Wish()), Wish(), run="r1", started="", tool="")
     assert [
         type(step).__name__
-        for step in single.unhindered(plan, lambda step: isinstance(step, AddMember) and step.node == "n2")[0]
+        for step in single_step.unhindered(plan, lambda step: isinstance(step, AddMember) and step.node == "n2")[0]
     ] == []
     assert (
         "bring etcd itself"
-        in single.unhindered(plan, lambda step: isinstance(step, AddMember) and step.node == "n2")[1]
+        in single_step.unhindered(plan, lambda step: isinstance(step, AddMember) and step.node == "n2")[1]
     )
 
 
@@ -138,8 +140,8 @@ def test_what_only_reads_names_the_next_task_too(
 ) -> None:
     monkeypatch.syspath_prepend(str(ROOT))
     tasks = importlib.import_module("tasks")
-    monkeypatch.setattr(cli.settings, "by_hand", None)
-    monkeypatch.setattr(cli.settings, "_consoles", {})
+    monkeypatch.setattr(settings, "by_hand", None)
+    monkeypatch.setattr(settings, "_consoles", {})
     with acted(Situation(lost(wiped=1, dead=1).survey())):
         tasks.survey.body(None)
         assert capsys.readouterr().err.endswith("next: `fab diagnose`\n")

@@ -3,7 +3,7 @@ open, `asking` how an etcd is asked, `membership` changes the member list, `appl
 """
 
 from fleetrecover.apply.applier import Applier, let_go
-from fleetrecover.apply.asking import member_with, reason_of
-from fleetrecover.apply.driver import Events
+from fleetrecover.apply.events import Events
+from fleetrecover.apply.waiting import member_with, reason_of
 
 __all__ = ["Applier", "Events", "let_go", "member_with", "reason_of"]

@@ -5,22 +5,25 @@ from __future__ import annotations
 from dataclasses import asdict, replace
 from functools import singledispatchmethod
 
-from fleetrecover import limits, seeding
+from fleetrecover import limits
 from fleetrecover import steps as s
+from fleetrecover.apply import reseed
 from fleetrecover.apply.membership import Membership
-from fleetrecover.commands import actions, probes, snapshots, units
+from fleetrecover.apply.seed_source import Booted
+from fleetrecover.cluster.members import quorum
+from fleetrecover.commands import actions, probes, units
 from fleetrecover.commands.etcdctl import Etcdctl
-from fleetrecover.decide.membership import quorum
+from fleetrecover.commands.restore import restore_state
 from fleetrecover.errors import (
     CommandFailed,
 )
 from fleetrecover.facts import Proof
-from fleetrecover.plain import counted
 from fleetrecover.remote import (
     WaitTimeout,
 )
 from fleetrecover.runtime import LOOPBACK
-from fleetrecover.survey import read_remote_log
+from fleetrecover.survey.wal import read_remote_log
+from fleetrecover.util.text import counted
 
 
 class Applier(Membership):
@@ -72,7 +75,7 @@ class Applier(Membership):
         self.act_all(step, [*end, actions.rename_part(step.paths, "booted", "reset"), remove])
         return f"revision {proof.revision}, hash {proof.hash}, etcd {proof.version}"
 
-    def interrogate(self, step: s.Quarantine | s.ProveSeed, copy: seeding.Booted | None = None) -> Proof:
+    def interrogate(self, step: s.Quarantine | s.ProveSeed, copy: Booted | None = None) -> Proof:
         """Wait until the quarantined etcd answers, and check that it is what it must be."""
         ctl = Etcdctl(self.rt(step.node), step.container, LOOPBACK)
 
@@ -104,19 +107,19 @@ class Applier(Membership):
 
     @do.register
     def _(self, step: s.SeedData) -> str:
-        return seeding.make(self, step)
+        return reseed.make(self, step)
 
     @do.register
     def _(self, step: s.BootSeed) -> str:
-        return seeding.boot(self, step)
+        return reseed.boot(self, step)
 
     @do.register
     def _(self, step: s.ProveSeed) -> str:
-        return seeding.prove(self, step)
+        return reseed.prove(self, step)
 
     @do.register
     def _(self, step: s.AdoptSeed) -> str:
-        return seeding.adopt(self, step)
+        return reseed.adopt(self, step)
 
     @do.register
     def _(self, step: s.StartOriginal) -> str:
@@ -234,7 +237,7 @@ class Applier(Membership):
 
     @do.register
     def _(self, step: s.StartNeighbours) -> str:
-        stopped = self.read(step.node, snapshots.restore_state(step.paths)).stopped
+        stopped = self.read(step.node, restore_state(step.paths)).stopped
         names = [name for name in step.names if name in stopped]
         if not names:
             return "none had run"

@@ -12,15 +12,18 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, replace
-from typing import IO, Any, Protocol, TypeVar
+from functools import partial
+from itertools import takewhile
+from typing import IO, Any, TypeVar
 
-from fleetrecover import limits, seeding
+from fleetrecover import limits
 from fleetrecover import steps as s
-from fleetrecover.apply.lane import walk
+from fleetrecover.apply.events import Events
+from fleetrecover.apply.seed_source import Heritage
+from fleetrecover.cluster.instances import own_name
 from fleetrecover.commands import actions, units
 from fleetrecover.commands.base import LOST_HOLD, MAY_RUN_STILL, TIMED_OUT, Action, Probe, busy_with
 from fleetrecover.commands.etcdctl import Etcdctl
-from fleetrecover.decide.own import own_name
 from fleetrecover.errors import (
     CommandFailed,
     FleetRecoverError,
@@ -31,39 +34,16 @@ from fleetrecover.errors import (
     StoppedPartWay,
 )
 from fleetrecover.facts import Survey
-from fleetrecover.journal import Journal
 from fleetrecover.model import Command, Host, Result, Transport
-from fleetrecover.outcome import Outcome
-from fleetrecover.remote import (
-    FENCE_POLICY,
-    RECONNECT_POLICY,
-    fan_out,
-)
+from fleetrecover.records.journal import Journal
+from fleetrecover.records.results import Outcome
+from fleetrecover.remote import FENCE_POLICY, RECONNECT_POLICY, fan_out
 from fleetrecover.runtime import Runtime, runtime_of
-from fleetrecover.survey import Reader
+from fleetrecover.survey.reader import Reader
 
 T = TypeVar("T")
 
 _REFUSALS = {**actions.REFUSALS, **units.REFUSALS}
-
-
-class Events(Protocol):
-    """What an onlooker is told, as it happens."""
-
-    def stage_begins(self, stage: s.Stage) -> None:
-        """A stage begins."""
-
-    def step_begins(self, step: s.Step) -> None:
-        """A step begins; from any thread."""
-
-    def step_ends(self, step: s.Step, outcome: Outcome) -> None:
-        """A step has ended, well or not; from any thread."""
-
-    def note(self, message: str) -> None:
-        """Something that a person would want to know now."""
-
-    def moved(self, what: str, done: int, *, ended: bool = False) -> None:
-        """So many bytes of something long have been moved; from any thread."""
 
 
 @dataclass
@@ -79,7 +59,7 @@ class Driver:
     clock: Callable[[], float] = time.monotonic
     outcomes: list[Outcome] = field(default_factory=list)
     moments: dict[str, float] = field(default_factory=dict)
-    heritage: seeding.Heritage = field(default_factory=seeding.Heritage)
+    heritage: Heritage = field(default_factory=Heritage)
     _ctl: dict[str, Etcdctl] = field(default_factory=dict)
     _lock: threading.Lock = field(default_factory=threading.Lock)
     undoable: bool = field(default=True, init=False)  # whether an error may offer `undo`
@@ -385,3 +365,59 @@ def stopped(stage: s.Stage, error: FleetRecoverError, *, undoable: bool = True) 
         + "nothing was lost: what was there lies kept; run the same command again to go on"
         + (", or `fleetrecover undo`" if undoable else ""),
     )
+
+
+# The steps of one lane, one after another. Those that only act go to the node as one batch: nobody waits between them.
+#
+# Each one's script looks before it acts and runs only after a good one, and each step has its own result: after an
+# interruption, or a failure, nothing is known less than if they had gone one by one.
+
+
+NOT_BEGUN = "not begun, since the step before it failed"
+
+
+def in_one_go(lane: Sequence[s.Step]) -> list[s.Deeds]:
+    """The steps at the beginning of a lane that need no answer in between; none where that is no more than one."""
+    first = lane[0].node
+    found = takewhile(lambda step: isinstance(step, s.Deeds) and not step.alone and step.node == first, lane)
+    several = [step for step in found if isinstance(step, s.Deeds)]
+    return several if len(several) > 1 else []
+
+
+def walk(driver: Driver, lane: Sequence[s.Step]) -> tuple[str, FleetRecoverError] | None:
+    """Do the steps until one fails. Returns its node, and why."""
+    rest = list(lane)
+    while rest:
+        several = in_one_go(rest)
+        for outcome in together(driver, several) if several else [driver.step(rest[0])]:
+            if outcome.error is not None:
+                return outcome.node, outcome.error
+        del rest[: len(several) or 1]
+    return None
+
+
+def together(driver: Driver, several: Sequence[s.Deeds]) -> list[Outcome]:
+    """Do steps that only act. What has not surely ended well is done again by itself, as that step does it alone."""
+    begun = driver.clock()
+    for step in several:
+        driver.begin(step)
+    acts = [step.actions(driver.rt(step.node)) for step in several]
+    flat = [(step, action) for step, each in zip(several, acts, strict=True) for action in each]
+    good = driver.tried_all(several[0], [action for _, action in flat], of=[step for step, _ in flat])
+    outcomes: list[Outcome] = []
+    for step, each in zip(several, acts, strict=True):
+        if outcomes and not outcomes[-1].ok:
+            not_begun = Outcome(type(step).__name__, step.node, 0.0, "", FleetRecoverError(NOT_BEGUN))
+            driver.ends(step, not_begun)
+            continue
+        rest, good = each[good:], max(0, good - len(each))
+        work = partial(driver.do, step) if each and rest == each else partial(finish, driver, step, rest)
+        outcomes.append(driver.conclude(step, begun, work))
+    return outcomes
+
+
+def finish(driver: Driver, step: s.Deeds, rest: Sequence[Action]) -> str:
+    """Do what is left of a step that was partly done; what is worth telling of it."""
+    if rest:
+        driver.act_all(step, rest, passing=step.passing)
+    return step.told()

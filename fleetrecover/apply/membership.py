@@ -9,13 +9,13 @@ from functools import singledispatchmethod
 
 from fleetrecover import limits
 from fleetrecover import steps as s
-from fleetrecover.apply.asking import Asking, member_with
+from fleetrecover.apply.waiting import Asking, member_with
+from fleetrecover.cluster.members import own_id
 from fleetrecover.commands import actions, probes
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.etcdctl import UNHEALTHY, Etcdctl
-from fleetrecover.decide.away import keeps_others_out
-from fleetrecover.decide.by_hand import to_give_url
-from fleetrecover.decide.membership import own_id
+from fleetrecover.diagnosis.advice import to_give_url
+from fleetrecover.diagnosis.rules.reachability import keeps_others_out
 from fleetrecover.errors import (
     CommandFailed,
     FormatError,
@@ -27,7 +27,7 @@ from fleetrecover.remote import (
     MEMBER_ADD_POLICY,
     PROMOTE_POLICY,
 )
-from fleetrecover.survey import read_remote_log
+from fleetrecover.survey.wal import read_remote_log
 
 
 class Membership(Asking):

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import field, replace
 
-from fleetrecover.decide.conclusion import Conclusion
-from fleetrecover.decide.finding import Finding, Severity
+from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.facts import Survey
 from fleetrecover.frozen import frozen
+from fleetrecover.planning.conclusion import Conclusion
 
 _ORDER = (Severity.INFO, Severity.WARNING, Severity.ERROR)
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 
 from fleetrecover.checks.base import Check, Observed
-from fleetrecover.decide.finding import Finding, Severity
-from fleetrecover.decide.words import Verdict
+from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.result import Verdict
 
 CODE = "verdict"
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, Observed, told
-from fleetrecover.decide.finding import Finding, Severity
-from fleetrecover.decide.own import called, noun_for, own_container
+from fleetrecover.cluster.instances import called, noun_for, own_container
+from fleetrecover.diagnosis.finding import Finding, Severity
 
 CODES = frozenset(
     {

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, Observed
-from fleetrecover.decide.by_hand import on_host
-from fleetrecover.decide.finding import Finding, Severity
-from fleetrecover.decide.own import own_container
+from fleetrecover.cluster.instances import own_container
+from fleetrecover.diagnosis.advice import on_host
+from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.runtime import runtime_of
 
 CODES = frozenset({"image-missing", "image-differs"})

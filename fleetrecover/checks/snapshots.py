@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, Observed
-from fleetrecover.decide.finding import Finding, Severity
-from fleetrecover.decide.moments import seconds
+from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.util.timestamps import seconds
 
 OLDEST = 25 * 3600.0
 """Older than so many seconds is too old: RKE's default takes one every 12 h, a nightly one is a day old at most."""

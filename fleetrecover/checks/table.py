@@ -2,40 +2,67 @@
 
 from __future__ import annotations
 
-from fleetrecover.checks import (
-    alarms,
-    autostart,
-    certificates,
-    clock,
-    cluster,
-    engine,
-    image,
-    login,
-    managers,
-    ports,
-    snapshots,
-    space,
-    upgrade,
-    versions,
-)
-from fleetrecover.checks.base import Check, Observed
+from fleetrecover.checks import cluster, engine, image, login, snapshots, supervisors, upgrade, versions
+from fleetrecover.checks.base import Check, Observed, of_codes
 from fleetrecover.checks.without import Without
-from fleetrecover.decide.finding import Finding, Severity, ranked
-from fleetrecover.decide.words import Verdict
+from fleetrecover.diagnosis.finding import Finding, Severity, ranked
+from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.frozen import frozen
+
+# Etcd's alarms, and its authentication, which a recovery cannot do with.
+
+
+ALARMS = of_codes("alarms", "alarms and authentication", "alarm", "auth-enabled")
+
+
+# Whether etcd comes back after a reboot, and nothing else does on its data: restart policies and second containers.
+
+
+AUTOSTART = of_codes(
+    *("autostart", "restart policies and second containers"),
+    *("no-restart-policy", "second-container", "renamed-container", "force-flag", "crash-loop", "leftover-container"),
+)
+
+
+# Certificates: soon to expire, of another key or CA, for other names; files that are missing or empty.
+
+
+CERTIFICATES = of_codes(
+    *("certificates", "certificates and their files"),
+    *("certificate-file", "certificate-key", "certificate-ca", "certificate-names"),
+    *("certificate-expired", "certificate-expires", "certificate-unread", "certificate-hidden"),
+)
+
+
+# Whether the hosts' clocks agree with this machine's: certificates and leases depend on them.
+
+
+CLOCK = of_codes("clock", "clocks", "clock")
+
+
+# Whether each host reaches the others' peer ports.
+
+
+PORTS = of_codes("ports", "peer ports between the hosts", "peer-port")
+
+
+# Whether each host has space for a copy of its data, as a survivor's is made; and data that no copy can be made of.
+
+
+SPACE = of_codes("space", "space for a copy of the data", "space")
 
 _OF_HOSTS = (
     login.CHECK,
     engine.CHECK,
     image.CHECK,
-    space.CHECK,
-    certificates.CHECK,
-    clock.CHECK,
-    ports.CHECK,
-    autostart.CHECK,
-    managers.CHECK,
+    SPACE,
+    CERTIFICATES,
+    CLOCK,
+    PORTS,
+    AUTOSTART,
+    supervisors.CHECK,
     snapshots.CHECK,
-    alarms.CHECK,
+    ALARMS,
     versions.CHECK,
     upgrade.CHECK,
 )

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, Observed, told
-from fleetrecover.decide.finding import Finding, Severity
-from fleetrecover.decide.own import own_container
-from fleetrecover.decide.upgrade import KINDS, V2_ENTRIES, V2_KEYS, running_version
-from fleetrecover.decide.versions import unknown_flags
-from fleetrecover.plain import version_text
+from fleetrecover.cluster.instances import own_container
+from fleetrecover.cluster.versions import running_version, unknown_flags
+from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.rules.versions import KINDS, V2_ENTRIES, V2_KEYS
+from fleetrecover.util.text import version_text
 
 CODES = frozenset({*(kind.code for kind in KINDS), V2_KEYS, V2_ENTRIES})
 FLAGS = "flags-go"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, Observed
-from fleetrecover.decide.finding import Finding, Severity
+from fleetrecover.diagnosis.finding import Finding, Severity
 
 CODES = frozenset({"versions-differ"})
 

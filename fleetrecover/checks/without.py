@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from fleetrecover.decide.conclusion import Conclusion
-from fleetrecover.decide.membership import Seat, logs_needed, quorum
+from fleetrecover.cluster.members import Seat, logs_needed, quorum
 from fleetrecover.errors import InputError
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.frozen import frozen
-from fleetrecover.plain import counted
+from fleetrecover.planning.conclusion import Conclusion
+from fleetrecover.util.text import counted
 
 
 @frozen

@@ -30,7 +30,7 @@ from fleetrecover.commands.codes import (
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import copied, octal, quote, synced, write_file
 from fleetrecover.commands.space import kib_for, unless_free
-from fleetrecover.etcd.wal import Append
+from fleetrecover.etcd.log import Append
 
 __all__ = [
     "DIFFERS",

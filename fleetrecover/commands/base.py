@@ -12,11 +12,11 @@ from dataclasses import replace
 from typing import Generic, Self, TypeVar
 
 from fleetrecover import limits
-from fleetrecover.answers import understood
 from fleetrecover.commands import busy
 from fleetrecover.commands.shell import quote
 from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Result
+from fleetrecover.util.parsing import understood
 
 T_co = TypeVar("T_co", covariant=True)
 

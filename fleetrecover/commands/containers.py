@@ -13,7 +13,6 @@ from dataclasses import replace
 from typing import Any
 
 from fleetrecover import bounds, limits
-from fleetrecover.answers import json_object
 from fleetrecover.commands import wal_dir
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
@@ -24,6 +23,7 @@ from fleetrecover.commands.shell import join, quote, synced
 from fleetrecover.errors import FormatError
 from fleetrecover.facts import RUN_LABEL
 from fleetrecover.model import Command, Result
+from fleetrecover.util.parsing import json_object
 
 
 def cli_version(cli: str) -> Probe[str]:

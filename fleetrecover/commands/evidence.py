@@ -7,13 +7,13 @@ import binascii
 from collections.abc import Sequence
 
 from fleetrecover import limits
-from fleetrecover.answers import moment, whole
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.probes import WalFile, files_of_member
 from fleetrecover.commands.shell import quote
 from fleetrecover.facts import PeerPort, Sign
 from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Result
+from fleetrecover.util.parsing import moment, whole
 
 MAX_CERTIFICATE = 65536
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from fleetrecover.answers import load_json
 from fleetrecover.errors import FormatError
+from fleetrecover.util.parsing import load_json
 
 
 def inspected(text: str, source: str) -> tuple[Mapping[str, Any], ...]:

@@ -12,7 +12,6 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from fleetrecover import bounds, limits
-from fleetrecover.answers import LARGEST, json_object, moment, understood, unzipped
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.environment import THROUGH, WHO
 from fleetrecover.commands.inspect import inspected, is_up, restart_policy
@@ -22,6 +21,7 @@ from fleetrecover.errors import FormatError
 from fleetrecover.facts import RESEED, RESET, DataDir, Hold, Keep, Pin, Proof, Restored, WorkDir
 from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Result
+from fleetrecover.util.parsing import LARGEST, json_object, moment, understood, unzipped
 
 KEEP_SUFFIX = ".fleetrecover"
 

@@ -26,8 +26,8 @@ from fleetrecover.commands import wal_dir
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
 from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.restore import Neighbour
 from fleetrecover.commands.shell import quote, synced
-from fleetrecover.commands.snapshots import Neighbour
 from fleetrecover.commands.units import DOES_NOT_START, RUNS_ON, SETTINGS
 from fleetrecover.model import Command, Result
 

@@ -6,8 +6,8 @@ import posixpath
 
 from fleetrecover import limits
 from fleetrecover.commands import wal_dir
-from fleetrecover.commands.actions import DIFFERS, NO_SPACE
 from fleetrecover.commands.base import Action
+from fleetrecover.commands.codes import DIFFERS, NO_SPACE
 from fleetrecover.commands.ownership import copy_access
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import copied, quote

@@ -39,7 +39,7 @@ from fleetrecover.docker.spec import FOREGROUND, ContainerSpec
 from fleetrecover.docker.values import parse_duration, show_duration
 from fleetrecover.errors import Unsupported, UsageError
 from fleetrecover.frozen import frozen
-from fleetrecover.plain import harmful, words
+from fleetrecover.util.text import harmful, words
 
 _ROWS: Mapping[str, Option] = {row.flag: row for row in TABLE}
 _SHORT = dict(

@@ -7,7 +7,7 @@ import re
 from fleetrecover.docker.values import parse_csv, parse_size, show_csv
 from fleetrecover.errors import Unsupported, UsageError
 from fleetrecover.frozen import frozen
-from fleetrecover.plain import clean_path
+from fleetrecover.util.text import clean_path
 
 Pairs = tuple[tuple[str, str], ...]
 _DEVICE_MODE = re.compile(r"(?!.*(.).*\1)[rwm]{1,3}")

@@ -21,7 +21,7 @@ from fleetrecover.docker.argv import from_argv
 from fleetrecover.docker.parts import Bind
 from fleetrecover.docker.spec import ContainerSpec, ImageConfig, check_mounts, pinned, read_image, read_mount_points
 from fleetrecover.errors import Refused, Unsupported
-from fleetrecover.plain import clean_path, version_numbers
+from fleetrecover.util.text import clean_path, version_numbers
 
 
 def is_podman(container: Mapping[str, Any]) -> bool:

@@ -24,7 +24,7 @@ from fleetrecover.docker.spec import ContainerSpec, host_path, mounted_at
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.config import EtcdCommand, EtcdConfig, is_true, parse_cluster, show_cluster
 from fleetrecover.frozen import frozen
-from fleetrecover.plain import clean_path, inside, words
+from fleetrecover.util.text import clean_path, inside, words
 
 CLIENT_URL = "http://127.0.0.1:2379"
 PEER_URL = "http://127.0.0.1:2380"

@@ -32,7 +32,7 @@ from fleetrecover.docker.parts import (
 )
 from fleetrecover.errors import FormatError, Refused, Unsupported
 from fleetrecover.frozen import frozen
-from fleetrecover.plain import clean_path, inside, words
+from fleetrecover.util.text import clean_path, inside, words
 
 FOREGROUND = ("stdout", "stderr")
 """What a client attaches to unless told otherwise."""

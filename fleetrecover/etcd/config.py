@@ -23,7 +23,7 @@ from fleetrecover.errors import Unsupported
 from fleetrecover.etcd.config_file import flags_of
 from fleetrecover.etcd.wrappers import SHELLS, unwrap
 from fleetrecover.frozen import frozen
-from fleetrecover.plain import clean_path, words
+from fleetrecover.util.text import clean_path, words
 
 _BOOLEANS = frozenset(
     words(

@@ -10,8 +10,8 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from fleetrecover.documents import parse_yaml
 from fleetrecover.errors import Unsupported
+from fleetrecover.util.documents import parse_yaml
 
 SECTIONS = {"client-transport-security": "", "peer-transport-security": "peer-", "socket-options": "socket-"}
 PEER_ONLY = {"allowed-cn": "peer-cert-allowed-cn", "allowed-hostname": "peer-cert-allowed-hostname"}

@@ -18,11 +18,11 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from fleetrecover import bounds
-from fleetrecover.answers import load_json
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
 from fleetrecover.etcd.protobuf import BYTES, VARINT
 from fleetrecover.frozen import frozen
+from fleetrecover.util.parsing import load_json
 
 ADD, REMOVE, UPDATE, ADD_LEARNER = 0, 1, 2, 3
 BOOTSTRAP_TERM = 1

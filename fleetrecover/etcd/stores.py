@@ -21,7 +21,7 @@ from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import Configuration, Member
 from fleetrecover.frozen import frozen
-from fleetrecover.plain import version_numbers
+from fleetrecover.util.text import version_numbers
 
 
 @frozen

@@ -46,7 +46,7 @@ def speak(language: str) -> None:
     if language != "zh":
         _Spoken.reader = None
         return
-    from fleetrecover.language.help import help_is_told  # noqa: PLC0415 - English loads no catalogue
+    from fleetrecover.cli.help import help_is_told  # noqa: PLC0415 - English loads no catalogue
     from fleetrecover.language.reader import chinese  # noqa: PLC0415 - the same
 
     _Spoken.reader = chinese()

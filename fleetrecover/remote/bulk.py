@@ -23,7 +23,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from fleetrecover import bounds, limits
-from fleetrecover.remote.settings import AGENT, Target
+from fleetrecover.remote.config.settings import AGENT, Target
 
 SMALL = 8 * 1024 * 1024
 """Bytes below which a new connection costs more than it saves."""

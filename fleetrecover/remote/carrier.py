@@ -12,9 +12,9 @@ from fleetrecover.commands.login_shell import LoginShell
 from fleetrecover.model import Command, Fleet, Host, Result
 from fleetrecover.remote import failures
 from fleetrecover.remote.bulk import SMALL, RelayPipe
+from fleetrecover.remote.config.settings import Settings
 from fleetrecover.remote.conversation import Progress
 from fleetrecover.remote.login_shell import LoginShells
-from fleetrecover.remote.settings import Settings
 
 C = TypeVar("C", bound="Carrier")
 

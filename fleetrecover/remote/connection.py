@@ -31,12 +31,12 @@ from fleetrecover.model import Command, Fleet, Host, Result
 from fleetrecover.remote import failures, sockets
 from fleetrecover.remote.bulk import BulkUnavailable, ProcessWire, client_argv
 from fleetrecover.remote.carrier import Carrier
+from fleetrecover.remote.config.resolve import find_client
+from fleetrecover.remote.config.settings import Settings, Target
 from fleetrecover.remote.conversation import Conversation, ShellGone, Wire
 from fleetrecover.remote.fanout import fan_out
 from fleetrecover.remote.known_hosts import KnownHosts, Trust, fingerprint
 from fleetrecover.remote.login import Keys, Login
-from fleetrecover.remote.resolved import find_client
-from fleetrecover.remote.settings import Settings, Target
 
 _LOG = logging.getLogger(__name__)
 _WIRE_LOG = "fleetrecover.remote.wire"

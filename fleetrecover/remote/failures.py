@@ -13,8 +13,8 @@ from typing import Any
 from fleetrecover.errors import CommandFailed, HostKeyProblem, InputError, LoginFailed, Unreachable
 from fleetrecover.frozen import frozen
 from fleetrecover.model import Result
+from fleetrecover.remote.config.settings import DEFAULT_PORT, Target
 from fleetrecover.remote.known_hosts import Trust, lookup_name
-from fleetrecover.remote.settings import DEFAULT_PORT, Target
 
 _UNREACHABLE = {
     errno.ECONNREFUSED: "refused the connection: no sshd listens there",

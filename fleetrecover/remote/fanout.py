@@ -9,9 +9,9 @@ from collections.abc import Callable, Iterable
 from typing import TypeVar
 
 from fleetrecover import bounds
-from fleetrecover.answers import understood
 from fleetrecover.errors import FormatError, OddAnswer, OutcomeUnknown, RemoteError
 from fleetrecover.model import Host
+from fleetrecover.util.parsing import understood
 
 T = TypeVar("T")
 

@@ -23,7 +23,7 @@ from pathlib import Path
 
 from fleetrecover import bounds
 from fleetrecover.frozen import frozen
-from fleetrecover.input_files import read_bytes
+from fleetrecover.util.files import read_bytes
 
 _MARKERS = ("@revoked", "@cert-authority")
 _WILD = re.compile(r"[*?!]")

@@ -26,7 +26,7 @@ from paramiko.pkey import PublicBlob, UnknownKeyType
 from fleetrecover import limits
 from fleetrecover.frozen import frozen
 from fleetrecover.remote import failures
-from fleetrecover.remote.settings import Target
+from fleetrecover.remote.config.settings import Target
 
 _CERTIFICATE = "-cert-v01@openssh.com"
 

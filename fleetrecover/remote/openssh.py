@@ -27,13 +27,13 @@ from fleetrecover.commands.base import TIMED_OUT
 from fleetrecover.commands.login_shell import LoginShell
 from fleetrecover.errors import InputError, RemoteError, Unreachable
 from fleetrecover.model import Command, Fleet, Host, Result
-from fleetrecover.remote import failures, ssh_says
+from fleetrecover.remote import failures, openssh_errors
 from fleetrecover.remote.bulk import BulkUnavailable, ProcessWire
 from fleetrecover.remote.carrier import Carrier
+from fleetrecover.remote.config.resolve import find_client
+from fleetrecover.remote.config.settings import Settings, Target
 from fleetrecover.remote.conversation import Conversation, ShellGone, no_start, slow_start
 from fleetrecover.remote.known_hosts import KnownHosts
-from fleetrecover.remote.resolved import find_client
-from fleetrecover.remote.settings import Settings, Target
 
 _AT_ONCE = 4
 """Sessions on one connection at most; sshd's own limit is 10 (MaxSessions)."""
@@ -215,7 +215,7 @@ class OpenSshTransport(Carrier):
             try:
                 return ProcessWire(argv, limit)
             except BulkUnavailable as error:
-                if ssh_says.is_refused_session(error.err):
+                if openssh_errors.is_refused_session(error.err):
                     master.leave()  # idle shells may have all the sessions that there are
                     pause = next(waits, None)
                     if pause is None and not master.in_use:
@@ -241,7 +241,7 @@ class OpenSshTransport(Carrier):
                 return slow_start(host.name, target.user, commands, limit, shell)
             return Unreachable(host.name, f"it stopped answering; nothing was run: {error}", hint="run it again")
         if error.status == 255 or error.status < 0:
-            return ssh_says.explain(target, error.err, self._timeout)
+            return openssh_errors.explain(target, error.err, self._timeout)
         said = error.err or error.out
         return no_start(host.name, target.user, error.status, said, shell)
 
@@ -360,18 +360,18 @@ class _Master:
 
     def _explain(self, said: str) -> RemoteError:
         """Say why it did not get in. Which host key was shown, ssh says only to who asks for more: it is run again."""
-        if ssh_says.is_host_key(said):
+        if openssh_errors.is_host_key(said):
             argv = master_argv(self._client, self._config, self.target, self._socket, self._proxy(), self._timeout)
             argv[1:1] = ["-o", "LogLevel=DEBUG1"]
             with suppress(subprocess.TimeoutExpired, OSError):
                 more = subprocess.run(
                     argv, stdin=subprocess.DEVNULL, capture_output=True, timeout=2 * self._timeout, check=False
                 )
-                shown = ssh_says.shown_key(more.stderr.decode("utf-8", "replace"))
+                shown = openssh_errors.shown_key(more.stderr.decode("utf-8", "replace"))
                 if shown is not None and more.returncode != 0:
                     trust = KnownHosts.load(self.target.known_hosts).trust(self.target.known_as, self.target.known_port)
                     return failures.unknown_key(self.target, shown, trust)
-        return ssh_says.explain(self.target, said, self._timeout)
+        return openssh_errors.explain(self.target, said, self._timeout)
 
     def _proxy(self) -> str:
         """Return the ProxyCommand over the jump host's connection, which is made before; "" if there is none."""

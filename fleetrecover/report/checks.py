@@ -9,15 +9,15 @@ from typing import Any
 
 from rich.console import Console
 
-from fleetrecover.checking import Cluster
 from fleetrecover.checks.table import Checked, CheckReport
-from fleetrecover.decide.finding import Severity
-from fleetrecover.plain import counted
-from fleetrecover.report.document import finding_document
-from fleetrecover.report.fitting import Cut, fitting
-from fleetrecover.report.judged import joined
+from fleetrecover.diagnosis.finding import Severity
+from fleetrecover.flows.check import Cluster
+from fleetrecover.records.documents import finding_document
+from fleetrecover.report.diagnosis import joined
+from fleetrecover.report.fit import Cut, fitting
 from fleetrecover.report.outcomes import MARKS
 from fleetrecover.report.tables import Column, Row, print_table, prose
+from fleetrecover.util.text import counted
 
 _MARK = {Severity.ERROR: ("BAD ", "red"), Severity.WARNING: ("BAD ", "yellow"), Severity.INFO: ("note", "")}
 

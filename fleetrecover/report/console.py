@@ -9,26 +9,28 @@ from dataclasses import replace
 from rich.console import Console
 from rich.markup import escape
 
-from fleetrecover.decide.conclusion import Conclusion, absent, what_next
-from fleetrecover.decide.managers import held_by_others, unit_findings
-from fleetrecover.decide.own import called, own_container, own_name
-from fleetrecover.decide.plan import Plan
-from fleetrecover.decide.rights import lacking, what_to_add
-from fleetrecover.decide.verdict import Judgement
-from fleetrecover.decide.words import Diagnosis, Remedy, Verdict
+from fleetrecover.cluster.instances import called, own_container, own_name
+from fleetrecover.cluster.options import Remedy
+from fleetrecover.cluster.supervisors import held_by_others
+from fleetrecover.diagnosis.advice import lacking, what_to_add
+from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.rules.supervisors import unit_findings
+from fleetrecover.diagnosis.verification import Judgement
 from fleetrecover.facts import Certificate, NodeFacts, Survey
 from fleetrecover.model import Fleet
-from fleetrecover.outcome import Outcome, Report
-from fleetrecover.plain import counted
+from fleetrecover.planning.conclusion import Conclusion, absent, what_next
+from fleetrecover.planning.plan import Plan
+from fleetrecover.records.results import Outcome, Report
 from fleetrecover.report.advice import advice_for, without_recover
-from fleetrecover.report.fitting import Cut, fitting
+from fleetrecover.report.fit import Cut, fitting
 from fleetrecover.report.outcomes import MARKS, check_mark, outcome_name, shortfall
-from fleetrecover.report.story import Story
 from fleetrecover.report.tables import Column, Row, print_table, prose
+from fleetrecover.report.timeline import Story
 from fleetrecover.report.waits import Waits
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import Stage, Step
-from fleetrecover.steps.words import headline, limit_of, limit_text, name_of
+from fleetrecover.steps.labels import headline, limit_of, limit_text, name_of
+from fleetrecover.util.text import counted
 
 _COLUMNS = (
     Column("node"),
@@ -194,7 +196,7 @@ def print_outline(out: Console, plan: Plan, *, steps: bool = True) -> None:
 
 def print_last_word(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
     """What a tired person reads before the answer is typed: right above the prompt."""
-    from fleetrecover.report.last_word import last_word  # noqa: PLC0415 - only `recover` says it
+    from fleetrecover.report.confirmation import last_word  # noqa: PLC0415 - only `recover` says it
 
     print_lines(out, last_word(survey, diagnosis, plan))
 

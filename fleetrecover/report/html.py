@@ -10,12 +10,12 @@ from typing import Any
 from xml.etree.ElementTree import Element, SubElement, tostring
 
 from fleetrecover.language.pages import told_page
-from fleetrecover.plain import counted, visible
 from fleetrecover.report.outcomes import check_mark, outcome_name
-from fleetrecover.report.picture import before_and_after, timeline
-from fleetrecover.report.story import Act, Session, Story
 from fleetrecover.report.summary import kept, summary
-from fleetrecover.steps.words import name_of
+from fleetrecover.report.svg import before_and_after, timeline
+from fleetrecover.report.timeline import Act, Session, Story
+from fleetrecover.steps.labels import name_of
+from fleetrecover.util.text import counted, visible
 
 STYLE = """
 :root { color-scheme: light dark; --ink: #1c2024; --paper: #ffffff; --soft: #545b64; --rule: #dde1e6; --good: #1a7f37;

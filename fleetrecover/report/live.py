@@ -20,10 +20,10 @@ from rich.cells import cell_len, set_cell_size
 from fleetrecover import limits
 from fleetrecover.frozen import frozen
 from fleetrecover.language import told as heard
-from fleetrecover.plain import counted, visible
 from fleetrecover.report.waits import Picture, Wait, Waits
 from fleetrecover.steps import Stage
-from fleetrecover.steps.words import limit_text, name_of
+from fleetrecover.steps.labels import limit_text, name_of
+from fleetrecover.util.text import counted, visible
 
 BELOW = "\x1b[J"
 """Clears all from the cursor on."""

@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
-from fleetrecover.plain import visible
 from fleetrecover.report.outcomes import check_mark
-from fleetrecover.report.story import Session, Story
 from fleetrecover.report.summary import kept, summary
-from fleetrecover.steps.words import name_of
+from fleetrecover.report.timeline import Session, Story
+from fleetrecover.steps.labels import name_of
+from fleetrecover.util.text import visible
 
 _MARKS = re.compile(r"([\\`*_{}\[\]<>#|~!])")
 

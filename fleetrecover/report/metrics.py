@@ -11,9 +11,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
 from fleetrecover.checks.table import CheckReport
-from fleetrecover.decide.finding import Severity
-from fleetrecover.decide.moments import seconds
-from fleetrecover.decide.words import Verdict
+from fleetrecover.diagnosis.finding import Severity
+from fleetrecover.diagnosis.result import Verdict
+from fleetrecover.util.timestamps import seconds
 
 _HELP = {
     "fleetrecover_check_ok": "1 if nothing was found that would stop a recovery.",

@@ -11,7 +11,7 @@ from fleetrecover.report.outcomes import outcome_name
 from fleetrecover.report.tables import Column, Row, print_table
 
 if TYPE_CHECKING:
-    from fleetrecover.journal import PastRun
+    from fleetrecover.records.journal import PastRun
 
 _RUN_COLUMNS = (
     Column("run"),

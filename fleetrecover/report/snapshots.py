@@ -8,21 +8,21 @@ from typing import TYPE_CHECKING, Any
 from rich.console import Console
 from rich.markup import escape
 
-from fleetrecover.plain import counted
+from fleetrecover.records.documents import SCHEMA, checks_document
+from fleetrecover.report.confirmation import restore_word
 from fleetrecover.report.console import print_judgement, print_lines, print_stages
-from fleetrecover.report.document import SCHEMA, checks_document
-from fleetrecover.report.fitting import Cut, fitting
-from fleetrecover.report.last_word import restore_word
+from fleetrecover.report.fit import Cut, fitting
 from fleetrecover.report.outcomes import outcome_name, shortfall
 from fleetrecover.report.tables import Column, print_table, prose
 from fleetrecover.report.tables import Row as TableRow
 from fleetrecover.snapshots.catalogue import Catalogue, Found, Row, State
+from fleetrecover.util.text import counted
 
 if TYPE_CHECKING:
-    from fleetrecover.decide.restore import RestorePlan
     from fleetrecover.facts import Survey
+    from fleetrecover.flows.restore import Report
+    from fleetrecover.planning.restore_inputs import RestorePlan
     from fleetrecover.snapshots.prune import Pruning
-    from fleetrecover.snapshots.restore import Report
     from fleetrecover.snapshots.save import Saved
     from fleetrecover.snapshots.schedule import Row as ScheduleRow
 

@@ -9,9 +9,9 @@ from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from fleetrecover.decide.survivor import CONDITION
 from fleetrecover.report.outcomes import outcome_name
-from fleetrecover.report.story import Session, Story
+from fleetrecover.report.timeline import Session, Story
+from fleetrecover.survivor.choice import CONDITION
 
 KEEPING = ("KeepData", "KeepElsewhere", "Fence", "AdoptRestored")
 """Steps whose result names what lies kept."""

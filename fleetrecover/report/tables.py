@@ -17,7 +17,7 @@ from rich.markup import escape
 from fleetrecover.frozen import frozen
 from fleetrecover.language import Told, told
 from fleetrecover.language.layout import labelled, tabled, wide, wide_lines
-from fleetrecover.plain import visible
+from fleetrecover.util.text import visible
 
 GAP = "  "
 INDENT = "    "

@@ -14,7 +14,7 @@ from rich.console import Console
 from rich.text import Text
 
 from fleetrecover.language import Told, spoken
-from fleetrecover.plain import visible
+from fleetrecover.util.text import visible
 
 PLAIN_WIDTH = 160
 """Columns where no terminal says how many there are: lines for a file or a pipe."""

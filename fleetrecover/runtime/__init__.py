@@ -1,9 +1,10 @@
 """PURE: what runs etcd on a node: the seam (`base`), what is behind it, which one a host has, and who else starts its etcd."""
 
-from fleetrecover.commands.managers import starters
+from fleetrecover.commands.supervisors import starters
 from fleetrecover.runtime.base import LOOPBACK, Defined, Listed, MemberIdentity, Runtime, State
-from fleetrecover.runtime.choose import FENCES_FROM, KINDS, kind_of, named_by_unit, runtime_of, wanted_name
-from fleetrecover.runtime.managers import (
+from fleetrecover.runtime.one_cluster import across_hosts
+from fleetrecover.runtime.registry import FENCES_FROM, KINDS, kind_of, named_by_unit, runtime_of, wanted_name
+from fleetrecover.runtime.supervisors import (
     MANAGERS,
     Manager,
     lines_about,
@@ -12,7 +13,6 @@ from fleetrecover.runtime.managers import (
     remakes,
     starts_a_program,
 )
-from fleetrecover.runtime.one_cluster import across_hosts
 
 __all__ = [
     "FENCES_FROM",

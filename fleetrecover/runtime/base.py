@@ -13,8 +13,9 @@ from typing import Any, Protocol, TypeVar
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.snapshots import Identity as RestoredAs
-from fleetrecover.commands.snapshots import Neighbour, Schedule, SchedulePaths, Tool
+from fleetrecover.commands.restore import Identity as RestoredAs
+from fleetrecover.commands.restore import Neighbour, Tool
+from fleetrecover.commands.schedule import Schedule, SchedulePaths
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import Container, Definition, Role
 from fleetrecover.frozen import frozen

@@ -7,13 +7,23 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Literal
 
-from fleetrecover.answers import understood
 from fleetrecover.commands import containers, snapshots, trial, units
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl, settings
 from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.restore import (
+    Identity,
+    Neighbour,
+    Tool,
+    boot_proof,
+    neighbours,
+    restore_into,
+    restore_tool,
+    start_neighbours,
+    stop_neighbours,
+)
+from fleetrecover.commands.schedule import Schedule, SchedulePaths, schedule_script, scheduler
 from fleetrecover.commands.shell import join, quote
-from fleetrecover.commands.snapshots import Neighbour, Schedule, SchedulePaths, Tool
 from fleetrecover.docker.argv import env_file_lines, env_inherited, masked, to_argv
 from fleetrecover.docker.inspect import from_inspect
 from fleetrecover.docker.podman import cannot_fence, refuse_supervised
@@ -24,9 +34,10 @@ from fleetrecover.frozen import frozen
 from fleetrecover.limits import STOP_GRACE
 from fleetrecover.model import Command, Result
 from fleetrecover.runtime.base import Defined, Listed, Read, State
-from fleetrecover.runtime.definitions import ContainerDefinitions
-from fleetrecover.runtime.inspected import containers_in, helpers_in, writable_mounts
+from fleetrecover.runtime.container_definitions import ContainerDefinitions
+from fleetrecover.runtime.container_facts import containers_in, helpers_in, writable_mounts
 from fleetrecover.runtime.one_cluster import of_one_cluster
+from fleetrecover.util.parsing import understood
 
 
 @frozen
@@ -180,7 +191,7 @@ class Containers(ContainerDefinitions):
 
     def neighbours(self, names: Sequence[str]) -> Probe[tuple[Neighbour, ...]]:
         """Those of them that there are."""
-        return snapshots.neighbours(self.cli, names)
+        return neighbours(self.cli, names)
 
     def restored_by_hand(self, _definition: Definition | None, _database: str) -> str:
         """We do."""
@@ -188,11 +199,11 @@ class Containers(ContainerDefinitions):
 
     def restore_tool(self, image: str) -> Probe[Tool]:
         """Which tool that image restores with."""
-        return snapshots.restore_tool(self.cli, image)
+        return restore_tool(self.cli, image)
 
     def scheduler(self) -> Probe[str]:
         """What can run a schedule on the node."""
-        return snapshots.scheduler(self.cli)
+        return scheduler(self.cli)
 
     # --- how an etcd is asked ---
 
@@ -300,11 +311,11 @@ class Containers(ContainerDefinitions):
 
     def stop_neighbours(self, paths: RunPaths, names: Sequence[str]) -> Action:
         """Stop them, noting which of them ran."""
-        return snapshots.stop_neighbours(self.cli, paths, names)
+        return stop_neighbours(self.cli, paths, names)
 
     def start_neighbours(self, names: Sequence[str]) -> Action:
         """Start them, in that order."""
-        return snapshots.start_neighbours(self.cli, names)
+        return start_neighbours(self.cli, names)
 
     def restore_into(
         self,
@@ -312,18 +323,18 @@ class Containers(ContainerDefinitions):
         tool: Tool,
         paths: RunPaths,
         part: str,
-        identity: snapshots.Identity,
+        identity: Identity,
         *,
         size: int,
         bump: int,
         owner: str,
     ) -> Action:
         """Restore the run's snapshot in a container of that image."""
-        return snapshots.restore_into(self.cli, image, tool, paths, part, identity, size=size, bump=bump, owner=owner)
+        return restore_into(self.cli, image, tool, paths, part, identity, size=size, bump=bump, owner=owner)
 
     def boot_proof(self, image: str, paths: RunPaths, name: str, environment: Sequence[str]) -> Action:
         """Boot what was restored for a trial."""
-        return snapshots.boot_proof(self.cli, image, paths, name, environment)
+        return boot_proof(self.cli, image, paths, name, environment)
 
     def save_by_copy(self, ctl: Etcdctl, inside: str, work: str, *, need: int) -> Action:
         """Save a snapshot in the container, and copy it out."""
@@ -333,7 +344,7 @@ class Containers(ContainerDefinitions):
         self, ctl: Etcdctl, name: str, inside: str, on_host: str, paths: SchedulePaths, wanted: Schedule
     ) -> str:
         """The script of a schedule."""
-        return snapshots.schedule_script(self.cli, ctl, name, inside, on_host, paths, wanted)
+        return schedule_script(self.cli, ctl, name, inside, on_host, paths, wanted)
 
 
 def _state(found: Mapping[str, Any] | None) -> State | None:

@@ -17,8 +17,9 @@ from fleetrecover.commands import pods
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.restore import Identity, Neighbour, Tool
+from fleetrecover.commands.schedule import Schedule, SchedulePaths
 from fleetrecover.commands.shell import join, quote
-from fleetrecover.commands.snapshots import Identity, Neighbour, Schedule, SchedulePaths, Tool
 from fleetrecover.commands.trial import TRIAL_PREFIX
 from fleetrecover.docker.argv import env_inherited, masked, to_argv
 from fleetrecover.docker.parts import Bind
@@ -27,10 +28,10 @@ from fleetrecover.errors import FleetRecoverError, FormatError, Unsupported
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Definition, Role
 from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Result
-from fleetrecover.runtime import manifest
+from fleetrecover.runtime import pod_manifest
 from fleetrecover.runtime.base import Defined, Listed, Read, State
-from fleetrecover.runtime.definitions import ContainerDefinitions
-from fleetrecover.runtime.inspected import defined_by
+from fleetrecover.runtime.container_definitions import ContainerDefinitions
+from fleetrecover.runtime.container_facts import defined_by
 from fleetrecover.runtime.one_cluster import of_one_cluster
 
 _OURS = (Role.QUARANTINE.value, Role.JOINING.value)
@@ -157,8 +158,8 @@ class StaticPods(ContainerDefinitions):
         etcds = [row for row in listed.rows if _etcd(row)]
         ids = {one.id for one in of_one_cluster(tuple(_instance(row, listed) for row in etcds), listed.wanted)}
         own = Listed(tuple(row for row in etcds if row["id"] in ids))
-        other = next((row for row in etcds if row["id"] not in ids and _pod_name(row) == manifest.NAME), None)
-        if other is not None and all(_pod_name(row) != manifest.NAME for row in own.rows):
+        other = next((row for row in etcds if row["id"] not in ids and _pod_name(row) == pod_manifest.NAME), None)
+        if other is not None and all(_pod_name(row) != pod_manifest.NAME for row in own.rows):
             raise FormatError(
                 f"{listed.wanted} is a second static etcd beside {other['file']}; only the pod named etcd is supported",
                 source="manifests",
@@ -228,7 +229,7 @@ class StaticPods(ContainerDefinitions):
         spec = container_spec(definition)
         if env_inherited(spec):
             raise Unsupported(f"variables of {name} with several lines or odd names: {', '.join(env_inherited(spec))}")
-        text, shown = manifest.written(spec), self.shown(spec)
+        text, shown = pod_manifest.written(spec), self.shown(spec)
         if spec.restart not in ("no", ""):
             return pods.write_manifest(name, text, shown)
         # the host may have another engine than the one after whose definition it is made: it takes what is its own
@@ -329,13 +330,13 @@ class StaticPods(ContainerDefinitions):
         if not rows or not all(isinstance(each.get("Manifest"), str) for each in rows):
             raise FormatError("not what a run records of static pods", source=source)
         name = str(rows[0].get("Name", "")).lstrip("/")
-        return manifest.definition(_pod({"file": name, "text": rows[0]["Manifest"]}), name, "always"), ""
+        return pod_manifest.definition(_pod({"file": name, "text": rows[0]["Manifest"]}), name, "always"), ""
 
     def shown(self, definition: Definition) -> str:
         """What runs one that we run, the manifest's command of another; secrets masked."""
         spec = masked(container_spec(definition))
         if spec.restart in ("no", ""):
-            if dict(spec.annotations).get(manifest.ENGINE) == pods.CRIO:
+            if dict(spec.annotations).get(pod_manifest.ENGINE) == pods.CRIO:
                 return join(["podman", "run", *_by_podman(spec)])
             return join(["ctr", "-n", "k8s.io", "run", "-d", *_by_ctr(spec, spec.name)])
         return f"{_IN}{pods.file_of(spec.name)}: {join([*spec.env, *spec.argv])}"
@@ -343,7 +344,7 @@ class StaticPods(ContainerDefinitions):
     def pasted(self, definition: Definition) -> str:
         """The manifest, ready to paste."""
         spec, end = container_spec(definition), "END-OF-MANIFEST"
-        text = manifest.written(spec)
+        text = pod_manifest.written(spec)
         return f"cat > {join([_IN + pods.file_of(spec.name)])} <<'{end}'\n{text}{end}\n"
 
     def created(self, definition: Definition) -> str | None:
@@ -448,19 +449,19 @@ def _no_schedule() -> Unsupported:
 
 
 def _pod(row: Mapping[str, Any]) -> Mapping[str, Any]:
-    return manifest.parse(base64.b64decode(row["text"]).decode("utf-8", "replace"), row["file"])
+    return pod_manifest.parse(base64.b64decode(row["text"]).decode("utf-8", "replace"), row["file"])
 
 
 def _spec(row: Mapping[str, Any]) -> ContainerSpec:
     """Its definition, which knows whose etcd it is. Raises FormatError, Unsupported."""
-    spec = manifest.definition(_pod(row), pods.name_of(row["file"]), "always" if row["placed"] else "no")
-    return replace(spec, annotations=(*spec.annotations, (manifest.ENGINE, row["engine"])))
+    spec = pod_manifest.definition(_pod(row), pods.name_of(row["file"]), "always" if row["placed"] else "no")
+    return replace(spec, annotations=(*spec.annotations, (pod_manifest.ENGINE, row["engine"])))
 
 
 def _etcd(row: Mapping[str, Any]) -> Mapping[str, Any] | None:
     """Its etcd; None for another pod, and for what is no manifest."""
     try:
-        return manifest.etcd_in(_pod(row))
+        return pod_manifest.etcd_in(_pod(row))
     except FormatError:
         return None
 

@@ -7,25 +7,26 @@ import re
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
-from fleetrecover.answers import understood
-from fleetrecover.commands import programs, services, snapshots
+from fleetrecover.commands import programs, services
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl, settings
 from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.restore import ON_HOST, Identity, Neighbour, Tool, restore_into, restore_tool, trial_flags
+from fleetrecover.commands.schedule import Schedule, SchedulePaths, schedule_script, scheduler
 from fleetrecover.commands.shell import join, quote
-from fleetrecover.commands.snapshots import ON_HOST, Neighbour, Schedule, SchedulePaths, Tool
 from fleetrecover.commands.units import SETTINGS
 from fleetrecover.errors import Unsupported
 from fleetrecover.etcd.config import EtcdConfig, client_endpoint
 from fleetrecover.facts import Container, Definition, Role
 from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Result
-from fleetrecover.runtime import served
+from fleetrecover.runtime import systemd_facts
 from fleetrecover.runtime.base import Defined, Listed, Read, State
 from fleetrecover.runtime.one_cluster import of_one_cluster
-from fleetrecover.runtime.service_definitions import ServiceDefinitions
+from fleetrecover.runtime.systemd_definitions import ServiceDefinitions
 from fleetrecover.systemd.rewrite import unit_spec
 from fleetrecover.systemd.unit import UnitSpec
+from fleetrecover.util.parsing import understood
 
 FIRST = 218
 """The first systemd with `AssertPathExists`, by which a unit is kept from starting."""
@@ -160,15 +161,15 @@ class Systemd(ServiceDefinitions):
             lambda result: Listed(tuple({"text": each} for each in probe.meaning(result)), name),
         )
 
-    def _rows(self, listed: Listed) -> list[served.Row]:
-        rows = [understood("services", lambda text=row["text"]: served.row_of(text)) for row in listed.rows]  # type: ignore[misc]
-        return [row for row in rows if understood("services", lambda row=row: served.is_etcd(row))]  # type: ignore[misc]
+    def _rows(self, listed: Listed) -> list[systemd_facts.Row]:
+        rows = [understood("services", lambda text=row["text"]: systemd_facts.row_of(text)) for row in listed.rows]  # type: ignore[misc]
+        return [row for row in rows if understood("services", lambda row=row: systemd_facts.is_etcd(row))]  # type: ignore[misc]
 
     def instances(self, listed: Listed, read: Read) -> tuple[Container, ...]:
         """Those that are an etcd, but for those of another cluster of the host (Kubespray's etcd-events)."""
         rows = self._rows(listed)
         wanted = next((row.get("name") for row in rows if row.get("alias")), listed.wanted)
-        return of_one_cluster(tuple(served.instance(row, read) for row in rows), wanted)
+        return of_one_cluster(tuple(systemd_facts.instance(row, read) for row in rows), wanted)
 
     def names(self, listed: Listed) -> tuple[str, ...]:
         """What all of them are called."""
@@ -181,7 +182,7 @@ class Systemd(ServiceDefinitions):
         found = next((row for row in rows if plain in (row.get("name"), row.get("alias"))), None)
         if found is None:
             return None
-        one = served.instance(found, read)
+        one = systemd_facts.instance(found, read)
         if one.spec is None or one.config is None:
             raise Unsupported(f"{plain}: {one.spec_problem}")
         return Defined(one.name, one.state, one.spec)
@@ -225,11 +226,11 @@ class Systemd(ServiceDefinitions):
 
     def restore_tool(self, image: str) -> Probe[Tool]:
         """The host's own."""
-        return snapshots.restore_tool(ON_HOST, image)
+        return restore_tool(ON_HOST, image)
 
     def scheduler(self) -> Probe[str]:
         """What can run a schedule on the node."""
-        return snapshots.scheduler(ON_HOST)
+        return scheduler(ON_HOST)
 
     # --- how an etcd is asked ---
 
@@ -252,7 +253,7 @@ class Systemd(ServiceDefinitions):
         """How the etcd is asked that is started from that definition."""
         spec = unit_spec(definition)
         config = EtcdConfig.of(spec)
-        return Etcdctl(self, name, client_endpoint(config), served.tls_files(spec, config))
+        return Etcdctl(self, name, client_endpoint(config), systemd_facts.tls_files(spec, config))
 
     # --- changes ---
 
@@ -271,8 +272,8 @@ class Systemd(ServiceDefinitions):
     def launch(self, definition: Definition, name: str) -> Action:
         """Lend it the unit of that name, or one of its own where it is in quarantine."""
         spec = replace(unit_spec(definition), name=name)
-        files, shown = served.files_for(spec), self.shown(spec)
-        return services.launch(name, files=files, alone=spec.isolated, unit=served.unit_text(spec), shown=shown)
+        files, shown = systemd_facts.files_for(spec), self.shown(spec)
+        return services.launch(name, files=files, alone=spec.isolated, unit=systemd_facts.unit_text(spec), shown=shown)
 
     def preserve(self, definition: Definition, name: str, run: str) -> Action:
         """Nothing: a unit is there when it has been stopped."""
@@ -348,19 +349,19 @@ class Systemd(ServiceDefinitions):
         tool: Tool,
         paths: RunPaths,
         part: str,
-        identity: snapshots.Identity,
+        identity: Identity,
         *,
         size: int,
         bump: int,
         owner: str,
     ) -> Action:
         """Restore the run's snapshot with the host's own program."""
-        return snapshots.restore_into(ON_HOST, image, tool, paths, part, identity, size=size, bump=bump, owner=owner)
+        return restore_into(ON_HOST, image, tool, paths, part, identity, size=size, bump=bump, owner=owner)
 
     def boot_proof(self, image: str, paths: RunPaths, name: str, environment: Sequence[str]) -> Action:
         """Boot what was restored for a trial, with a loopback alone."""
         program = re.sub(r":v[0-9.]+$", "", image)
-        argv = (program, *snapshots.trial_flags(paths.at("trial")))
+        argv = (program, *trial_flags(paths.at("trial")))
         env = tuple(sorted((key, value) for key, _, value in (entry.partition("=") for entry in environment)))
         spec = UnitSpec(name, argv, env, isolated=True, run=paths.run, role=Role.QUARANTINE.value)
         return self.launch(spec, name)
@@ -373,4 +374,4 @@ class Systemd(ServiceDefinitions):
         self, ctl: Etcdctl, name: str, inside: str, on_host: str, paths: SchedulePaths, wanted: Schedule
     ) -> str:
         """The script of a schedule."""
-        return snapshots.schedule_script(ON_HOST, ctl, name, inside, on_host, paths, wanted)
+        return schedule_script(ON_HOST, ctl, name, inside, on_host, paths, wanted)

@@ -5,14 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-from fleetrecover.decide.finding import Finding, Severity, ranked
-from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, restore_under_way
+from fleetrecover.cluster.options import Remedy
+from fleetrecover.diagnosis.finding import Finding, Severity, ranked
+from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.rules.runs import restore_under_way
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import Survey
 from fleetrecover.model import Fleet, Transport
-from fleetrecover.reading import Memory
 from fleetrecover.snapshots.catalogue import Catalogue, snapshot_finding
 from fleetrecover.snapshots.listing import list_snapshots, readable_log
+from fleetrecover.survey.reader import Memory
 
 NEWEST = 2
 """So many of each node are looked into: an outage is no time to read everything."""

@@ -9,7 +9,7 @@ from datetime import UTC, datetime, timedelta, timezone
 from enum import StrEnum
 
 from fleetrecover.commands.shell import quote
-from fleetrecover.decide.finding import Finding, Severity
+from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.frozen import frozen
 from fleetrecover.snapshots.archive import Kind, base_name

@@ -11,13 +11,11 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from fleetrecover import bounds
-from fleetrecover.answers import moment
+from fleetrecover.cluster.lineage import raised
+from fleetrecover.cluster.options import Wish
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.probes import ranges
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.restores import raised
-from fleetrecover.decide.words import Wish
-from fleetrecover.ending import scratch
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import FleetRecoverError, FormatError, InputError, RemoteError
 from fleetrecover.etcd import bbolt, snapshot
 from fleetrecover.facts import Survey
@@ -26,9 +24,11 @@ from fleetrecover.remote import look_at
 from fleetrecover.snapshots import archive
 from fleetrecover.snapshots.archive import Kind, base_name
 from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, Best, Catalogue, Found, State, make_catalogue
-from fleetrecover.snapshots.rights import may_not_read
+from fleetrecover.snapshots.permissions import may_not_read
 from fleetrecover.snapshots.transfer import Content, Progress, fetch, look_inside, silent, with_content
-from fleetrecover.survey import Memory, Reader
+from fleetrecover.survey.reader import Memory, Reader
+from fleetrecover.util.parsing import moment
+from fleetrecover.util.signals import scratch
 
 COUNTED = 64 << 20
 """Bare files up to this size, bytes, are fetched whole, so that their keys can be counted; of larger ones a few pages."""

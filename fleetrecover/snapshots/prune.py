@@ -8,7 +8,7 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 
 from fleetrecover.commands import snapshots as commands
-from fleetrecover.commands.snapshots import PREFIX
+from fleetrecover.commands.schedule import PREFIX
 from fleetrecover.errors import CommandFailed, Refused, RemoteError, StoppedPartWay
 from fleetrecover.frozen import frozen
 from fleetrecover.model import Fleet, Host, Transport
@@ -16,9 +16,9 @@ from fleetrecover.remote import fan_out
 from fleetrecover.snapshots import schedule
 from fleetrecover.snapshots.catalogue import Catalogue, Row, State, by_age
 from fleetrecover.snapshots.listing import list_snapshots, time_there
-from fleetrecover.snapshots.rights import refuse_without_snapshots
+from fleetrecover.snapshots.permissions import refuse_without_snapshots
 from fleetrecover.snapshots.transfer import Progress
-from fleetrecover.survey import take_survey
+from fleetrecover.survey.collect import take_survey
 
 PERIOD = 600
 """Seconds within which scheduled snapshots of several nodes are of one time, where no node says how often it takes them."""

@@ -14,8 +14,7 @@ from pathlib import Path
 
 from fleetrecover.apply import Events
 from fleetrecover.commands import snapshots as commands
-from fleetrecover.decide.rights import refuse_without_rights
-from fleetrecover.ending import scratch
+from fleetrecover.diagnosis.advice import refuse_without_rights
 from fleetrecover.errors import (
     CommandFailed,
     FormatError,
@@ -31,7 +30,7 @@ from fleetrecover.remote import fan_out
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots import archive
 from fleetrecover.snapshots.catalogue import State
-from fleetrecover.snapshots.rights import refuse_without_snapshots
+from fleetrecover.snapshots.permissions import refuse_without_snapshots
 from fleetrecover.snapshots.transfer import (
     Content,
     Progress,
@@ -41,7 +40,9 @@ from fleetrecover.snapshots.transfer import (
     sha256_of,
     silent,
 )
-from fleetrecover.survey import Reader, running_container, take_survey
+from fleetrecover.survey.collect import running_container, take_survey
+from fleetrecover.survey.reader import Reader
+from fleetrecover.util.signals import scratch
 
 
 @frozen

@@ -5,19 +5,29 @@ from __future__ import annotations
 import posixpath
 
 from fleetrecover.apply import Events
+from fleetrecover.cluster.instances import own_of
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.base import Action
-from fleetrecover.commands.snapshots import LOOP, Neighbour, Schedule, SchedulePaths, ScheduleStatus
-from fleetrecover.decide.own import own_of
+from fleetrecover.commands.restore import Neighbour
+from fleetrecover.commands.schedule import (
+    LOOP,
+    Schedule,
+    SchedulePaths,
+    ScheduleStatus,
+    install_schedule,
+    remove_schedule,
+    schedule_status,
+)
 from fleetrecover.errors import CommandFailed, InputError, Refused, RemoteError, StoppedPartWay
 from fleetrecover.facts import NodeFacts
 from fleetrecover.frozen import frozen
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import fan_out, look_at
 from fleetrecover.runtime import runtime_of
-from fleetrecover.snapshots.rights import refuse_without_snapshots
+from fleetrecover.snapshots.permissions import refuse_without_snapshots
 from fleetrecover.steps import ROLLING
-from fleetrecover.survey import Reader, take_survey
+from fleetrecover.survey.collect import take_survey
+from fleetrecover.survey.reader import Reader
 
 LATE = 2.5
 """A schedule that has had no good snapshot for so many intervals is a problem."""
@@ -82,7 +92,7 @@ def install(fleet: Fleet, transport: Transport, node: NodeFacts, paths: Schedule
     ctl = rt.ctl(own)
     script = rt.schedule_script(ctl, own.given_name, inside, outside, paths, wanted)
     means = Reader(node.host, transport).read(rt.scheduler())
-    action = commands.install_schedule(paths, script, means, wanted.every)
+    action = install_schedule(paths, script, means, wanted.every)
     _run(transport, node.host, action)
     return means
 
@@ -90,7 +100,7 @@ def install(fleet: Fleet, transport: Transport, node: NodeFacts, paths: Schedule
 def unschedule(fleet: Fleet, transport: Transport) -> tuple[Row, ...]:
     """Take it away everywhere. The snapshots stay. Raises Refused, StoppedPartWay."""
     refuse_without_snapshots(fleet, transport)
-    action = commands.remove_schedule(SchedulePaths(fleet.etcd.snapshots))
+    action = remove_schedule(SchedulePaths(fleet.etcd.snapshots))
     found = fan_out(fleet.hosts, lambda host: _run(transport, host, action))
     failed = {name: value.message for name, value in found.items() if isinstance(value, RemoteError)}
     rows = status(fleet, transport)
@@ -109,7 +119,7 @@ def _run(transport: Transport, host: Host, action: Action) -> None:
 
 def status(fleet: Fleet, transport: Transport) -> tuple[Row, ...]:
     """Every node's schedule, and what came of it; read only."""
-    probe = commands.schedule_status(SchedulePaths(fleet.etcd.snapshots))
+    probe = schedule_status(SchedulePaths(fleet.etcd.snapshots))
 
     def one(host: Host) -> Row:
         reader, around = Reader(host, transport), runtime_of(fleet, host).neighbours([ROLLING])

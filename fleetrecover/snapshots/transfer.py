@@ -13,7 +13,6 @@ from typing import IO
 
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.base import MAY_RUN_STILL, Action
-from fleetrecover.ending import scratch
 from fleetrecover.errors import CommandFailed, FormatError, InputError, OutcomeUnknown, Refused
 from fleetrecover.etcd import bbolt, snapshot
 from fleetrecover.etcd.membership import Member
@@ -23,6 +22,7 @@ from fleetrecover.remote import READ_POLICY, RECONNECT_POLICY
 from fleetrecover.snapshots import archive
 from fleetrecover.snapshots.archive import Kind
 from fleetrecover.snapshots.catalogue import LOCAL, Found, Row, State
+from fleetrecover.util.signals import scratch
 
 Progress = Callable[[str, int, int], None]
 """Told what is moved, bytes so far, bytes in all."""

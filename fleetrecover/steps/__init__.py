@@ -31,8 +31,8 @@ from fleetrecover.steps.data import (
     RaiseCommit,
     quarantine_removed,
 )
+from fleetrecover.steps.dependents import ROLLING, StartNeighbours, StartStopped, StopNeighbours
 from fleetrecover.steps.members import AddMember, Join, Promote, RemoveMember, UpdateMember
-from fleetrecover.steps.neighbours import ROLLING, StartNeighbours, StartStopped, StopNeighbours
 from fleetrecover.steps.reseed import AdoptSeed, BootSeed, ProveSeed, SeedData
 from fleetrecover.steps.runs import BeginUndo, CloseEarlier, FinishRun, MarkUndone, OpenRun, RemoveRun
 from fleetrecover.steps.snapshots import (

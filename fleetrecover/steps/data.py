@@ -9,7 +9,7 @@ from fleetrecover import limits
 from fleetrecover.commands import actions
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.distributions import restore_bootstrap
-from fleetrecover.etcd.wal import Append
+from fleetrecover.etcd.log import Append
 from fleetrecover.facts import Definition
 from fleetrecover.frozen import frozen
 from fleetrecover.runtime import Runtime

@@ -8,7 +8,7 @@ from typing import Any, ClassVar
 from fleetrecover import limits
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.base import Action
-from fleetrecover.commands.snapshots import Identity, Tool
+from fleetrecover.commands.restore import Identity, Tool, adopt_restored, write_note
 from fleetrecover.facts import Definition
 from fleetrecover.frozen import frozen
 from fleetrecover.runtime import Runtime
@@ -24,7 +24,7 @@ class NoteRestore(Deeds):
     note: Mapping[str, Any]
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        return (commands.write_note(self.paths, "restore.json", self.note),)
+        return (write_note(self.paths, "restore.json", self.note),)
 
     def explain(self, rt: Runtime) -> Explained:
         return self.said("note what is restored, with which token and members", undo="a record", rt=rt)
@@ -123,7 +123,7 @@ class AdoptRestored(Deeds):
     words: ClassVar[str] = "put the restored data in place"
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        return (commands.adopt_restored(self.paths, self.data),)
+        return (adopt_restored(self.paths, self.data),)
 
     def explain(self, rt: Runtime) -> Explained:
         return self.said("move the restored data in", rt=rt)

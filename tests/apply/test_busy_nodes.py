@@ -12,7 +12,7 @@ from fleetrecover.apply import Applier
 from fleetrecover.commands.base import BUSY, TIMED_OUT
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, OutcomeUnknown, Unreachable
-from fleetrecover.journal import Journal
+from fleetrecover.records.journal import Journal
 from tests.fakes import surveys
 from tests.fakes.transport import FakeTransport, failed
 

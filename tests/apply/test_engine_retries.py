@@ -11,8 +11,8 @@ from fleetrecover import steps as s
 from fleetrecover.apply import Applier
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError
-from fleetrecover.journal import Journal
-from fleetrecover.undo import Undoer
+from fleetrecover.flows.undo import Undoer
+from fleetrecover.records.journal import Journal
 from tests.fakes import surveys
 from tests.fakes.nodes import make_container
 from tests.fakes.silent import Silent

@@ -10,14 +10,15 @@ from types import SimpleNamespace
 
 import pytest
 
-from fleetrecover import hold as h
-from fleetrecover import limits, session
+from fleetrecover import limits
+from fleetrecover.apply import lease as h
 from fleetrecover.commands import actions, probes
 from fleetrecover.commands.base import BUSY
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import Held, Refused, StoppedPartWay
 from fleetrecover.facts import Hold, NodeFacts
-from fleetrecover.reading import Memory, Reader
+from fleetrecover.flows import session
+from fleetrecover.survey.reader import Memory, Reader
 from tests.fakes import surveys
 from tests.fakes.transport import FakeTransport, failed
 

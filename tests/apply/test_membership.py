@@ -17,8 +17,8 @@ from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Unreachable
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import Container
-from fleetrecover.journal import Journal
 from fleetrecover.model import Command, Host
+from fleetrecover.records.journal import Journal
 from fleetrecover.remote import WaitTimeout
 from tests.apply.test_stages import Conversations, Onlooker
 from tests.etcd.writers import WalWriter, add

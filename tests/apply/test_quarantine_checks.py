@@ -13,12 +13,12 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.apply import Applier
 from fleetrecover.apply import applier as steps_done
+from fleetrecover.apply.seed_source import Booted
 from fleetrecover.commands import probes
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.errors import CommandFailed, FleetRecoverError
-from fleetrecover.journal import Journal
-from fleetrecover.seeding import Booted
+from fleetrecover.records.journal import Journal
 from tests.etcd.test_seed import REVOKE, written
 from tests.fakes import surveys
 from tests.fakes.logs import log

@@ -12,9 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover import seeding
 from fleetrecover import steps as s
-from fleetrecover.apply import Applier
+from fleetrecover.apply import Applier, reseed
 from fleetrecover.commands import actions, probes
 from fleetrecover.commands import seed as seed_commands
 from fleetrecover.commands.paths import RunPaths
@@ -25,8 +24,8 @@ from fleetrecover.etcd.log import HardState, Log
 from fleetrecover.etcd.seed import Seed
 from fleetrecover.etcd.snapshot import reader
 from fleetrecover.facts import Survey
-from fleetrecover.journal import Journal
 from fleetrecover.model import Command, Host, Result
+from fleetrecover.records.journal import Journal
 from fleetrecover.runtime.containers import Containers
 from tests.commands.shells import SHELLS, program
 from tests.etcd import cases
@@ -177,7 +176,7 @@ def test_every_host_gets_it_as_its_own_members_and_it_is_adopted(
 def streamed(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> bool:
     """Both ways that data takes."""
     if request.param:
-        monkeypatch.setattr(seeding, "LITTLE", 0)
+        monkeypatch.setattr(reseed, "LITTLE", 0)
     return bool(request.param)
 
 

@@ -11,14 +11,14 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.apply import Applier
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.snapshots import Identity, Tool
+from fleetrecover.commands.restore import Identity, Tool
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.facts import Pin
-from fleetrecover.journal import Journal
+from fleetrecover.flows.undo import Undoer
 from fleetrecover.model import Command, Host, Result
+from fleetrecover.records.journal import Journal
 from fleetrecover.runtime import runtime_of
-from fleetrecover.steps.words import kinds
-from fleetrecover.undo import Undoer
+from fleetrecover.steps.labels import kinds
 from tests.fakes import surveys
 from tests.fakes.silent import Silent
 

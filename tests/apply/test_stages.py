@@ -17,8 +17,8 @@ from fleetrecover.commands.base import BUSY, LOST_HOLD, TIMED_OUT, Action, Probe
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Held, OutcomeUnknown, StoppedPartWay, Unreachable
 from fleetrecover.facts import Pin
-from fleetrecover.journal import Journal
 from fleetrecover.model import Command, Host, Result
+from fleetrecover.records.journal import Journal
 from tests.fakes import surveys
 from tests.fakes.transport import FakeTransport, failed, reply
 

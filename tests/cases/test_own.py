@@ -16,8 +16,8 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cli import run
-from fleetrecover.drafts import ansible_tool
+from fleetrecover.cli.root import run
+from fleetrecover.inventory.ansible import program
 
 HERE = Path(__file__).parent
 OWN = sorted(path.parent.name for path in HERE.glob("own-*/case.json"))
@@ -52,7 +52,7 @@ def made(name: str, capsys: pytest.CaptureFixture[str]) -> list[str]:
 @pytest.mark.sampled(first=1, every=5)
 @pytest.mark.parametrize("name", OWN)
 def test_what_is_right(name: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
-    monkeypatch.setattr(ansible_tool, "installed", lambda: None)
+    monkeypatch.setattr(program, "installed", lambda: None)
     assert made(name, capsys) == []
 
 
@@ -61,5 +61,5 @@ def test_what_is_right(name: str, monkeypatch: pytest.MonkeyPatch, capsys: pytes
 @pytest.mark.parametrize("name", [name for name in OWN if (HERE / name / "ansible-says.json").exists()])
 def test_as_ansible_reads_it(name: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     """The right values are Ansible's own."""
-    monkeypatch.setattr(ansible_tool, "installed", lambda: ANSIBLE)
+    monkeypatch.setattr(program, "installed", lambda: ANSIBLE)
     assert made(name, capsys) == []

@@ -12,14 +12,15 @@ import pytest
 from fleetrecover.checks.base import Observed, SnapshotSeen
 from fleetrecover.checks.table import ALL, CheckReport, check_all
 from fleetrecover.checks.without import without
-from fleetrecover.decide.conclusion import conclude
-from fleetrecover.decide.finding import Severity
-from fleetrecover.decide.moments import seconds
-from fleetrecover.decide.words import Verdict, Wish
+from fleetrecover.cluster.options import Wish
+from fleetrecover.diagnosis.finding import Severity
+from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.errors import InputError
 from fleetrecover.etcd.log import V2Left
 from fleetrecover.facts import Certificate, FileFault, PeerPort, Problem, Starter, StarterKind, Survey
+from fleetrecover.planning.conclusion import conclude
 from fleetrecover.report.metrics import Metrics
+from fleetrecover.util.timestamps import seconds
 from tests.checks.exposition import read
 from tests.diagnosis.rules.test_versions import commanded
 from tests.diagnosis.test_verification import SAME, changed, whole, with_container

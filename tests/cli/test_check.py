@@ -11,10 +11,11 @@ from typing import Any
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from fleetrecover import cli
-from fleetrecover.checking import Cluster, check_many, worst
 from fleetrecover.checks.table import CheckReport
+from fleetrecover.cli import root
+from fleetrecover.cli.context import settings
 from fleetrecover.errors import Unreachable
+from fleetrecover.flows.check import Cluster, check_many, worst
 from fleetrecover.model import Fleet
 from fleetrecover.report.metrics import Metrics
 from tests.checks.exposition import read
@@ -37,8 +38,8 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureF
 
     def command(*words: str, second: Any = None) -> tuple[int, str, str]:
         monkeypatch.setattr("fleetrecover.remote.open_transport", lambda *_: transport(second))
-        cli.settings._consoles.clear()
-        code = cli.run(["--inventory", str(tmp_path / "hosts.toml"), *words])
+        settings._consoles.clear()
+        code = root.run(["--inventory", str(tmp_path / "hosts.toml"), *words])
         return code, *capsys.readouterr()
 
     return command

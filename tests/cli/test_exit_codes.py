@@ -8,11 +8,13 @@ from typing import Any
 
 import pytest
 
-from fleetrecover import answers, cli
+from fleetrecover.cli import root
+from fleetrecover.cli.context import settings
 from fleetrecover.errors import RemoteError, Unreachable
 from fleetrecover.facts import Keep, Problem
-from fleetrecover.report.document import log_document
-from fleetrecover.session import new_run
+from fleetrecover.flows.session import new_run
+from fleetrecover.records.documents import log_document
+from fleetrecover.util import parsing
 from tests.fakes.logs import log
 from tests.fakes.surveys import node, survey
 from tests.fakes.transport import FakeTransport
@@ -38,14 +40,14 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureF
     (tmp_path / "hosts.toml").write_text(INVENTORY)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     monkeypatch.setenv("HOME", str(tmp_path))
-    monkeypatch.setattr(answers.LOG, "handlers", [])
-    monkeypatch.setattr(answers.LOG, "level", 0)
+    monkeypatch.setattr(parsing.LOG, "handlers", [])
+    monkeypatch.setattr(parsing.LOG, "level", 0)
 
     def command(first: Any, second: Any, *words: str) -> tuple[int, str, str]:
         transport = FakeTransport({"etcd1": first, "etcd2": second, "node": first})
         monkeypatch.setattr("fleetrecover.remote.open_transport", lambda *_: transport)
-        cli.settings._consoles.clear()
-        code = cli.run(["--inventory", str(tmp_path / "hosts.toml"), *words])
+        settings._consoles.clear()
+        code = root.run(["--inventory", str(tmp_path / "hosts.toml"), *words])
         out, err = capsys.readouterr()
         return code, out, err
 
@@ -157,7 +159,7 @@ def test_the_commands_are_mounted_once(run: Any) -> None:
     """However many command lines one process runs, as Fabric's does."""
     for _ in range(3):
         run(*NOBODY, "run-config", "etcd1")
-    mounted = [group.typer_instance for group in cli.app.registered_groups]
+    mounted = [group.typer_instance for group in root.app.registered_groups]
     assert len(mounted) == len(set(map(id, mounted)))
 
 

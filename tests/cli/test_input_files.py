@@ -9,10 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover import bounds, cli, documents, input_files
-from fleetrecover.drafts import ansible_tool
+from fleetrecover import bounds
+from fleetrecover.cli import root
+from fleetrecover.cli.context import settings
 from fleetrecover.errors import InputError
-from fleetrecover.journal import read_events
+from fleetrecover.inventory.ansible import program as ansible_tool
+from fleetrecover.records.journal import read_events
+from fleetrecover.util import documents, files
 
 HOST = '[[hosts]]\nname = "a"\naddress = "127.0.0.1"\n'
 RKE = "nodes: [{address: 127.0.0.1, role: [etcd], hostname_override: n1}]\n"
@@ -28,10 +31,10 @@ def run(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(ansible_tool, "installed", lambda: None)
 
     def go(command, name, text=None):
-        monkeypatch.setattr(cli.settings, "_consoles", {})
+        monkeypatch.setattr(settings, "_consoles", {})
         if text is not None:
             Path(name).write_text(text, encoding="utf-8")
-        code = cli.run([*command.split(), name])
+        code = root.run([*command.split(), name])
         said = capsys.readouterr()
         return code, " ".join((said.out + said.err).split())
 
@@ -73,7 +76,7 @@ def test_a_large_file_is_refused_with_the_limit(run, command):
 
 def test_a_file_without_an_end_is_refused():
     with pytest.raises(OSError, match="limit of 1 MiB"):
-        input_files.read_bytes(Path("/dev/zero"), bounds.MIB)
+        files.read_bytes(Path("/dev/zero"), bounds.MIB)
 
 
 def test_variables_are_measured_before_ansible_reads_them(run, monkeypatch):

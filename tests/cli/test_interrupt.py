@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.interrupt import told
+from fleetrecover.cli.interrupt import told
 from fleetrecover.report.waits import Wait, Waits
 
 ROOT = Path(__file__).parents[2]
@@ -105,7 +105,7 @@ def test_steps_on_other_threads_are_named_too(tmp_path: Path) -> None:
 def test_what_is_let_go_of_meanwhile_is_said_at_once(tmp_path: Path) -> None:
     """The nodes' holds are released before the last word; a step that ends meanwhile was still in the middle."""
     body = """
-    from fleetrecover.outcome import Outcome
+    from fleetrecover.records.results import Outcome
     def run(means, wish, agreed=None):
         means.events.step_begins(STEP)
         try:
@@ -132,8 +132,8 @@ def test_at_the_question_there_is_a_new_line_and_nothing_was_changed(tmp_path: P
 @pytest.mark.parametrize("words", [("survey",), ("--json", "diagnose"), ("verify",)])
 def test_a_look_changes_nothing(tmp_path: Path, words: tuple[str, ...]) -> None:
     body = """
-    import fleetrecover.verify
-    survey.take_survey = recover.take_survey = fleetrecover.verify.take_survey = stay
+    import fleetrecover.survey.verify
+    survey.take_survey = recover.take_survey = fleetrecover.survey.verify.take_survey = stay
     """
     code, said = interrupted(tmp_path, body, *words)
     assert code == 130

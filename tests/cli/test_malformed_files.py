@@ -13,8 +13,10 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover import answers, cli
-from fleetrecover.drafts import ansible_tool
+from fleetrecover.cli import root
+from fleetrecover.cli.context import settings
+from fleetrecover.inventory.ansible import program
+from fleetrecover.util import parsing
 from tests.etcd import fuzz
 
 IN_CI, NIGHTLY = 50, 1000
@@ -131,9 +133,9 @@ Maker = Callable[[random.Random, Path], list[str]]
 def check(make: Maker, seed: int, at: Path, capsys: pytest.CaptureFixture[str]) -> int:
     at.mkdir()
     words = make(random.Random(f"{make.__name__} {seed}"), at)
-    cli.settings._consoles.clear()
+    settings._consoles.clear()
     try:
-        code = cli.run(words)
+        code = root.run(words)
     except Exception as error:
         raise AssertionError(f"{make.__name__}, seed {seed}: {words} ended in a traceback") from error
     out, err = capsys.readouterr()
@@ -147,11 +149,11 @@ def check(make: Maker, seed: int, at: Path, capsys: pytest.CaptureFixture[str]) 
 @pytest.fixture(autouse=True)
 def alone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Our own reading, without Ansible and without an ssh client, which would be asked a thousand times."""
-    monkeypatch.setattr(ansible_tool, "installed", lambda: None)
+    monkeypatch.setattr(program, "installed", lambda: None)
     monkeypatch.setattr(shutil, "which", lambda *_, **__: None)
     monkeypatch.setenv("FLEETRECOVER_SSH_CONFIG", "ssh_config")
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-    monkeypatch.setattr(answers.LOG, "handlers", [])
+    monkeypatch.setattr(parsing.LOG, "handlers", [])
 
 
 def run(

@@ -8,12 +8,12 @@ import subprocess
 
 import pytest
 
-from fleetrecover import cli, manual
-from fleetrecover.cli_group import EXAMPLES
+from fleetrecover.cli import manpage, root
+from fleetrecover.cli.group import EXAMPLES
 
 
 def test_every_command_option_and_example_is_in_the_page() -> None:
-    page, found = manual.page().replace("\\-", "-"), manual.all_entries()
+    page, found = manpage.page().replace("\\-", "-"), manpage.all_entries()
     assert {"snapshot restore", "lab up", "diagnose", "support", ""} <= {each.path for each in found}
     for each in found:
         assert not each.path or f".SS fleetrecover {each.path} " in page
@@ -26,13 +26,13 @@ def test_every_command_option_and_example_is_in_the_page() -> None:
 
 
 def test_examples_stand_in_the_help(capsys: pytest.CaptureFixture[str]) -> None:
-    assert cli.run(["diagnose", "--help"]) == 0
+    assert root.run(["diagnose", "--help"]) == 0
     assert "Examples:\n    fleetrecover diagnose\n" in capsys.readouterr().out
 
 
 def completed(*words: str) -> set[str]:
     """What bash offers after these words."""
-    script = manual.completion("bash")
+    script = manpage.completion("bash")
     asked = f"{script}\nCOMP_WORDS=({' '.join(repr(word) for word in words)})\nCOMP_CWORD={len(words) - 1}\n"
     asked += "_fleetrecover; printf '%s\\n' \"${COMPREPLY[@]}\""
     done = subprocess.run(["bash"], input=asked, capture_output=True, text=True, check=True)
@@ -49,13 +49,13 @@ def test_bash_completes() -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("shell", manual.SHELLS)
+@pytest.mark.parametrize("shell", manpage.SHELLS)
 def test_each_shell_can_read_its_script(shell: str) -> None:
-    script = manual.completion(shell)
+    script = manpage.completion(shell)
     assert "diagnose" in script and "restore" in script
     if shutil.which(shell) is not None:
         subprocess.run([shell, "-n"], input=script, text=True, check=True)
 
 
 def test_another_shell_is_refused() -> None:
-    assert cli.run(["completion", "tcsh"]) == 2
+    assert root.run(["completion", "tcsh"]) == 2

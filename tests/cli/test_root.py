@@ -11,12 +11,13 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover import __version__, cli
-from fleetrecover.cli_init import not_reached
+from fleetrecover import __version__
+from fleetrecover.cli import root
+from fleetrecover.cli.subcommands.init import not_reached
 from fleetrecover.errors import HostKeyProblem, LoginFailed, OutcomeUnknown, RemoteError, Unreachable
 from fleetrecover.facts import NodeFacts, Problem
-from fleetrecover.journal import Journal
 from fleetrecover.model import Host
+from fleetrecover.records.journal import Journal
 from tests import forked
 
 ROOT = Path(__file__).parents[2]
@@ -166,8 +167,8 @@ def test_a_report_by_the_last_four_characters(tmp_path: Path) -> None:
 
 
 def test_options_that_may_stand_anywhere_are_moved_to_the_front() -> None:
-    assert cli.hoist(["diagnose", "-V", "--json"]) == ["-V", "--json", "diagnose"]
-    assert cli.command_of(cli.hoist(["undo", "r1", "--inventory", "x"])) == "undo"
+    assert root.hoist(["diagnose", "-V", "--json"]) == ["-V", "--json", "diagnose"]
+    assert root.command_of(root.hoist(["undo", "r1", "--inventory", "x"])) == "undo"
 
 
 @pytest.mark.long

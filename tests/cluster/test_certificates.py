@@ -10,8 +10,9 @@ from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding
 
+from fleetrecover.cluster.certificates import files_missing, read_certificate
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
-from fleetrecover.decide.certificates import file_findings, files_missing, nobody_let_in, read_certificate, validity
+from fleetrecover.diagnosis.rules.certificates import file_findings, nobody_let_in, validity
 from fleetrecover.facts import Certificate, FileFault
 from tests.diagnosis.builders import off
 from tests.fakes.surveys import TAKEN, node, survey

@@ -6,17 +6,17 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.accounted import unaccounted
-from fleetrecover.decide.dead import check_wish, living_dead, refuse_living_dead, resolved, word_for
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.leaders import has_just_gone
-from fleetrecover.decide.membership import Seat, seats_of
-from fleetrecover.decide.plan import make_plan
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.declared_dead import living_dead, resolved, word_for
+from fleetrecover.cluster.members import Seat, has_just_gone, seats_of
+from fleetrecover.cluster.options import Wish
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.rules.reachability import check_wish, refuse_living_dead
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import Keep, LiveMember, NodeFacts, Pin, Problem
 from fleetrecover.model import Host
+from fleetrecover.planning.planner import make_plan
+from fleetrecover.survivor.accounting import unaccounted
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, members, node, status, survey
 

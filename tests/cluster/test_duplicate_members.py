@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.decide import same_machine
+from fleetrecover.diagnosis.rules import histories
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import NodeFacts
 from tests.cluster.builders import keep
@@ -45,7 +45,7 @@ def host(number: int, found: Log | None, *, healthy: bool = False) -> NodeFacts:
 def test_who_is_the_member(one: NodeFacts, other: NodeFacts, keeps: tuple[str | None, str]) -> None:
     """Never the one that has less: its disk may have been emptied, and begun anew."""
     for pair in ((one, other), (other, one)):
-        found, why = same_machine._member_of(*pair)
+        found, why = histories._member_of(*pair)
         if keeps[1] == "has as much as the other, or more" and one.log is other.log:
             assert found is pair[0]
         else:
@@ -65,26 +65,26 @@ def test_who_is_the_member(one: NodeFacts, other: NodeFacts, keeps: tuple[str | 
     ],
 )
 def test_who_has_what_the_other_lacks(one: Log | None, other: Log | None, ahead: str | None) -> None:
-    found = same_machine._ahead(host(1, one), host(2, other))
+    found = histories._ahead(host(1, one), host(2, other))
     assert (found and found.name) == ahead
 
 
 def test_where_the_one_that_serves_has_less_both_ways_are_shown() -> None:
     there = survey(host(1, EQUAL, healthy=True), host(2, AHEAD), host(3, None))
-    [found] = same_machine.same_machine(there)
+    [found] = histories.same_machine(there)
     assert found.advice.count("to go on from") == 2
 
 
 def test_two_that_were_begun_anew_are_both_ways_too() -> None:
     other = log(1, [(8, 5)], writes=0)
-    [found] = same_machine.same_machine(survey(host(1, EMPTY), host(2, other)))
+    [found] = histories.same_machine(survey(host(1, EMPTY), host(2, other)))
     assert found.advice.count("to go on from") == 2
 
 
 def test_only_who_is_of_their_cluster_is_counted_beside_them() -> None:
     foreign = log(3, [(2, 20)], cluster=8)
     one, other = host(1, EQUAL), host(2, log(1, [(2, 9), (3, 20)]))
-    sides = same_machine._sides(
+    sides = histories._sides(
         survey(one, other, host(3, foreign), host(4, None), host(5, log(5, [(2, 20)]))), one, other
     )
     assert [side.names for side in sides] == ["etcd1, etcd5", "etcd2"]
@@ -94,25 +94,25 @@ def test_data_that_a_run_has_moved_away_is_in_nobodys_way() -> None:
     def moved(**more: Any) -> bool:
         found = replace(host(2, EQUAL), **more)
         assert found.data is not None
-        return same_machine._moved_away(replace(found, data=replace(found.data, has_member=False)))
+        return histories._moved_away(replace(found, data=replace(found.data, has_member=False)))
 
     assert moved()
     assert not moved(status=status(2))
-    assert not same_machine._moved_away(host(2, EQUAL))
+    assert not histories._moved_away(host(2, EQUAL))
 
 
 def test_a_peer_url_that_a_clone_claims_too_is_no_reason() -> None:
     clone = replace(host(2, EQUAL), containers=(make_container(1, 3),))
-    [found] = same_machine.same_machine(survey(host(1, EQUAL), clone))
+    [found] = histories.same_machine(survey(host(1, EQUAL), clone))
     assert "etcd1 has as much as the other, or more" in found.advice
 
 
 def test_another_history_is_not_moved_away_as_a_further_copy() -> None:
-    found = same_machine.same_machine(survey(host(1, EQUAL), host(2, EQUAL), host(3, log(1, [(2, 20)], salt=1))))[0]
+    found = histories.same_machine(survey(host(1, EQUAL), host(2, EQUAL), host(3, log(1, [(2, 20)], salt=1))))[0]
     assert "10.0.0.2" in found.advice and "10.0.0.3" not in found.advice
 
 
 def test_a_copy_that_a_repair_keeps_is_given_another_name_where_it_lies() -> None:
     kept = replace(host(2, None), log=EQUAL, keeps=(keep("r1", "repair", original=True),))
-    [found] = same_machine.same_machine(survey(host(1, EQUAL), kept))
+    [found] = histories.same_machine(survey(host(1, EQUAL), kept))
     assert "mv /k/r1/original /k/r1/copy" in found.advice

@@ -7,8 +7,7 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.decide.moments import seconds
-from fleetrecover.decide.partings import (
+from fleetrecover.cluster.lineage import (
     begun_anew_since,
     forgotten,
     had_more,
@@ -21,6 +20,7 @@ from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import VoterChange
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import Keep, NodeFacts, Pin, Proof, Survey
+from fleetrecover.util.timestamps import seconds
 from tests.fakes.logs import log
 from tests.fakes.surveys import database, node, status, survey
 

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.open_run import find_open_run
-from fleetrecover.decide.seen import Seen, best_seen, given_up
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.histories import Seen, given_up
+from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.runs import find_open_run
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.verification import best_seen
 from tests.cluster.builders import keep
 from tests.fakes.logs import log
 from tests.fakes.surveys import database, node, survey

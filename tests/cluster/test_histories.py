@@ -7,29 +7,21 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.sides import (
+from fleetrecover.cluster.histories import (
     MOVING,
     Side,
     ahead,
-    begun_anew,
     best_side,
     beyond,
-    beyond_finding,
     empty_and_apart,
-    exclude,
     given_up_for,
     histories,
-    move_away,
-    never_written,
-    revision_of,
-    revisions_fall,
-    surely_empty,
-    two_clusters,
-    two_histories,
-    way_out,
 )
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.replica import begun_anew, exclude, never_written, revision_of, revisions_fall, surely_empty
+from fleetrecover.diagnosis.data_advice import move_away, way_out
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.rules.histories import beyond_finding, two_clusters, two_histories
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import Keep, NodeFacts, Pin, Proof, Restored
 from tests.fakes.logs import log

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.host_names import as_called_here, naming_of
+from fleetrecover.cluster.run_ids import as_called_here, naming_of
 from fleetrecover.facts import Keep, Pin, Proof, Survey
 from tests.fakes.surveys import node, survey
 

@@ -6,9 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.own import files_on_host, own_container, own_name, standing_container, unclear
-from fleetrecover.decide.words import Remedy, Verdict, Wish
+from fleetrecover.cluster.instances import files_on_host, own_container, own_name, standing_container, unclear
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.docker.argv import from_argv
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Keep, NodeFacts, Pin, Role, settle

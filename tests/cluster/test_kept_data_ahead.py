@@ -7,8 +7,9 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.decide.in_place import adopted, evidence_moved
-from fleetrecover.decide.kept import Ahead, ahead_of_serving, left_by_runs
+from fleetrecover.cluster.lineage import Ahead, ahead_of_serving
+from fleetrecover.cluster.runs import adopted, evidence_moved
+from fleetrecover.diagnosis.data_advice import left_by_runs
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import Keep, KeptData, NodeFacts
 from tests.cluster.test_fork_points import AT, FIRST, NEW, SECOND, kept

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.leaders import has_just_gone, led_finding, other_quorum
-from fleetrecover.decide.membership import seats_of
+from fleetrecover.cluster.members import has_just_gone, seats_of
+from fleetrecover.diagnosis.rules.members import led_finding, other_quorum
 from tests.fakes.logs import configuration, log
 from tests.fakes.surveys import node, status, survey
 

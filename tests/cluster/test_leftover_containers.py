@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fleetrecover.decide.leftovers import leftovers
+from fleetrecover.cluster.instances import leftovers
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
 from tests.fakes.surveys import container, node
 

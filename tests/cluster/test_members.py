@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.decide.membership import (
+from fleetrecover.cluster.members import (
     Seat,
     addresses_of,
     following,

@@ -6,10 +6,11 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.open_run import close_stale, find_open_run, run_finding, stale_findings
-from fleetrecover.decide.resume import _pinned_choice
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.runs import close_stale, find_open_run
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.quorum_lost import _pinned_choice
+from fleetrecover.diagnosis.rules.runs import run_finding, stale_findings
 from fleetrecover.facts import NodeFacts
 from tests.cluster.builders import LATE, keep
 from tests.cluster.test_post_reset_membership import DEAD, adopted, chief

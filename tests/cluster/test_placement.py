@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.membership import Seat, seats_of
-from fleetrecover.decide.placement import (
+from fleetrecover.cluster.members import Seat, seats_of
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.placement import (
     Change,
     Misplaced,
     can_elect,
@@ -18,15 +18,15 @@ from fleetrecover.decide.placement import (
     misplaced,
     on_a_detour,
 )
-from fleetrecover.decide.plan import Plan
-from fleetrecover.decide.verdict import judge
-from fleetrecover.decide.words import Remedy, Verdict, Wish
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.result import Verdict
+from fleetrecover.diagnosis.verification import judge, whole_fleet
 from fleetrecover.docker.argv import from_argv
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import NodeFacts, Problem, Survey
+from fleetrecover.planning.plan import Plan
 from fleetrecover.steps import AddMember, RemoveMember, UpdateMember
-from fleetrecover.verify import whole_fleet
 from tests.fakes import surveys
 from tests.fakes.logs import configuration, log
 from tests.fakes.nodes import FakeFleet, address, make_container, make_log

@@ -8,9 +8,10 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.regrown import heirs, inherited, regrown, replaced, undone_and_lost, without_survivor
-from fleetrecover.decide.words import OpenRun, Wish
+from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.runs import OpenRun, heirs, inherited, regrown, replaced, undone_and_lost
+from fleetrecover.diagnosis.data_advice import without_survivor
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import RESEED, RESET, Keep, NodeFacts, Pin, Proof, Survey
 from tests.cluster.test_declared_dead import named

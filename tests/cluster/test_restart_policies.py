@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fleetrecover.decide.policies import policy_to_give, true_policy
+from fleetrecover.cluster.instances import policy_to_give, true_policy
 from tests.cluster.builders import keep
 from tests.fakes.surveys import container, node
 

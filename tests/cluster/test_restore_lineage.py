@@ -7,8 +7,7 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.decide.kept import ahead_of_serving
-from fleetrecover.decide.restores import beyond_served, raised, restores
+from fleetrecover.cluster.lineage import ahead_of_serving, beyond_served, raised, restores
 from fleetrecover.facts import Keep, KeptData, Pin, Restored, Survey
 from tests.fakes import surveys
 from tests.fakes.surveys import members, survey

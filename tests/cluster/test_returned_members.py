@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.finding import Severity
-from fleetrecover.decide.returned import Returned, armed, old_quorum, returned_members, split
-from fleetrecover.decide.seen import best_seen
-from fleetrecover.decide.verdict import Expectation, judge
-from fleetrecover.decide.words import Remedy, Verdict, Wish
+from fleetrecover.cluster.members import Returned, armed, old_quorum, returned_members, split
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.finding import Severity
+from fleetrecover.diagnosis.result import Verdict
+from fleetrecover.diagnosis.verification import Expectation, best_seen, judge
 from fleetrecover.facts import NodeFacts, Survey
 from tests.fakes import surveys
 from tests.fakes.logs import log

@@ -11,6 +11,7 @@ import pytest
 from fleetrecover.commands import actions, containers, evidence, pods, probes, services, snapshots
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.restore import write_note
 from fleetrecover.model import Command
 from tests.commands.shells import program, run
 
@@ -28,7 +29,7 @@ def test_a_probe_depends_on_the_one_before_it_only_where_that_is_asked() -> None
         lambda: Action.of("x", ["mv a b", "sync"]),
         lambda: pods._action("x", ["mv a b", "sync"]),
         lambda: services._action("x", "mv a b", "sync"),
-        lambda: snapshots._action("x", ["mv a b", "sync"]),
+        lambda: snapshots.snapshot_action("x", ["mv a b", "sync"]),
     ],
 )
 def test_a_person_is_shown_an_actions_own_lines_and_not_what_every_script_begins_with(
@@ -39,7 +40,7 @@ def test_a_person_is_shown_an_actions_own_lines_and_not_what_every_script_begins
 
 @pytest.mark.parametrize(
     "write",
-    [partial(actions.open_run, PATHS), partial(actions.write_proof, PATHS), partial(snapshots.write_note, PATHS, "n")],
+    [partial(actions.open_run, PATHS), partial(actions.write_proof, PATHS), partial(write_note, PATHS, "n")],
 )
 def test_the_same_record_is_the_same_file_however_it_was_put_together(
     write: Callable[[Mapping[str, object]], Action],

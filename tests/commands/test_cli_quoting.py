@@ -13,7 +13,7 @@ import pytest
 from fleetrecover.commands import containers, etcdctl, snapshots, trial, units
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.snapshots import Identity, Tool
+from fleetrecover.commands.restore import Identity, Tool
 from fleetrecover.model import Command
 from fleetrecover.runtime.containers import Containers
 

@@ -15,8 +15,9 @@ from fleetrecover.commands import containers, evidence, probes
 from fleetrecover.commands import snapshots as snapshot_commands
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.restore import neighbours, restore_state
 from fleetrecover.errors import FleetRecoverError, FormatError
-from fleetrecover.runtime.inspected import container_facts
+from fleetrecover.runtime.container_facts import container_facts
 from tests.odd import SEED, answer, every_probe, odd_answer, odd_value
 
 PROBES = dict(every_probe())
@@ -108,11 +109,11 @@ def test_an_odd_hold_is_a_hold() -> None:
 SMALL: dict[str, tuple[Probe[Any], bytes]] = {
     "uid not finite": (probes.machine(), b"clock=1\nuid=inf\n"),
     "clock not finite": (probes.machine(), b"clock=inf\nuid=0\n"),
-    "restarts a word": (snapshot_commands.neighbours("docker", ["x"]), b"/x id running always 2026 many\n"),
+    "restarts a word": (neighbours("docker", ["x"]), b"/x id running always 2026 many\n"),
     "file size a word": (snapshot_commands.file_size("/x"), b"many\n"),
     "last written a word": (snapshot_commands.last_written("/x"), b"long ago\n"),
     "free a word": (snapshot_commands.listing("/x"), b"real=/x\nfree=much\n"),
-    "note nested": (snapshot_commands.restore_state(RunPaths("/d", "r1")), b"note=" + b"[" * 100_000 + b"\n"),
+    "note nested": (restore_state(RunPaths("/d", "r1")), b"note=" + b"[" * 100_000 + b"\n"),
     "pieces not hexadecimal": (probes.ranges("/x", [(0, 4)]), b"xyz\n"),
     "inspect of words": (containers.containers("docker", "etcd"), b'["x"]'),
     "State a list": (containers.container_state("docker", "etcd"), b'[{"State":[1]}]'),

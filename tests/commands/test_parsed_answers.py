@@ -7,7 +7,7 @@ from typing import TypeVar
 
 import pytest
 
-from fleetrecover.commands import containers, evidence, login_shell, managers, probes, services, snapshots
+from fleetrecover.commands import containers, evidence, login_shell, probes, services, snapshots, supervisors
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.model import Result
@@ -52,9 +52,9 @@ def test_a_bare_word_does_not_take_back_a_value() -> None:
 @pytest.mark.parametrize("head", ["units\n", "LANG=C\nunits\n", "units\nId\n", "units\nExecStart=\n"])
 def test_a_unit_is_understood_among_lines_that_say_nothing_of_it(head: str) -> None:
     plain = "Id=etcd.service\nExecStart=docker start etcd\n"
-    [unit] = meant(managers.starters(), head + plain)
+    [unit] = meant(supervisors.starters(), head + plain)
     assert unit.name == "etcd.service"
-    assert (unit,) == meant(managers.starters(), f"units\n{plain}")
+    assert (unit,) == meant(supervisors.starters(), f"units\n{plain}")
 
 
 def test_a_segment_of_nothing_but_zeros_comes_as_no_bytes() -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from fleetrecover.commands import inspect, login_shell, seed, services
 from fleetrecover.commands.base import Probe
-from fleetrecover.commands.snapshots import Neighbour
+from fleetrecover.commands.restore import Neighbour
 from fleetrecover.errors import FormatError
 from fleetrecover.model import Result
 

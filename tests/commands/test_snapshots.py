@@ -12,10 +12,19 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.commands import snapshots as commands
-from fleetrecover.commands.actions import DIFFERS, OCCUPIED
+from fleetrecover.commands.codes import DIFFERS, OCCUPIED
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.snapshots import PREFIX, Schedule, SchedulePaths
+from fleetrecover.commands.restore import ON_HOST, adopt_restored, restore_state
+from fleetrecover.commands.schedule import (
+    LOOP,
+    PREFIX,
+    Schedule,
+    SchedulePaths,
+    install_schedule,
+    schedule_script,
+    schedule_status,
+)
 from fleetrecover.model import Command, Result
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.snapshots.schedule import problem_of
@@ -116,13 +125,13 @@ def test_restored_data_moves_in_once(shell: list[str], tmp_path: Path) -> None:
     source.mkdir(parents=True)
     (source / "x").write_text("new")
     (data / "member").mkdir()
-    adopt = commands.adopt_restored(paths, str(data)).command
+    adopt = adopt_restored(paths, str(data)).command
     assert run(shell, adopt).exit_code == OCCUPIED
     (data / "member").rmdir()
     assert run(shell, adopt).ok
     assert (data / "member" / "x").read_text() == "new"
     assert run(shell, adopt).ok, "done already"
-    probe = commands.restore_state(paths)
+    probe = restore_state(paths)
     assert probe.parse(run(shell, probe.command)).adopted
 
 
@@ -159,9 +168,7 @@ class Node:
         ctl = Etcdctl(Containers(str(docker)), "abc", "https://127.0.0.1:2379", ("/ca", "/cert", "/key"))
         file = str(self.data / ".fleetrecover-scheduled")
         wanted = Schedule(1, keep, keep_for)
-        Path(self.paths.script).write_text(
-            commands.schedule_script(str(docker), ctl, "etcd", file, file, self.paths, wanted)
-        )
+        Path(self.paths.script).write_text(schedule_script(str(docker), ctl, "etcd", file, file, self.paths, wanted))
         self.shell = shell
 
     def run(self, word: str = "now") -> int:
@@ -203,7 +210,7 @@ def test_it_saves_checks_and_keeps_the_newest_of_its_own(shell: list[str], tmp_p
     [new] = ours - set(first)
     assert (node.snapshots / new).read_bytes() == WHOLE
     assert (node.snapshots / new).stat().st_mode & 0o777 == 0o600
-    probe = commands.schedule_status(node.paths)
+    probe = schedule_status(node.paths)
     status = probe.parse(run(shell, probe.command))
     assert (status.outcome, status.name, status.every, status.keep, status.failures) == ("saved", new, 1, 3, 0)
 
@@ -221,7 +228,7 @@ def test_it_never_removes_while_no_new_one_succeeds(shell: list[str], tmp_path: 
     for count in (1, 2):
         assert node.run() == 1
         assert node.names == kept
-        probe = commands.schedule_status(node.paths)
+        probe = schedule_status(node.paths)
         status = probe.parse(run(shell, probe.command))
         assert (status.outcome, status.failures) == ("failed", count)
     assert not list(node.data.glob(".fleet*")), "nothing is left in etcd's directory"
@@ -255,7 +262,7 @@ def test_it_removes_nothing_when_the_cluster_was_emptied(shell: list[str], tmp_p
     (tmp_path / "revision").write_text("3")
     assert [node.run() for _ in range(3)] == [0, 0, 0]
     assert before < node.names
-    probe = commands.schedule_status(node.paths)
+    probe = schedule_status(node.paths)
     status = probe.parse(run(shell, probe.command))
     assert (status.outcome, status.revision, status.most) == ("saved", 3, 50000)
     assert "no snapshot is removed any more" in problem_of(replace(status, means="cron"))
@@ -384,7 +391,7 @@ def test_what_looks_like_a_mark_stays_what_it_is(shell: list[str], tmp_path: Pat
     ctl = Etcdctl(Containers(cli), "etcd", f"http://x y;touch {touched};", ("/c' a", mark, "$(touch x)"))
     evil = f"/d b/{mark}/.fleetrecover-scheduled"
     paths = SchedulePaths(f"{tmp_path}/{mark}/snap shots")
-    text = commands.schedule_script(cli, ctl, f"et cd {mark}", evil, evil, paths, Schedule(3600, 6))
+    text = schedule_script(cli, ctl, f"et cd {mark}", evil, evil, paths, Schedule(3600, 6))
     asked = 'printf "%s|" "$cli" "$container" "$dir" "$home" "$inside" "$onhost" "$prefix"; exit 0\n'
     head = text.split("state=$home/state")[0] + asked
     done = subprocess.run([*shell, "-c", head], capture_output=True, text=True, check=True, timeout=60)
@@ -406,20 +413,20 @@ def test_a_snapshot_directory_that_looks_like_a_mark(shell: list[str], tmp_path:
 )
 def test_a_hosts_own_etcdctl_is_told_what_there_is_and_nothing_empty(tls: tuple[str, ...], told: str) -> None:
     ctl = Etcdctl(Containers(), "etcd", "n1:2379", tls)
-    text = commands.schedule_script(commands.ON_HOST, ctl, "etcd", "/x", "/x", SchedulePaths("/s"), Schedule(60, 1))
+    text = schedule_script(ON_HOST, ctl, "etcd", "/x", "/x", SchedulePaths("/s"), Schedule(60, 1))
     assert f"env ETCDCTL_ENDPOINTS=n1:2379 ETCDCTL_API=3 {told}etcdctl" in text.replace("'", "")
 
 
 @pytest.mark.parametrize(("every", "pause"), [(1, 1), (30, 30), (3600, 60)])
 def test_the_loop_looks_as_often_as_one_is_due_and_at_least_every_minute(every: int, pause: int) -> None:
     ctl = Etcdctl(Containers(), "etcd", "n1:2379")
-    text = commands.schedule_script("docker", ctl, "etcd", "/x", "/x", SchedulePaths("/s"), Schedule(every, 1))
+    text = schedule_script("docker", ctl, "etcd", "/x", "/x", SchedulePaths("/s"), Schedule(every, 1))
     assert f"due; sleep {pause}; done" in text
 
 
 def test_without_systemd_and_cron_a_loop_is_started_and_its_process_written_down(tmp_path: Path) -> None:
     paths, started = SchedulePaths(str(tmp_path / "snapshots")), tmp_path / "started"
-    install = commands.install_schedule(paths, f'echo "$$ $1" >{started}\n', commands.LOOP, 60).command
+    install = install_schedule(paths, f'echo "$$ $1" >{started}\n', LOOP, 60).command
     script = install.script.replace("/etc/", f"{tmp_path}/etc/") + "wait\n"
     assert shells.run(["sh"], Command("x", script), shells.program(tmp_path / "bin", "sync", "true")).returncode == 0
     assert started.read_text().split() == [Path(paths.pid).read_text().partition("-")[0], "loop"]

@@ -13,8 +13,8 @@ import pytest
 
 from fleetrecover.commands import units
 from fleetrecover.commands.base import Action
-from fleetrecover.commands.managers import starters
 from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.supervisors import starters
 from fleetrecover.facts import Starter
 from fleetrecover.model import Command, Result
 from tests.commands.shells import EACH_SHELL, program, run

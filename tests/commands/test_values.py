@@ -8,7 +8,7 @@ import pytest
 
 from fleetrecover.commands import pods
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.snapshots import Neighbour
+from fleetrecover.commands.restore import Neighbour
 from fleetrecover.facts import DataDir
 
 NOW = Neighbour("apiserver", "id", "running", "always", "2026-01-02", 0)

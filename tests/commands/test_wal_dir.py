@@ -11,10 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.commands import actions, containers, probes, snapshots, wal_dir
+from fleetrecover.commands import actions, containers, probes, wal_dir
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.probes import DataListing
+from fleetrecover.commands.restore import adopt_restored
 from fleetrecover.commands.trial import copy_for_trial
 from fleetrecover.facts import Keep
 from fleetrecover.runtime.containers import Containers
@@ -372,7 +373,7 @@ def test_where_no_container_tells_of_it_any_more(place: Place) -> None:
 @pytest.mark.parametrize("place", ["beside"], indirect=True)
 def test_a_restore_puts_the_log_in_its_place(place: Place) -> None:
     """A snapshot is restored into one directory; killed anywhere, it comes to its two places."""
-    adopt = snapshots.adopt_restored(place.paths, str(place.data))
+    adopt = adopt_restored(place.paths, str(place.data))
     for stop in range(1, MOST):
         assert place.run(actions.move_aside(Containers("true").quiet, place.paths, str(place.data))) == 0
         restored = Path(place.paths.at("restored")) / "member"

@@ -9,8 +9,7 @@ import pytest
 from fleetrecover.commands import actions, containers
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.etcd.log import HardState
-from fleetrecover.etcd.wal import Append
+from fleetrecover.etcd.log import Append, HardState
 from fleetrecover.model import Command
 from fleetrecover.runtime.containers import Containers
 from tests.commands.shells import EACH_SHELL, program, run

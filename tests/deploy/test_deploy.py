@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from fleetrecover import cli
+from fleetrecover.cli import root
 
 ROOT = Path(__file__).parents[2]
 DEPLOY = ROOT / "deploy"
@@ -73,7 +73,7 @@ def called(words: list[str]) -> None:
     """Read a command line with the program's own parser; see tests/golden/test_hints.py."""
     from tests.golden.test_hints import parsed
 
-    parsed([word for word in cli.hoist(words) if word != "--json"])
+    parsed([word for word in root.hoist(words) if word != "--json"])
 
 
 def test_the_cronjob_is_what_kubernetes_takes() -> None:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from fleetrecover.decide.words import Diagnosis, Remedy, Verdict
+from fleetrecover.cluster.options import Remedy
+from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.facts import NodeFacts, Problem
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, database, members, node, status

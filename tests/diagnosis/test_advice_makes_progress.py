@@ -8,18 +8,20 @@ from typing import Any, cast
 
 import pytest
 
-from fleetrecover import recover as flow
+from fleetrecover.cluster.declared_dead import resolved, word_for
+from fleetrecover.cluster.members import Seat, live_seats
+from fleetrecover.cluster.options import Remedy, Wish
 from fleetrecover.commands.probes import parse_pin
-from fleetrecover.decide.conclusion import combine, conclude
-from fleetrecover.decide.dead import refuse_living_dead, resolved, word_for
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.finding import Severity
-from fleetrecover.decide.membership import Seat
-from fleetrecover.decide.policies import expectation
-from fleetrecover.decide.quorum_stands import live_seats
-from fleetrecover.decide.words import Remedy, Verdict, Wish
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.finding import Severity
+from fleetrecover.diagnosis.result import Verdict
+from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
+from fleetrecover.diagnosis.verification import expectation
 from fleetrecover.errors import Degraded, InputError
 from fleetrecover.facts import Container, Keep, Pin, Problem, Survey
+from fleetrecover.flows import recover as flow
+from fleetrecover.flows.observe import Recovery
+from fleetrecover.planning.conclusion import combine, conclude
 from fleetrecover.steps import RemoveMember
 from tests.diagnosis.builders import DOWN, blocked, off
 from tests.diagnosis.builders import serving as begun
@@ -64,7 +66,7 @@ def test_recover_says_the_same_with_nothing_done(monkeypatch: pytest.MonkeyPatch
     seen = serving(1, 2)
     nothing = cast("Any", None)
     monkeypatch.setattr(flow, "take_hashes", lambda *_: None)
-    means = flow.Recovery(seen.fleet, nothing, nothing, nothing)
+    means = Recovery(seen.fleet, nothing, nothing, nothing)
     with pytest.raises(Degraded) as caught:
         flow.nothing_to_do(means, seen, diagnose(seen, Wish()))
     assert caught.value.hint == conclude(seen, Wish()).next

@@ -8,9 +8,9 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.alarms import alarm_advice
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.options import Wish
+from fleetrecover.diagnosis.advice import alarm_advice
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.facts import Survey
 from fleetrecover.runtime import runtime_of
 from tests.diagnosis.test_verification import changed, whole

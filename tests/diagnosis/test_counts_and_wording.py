@@ -6,14 +6,15 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.away import away_finding
-from fleetrecover.decide.candidates import writes_beyond
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.seen import given_up
-from fleetrecover.decide.sides import beyond_finding
-from fleetrecover.decide.unread import unread_finding
-from fleetrecover.decide.verdict import Expectation, judge
-from fleetrecover.decide.words import OpenRun, Remedy, Wish
+from fleetrecover.cluster.histories import given_up
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.replica import writes_beyond
+from fleetrecover.cluster.runs import OpenRun
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.rules.histories import beyond_finding
+from fleetrecover.diagnosis.rules.reachability import away_finding
+from fleetrecover.diagnosis.rules.replicas import unread_finding
+from fleetrecover.diagnosis.verification import Expectation, judge
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange
 from fleetrecover.facts import Keep, NodeFacts, Pin, Problem

@@ -6,17 +6,18 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.accounted import unasked
-from fleetrecover.decide.diagnosis import cluster_ids, diagnose
-from fleetrecover.decide.evidence import candidates_of
-from fleetrecover.decide.membership import seats_of
-from fleetrecover.decide.open_run import close_stale, find_open_run
-from fleetrecover.decide.sides import never_written
-from fleetrecover.decide.survivor import ProofKind
-from fleetrecover.decide.words import Remedy, Verdict, Wish
+from fleetrecover.cluster.members import seats_of
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.replica import never_written
+from fleetrecover.cluster.runs import close_stale, find_open_run
+from fleetrecover.diagnosis.diagnose import cluster_ids, diagnose
+from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import Position
 from fleetrecover.facts import Keep, NodeFacts, Pin, Problem, Survey
+from fleetrecover.survivor.accounting import unasked
+from fleetrecover.survivor.choice import ProofKind
+from fleetrecover.survivor.evidence import candidates_of
 from tests.diagnosis.builders import DOWN, blocked, off, serving
 from tests.fakes.logs import FIVE, configuration, log
 from tests.fakes.nodes import make_container
@@ -644,7 +645,7 @@ def test_five_voters_of_which_two_are_called_by_their_ids() -> None:
 
 
 def test_the_election_timeout_is_the_containers() -> None:
-    from fleetrecover.decide.leaders import DEFAULT_ELECTION, election_timeout
+    from fleetrecover.cluster.members import DEFAULT_ELECTION, election_timeout
 
     made = make_container(1, 3)
     assert isinstance(made.config, EtcdConfig)

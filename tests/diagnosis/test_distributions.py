@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.plan import make_plan
-from fleetrecover.decide.reseed import SPARE, Reseeding, need, reseeding
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.facts import Server
+from fleetrecover.planning.methods.reseed_preflight import SPARE, Reseeding, need, reseeding
+from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import AdoptSeed
 from tests.planning.methods.test_reseed import ALL, container, data, fleet
 

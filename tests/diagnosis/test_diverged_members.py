@@ -6,10 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.conclusion import combine
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.verdict import Hashes
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.options import Wish
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.verification import Hashes
+from fleetrecover.planning.conclusion import combine
 from tests.fakes import surveys
 from tests.fakes.logs import log
 from tests.worlds import lives

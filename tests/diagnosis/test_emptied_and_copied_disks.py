@@ -8,12 +8,12 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.same_machine import same_machine
-from fleetrecover.decide.sides import never_written
-from fleetrecover.decide.survivor import Choice, ProofKind, choose_survivor
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.replica import never_written
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.rules.histories import same_machine
 from fleetrecover.etcd.log import Log
+from fleetrecover.survivor.choice import Choice, ProofKind, choose_survivor
 from tests.diagnosis.builders import DOWN, off
 from tests.fakes.logs import candidate, log
 from tests.fakes.surveys import container, database, node, status, survey

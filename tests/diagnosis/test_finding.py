@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from fleetrecover.decide.finding import Finding, Severity, ranked
+from fleetrecover.diagnosis.finding import Finding, Severity, ranked
 
 
 def test_the_worst_comes_first_and_each_once() -> None:

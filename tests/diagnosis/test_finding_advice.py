@@ -6,12 +6,12 @@ from dataclasses import replace
 
 import pytest
 
+from fleetrecover.apply.lease import not_taken
+from fleetrecover.cluster.options import Remedy, Wish
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.finding import Finding, Severity
-from fleetrecover.decide.words import Remedy, Wish
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.facts import Container, Keep, NodeFacts, Pin, Survey
-from fleetrecover.hold import not_taken
 from fleetrecover.model import Command, Result
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, members, node, status, survey

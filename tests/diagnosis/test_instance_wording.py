@@ -7,16 +7,16 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.dead import refuse_living_dead
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.own import called, noun_for
-from fleetrecover.decide.rights import engine_advice
-from fleetrecover.decide.undo import remains
-from fleetrecover.decide.untouchable import unclear_finding
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.instances import called, noun_for
+from fleetrecover.cluster.options import Wish
+from fleetrecover.diagnosis.advice import engine_advice
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.rules.instances import unclear_finding
+from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RUN_LABEL, Keep, NodeFacts, Survey
 from fleetrecover.model import EtcdSettings
+from fleetrecover.planning.undo import remains
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, survey
 

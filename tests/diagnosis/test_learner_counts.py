@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.words import Remedy, Wish
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.diagnosis.diagnose import diagnose
 from tests.fakes.logs import log
 from tests.fakes.surveys import node, survey
 

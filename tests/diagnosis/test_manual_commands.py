@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.decide.by_hand import on_host, put_back, set_aside, to_restore
+from fleetrecover.diagnosis.advice import on_host, put_back, set_aside, to_restore
 from fleetrecover.facts import DataDir, Keep, Pin
 from fleetrecover.model import Fleet, Host, SshSettings
 from fleetrecover.runtime import containers, static_pod, systemd

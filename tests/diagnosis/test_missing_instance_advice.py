@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.absent import model_for, no_container
+from fleetrecover.diagnosis.advice import model_for, no_container
 from tests.fakes.logs import log
 from tests.fakes.nodes import make_container
 from tests.fakes.surveys import node, survey

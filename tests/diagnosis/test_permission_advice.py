@@ -12,20 +12,20 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
+from fleetrecover.cluster.certificates import read_certificate
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.commands.probes import parse_listing
-from fleetrecover.decide.certificates import read_certificate
-from fleetrecover.decide.finding import Severity
-from fleetrecover.decide.rights import engine_advice, lacking, refuse_without_rights, what_to_add
-from fleetrecover.decide.surroundings import surroundings
-from fleetrecover.decide.verdict import Expectation, judge
+from fleetrecover.diagnosis.advice import engine_advice, lacking, refuse_without_rights, what_to_add
+from fleetrecover.diagnosis.finding import Severity
+from fleetrecover.diagnosis.rules.hosts import surroundings
+from fleetrecover.diagnosis.verification import Expectation, judge
 from fleetrecover.errors import Refused
 from fleetrecover.facts import DataDir, NodeFacts, Problem, Starter, StarterKind
 from fleetrecover.model import Fleet, Host, Result
 from fleetrecover.report.console import print_survey
 from fleetrecover.snapshots.listing import list_snapshots
-from fleetrecover.snapshots.rights import refuse_without_snapshots
+from fleetrecover.snapshots.permissions import refuse_without_snapshots
 from tests.fakes.surveys import node, survey
 from tests.fakes.transport import FakeTransport
 

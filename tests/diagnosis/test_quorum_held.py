@@ -5,10 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from fleetrecover.decide import diagnosis, quorum_stands
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.membership import seats_of
-from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, Wish
+from fleetrecover.cluster.members import live_seats, seats_of
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.diagnosis import diagnose as diagnosis
+from fleetrecover.diagnosis import quorum_held
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, NodeFacts
 from tests.cluster.builders import keep
 from tests.fakes.logs import configuration, log
@@ -29,7 +31,7 @@ def test_a_cluster_that_is_well() -> None:
     three = [serves(number, 1, 2, 3) for number in (1, 2, 3)]
     assert judged(*three).why == "all 3 members are voters, healthy and agree"
     first = replace(three[0], members=None)
-    assert [seat.id for seat in quorum_stands.live_seats(survey(first, *three[1:]), [first, *three[1:]])] == [1, 2, 3]
+    assert [seat.id for seat in live_seats(survey(first, *three[1:]), [first, *three[1:]])] == [1, 2, 3]
 
 
 def test_three_reasons_are_told_and_each_once() -> None:
@@ -54,7 +56,7 @@ def test_what_a_run_has_made_with_the_flag_is_not_rebuilt_for_it() -> None:
     for labels, forced in (({}, True), (made, False)):
         own = container(forced=True, labels=labels)
         there = survey(serves(1, 1, containers=(own,), keeps=(keep("r1"),)))
-        assert quorum_stands._forced(there, seats_of(there, configuration((1,)))) is forced
+        assert quorum_held._forced(there, seats_of(there, configuration((1,)))) is forced
 
 
 def test_one_that_serves_under_another_name_is_repaired() -> None:

@@ -7,13 +7,15 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.decide import quorum_lost
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.finding import Finding, Severity
-from fleetrecover.decide.survivor import Aside, NoChoice
-from fleetrecover.decide.words import Remedy, Verdict, Wish
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.diagnosis import quorum_lost
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.errors import InputError
 from fleetrecover.facts import IN_CONTAINER, NodeFacts, Problem
+from fleetrecover.survivor.candidates import Aside
+from fleetrecover.survivor.choice import NoChoice
 from tests.cluster.builders import keep
 from tests.fakes.logs import log
 from tests.fakes.nodes import make_container

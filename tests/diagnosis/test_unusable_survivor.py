@@ -6,12 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.plan import make_plan
-from fleetrecover.decide.words import Remedy, Wish
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Keep, Pin, Problem, Survey
+from fleetrecover.planning.planner import make_plan
 from tests.diagnosis.builders import DOWN, off
 from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet

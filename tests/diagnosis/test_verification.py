@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.seen import Seen
-from fleetrecover.decide.verdict import Check, Expectation, Hashes, judge
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.histories import Seen
+from fleetrecover.cluster.options import Wish
+from fleetrecover.diagnosis.verification import Check, Expectation, Hashes, judge, whole_fleet
 from fleetrecover.facts import (
     ROLE_LABEL,
     RUN_LABEL,
@@ -21,8 +21,7 @@ from fleetrecover.facts import (
     StarterKind,
     Survey,
 )
-from fleetrecover.report.document import judgement_document
-from fleetrecover.verify import whole_fleet
+from fleetrecover.records.documents import judgement_document
 from tests.cluster.test_placement import swapped
 from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet

@@ -23,8 +23,8 @@ from fleetrecover.docker.spec import (
     read_mount_points,
 )
 from fleetrecover.errors import FormatError, Refused, Unsupported
-from fleetrecover.plain import words
 from fleetrecover.systemd.unit import UnitSpec
+from fleetrecover.util.text import words
 
 ID, OTHER = "sha256:" + "a" * 64, "sha256:" + "b" * 64
 TAG = "quay.io/coreos/etcd:v3.5.1"

@@ -6,7 +6,7 @@ import json
 from functools import partial
 from urllib.request import urlopen
 
-from fleetrecover.decide.membership import quorum
+from fleetrecover.cluster.members import quorum
 from fleetrecover.lab import Lab
 from fleetrecover.lab.system import wait_until
 from tests.e2e.tool import Tool, leader_of, restart_policy

@@ -10,15 +10,16 @@ from typing import Any
 
 import pytest
 
-from fleetrecover import limits, seeding
-from fleetrecover.apply import Applier
+from fleetrecover import limits
+from fleetrecover.apply import Applier, reseed
+from fleetrecover.cluster.options import Wish
 from fleetrecover.commands.etcdctl import Etcdctl
-from fleetrecover.decide.words import Wish
 from fleetrecover.errors import CheckFailed
-from fleetrecover.inventory import load_fleet
+from fleetrecover.flows.observe import Recovery
+from fleetrecover.flows.recover import recover
+from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab
-from fleetrecover.outcome import Report
-from fleetrecover.recover import Recovery, recover
+from fleetrecover.records.results import Report
 from fleetrecover.remote import open_transport
 from fleetrecover.runtime import LOOPBACK
 from fleetrecover.steps import ProveSeed
@@ -56,7 +57,7 @@ def test_a_lease_that_ends_in_quarantine_is_no_write_of_the_survivor(
     lab.etcdctl("etcd1", "lease", "keep-alive", "--once", lease)
     revision = lab.client().put("/last", "x", "etcd1")
     leave_the_first(lab)
-    prove = seeding.prove
+    prove = reseed.prove
 
     def late(applier: Applier, step: ProveSeed) -> str:
         ctl = Etcdctl(applier.rt(step.node), step.container, LOOPBACK)
@@ -65,7 +66,7 @@ def test_a_lease_that_ends_in_quarantine_is_no_write_of_the_survivor(
             time.sleep(1)
         return prove(applier, step)
 
-    monkeypatch.setattr(seeding, "prove", late)
+    monkeypatch.setattr(reseed, "prove", late)
     report = reseeded(lab, tmp_path, monkeypatch)
     assert report.revision_before == revision
     assert report.judgement is not None

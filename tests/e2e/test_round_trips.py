@@ -8,9 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.decide.words import Wish
-from fleetrecover.inventory import load_fleet
-from fleetrecover.recover import Recovery, recover
+from fleetrecover.cluster.options import Wish
+from fleetrecover.flows.observe import Recovery
+from fleetrecover.flows.recover import recover
+from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.remote import open_transport
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import assert_whole, lose_most

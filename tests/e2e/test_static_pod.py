@@ -13,7 +13,7 @@ import pytest
 import yaml
 
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.inventory import load_fleet
+from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab
 from fleetrecover.lab.kubelets import alone
 from fleetrecover.lab.system import wait_until

@@ -11,12 +11,13 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.apply import Applier
-from fleetrecover.inventory import load_fleet
-from fleetrecover.journal import Journal
+from fleetrecover.cluster.run_ids import run_paths
+from fleetrecover.flows.session import hold_nodes
+from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab.system import wait_until
+from fleetrecover.records.journal import Journal
 from fleetrecover.remote import open_transport
-from fleetrecover.session import hold_nodes, run_paths
-from fleetrecover.survey import take_survey
+from fleetrecover.survey.collect import take_survey
 from tests.apply.test_stages import Onlooker
 from tests.e2e.conftest import Fleet
 from tests.e2e.tool import leader_of

@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from fleetrecover.drill import leader_of
 from fleetrecover.lab import Lab
+from fleetrecover.lab.drill import leader_of
 from tests import forked
 
 __all__ = ["Ran", "Tool", "end_started", "leader_of", "original_containers", "restart_policy", "state_of", "tree_hash"]
@@ -60,7 +60,7 @@ class Tool:
 
     def argv(self, *words: str) -> list[str]:
         """The command line."""
-        return [sys.executable, "-m", "fleetrecover.cli", *words]
+        return [sys.executable, "-m", "fleetrecover.cli.root", *words]
 
     def run(self, *words: str, timeout: float = 300) -> Ran:
         """Run it to its end."""

@@ -10,7 +10,8 @@ from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
 
-from fleetrecover.etcd.wal import Log, Needed, load_log
+from fleetrecover.etcd.log import Log
+from fleetrecover.etcd.wal import Needed, load_log
 
 FIXTURES = Path(__file__).parent / "fixtures"
 VERSIONS = ("3.3.25", "3.4.23", "3.5.16", "3.5.30", "3.6.14", "3.7.1")

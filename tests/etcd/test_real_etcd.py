@@ -10,7 +10,6 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.decide.survivor import Candidate, Choice, ProofKind, choose_survivor
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, etcdctl, snapshot
 from fleetrecover.etcd.frames import ENTRY, FRAME, span_of
@@ -18,6 +17,8 @@ from fleetrecover.etcd.local import inspect
 from fleetrecover.etcd.log import Append, Broken, Log
 from fleetrecover.etcd.wal import raise_commit
 from fleetrecover.lab.rke import version_tuple
+from fleetrecover.survivor.candidates import Candidate
+from fleetrecover.survivor.choice import Choice, ProofKind, choose_survivor
 from tests.etcd import binaries, cases
 from tests.etcd.cluster import Cluster, Node, written_under_load
 

@@ -15,7 +15,7 @@ from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.shell import join
 from fleetrecover.etcd.etcdctl import OF_KEYS, HashKV
 from fleetrecover.model import Result
-from fleetrecover.verify import COMPACTED, FUTURE
+from fleetrecover.survey.verify import COMPACTED, FUTURE
 from tests.etcd import binaries
 from tests.etcd.cluster import Cluster, Node
 

@@ -10,8 +10,8 @@ import pytest
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, etcdctl, snapshot
-from fleetrecover.etcd.log import Position
-from fleetrecover.etcd.wal import compare_logs, raise_commit, read_log
+from fleetrecover.etcd.log import Position, compare_logs
+from fleetrecover.etcd.wal import raise_commit, read_log
 from fleetrecover.lab.rke import version_tuple
 from tests.etcd import cases
 

@@ -12,7 +12,7 @@ from fleetrecover.errors import FormatError
 from fleetrecover.etcd import seed
 from fleetrecover.etcd.crc import crc32c
 from fleetrecover.etcd.frames import CRC, ENTRY, METADATA, STATE, frame_record
-from fleetrecover.etcd.log import HardState, Log, Position
+from fleetrecover.etcd.log import HardState, Log, Position, compare_logs
 from fleetrecover.etcd.seed import (
     HEAD,
     Seed,
@@ -24,7 +24,7 @@ from fleetrecover.etcd.seed import (
     removal_entry,
     segments,
 )
-from fleetrecover.etcd.wal import compare_logs, read_log
+from fleetrecover.etcd.wal import read_log
 from tests.etcd import cases
 from tests.etcd.reseeding import seeded
 from tests.etcd.writers import add, cluster, put

@@ -5,9 +5,9 @@ from __future__ import annotations
 from array import array
 from collections.abc import Mapping, Sequence
 
-from fleetrecover.decide.survivor import Candidate
 from fleetrecover.etcd.log import Entries, HardState, Log, Position, Tail, TermRun
 from fleetrecover.etcd.membership import ConfChange, Configuration, Member, VoterChange
+from fleetrecover.survivor.candidates import Candidate
 
 THREE = (1, 2, 3)
 FIVE = (1, 2, 3, 4, 5)

@@ -14,15 +14,14 @@ from typing import Any, Self, TypeVar
 
 from fleetrecover import steps as s
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.decide.units import TOUCHING
 from fleetrecover.docker.argv import from_argv
 from fleetrecover.docker.spec import ContainerSpec, container_spec
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.config import EtcdConfig
-from fleetrecover.etcd.log import HardState, Position
+from fleetrecover.etcd.log import HardState, Log, Position
 from fleetrecover.etcd.membership import Configuration, Member
 from fleetrecover.etcd.seed import MARGIN, Seed
-from fleetrecover.etcd.wal import Log, read_log
+from fleetrecover.etcd.wal import read_log
 from fleetrecover.facts import (
     ROLE_LABEL,
     RUN_LABEL,
@@ -42,6 +41,7 @@ from fleetrecover.facts import (
     settle,
 )
 from fleetrecover.model import Fleet, Host
+from fleetrecover.planning.units import TOUCHING
 from tests.etcd.writers import WalWriter, conf_change, put
 
 T = TypeVar("T")

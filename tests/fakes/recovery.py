@@ -6,11 +6,13 @@ from collections.abc import Iterator
 
 import pytest
 
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.open_run import close_stale
-from fleetrecover.decide.plan import Plan, make_plan
-from fleetrecover.decide.units import HOLD
-from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, Wish
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.runs import close_stale
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.planner import make_plan
+from fleetrecover.planning.units import HOLD
 from fleetrecover.steps import Step
 from tests.fakes.nodes import FakeFleet
 

@@ -7,10 +7,10 @@ from dataclasses import replace
 from typing import Self
 
 from fleetrecover import steps as s
-from fleetrecover.commands.snapshots import RestoreState
-from fleetrecover.decide import restore as r
-from fleetrecover.decide import undo as u
+from fleetrecover.commands.restore import RestoreState
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
+from fleetrecover.planning import restore as r
+from fleetrecover.planning import undo as u
 from tests.fakes.nodes import Effect, FakeFleet, Node, make_container, make_log
 from tests.fakes.undo import UndoFleet
 from tests.planning.test_restore import make

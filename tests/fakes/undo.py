@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fleetrecover import steps as s
-from fleetrecover.decide import undo as u
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.options import Wish
 from fleetrecover.facts import Role
+from fleetrecover.planning import undo as u
 from tests.fakes.nodes import Effect, FakeFleet, Node
 from tests.fakes.recovery import RUN, finish
 

@@ -13,7 +13,7 @@ import pytest
 from fleetrecover.errors import FormatError, InputError
 from fleetrecover.etcd.describe import describe, to_json
 from fleetrecover.etcd.log import Log
-from fleetrecover.inspecting import inspect
+from fleetrecover.flows.inspect import inspect
 from tests.etcd import cases
 from tests.snapshots.files import rke_zip, snapshot, zip_of
 

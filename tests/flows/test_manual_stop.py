@@ -7,7 +7,7 @@ import subprocess
 from dataclasses import replace
 from pathlib import Path
 
-from fleetrecover.decide.by_hand import to_stop
+from fleetrecover.diagnosis.advice import to_stop
 from tests.fakes.restore import broken
 from tests.worlds.typed import (
     product,  # noqa: F401 - pytest finds the fixture by its name

@@ -12,19 +12,21 @@ from typing import Any
 
 import pytest
 
-from fleetrecover import codec, redact, saved
-from fleetrecover.codec import Malformed, decode, encode
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.plan import make_plan
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.options import Wish
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.docker.argv import from_argv
 from fleetrecover.errors import FleetRecoverError, InputError
 from fleetrecover.facts import Certificate, EtcdStatus, Survey
+from fleetrecover.flows import offline
+from fleetrecover.flows.observe import effective
+from fleetrecover.flows.offline import SavedSurvey
 from fleetrecover.model import Fleet, Host, SshSettings
-from fleetrecover.recover import effective
-from fleetrecover.report.document import diagnosis_document, plan_document, survey_document
-from fleetrecover.saved import SavedSurvey
+from fleetrecover.planning.planner import make_plan
+from fleetrecover.records import redact
+from fleetrecover.records.documents import diagnosis_document, plan_document, survey_document
 from fleetrecover.snapshots.catalogue import Catalogue, Found, Row, State
+from fleetrecover.util import codec
+from fleetrecover.util.codec import Malformed, decode, encode
 from tests.fakes.nodes import FakeFleet, make_log
 from tests.fakes.surveys import members, node, survey
 from tests.worlds.breaks import draw
@@ -36,9 +38,9 @@ def all_told(held: SavedSurvey, wish: Wish) -> list[Any]:
     """Every document that a survey leads to, or the error that it ends with."""
     told: list[Any] = []
     try:
-        found, conclusion = saved.concluded(held, wish)
+        found, conclusion = offline.concluded(held, wish)
         told += [survey_document(found), diagnosis_document(found, conclusion.diagnosis), conclusion.next]
-        found, diagnosis, plan = saved.plan_of(held, wish, run=RUN, started=STARTED)
+        found, diagnosis, plan = offline.plan_of(held, wish, run=RUN, started=STARTED)
         told += [plan_document(found, diagnosis, plan) if plan else None]
     except FleetRecoverError as error:
         told += [type(error).__name__, error.message, error.hint]
@@ -46,7 +48,7 @@ def all_told(held: SavedSurvey, wish: Wish) -> list[Any]:
 
 
 def again(held: SavedSurvey) -> SavedSurvey:
-    return saved.parse(saved.text_of(held).encode(), "s.json")
+    return offline.parse(offline.text_of(held).encode(), "s.json")
 
 
 def steps_of_a_recovery(fleet: FakeFleet) -> Iterator[tuple[Survey, Wish]]:
@@ -113,9 +115,9 @@ def test_what_is_read_is_what_was_saved() -> None:
 def test_a_snapshot_that_was_seen_is_told_again() -> None:
     lost = survey(*(node(n) for n in (1, 2, 3)))
     row = Row((Found("etcd1", "/opt/s/x", "x", 5, 1.0, State.WHOLE, identity="a", revision=7),), newest=True)
-    told = saved.concluded(again(SavedSurvey(lost, None, Catalogue((row,), None))), Wish())[1]
+    told = offline.concluded(again(SavedSurvey(lost, None, Catalogue((row,), None))), Wish())[1]
     assert "snapshot-instead" in {each.code for each in told.diagnosis.findings}
-    unread = saved.concluded(again(SavedSurvey(lost, None, None, "no answer")), Wish())[1]
+    unread = offline.concluded(again(SavedSurvey(lost, None, None, "no answer")), Wish())[1]
     assert "snapshots-unread" in {each.code for each in unread.diagnosis.findings}
 
 
@@ -123,15 +125,15 @@ def test_a_snapshot_that_was_seen_is_told_again() -> None:
 
 
 def good() -> dict[str, Any]:
-    document: dict[str, Any] = json.loads(saved.text_of(SavedSurvey(FakeFleet.broken(3, wiped=2).survey())))
+    document: dict[str, Any] = json.loads(offline.text_of(SavedSurvey(FakeFleet.broken(3, wiped=2).survey())))
     return document
 
 
 def refused(document: Any, *, seal: bool = True) -> str:
     if seal:
-        document["digest"] = saved.digest(document["saved"])
+        document["digest"] = offline.digest(document["saved"])
     with pytest.raises(InputError) as caught:
-        saved.parse(json.dumps(document).encode(), "s.json")
+        offline.parse(json.dumps(document).encode(), "s.json")
     assert caught.value.hint
     return caught.value.message
 
@@ -177,27 +179,27 @@ def test_a_file_that_was_changed_or_cut_off_is_refused(tmp_path: Path) -> None:
     document = good()
     document["saved"]["survey"]["taken_at"] = "2030"
     assert "digest" in refused(document, seal=False)
-    text = saved.text_of(SavedSurvey(FakeFleet.broken(3).survey()))
+    text = offline.text_of(SavedSurvey(FakeFleet.broken(3).survey()))
     for data in (text[: len(text) // 2].encode(), b"[]", b"\xff", b"", b"[" * 100_000, b'{"schema": NaN}'):
         with pytest.raises(InputError, match=r"s\.json"):
-            saved.parse(data, "s.json")
+            offline.parse(data, "s.json")
     with pytest.raises(InputError, match="No such file"):
-        saved.read(tmp_path / "nowhere")
+        offline.read(tmp_path / "nowhere")
 
 
 def test_more_values_than_any_survey_has_are_refused(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(codec, "VALUES", 1000)
     with pytest.raises(Malformed, match=r"more values than the 1,000"):
         decode([0] * 1001, tuple[int, ...], "x")
-    monkeypatch.setattr(saved, "MOST", 10)
-    (tmp_path / "s.json").write_text(saved.text_of(SavedSurvey(FakeFleet.broken(3).survey())))
+    monkeypatch.setattr(offline, "MOST", 10)
+    (tmp_path / "s.json").write_text(offline.text_of(SavedSurvey(FakeFleet.broken(3).survey())))
     with pytest.raises(InputError, match="larger than the limit of 10 bytes"):
-        saved.read(tmp_path / "s.json")
+        offline.read(tmp_path / "s.json")
 
 
 def test_the_codec_runs_nothing() -> None:
     """No pickle, no eval, no class that the data names."""
-    text = Path(saved.__file__).with_name("codec.py").read_text()
+    text = Path(offline.__file__).with_name("codec.py").read_text()
     called = {n.func.id for n in ast.walk(ast.parse(text)) if isinstance(n, ast.Call) and isinstance(n.func, ast.Name)}
     assert not called & {"eval", "exec", "__import__", "globals", "import_module"}
     assert "pickle" not in text
@@ -263,18 +265,18 @@ def telling() -> Survey:
 
 
 def test_secrets_are_in_no_file() -> None:
-    text = saved.text_of(SavedSurvey(telling()))
+    text = offline.text_of(SavedSurvey(telling()))
     assert "hunter22" not in text and "DB_PASSWORD=***" in text and "*** is no flag" in text
 
 
 def test_a_redacted_file_names_nobody_and_is_judged_alike() -> None:
     held = SavedSurvey(telling(), None, None, "10.20.30.2 gave no answer")
-    made, called = saved.redacted(held)
-    text = saved.text_of(made, redacted=True)
+    made, called = offline.redacted(held)
+    text = offline.text_of(made, redacted=True)
     for name in (*NAMES, "hunter22", "corp"):
         assert name not in text, name
     assert json.loads(text)["redacted"] is True
-    assert saved.outline(again(made))[:2] == saved.outline(held)[:2]
+    assert offline.outline(again(made))[:2] == offline.outline(held)[:2]
     assert list(called) == ["berlin-7", "muenchen-2", "n3"] and len(set(called.values())) == 3
     assert [host.name for host in made.survey.fleet.hosts] == list(called.values())
 
@@ -283,8 +285,8 @@ def test_a_redacted_file_names_nobody_and_is_judged_alike() -> None:
 def test_drawn_worlds_are_judged_alike_without_their_names() -> None:
     for seed in range(15):
         held = SavedSurvey(draw(seed).world.survey(True))
-        made, _ = saved.redacted(held)
-        assert saved.outline(made) == redact.changed(saved.outline(held), redact.Redactor.of(held.survey)), seed
+        made, _ = offline.redacted(held)
+        assert offline.outline(made) == redact.changed(offline.outline(held), redact.Redactor.of(held.survey)), seed
         assert made.survey.fleet.cluster != held.survey.fleet.cluster or held.survey.fleet.cluster in redact.COMMON
 
 

@@ -11,22 +11,22 @@ from pathlib import Path
 
 import pytest
 
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.runs import adopted, find_open_run
 from fleetrecover.commands import actions, probes
 from fleetrecover.commands.base import BUSY
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.decide import undo as u
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.in_place import adopted
-from fleetrecover.decide.open_run import find_open_run
-from fleetrecover.decide.plan import make_plan
-from fleetrecover.decide.words import Remedy, Wish
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import Keep, KeptData, NodeFacts, Survey
-from fleetrecover.kept import look_at_kept
 from fleetrecover.model import Command, Host, Result
+from fleetrecover.planning import undo as u
+from fleetrecover.planning.planner import make_plan
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.steps import Adopt, CopyData, Quarantine
-from fleetrecover.survey import Reader, read_remote_log
+from fleetrecover.survey.kept_data import look_at_kept
+from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.wal import read_remote_log
 from tests.etcd.writers import DbWriter, Tree, WalWriter, conf_change, etcd_db, put
 from tests.fakes.nodes import CLUSTER, FakeFleet, make_container
 

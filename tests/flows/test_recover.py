@@ -11,23 +11,26 @@ from typing import Any
 
 import pytest
 
-from fleetrecover import limits, session, single
-from fleetrecover import recover as flow
+from fleetrecover import limits
 from fleetrecover import steps as s
-from fleetrecover.decide.conclusion import conclude
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.plan import Plan, fingerprint
-from fleetrecover.decide.seen import Seen, best_at_rest, best_seen
-from fleetrecover.decide.survivor import ProofKind
-from fleetrecover.decide.verdict import Expectation, Hashes, judge
-from fleetrecover.decide.words import Remedy, Wish
+from fleetrecover.cluster.histories import Seen, best_at_rest
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.verification import Expectation, Hashes, best_seen, judge
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Held, Refused, StoppedPartWay, Undetermined
 from fleetrecover.facts import RESEED, Container, Keep, NodeFacts, Pin, Problem, Survey
-from fleetrecover.outcome import Outcome
-from fleetrecover.recover import Recovery
-from fleetrecover.report.document import plan_document
-from fleetrecover.report.files import plan_text, read_plan, write_private
-from fleetrecover.survey import _ask_again
+from fleetrecover.flows import recover as flow
+from fleetrecover.flows import session, single_step
+from fleetrecover.flows.observe import Recovery, effective, look
+from fleetrecover.planning.conclusion import conclude
+from fleetrecover.planning.fingerprint import fingerprint
+from fleetrecover.planning.plan import Plan
+from fleetrecover.records.documents import plan_document
+from fleetrecover.records.results import Outcome
+from fleetrecover.records.saved_plan import plan_text, read_plan
+from fleetrecover.survey.collect import _ask_again
+from fleetrecover.survivor.choice import ProofKind
+from fleetrecover.util.files import write_private
 from tests.diagnosis.builders import off
 from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet, make_container
@@ -82,7 +85,7 @@ def world(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Callable[
         applier: Any = lambda *_: SimpleNamespace(  # noqa: E731
             step=made.step, stage=lambda stage: [made.step(each) for each in stage.steps] and {}
         )
-        monkeypatch.setattr(single, "Applier", applier)
+        monkeypatch.setattr(single_step, "Applier", applier)
         monkeypatch.setattr(flow, "Applier", applier)
         monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))
         return made
@@ -125,7 +128,7 @@ def test_another_plan_at_the_second_look_is_not_what_was_agreed_to(world: Callab
     other = replace(first, nodes=(*first.nodes[:2], anew))
     for act in (
         lambda seen: flow.recover(seen.means(), Wish()),
-        lambda seen: single.do_next(seen.means(), Wish(), "fence"),
+        lambda seen: single_step.do_next(seen.means(), Wish(), "fence"),
     ):
         seen = world(first, other)
         with pytest.raises(Refused, match="nothing was changed"):
@@ -159,10 +162,10 @@ def test_who_asks_nobody_looks_once_if_that_was_a_moment_ago(
 def test_a_task_of_fab_looks_again_too(world: Callable[..., World]) -> None:
     seen = world(broken(), mended())
     with pytest.raises(Refused, match="changed while the plan was being read; nothing was changed"):
-        single.do_next(seen.means(), Wish(), "fence")
+        single_step.do_next(seen.means(), Wish(), "fence")
     assert (seen.looks, seen.done) == (2, [])
     same = world(broken())
-    single.do_next(same.means(), Wish(), "fence", "n1")
+    single_step.do_next(same.means(), Wish(), "fence", "n1")
     assert same.done == ["OpenRun on n1", "Fence on n1"]
 
 
@@ -175,7 +178,7 @@ def test_a_task_that_fails_has_the_exit_code_of_what_happened(
     seen = world(broken())
     seen.fails = error
     with pytest.raises(FleetRecoverError) as raised:
-        single.do_next(seen.means(), Wish(), "fence", "n1")
+        single_step.do_next(seen.means(), Wish(), "fence", "n1")
     assert raised.value.code == code
     assert error.message in raised.value.message
 
@@ -195,7 +198,7 @@ def test_what_stops_a_run_after_its_fence_does_not_say_that_nothing_was_changed(
 
 def test_a_saved_plan_is_done_as_it_is_or_not_at_all(world: Callable[..., World], tmp_path: Path) -> None:
     seen = world(broken())
-    found, diagnosis, plan = flow.look(seen.means(), Wish())
+    found, diagnosis, plan = look(seen.means(), Wish())
     assert plan is not None
     saved = tmp_path / "plan.json"
     write_private(saved, plan_text(plan_document(found, diagnosis, plan)))
@@ -215,8 +218,8 @@ def test_a_saved_plan_is_done_as_it_is_or_not_at_all(world: Callable[..., World]
 
 
 def plan_of(seen: Survey) -> Plan:
-    from fleetrecover.decide.diagnosis import diagnose
-    from fleetrecover.decide.plan import make_plan
+    from fleetrecover.diagnosis.diagnose import diagnose
+    from fleetrecover.planning.planner import make_plan
 
     return make_plan(seen, diagnose(seen, Wish()), Wish(), run="r", started="2026-01-01T00:00:00Z")
 
@@ -266,7 +269,7 @@ def test_it_looks_again_an_election_timeout_later_and_blocks_where_a_leader_is_s
 def test_a_leader_that_died_a_moment_ago_does_not_hold_it_up(world: Callable[..., World]) -> None:
     for names_it in (1, 2):
         seen = world(*[led()] * names_it, led(leader=0))
-        _, diagnosis, plan = flow.look(seen.means(), Wish(frozenset({"etcd1"})))
+        _, diagnosis, plan = look(seen.means(), Wish(frozenset({"etcd1"})))
         assert plan is not None
         assert diagnosis.remedy == "reset"
         assert len(seen.waits) == names_it
@@ -274,13 +277,13 @@ def test_a_leader_that_died_a_moment_ago_does_not_hold_it_up(world: Callable[...
 
 def test_the_wait_is_the_containers_own_election_timeout_and_none_without_need(world: Callable[..., World]) -> None:
     seen = world(led(containers=(electing(2500),)), led(leader=0))
-    flow.look(seen.means(), Wish(frozenset({"etcd1"})))
+    look(seen.means(), Wish(frozenset({"etcd1"})))
     assert seen.waits == [2.5]
     quiet = world(led(leader=0))
-    flow.look(quiet.means(), Wish(frozenset({"etcd1"})))
+    look(quiet.means(), Wish(frozenset({"etcd1"})))
     assert quiet.waits == []
     healthy = world(mended())
-    flow.look(healthy.means(), Wish())
+    look(healthy.means(), Wish())
     assert healthy.waits == []
 
 
@@ -290,7 +293,7 @@ def test_an_etcd_that_answers_with_an_error_is_one_that_could_not_be_asked() -> 
     transport = FakeTransport({f"etcd{n}": {"*": failed(1, "context deadline exceeded")} for n in (1, 2)})
     asked = _ask_again(survey(*nodes, node(3, None, containers=(container("exited"),))), transport)
     assert [n.status for n in asked.nodes] == [None] * 3
-    from fleetrecover.decide.diagnosis import diagnose
+    from fleetrecover.diagnosis.diagnose import diagnose
 
     found = diagnose(asked, Wish())
     assert found.cause is not None
@@ -337,7 +340,7 @@ class TestLivingDead:
         error = self.refused(world, ruined, "etcd1", "etcd3")
         assert error.hint is not None
         assert "joins anew" in error.hint
-        _, _, plan = flow.look(world(ruined).means(), Wish(frozenset({"etcd3"})))
+        _, _, plan = look(world(ruined).means(), Wish(frozenset({"etcd3"})))
         assert plan is not None
         assert plan.survivor == "etcd2"
 
@@ -357,7 +360,7 @@ class TestLivingDead:
         assert "no key was accepted" in error.message
 
     def test_one_that_is_off_is_believed(self, world: Callable[..., World]) -> None:
-        _, _, plan = flow.look(world(answering()).means(), Wish(frozenset({"etcd3"})))
+        _, _, plan = look(world(answering()).means(), Wish(frozenset({"etcd3"})))
         assert plan is not None
         assert plan.remedy == "start"
         assert {step.node for step in plan.steps} == {"etcd1", "etcd2"}
@@ -366,8 +369,8 @@ class TestLivingDead:
 @pytest.mark.parametrize("word", ["n3", "etcd-n3", "3"])
 def test_a_plan_means_the_same_by_each_word(word: str) -> None:
     """Quorum lost: who survives, who joins, who is left out; and with quorum: who is removed, and nothing beside."""
-    from fleetrecover.decide.diagnosis import diagnose
-    from fleetrecover.decide.plan import make_plan
+    from fleetrecover.diagnosis.diagnose import diagnose
+    from fleetrecover.planning.planner import make_plan
 
     def steps(seen: Survey, dead: str) -> tuple[object, ...]:
         wish = Wish(frozenset({dead}))
@@ -393,11 +396,11 @@ def test_a_run_remembers_who_was_dead_as_long_as_he_does_not_answer() -> None:
     keep = Keep("r1", "/d/r1", pin, original=True)
     first = node(1, log(1, [(2, 56)]), containers=(container("exited"),), keeps=(keep,))
     away = survey(first, node(2, None), off(3))
-    assert flow.effective(Wish(), away).dead == {"etcd3"}
+    assert effective(Wish(), away).dead == {"etcd3"}
     back = survey(first, node(2, None), node(3, None))
-    assert flow.effective(Wish(), back).dead == frozenset()
+    assert effective(Wish(), back).dead == frozenset()
     closed = survey(first, node(2, None), replace(off(3), problem=Problem("host-key", "changed")))
-    assert flow.effective(Wish(), closed).dead == frozenset()
+    assert effective(Wish(), closed).dead == frozenset()
 
 
 # --- not behind the best that was seen before ---
@@ -421,7 +424,7 @@ class TestNotBehind:
         assert self.judged(None) == (True, "revision 10")
 
     def test_the_best_is_on_any_disk_or_said_by_any_etcd(self) -> None:
-        from fleetrecover.decide.diagnosis import diagnose
+        from fleetrecover.diagnosis.diagnose import diagnose
 
         stopped = node(2, log(2, [(2, 20)]), db=database(9, applied=20), containers=(container("exited"),))
         seen = survey(node(1, log(1, [(2, 20)]), status=status(1)), stopped, node(3, None))
@@ -431,7 +434,7 @@ class TestNotBehind:
         assert best_seen(ahead, diagnose(ahead, Wish())) == Seen(30, "etcd2")
 
     def test_what_the_operator_gives_up_by_name_does_not_count(self) -> None:
-        from fleetrecover.decide.diagnosis import diagnose
+        from fleetrecover.diagnosis.diagnose import diagnose
 
         one = node(1, log(1, [(2, 56)]), db=database(46, applied=56), containers=(container("exited"),))
         other = node(2, log(2, [(2, 16)]), db=database(6, applied=16), containers=(container("exited"),))
@@ -440,7 +443,7 @@ class TestNotBehind:
         assert best_seen(seen, diagnose(seen, Wish())) == Seen(46, "etcd1")
 
     def test_what_a_run_has_set_aside_was_settled_when_it_began(self) -> None:
-        from fleetrecover.decide.diagnosis import diagnose
+        from fleetrecover.diagnosis.diagnose import diagnose
 
         keep = Keep("r1", "/d/r1", Pin("r1", "prod", "etcd2", "2026-01-01T00:00:00Z", "reset"), original=True)
         one = node(1, log(1, [(2, 56)]), db=database(46, applied=56), containers=down(1), keeps=(keep,))
@@ -538,7 +541,7 @@ def test_a_reseed_is_not_done_step_by_step(world: Callable[..., World]) -> None:
     """A single step goes on with the other hosts where one has failed: nothing might be whole, and be put in place."""
     seen = world(to_reseed())
     with pytest.raises(Refused, match="done as a whole; nothing was changed") as caught:
-        single.do_next(seen.means(), Wish(method=RESEED), "fence")
+        single_step.do_next(seen.means(), Wish(method=RESEED), "fence")
     assert "`fleetrecover recover` goes on with it" in (caught.value.hint or "")
     assert seen.done == []
 

@@ -11,17 +11,21 @@ from typing import Any, cast
 
 import pytest
 
-from fleetrecover import recover as flow
-from fleetrecover import session
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.plan import Plan, fingerprint, make_plan
-from fleetrecover.decide.words import Diagnosis, Wish
+from fleetrecover.cluster.options import Wish
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import InputError, Refused, Undetermined
 from fleetrecover.facts import Survey
-from fleetrecover.journal import Journal, summary
-from fleetrecover.recover import Recovery, recover
-from fleetrecover.report.document import plan_document
-from fleetrecover.report.files import Saved, plan_text, read_plan
+from fleetrecover.flows import recover as flow
+from fleetrecover.flows import session
+from fleetrecover.flows.observe import Recovery
+from fleetrecover.flows.recover import recover
+from fleetrecover.planning.fingerprint import fingerprint
+from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.planner import make_plan
+from fleetrecover.records.documents import plan_document
+from fleetrecover.records.journal import Journal, summary
+from fleetrecover.records.saved_plan import Saved, plan_text, read_plan
 from tests.fakes.nodes import FakeFleet, make_log
 from tests.fakes.recovery import finish
 from tests.fakes.silent import Silent

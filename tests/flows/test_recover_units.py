@@ -10,16 +10,16 @@ from typing import Any
 
 import pytest
 
-from fleetrecover import recover as flow
-from fleetrecover import single
 from fleetrecover import steps as s
 from fleetrecover.apply import Applier
+from fleetrecover.cluster.options import Wish
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.decide.words import Wish
 from fleetrecover.errors import CommandFailed, FleetRecoverError, StoppedPartWay
 from fleetrecover.facts import Survey
-from fleetrecover.journal import Journal
-from fleetrecover.undo import Undoer
+from fleetrecover.flows import recover as flow
+from fleetrecover.flows import single_step
+from fleetrecover.flows.undo import Undoer
+from fleetrecover.records.journal import Journal
 from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet, Unit
 from tests.fakes.silent import Silent
@@ -108,7 +108,7 @@ def test_a_hold_that_fails_is_taken_back_everywhere(
     units: Callable[..., World], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     seen = units(managed())
-    real: Any = flow.Applier  # type: ignore[attr-defined]
+    real: Any = Applier  # type: ignore[attr-defined]
 
     def failing(*words: object) -> object:
         made = real(*words)
@@ -129,10 +129,10 @@ def test_a_hold_that_fails_is_taken_back_everywhere(
 
 def test_a_task_of_fab_holds_and_looks_again_before_it_stops_anything(units: Callable[..., World]) -> None:
     seen = units(managed())
-    single.do_next(seen.means(), Wish(), "fence")
+    single_step.do_next(seen.means(), Wish(), "fence")
     assert seen.done == HELD
     again = units(managed("any"))
-    single.do_next(again.means(), Wish(), "fence", "n1")
+    single_step.do_next(again.means(), Wish(), "fence", "n1")
     assert again.done == ["OpenRun on n1", "StopUnit on n1", "Fence on n1"]
 
 

@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.decide import restore as r
-from fleetrecover.decide.units import HOLD
 from fleetrecover.errors import StoppedPartWay
-from fleetrecover.snapshots import restore as flow
+from fleetrecover.flows import restore as flow
+from fleetrecover.planning import restore as r
+from fleetrecover.planning.units import HOLD
 from tests.planning.test_restore_units import managed
 from tests.planning.test_units import REMAKES
 

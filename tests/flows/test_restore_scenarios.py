@@ -9,13 +9,14 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.commands.snapshots import RestoreState
-from fleetrecover.decide.dead import refuse_living_dead
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.words import Remedy, Verdict, Wish
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.commands.restore import RestoreState
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.result import Verdict
+from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
 from fleetrecover.errors import FleetRecoverError, InputError, Refused, Undetermined
 from fleetrecover.facts import EtcdStatus, Problem
-from fleetrecover.snapshots.restore import Means, Wanted, _Looker
+from fleetrecover.flows.restore import Means, Wanted, _Looker
 from tests.fakes import surveys
 from tests.fakes.local import LocalTransport
 from tests.fakes.restore import NEIGHBOURS, broken

@@ -6,17 +6,18 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.open_run import close_stale
-from fleetrecover.decide.plan import make_plan
-from fleetrecover.decide.survivor import ProofKind
-from fleetrecover.decide.unread import made_anew
-from fleetrecover.decide.words import Diagnosis, Remedy, Wish
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.runs import close_stale
+from fleetrecover.diagnosis.data_advice import made_anew
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import Configuration, Member, VoterChange
 from fleetrecover.facts import EtcdStatus, Keep, NodeFacts, Pin, Problem, Survey
 from fleetrecover.model import Host
+from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import OpenRun
+from fleetrecover.survivor.choice import ProofKind
 from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet, make_container
 from tests.fakes.recovery import NEXT, RUN, planned

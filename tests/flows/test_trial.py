@@ -9,14 +9,14 @@ from typing import Any
 
 import pytest
 
-from fleetrecover import trial
 from fleetrecover.apply import Applier
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.options import Wish
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.errors import CommandFailed, Held, Refused
 from fleetrecover.facts import Survey
-from fleetrecover.journal import past_runs, read_events
+from fleetrecover.flows import trial
+from fleetrecover.records.journal import past_runs, read_events
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, survey
 from tests.fakes.transport import FakeTransport

@@ -11,11 +11,11 @@ from typing import Any
 
 import pytest
 
-from fleetrecover import session, undo
-from fleetrecover.decide import undo as u
-from fleetrecover.decide.kept import Loss
 from fleetrecover.errors import Refused
 from fleetrecover.facts import KeptData, Survey
+from fleetrecover.flows import session, undo
+from fleetrecover.planning import undo as u
+from fleetrecover.planning.clean import Loss
 from fleetrecover.steps import BeginUndo
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import RUN

@@ -12,9 +12,10 @@ from pprint import pformat
 from types import SimpleNamespace
 from typing import Any
 
-from fleetrecover.commands import containers, etcdctl, evidence, managers, pods, probes, programs, snapshots
+from fleetrecover.commands import containers, etcdctl, evidence, pods, probes, programs, snapshots, supervisors
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.restore import RestoreState
 from fleetrecover.errors import FormatError
 from fleetrecover.model import Result
 from fleetrecover.runtime.containers import Containers
@@ -166,8 +167,8 @@ def _evidence() -> Iterator[Asked]:
     ports = evidence.ports([("n1", "10.0.0.1", 2380), ("n2", "10.0.0.2", 2380), ("n3", "10.0.0.3", 2380)])
     yield "ports", ports, "1 refused\n0 open\n2 silent\n"
     yield "ports odd", ports, "0 what\n1 unknown\nopen\n7 open\n"
-    yield "starters", managers.starters(), UNITS
-    yield "starters none", managers.starters(), ""
+    yield "starters", supervisors.starters(), UNITS
+    yield "starters none", supervisors.starters(), ""
 
 
 def _probes() -> Iterator[Asked]:
@@ -302,7 +303,7 @@ def told(probe: Probe[Any], said: str | bytes, code: int = 0, error: str = "") -
 
 def _plain(value: Any) -> Any:
     """Sets in an order of their own would be told otherwise each time."""
-    if isinstance(value, snapshots.RestoreState):
+    if isinstance(value, RestoreState):
         return (value.note, sorted(value.parts), value.stopped, value.trial, value.restored, value.adopted)
     if isinstance(value, snapshots.Digest):
         return (value, "sound" if value.sound else "not sound")

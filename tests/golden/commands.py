@@ -18,7 +18,6 @@ from fleetrecover.commands import (
     etcdctl,
     evidence,
     inspect,
-    managers,
     pods,
     probes,
     seed,
@@ -26,15 +25,17 @@ from fleetrecover.commands import (
     shell,
     snapshots,
     space,
+    supervisors,
     trial,
     units,
     wal_dir,
 )
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.etcd.log import HardState
+from fleetrecover.commands.restore import Identity
+from fleetrecover.commands.schedule import SchedulePaths
+from fleetrecover.etcd.log import Append, HardState
 from fleetrecover.etcd.seed import Piece
-from fleetrecover.etcd.wal import Append
 from fleetrecover.model import Command
 from fleetrecover.runtime.containers import Containers
 from tests.golden.texts import readable
@@ -44,8 +45,8 @@ APART = RunPaths("/d.keep", "r1", "/fast/wal")
 PLACES = (("", PLAIN), (" wal apart", APART))
 CTL = etcdctl.Etcdctl(Containers(), "etcd", "https://127.0.0.1:2379", ("/ca.pem", "/cert.pem", "/key.pem"))
 BARE = etcdctl.Etcdctl(Containers("podman"), "etcd-1", "http://127.0.0.1:2379")
-WHERE = snapshots.SchedulePaths("/opt/rke/etcd-snapshots")
-ONE = snapshots.Identity("n1", ("https://a:2380", "https://b:2380"), (("n1", ("https://a:2380",)), ("n2", ("u",))), "t")
+WHERE = SchedulePaths("/opt/rke/etcd-snapshots")
+ONE = Identity("n1", ("https://a:2380", "https://b:2380"), (("n1", ("https://a:2380",)), ("n2", ("u",))), "t")
 APPEND = Append("0.wal", 512, b"\0record", True, HardState(2, 1, 9))
 SHELL_ODD = "it's $HOME; a b"
 """A word that must be quoted wherever it stands."""
@@ -171,7 +172,7 @@ def _evidence() -> Iterator[Made]:
 
 
 def _managers() -> Iterator[Made]:
-    yield "starters", managers.starters()
+    yield "starters", supervisors.starters()
 
 
 def _probes() -> Iterator[Made]:

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-from fleetrecover.decide.undo import make_undo
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.options import Wish
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import RESET, Certificate, Container, Survey
 from fleetrecover.model import EtcdSettings
+from fleetrecover.planning.undo import make_undo
 from fleetrecover.systemd.unit import UnitSpec
 from tests.fakes.nodes import DATA, FakeFleet, Unit, fleeting
 from tests.fakes.recovery import RUN, all_steps, finish, planned

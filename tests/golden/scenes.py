@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from fleetrecover.checks.base import SnapshotSeen
-from fleetrecover.decide.verdict import Hashes
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.options import Wish
+from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.facts import RESEED, WorkDir
 from tests.fakes.nodes import FakeFleet, Unit
 from tests.fakes.recovery import RUN

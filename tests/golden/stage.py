@@ -14,24 +14,27 @@ from functools import partial
 from typing import Any
 from unittest import mock
 
-import fleetrecover.checking
-import fleetrecover.cli_snapshot
-import fleetrecover.decide.undo
-import fleetrecover.inventory
-import fleetrecover.recover
+import fleetrecover.cli.subcommands.snapshot
+import fleetrecover.flows.check
+import fleetrecover.flows.observe
+import fleetrecover.flows.recover
+import fleetrecover.flows.restore
+import fleetrecover.flows.undo
+import fleetrecover.inventory.loader
+import fleetrecover.planning.restore
+import fleetrecover.planning.undo
 import fleetrecover.report.console
 import fleetrecover.snapshots.advice
-import fleetrecover.snapshots.restore
-import fleetrecover.survey
-import fleetrecover.undo
-import fleetrecover.verify
-from fleetrecover import cli
+import fleetrecover.survey.collect
+import fleetrecover.survey.verify
 from fleetrecover.checks.base import Observed, SnapshotSeen
-from fleetrecover.commands.snapshots import RestoreState, Tool
-from fleetrecover.decide.conclusion import Conclusion
-from fleetrecover.decide.restore import Chosen
-from fleetrecover.decide.verdict import Hashes
+from fleetrecover.cli import root
+from fleetrecover.cli.context import settings
+from fleetrecover.commands.restore import RestoreState, Tool
+from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.facts import Survey, WorkDir
+from fleetrecover.planning.conclusion import Conclusion
+from fleetrecover.planning.restore_inputs import Chosen
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.snapshots.catalogue import Catalogue
 
@@ -119,16 +122,16 @@ def _exchanged(situation: Situation) -> Iterator[tuple[Any, str, Any]]:
     def hashes(*_: object) -> Hashes | None:
         return alike(situation)
 
-    settled = fleetrecover.recover.settled_survey
-    recover, undo, restore = fleetrecover.recover, fleetrecover.undo, fleetrecover.snapshots.restore
-    for module in (recover, undo, restore, fleetrecover.verify, fleetrecover.survey):
+    settled = fleetrecover.flows.observe.settled_survey
+    recover, undo, restore = fleetrecover.flows.recover, fleetrecover.flows.undo, fleetrecover.flows.restore
+    for module in (recover, undo, restore, fleetrecover.survey.verify, fleetrecover.survey.collect):
         yield module, "take_survey", survey
-    for module in (recover, fleetrecover.verify):
+    for module in (recover, fleetrecover.survey.verify):
         yield module, "take_hashes", hashes
     for module in (recover, restore):
         yield module, "new_run", lambda *_: RUN
         yield module, "now", lambda: NOW
-    yield fleetrecover.survey, "begin_survey", lambda *_: None
+    yield fleetrecover.survey.collect, "begin_survey", lambda *_: None
     yield recover, "settled_survey", lambda fleet, transport, *_: settled(fleet, transport, lambda _s: None)
     yield recover, "look_at_work_dir", lambda *_: situation.work_dir
     yield undo, "look_at_kept", lambda found, *_: found
@@ -145,10 +148,10 @@ def _exchanged(situation: Situation) -> Iterator[tuple[Any, str, Any]]:
             {},
         ),
     )
-    yield fleetrecover.checking, "observe", _observed(situation)
+    yield fleetrecover.flows.check, "observe", _observed(situation)
     yield fleetrecover.snapshots.advice, "youngest", lambda *_: situation.catalogue
-    yield fleetrecover.inventory, "load_fleet", lambda *_: situation.survey.fleet
-    yield cli, "connected", _connected
+    yield fleetrecover.inventory.loader, "load_fleet", lambda *_: situation.survey.fleet
+    yield root, "connected", _connected
 
 
 @contextmanager
@@ -157,10 +160,10 @@ def _connected(_fleet: object, _asked: object) -> Iterator[Nobody]:
 
 
 _PLANNERS = (
-    (fleetrecover.recover, "make_plan"),
-    (fleetrecover.decide.undo, "make_undo"),
-    (fleetrecover.decide.undo, "make_clean"),
-    (fleetrecover.decide.restore, "make_restore_plan"),
+    (fleetrecover.flows.recover, "make_plan"),
+    (fleetrecover.planning.undo, "make_undo"),
+    (fleetrecover.planning.undo, "make_clean"),
+    (fleetrecover.planning.restore, "make_restore_plan"),
 )
 
 
@@ -197,8 +200,8 @@ def say(situation: Situation, words: Sequence[str], width: int = 80, height: int
     shown = partial(fleetrecover.report.console.print_plan, commands=False)
     with (
         acted(situation) as plans,
-        mock.patch.object(cli.settings, "_consoles", consoles),
+        mock.patch.object(settings, "_consoles", consoles),
         mock.patch.object(fleetrecover.report.console, "print_plan", shown),
     ):
-        code = cli.run(list(words))
+        code = root.run(list(words))
     return Said(" ".join(words), code, screen.getvalue(), plans[-1] if plans else None)

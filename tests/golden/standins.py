@@ -9,21 +9,21 @@ from types import SimpleNamespace
 from typing import Any
 from unittest import mock
 
-import fleetrecover.drill
+import fleetrecover.flows.run_config
 import fleetrecover.lab
-import fleetrecover.run_config
+import fleetrecover.lab.drill
 import fleetrecover.snapshots.listing
 import fleetrecover.snapshots.prune
 import fleetrecover.snapshots.save
 import fleetrecover.snapshots.schedule
-from fleetrecover.commands.snapshots import ScheduleStatus
-from fleetrecover.decide.verdict import Check, Judgement
-from fleetrecover.decide.words import Remedy
-from fleetrecover.drill import Proof
+from fleetrecover.cluster.options import Remedy
+from fleetrecover.commands.schedule import ScheduleStatus
+from fleetrecover.diagnosis.verification import Check, Judgement
 from fleetrecover.facts import Survey
+from fleetrecover.flows.run_config import Found as Config
+from fleetrecover.lab.drill import Proof
 from fleetrecover.lab.fleet import HostStatus, LabStatus
-from fleetrecover.outcome import Report
-from fleetrecover.run_config import Found as Config
+from fleetrecover.records.results import Report
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.archive import Kind
 from fleetrecover.snapshots.catalogue import Best, Catalogue, Found, State, make_catalogue
@@ -39,7 +39,7 @@ INVENTORY = "/var/lib/fleetrecover-lab/lab/hosts.toml"
 
 def exchanged(survey: Survey) -> Iterator[tuple[Any, str, Any]]:
     """Module, name and what stands there instead."""
-    yield fleetrecover.run_config, "read_config", lambda _fleet, _transport, host, _: _config(survey, host)
+    yield fleetrecover.flows.run_config, "read_config", lambda _fleet, _transport, host, _: _config(survey, host)
     yield fleetrecover.snapshots.listing, "list_snapshots", lambda *_a, **_k: catalogue()
     yield fleetrecover.snapshots.save, "save", lambda *_a, **_k: _saved()
     for name in ("schedule", "status"):
@@ -49,8 +49,8 @@ def exchanged(survey: Survey) -> Iterator[tuple[Any, str, Any]]:
     late = datetime(2026, 2, 1, tzinfo=UTC)
     yield fleetrecover.snapshots.prune, "plan", lambda *_: superfluous(catalogue(), 1, 0, late)
     yield fleetrecover.snapshots.prune, "apply", lambda *_: None
-    yield fleetrecover.drill, "check_root", lambda: None
-    yield fleetrecover.drill, "drill", lambda _recover, _say, **_: _proof()
+    yield fleetrecover.lab.drill, "check_root", lambda: None
+    yield fleetrecover.lab.drill, "drill", lambda _recover, _say, **_: _proof()
     yield fleetrecover.lab, "Lab", _lab()
 
 

@@ -20,9 +20,10 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from unittest import mock
 
-from fleetrecover import cli
+from fleetrecover.cli import root
+from fleetrecover.cli.context import settings
 from fleetrecover.model import SshSettings
-from fleetrecover.plain import dumps
+from fleetrecover.util.text import dumps
 from tests.etcd.writers import WalWriter, conf_change, put
 from tests.golden.fleets import lost, recovered, serving, wiped_last
 from tests.golden.stage import RUN, Situation, acted
@@ -183,12 +184,12 @@ def _command(situation: Situation, shot: Shot, directory: Path, *, colours: bool
         (wal / name).write_bytes(content)
     _journals(directory / "state" / "fake")
     (directory / "cluster.yml").write_text(RKE)
-    cli.settings._consoles.clear()
+    settings._consoles.clear()
     with ExitStack() as stack:
         stack.enter_context(acted(situation))
         for module, name, instead in exchanged(situation.survey):
             stack.enter_context(mock.patch.object(module, name, instead))
-        return cli.run([*([] if colours else ["--no-color"]), *shot.words])
+        return root.run([*([] if colours else ["--no-color"]), *shot.words])
 
 
 def _journals(directory: Path) -> None:

@@ -10,7 +10,7 @@ import re
 import pytest
 from rich.cells import cell_len
 
-from fleetrecover.manual import all_entries
+from fleetrecover.cli.manpage import all_entries
 from tests.golden.answers import answers_text
 from tests.golden.commands import MADE, module_text
 from tests.golden.scenes import names, scene

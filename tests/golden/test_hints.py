@@ -14,9 +14,9 @@ from typing import Any
 import pytest
 import typer
 
-from fleetrecover import cli
-from fleetrecover.decide.undo import make_undo
-from fleetrecover.decide.words import Wish
+from fleetrecover.cli import root
+from fleetrecover.cluster.options import Wish
+from fleetrecover.planning.undo import make_undo
 from tests.fakes.nodes import Unit, make_container
 from tests.fakes.recovery import all_steps, planned
 from tests.fakes.restore import RestoreFleet
@@ -61,8 +61,8 @@ def named() -> Iterator[str]:
 
 def parsed(words: list[str]) -> None:
     """Have the program's own parser read a command line, and do nothing. Raises its usage errors."""
-    cli.add_parts()
-    command: Any = typer.main.get_command(cli.app)
+    root.add_parts()
+    command: Any = typer.main.get_command(root.app)
     above = command.make_context("fleetrecover", ["runs"])
     while hasattr(command, "get_command"):
         name, *words = words
@@ -79,7 +79,7 @@ def test_every_command_of_ours_that_is_named_can_be_typed() -> None:
         words = [word for word in shlex.split(each.partition(" | ")[0])[1:] if word != "-v"]  # which stands anywhere
         try:
             parsed(words)
-        except cli.USAGE_ERROR as error:
+        except root.USAGE_ERROR as error:
             pytest.fail(f"`{each}`: {error.format_message()}")
 
 

@@ -7,10 +7,10 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.undo import make_undo
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.options import Wish
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Keep, Pin
+from fleetrecover.planning.undo import make_undo
 from tests.fakes.recovery import RUN, finish
 from tests.fakes.undo import UndoFleet
 from tests.golden.fleets import away, interrupted, lost, serving, situation_of, wiped_last

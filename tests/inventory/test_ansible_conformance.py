@@ -11,12 +11,12 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.drafts.ansible import from_groups
-from fleetrecover.drafts.ansible_files import read_inventory
-from fleetrecover.drafts.ansible_groups import Groups
-from fleetrecover.drafts.ansible_yaml import read_list
-from fleetrecover.drafts.draft import Draft, shared
 from fleetrecover.errors import InputError
+from fleetrecover.inventory.ansible.convert import from_groups
+from fleetrecover.inventory.ansible.files import read_inventory
+from fleetrecover.inventory.ansible.groups import Groups
+from fleetrecover.inventory.ansible.yaml import read_list
+from fleetrecover.inventory.draft import Draft, shared
 from tests.conftest import SEED
 from tests.inventory.generated_inventories import write_inventory
 

@@ -9,18 +9,18 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.drafts import ansible_tool
-from fleetrecover.drafts.ansible_files import read_inventory
-from fleetrecover.drafts.draft import gateway_of, render, shared
-from fleetrecover.drafts.files import from_path
-from fleetrecover.drafts.ssh_words import jump_of_command, read_words
 from fleetrecover.errors import InputError
+from fleetrecover.inventory.ansible import program
+from fleetrecover.inventory.ansible.files import read_inventory
+from fleetrecover.inventory.ansible.ssh_options import jump_of_command, read_words
+from fleetrecover.inventory.detect import from_path
+from fleetrecover.inventory.draft import gateway_of, render, shared
 
 
 @pytest.fixture(autouse=True)
 def without_ansible(monkeypatch: pytest.MonkeyPatch) -> None:
     """Our own reading is what is tested here."""
-    monkeypatch.setattr(ansible_tool, "installed", lambda: None)
+    monkeypatch.setattr(program, "installed", lambda: None)
 
 
 def made(tmp_path: Path, name: str, text: str, **options: Any) -> tuple[dict[str, Any], str]:

@@ -8,20 +8,22 @@ from typing import Any
 
 import pytest
 
-from fleetrecover import cli, cli_init
-from fleetrecover.drafts import ansible_tool
-from fleetrecover.drafts.draft import Draft, Row, render
-from fleetrecover.drafts.files import from_path as from_file
-from fleetrecover.drafts.node import from_node
+from fleetrecover.cli import root
+from fleetrecover.cli.context import settings
+from fleetrecover.cli.subcommands import init
 from fleetrecover.errors import InputError
 from fleetrecover.facts import LiveMember, NodeFacts
+from fleetrecover.inventory.ansible import program
+from fleetrecover.inventory.detect import from_path as from_file
+from fleetrecover.inventory.draft import Draft, Row, render
+from fleetrecover.inventory.from_node import from_node
 from fleetrecover.model import Fleet, Host
 
 
 @pytest.fixture(autouse=True)
 def without_ansible(monkeypatch: pytest.MonkeyPatch) -> None:
     """Our own reading is what is tested here, also where Ansible is installed."""
-    monkeypatch.setattr(ansible_tool, "installed", lambda: None)
+    monkeypatch.setattr(program, "installed", lambda: None)
 
 
 RKE = """
@@ -159,15 +161,15 @@ def test_strings_cannot_break_out_of_the_file(tmp_path: Path) -> None:
 def test_the_command(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     source, target = tmp_path / "cluster.yml", tmp_path / "hosts.toml"
     source.write_text(RKE)
-    assert cli.run(["init", "--from", str(source), "-o", str(target)]) == 0
+    assert root.run(["init", "--from", str(source), "-o", str(target)]) == 0
     assert target.stat().st_mode & 0o777 == 0o600
     before = target.read_text()
     assert "2 hosts" in capsys.readouterr().err
-    assert cli.run(["init", "--from", str(source), "-o", str(target)]) == 3
+    assert root.run(["init", "--from", str(source), "-o", str(target)]) == 3
     assert target.read_text() == before
-    assert cli.run(["init", "--from", str(source), "-o", "-"]) == 0
+    assert root.run(["init", "--from", str(source), "-o", "-"]) == 0
     assert capsys.readouterr().out == before
-    assert cli.run(["init", "--from", "a b"]) == 3
+    assert root.run(["init", "--from", "a b"]) == 3
     assert "not a host" in capsys.readouterr().err
 
 
@@ -191,8 +193,8 @@ def test_the_command(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None
     ],
 )
 def test_a_word_that_is_no_host(word: str, said: str, capsys: pytest.CaptureFixture[str]) -> None:
-    cli.settings._consoles.clear()
-    assert cli.run(["init", f"--from={word}", "-o", "-"]) == 3
+    settings._consoles.clear()
+    assert root.run(["init", f"--from={word}", "-o", "-"]) == 3
     assert said in capsys.readouterr().err
 
 
@@ -212,6 +214,6 @@ def test_a_word_that_is_a_host(word: str, host: Host, monkeypatch: pytest.Monkey
         asked.extend(fleet.hosts)
         raise InputError("asked")
 
-    monkeypatch.setattr(cli_init, "connected", connected)
-    assert cli.run(["init", "--from", word, "-o", "-"]) == 3
+    monkeypatch.setattr(init, "connected", connected)
+    assert root.run(["init", "--from", word, "-o", "-"]) == 3
     assert asked == [host]

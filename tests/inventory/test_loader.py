@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.errors import InputError
-from fleetrecover.inventory import SECTIONS, load_fleet
+from fleetrecover.inventory.loader import SECTIONS, load_fleet
 from fleetrecover.model import Fleet, Host
 
 EXAMPLE = Path(__file__).parents[2] / "hosts.example.toml"

@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 import yaml
 
-from fleetrecover.cli import run
-from fleetrecover.drafts import ansible_tool
-from fleetrecover.drafts.ansible import ANSIBLES_OWN, MATTERS
-from fleetrecover.drafts.misspelt import near_words, nearest
-from fleetrecover.drafts.rke import CAMEL, NODE
+from fleetrecover.cli.root import run
+from fleetrecover.inventory.ansible import program
+from fleetrecover.inventory.ansible.convert import ANSIBLES_OWN, MATTERS
+from fleetrecover.inventory.from_rke import CAMEL, NODE
+from fleetrecover.inventory.spelling import near_words, nearest
 
 NODES: list[dict[str, object]] = [{"address": "10.0.0.1", "role": ["etcd"]}, {"address": "10.0.0.2", "role": ["etcd"]}]
 
@@ -20,7 +20,7 @@ NODES: list[dict[str, object]] = [{"address": "10.0.0.1", "role": ["etcd"]}, {"a
 @pytest.fixture(autouse=True)
 def without_ansible(monkeypatch: pytest.MonkeyPatch) -> None:
     """Our own reading is what is tested here."""
-    monkeypatch.setattr(ansible_tool, "installed", lambda: None)
+    monkeypatch.setattr(program, "installed", lambda: None)
 
 
 def told(path: Path, capsys: pytest.CaptureFixture[str]) -> tuple[int, str]:

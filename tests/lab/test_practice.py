@@ -14,11 +14,12 @@ from typing import Any
 import pytest
 from typer.testing import CliRunner
 
-from fleetrecover import cli, practice
+from fleetrecover.cli import root
+from fleetrecover.cli.subcommands.lab import app
+from fleetrecover.lab import practice
 from fleetrecover.lab.breaks import BREAKAGES
-from fleetrecover.lab.cli import app
 from fleetrecover.lab.client import EtcdFailed, Verdict
-from fleetrecover.practice import SCENES, Score, Watch, drawn, practise, prepare, typed_in
+from fleetrecover.lab.practice import SCENES, Score, Watch, drawn, practise, prepare, typed_in
 
 
 def score(**more: Any) -> Score:
@@ -166,8 +167,8 @@ def test_without_a_terminal_another_shell_is_told_what_it_needs(monkeypatch: pyt
 
 @pytest.mark.parametrize("words", [["--seed", "3"], ["--interactive", "--nodes", "2"]])
 def test_what_makes_no_sense_is_refused(words: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("fleetrecover.drill.check_root", lambda: None)
-    assert cli.run(["drill", *words]) == 2
+    monkeypatch.setattr("fleetrecover.lab.drill.check_root", lambda: None)
+    assert root.run(["drill", *words]) == 2
 
 
 @pytest.mark.parametrize("page", ["practice.md", "practice.zh.md"])

@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
+from fleetrecover.cli.subcommands.lab import app
 from fleetrecover.errors import Held, InputError, Refused
 from fleetrecover.lab import Lab, LabError, fleet, host, layout, lock, system, systemd
-from fleetrecover.lab.cli import app
 
 pytestmark = pytest.mark.lab
 

@@ -14,7 +14,7 @@ from itertools import pairwise
 from pathlib import Path
 
 from fleetrecover.language.template import MARKUP, PLACE, core, written
-from fleetrecover.plain import counted, words
+from fleetrecover.util.text import counted, words
 
 PACKAGE = Path(__file__).parents[2] / "fleetrecover"
 SILENT = words(

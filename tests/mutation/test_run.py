@@ -52,7 +52,7 @@ def test_what_the_type_checker_refuses_is_not_left() -> None:
 
 
 ONCE = """
-from fleetrecover.plain import visible
+from fleetrecover.util.text import visible
 ran = []
 def test_it():
     ran.append(visible("a"))

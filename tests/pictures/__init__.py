@@ -147,8 +147,8 @@ def draw_all() -> None:
 
 def new_run() -> None:
     """Lose two members of three under load, look, recover; keep the survey and the journal."""
-    from fleetrecover.drill import leader_of
     from fleetrecover.lab import Lab
+    from fleetrecover.lab.drill import leader_of
 
     with tempfile.TemporaryDirectory(dir="/var/lib") as place:
         os.environ |= {"FLEETRECOVER_LAB_DIR": place, "FLEETRECOVER_STATE": f"{place}/state"}

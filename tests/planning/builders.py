@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from fleetrecover.cluster.options import Remedy, Wish
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.plan import Maker, Plan, make_plan
-from fleetrecover.decide.words import Remedy, Wish
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Keep, Pin, Role, Survey
+from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.planner import Maker, make_plan
 from tests.fakes.nodes import DATA, FakeFleet, make_log
 from tests.fakes.recovery import RUN, finish, planned
 

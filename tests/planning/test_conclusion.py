@@ -8,15 +8,17 @@ from typing import Any, cast
 
 import pytest
 
-from fleetrecover import recover as flow
-from fleetrecover.decide.conclusion import Conclusion, absent, by_hand, combine, conclude, fewer, what_next
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.finding import Finding, Severity
-from fleetrecover.decide.open_run import close_stale
-from fleetrecover.decide.verdict import Hashes
-from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, Wish
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.runs import close_stale
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.errors import Degraded, FleetRecoverError
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role, Survey
+from fleetrecover.flows import recover as flow
+from fleetrecover.flows.observe import Recovery, concluded
+from fleetrecover.planning.conclusion import Conclusion, absent, by_hand, combine, conclude, fewer, what_next
 from tests.cluster.test_placement import swapped
 from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet
@@ -101,10 +103,10 @@ def same_hashes(seen: Survey) -> Hashes:
 def three(seen: Survey, wish: Wish, monkeypatch: pytest.MonkeyPatch) -> tuple[Conclusion, int, int]:
     """What verify concludes, and the exit codes of `diagnose` and of a `recover` that has nothing to do."""
     monkeypatch.setattr(flow, "take_hashes", lambda survey, _: same_hashes(survey))
-    verified = flow.concluded(seen, diagnose(seen, wish), cast("Any", None))
+    verified = concluded(seen, diagnose(seen, wish), cast("Any", None))
     diagnosed = conclude(seen, wish, same_hashes(seen)).exit_code
     nothing = cast("Any", None)
-    means = flow.Recovery(seen.fleet, nothing, nothing, nothing)
+    means = Recovery(seen.fleet, nothing, nothing, nothing)
     try:
         recovered = 0 if flow.nothing_to_do(means, seen, diagnose(seen, wish)).outcome == "healthy" else 1
     except Degraded as error:

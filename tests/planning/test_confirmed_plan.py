@@ -6,11 +6,11 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.agreement import check_agreement
-from fleetrecover.decide.plan import Plan
-from fleetrecover.decide.survivor import Choice, ProofKind
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.options import Wish
 from fleetrecover.errors import StoppedPartWay
+from fleetrecover.planning.fingerprint import check_agreement
+from fleetrecover.planning.plan import Plan
+from fleetrecover.survivor.choice import Choice, ProofKind
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import planned
 

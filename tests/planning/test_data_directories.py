@@ -7,13 +7,14 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.plan import Plan, make_plan
-from fleetrecover.decide.room import SPACE_MARGIN
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.options import Wish
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.facts import Survey, WorkDir
+from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.planner import make_plan
+from fleetrecover.planning.space import SPACE_MARGIN
 from fleetrecover.steps import CopyData, KeepElsewhere, ProbeReflink
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import RUN, all_steps, assert_whole, finish

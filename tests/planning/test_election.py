@@ -6,13 +6,13 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.election import alone, candidate, electable
-from fleetrecover.decide.plan import make_plan
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.options import Wish
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import RESEED, RESET, NodeFacts, Survey
+from fleetrecover.planning.election import alone, candidate, electable
+from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import AwaitQuorum, StartOriginal
 from tests.fakes import logs
 from tests.planning.methods.test_reseed import changed, fleet

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from fleetrecover.decide.excluded import excluded
-from fleetrecover.decide.plan import Plan
-from fleetrecover.decide.survivor import Choice, choose_survivor
-from fleetrecover.decide.words import Diagnosis, Remedy, Verdict
+from fleetrecover.cluster.options import Remedy
+from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.facts import Problem
+from fleetrecover.planning.conclusion import excluded
+from fleetrecover.planning.plan import Plan
+from fleetrecover.survivor.choice import Choice, choose_survivor
 from tests.diagnosis.builders import off
 from tests.fakes.logs import candidate, log
 from tests.fakes.surveys import node, survey

@@ -6,11 +6,13 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.feasible import feasible, left_out, sober
-from fleetrecover.decide.finding import Finding, Severity
-from fleetrecover.decide.plan import Plan
-from fleetrecover.decide.words import Diagnosis, OpenRun, Remedy, Verdict, Wish
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.runs import OpenRun
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.planning.conclusion import feasible, left_out, sober
+from fleetrecover.planning.plan import Plan
 from tests.planning.methods.test_reseed import changed, fleet
 
 AUTH = Finding(Severity.ERROR, None, "auth-enabled", "authentication is on")

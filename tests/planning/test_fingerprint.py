@@ -6,11 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.basis import basis, differences
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.plan import Plan, fingerprint, make_plan
-from fleetrecover.decide.words import Remedy, Wish
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.facts import Hold, Keep, Pin, Survey
+from fleetrecover.planning.fingerprint import basis, differences, fingerprint
+from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import AddMember, KeepData, KeepElsewhere, StartOriginal, Step
 from tests.fakes.nodes import FakeFleet, make_log
 from tests.fakes.recovery import finish, planned

@@ -6,11 +6,13 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide import plan as module
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.plan import Plan, check_plan, make_plan
-from fleetrecover.decide.words import Remedy, Wish
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import FleetRecoverError, Refused
+from fleetrecover.planning import planner as module
+from fleetrecover.planning.guards import check_plan
+from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import AddMember, CopyData, Join, OpenRun, Quarantine, Stage, StartOriginal, Step
 from tests.diagnosis.builders import off
 from tests.fakes.nodes import FakeFleet

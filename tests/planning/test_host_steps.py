@@ -8,13 +8,13 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.membership import Seat
-from fleetrecover.decide.plan import make_plan
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.members import Seat
+from fleetrecover.cluster.options import Wish
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import Unsupported
 from fleetrecover.facts import Container, Keep, NodeFacts, Pin, Proof, Survey
+from fleetrecover.planning.planner import make_plan
 from tests.fakes.nodes import CLUSTER, DATA, FakeFleet, make_log
 from tests.fakes.recovery import NEXT, RUN
 from tests.fakes.surveys import database, status

@@ -6,10 +6,11 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.joining import Joining
-from fleetrecover.decide.membership import Seat
-from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, Wish
+from fleetrecover.cluster.members import Seat
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, NodeFacts, Role
+from fleetrecover.planning.join import Joining
 from fleetrecover.steps import Join, KeepData, Promote
 from tests.fakes.nodes import make_container
 from tests.planning.methods.test_reseed import changed, fleet

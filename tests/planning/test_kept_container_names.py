@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.decide.aside import aside_targets
+from fleetrecover.planning.units import aside_targets
 from tests.fakes.surveys import container, node
 
 PATHS = RunPaths.of(None, "r2")

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.ownership import data_owner
+from fleetrecover.planning.ownership import data_owner
 from fleetrecover.systemd.unit import UnitSpec
 from tests.fakes.nodes import FakeFleet
 

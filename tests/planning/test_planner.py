@@ -8,22 +8,23 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.decide.absent import model_for
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.in_place import adopted
-from fleetrecover.decide.leftovers import leftovers
-from fleetrecover.decide.open_run import close_stale
-from fleetrecover.decide.plan import Maker, Plan, check_plan, made_like
-from fleetrecover.decide.policies import true_policy
-from fleetrecover.decide.room import SPACE_MARGIN
-from fleetrecover.decide.words import OpenRun as UnderWay
-from fleetrecover.decide.words import Remedy, Verdict, Wish
+from fleetrecover.cluster.instances import leftovers, true_policy
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.runs import OpenRun as UnderWay
+from fleetrecover.cluster.runs import adopted, close_stale
+from fleetrecover.diagnosis.advice import model_for
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import FleetRecoverError, Refused, Unsupported
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Keep, Pin, Proof, Role
+from fleetrecover.planning.guards import check_plan
+from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.planner import Maker, made_like
+from fleetrecover.planning.space import SPACE_MARGIN
+from fleetrecover.runtime.container_definitions import ContainerDefinitions
 from fleetrecover.runtime.containers import Containers
-from fleetrecover.runtime.definitions import ContainerDefinitions
 from tests.fakes import surveys
 from tests.fakes.nodes import CLUSTER, DATA, FakeFleet, address, make_log
 from tests.fakes.recovery import NEXT, RUN, all_steps, assert_whole, finish, interrupted_everywhere, planned

@@ -7,10 +7,10 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.plan import make_plan
-from fleetrecover.decide.words import Remedy, Wish
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Keep, Pin, Role
+from fleetrecover.planning.planner import make_plan
 from tests.fakes.nodes import FakeFleet, make_log
 from tests.fakes.recovery import finish
 from tests.planning.builders import PATHS, degraded

@@ -9,12 +9,12 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.membership import Seat
-from fleetrecover.decide.plan import Maker
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.members import Seat
+from fleetrecover.cluster.options import Wish
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Keep, NodeFacts, Pin, Problem, Survey
+from fleetrecover.planning.planner import Maker
 from tests.fakes.logs import log
 from tests.fakes.nodes import CLUSTER, Unit, address, make_log
 from tests.fakes.recovery import NEXT, RUN

@@ -9,17 +9,17 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.commands.snapshots import RestoreState, Tool
-from fleetrecover.decide import restore as r
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.open_run import find_open_run
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.runs import find_open_run
+from fleetrecover.commands.restore import RestoreState, Tool
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.docker.argv import from_argv
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import FleetRecoverError, Refused, Undetermined, Unsupported
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import EtcdStatus, Keep, Pin, Problem, Survey
+from fleetrecover.planning import restore as r
 from fleetrecover.runtime.containers import Containers
 from tests.fakes import surveys
 from tests.fakes.logs import log

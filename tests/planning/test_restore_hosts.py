@@ -9,15 +9,15 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.commands.snapshots import Tool
-from fleetrecover.decide import restore as r
-from fleetrecover.decide.membership import Seat
-from fleetrecover.decide.room import SPACE_MARGIN
+from fleetrecover.cluster.members import Seat
+from fleetrecover.commands.restore import Tool
 from fleetrecover.docker.argv import from_argv
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, EtcdStatus, Survey
+from fleetrecover.planning import restore as r
+from fleetrecover.planning.space import SPACE_MARGIN
 from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet
 from tests.planning.builders import changed

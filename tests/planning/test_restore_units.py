@@ -7,9 +7,9 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.decide import restore as r
-from fleetrecover.decide.units import HOLD, RELEASE, TOUCHING
 from fleetrecover.errors import Refused
+from fleetrecover.planning import restore as r
+from fleetrecover.planning.units import HOLD, RELEASE, TOUCHING
 from tests.fakes.nodes import Unit
 from tests.fakes.restore import RestoreFleet, broken
 from tests.planning.test_restore import make

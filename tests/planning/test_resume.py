@@ -6,9 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.open_run import close_stale
-from fleetrecover.decide.words import Remedy, Verdict, Wish
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.runs import close_stale
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Keep, Pin, Role
 from fleetrecover.steps import AddMember, Adopt, CloseEarlier, Join, KeepData, Promote, Quarantine, Step
 from tests.fakes.nodes import FakeFleet, make_log, voters_only

@@ -7,8 +7,8 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.own import own_name
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.instances import own_name
+from fleetrecover.cluster.options import Wish
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import RUN, all_steps, finish, planned
 

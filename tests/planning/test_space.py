@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.room import JOIN_MARGIN, SPACE_MARGIN, Room
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.options import Wish
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Keep, NodeFacts, Proof, WorkDir
+from fleetrecover.planning.space import JOIN_MARGIN, SPACE_MARGIN, Room
 from tests.fakes.logs import log
 from tests.fakes.recovery import RUN
 from tests.fakes.surveys import database, node, survey

@@ -6,20 +6,19 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide import undo as u
-from fleetrecover.decide.dead import resolved
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.leftovers import leftovers
-from fleetrecover.decide.membership import Seat
-from fleetrecover.decide.placement import displaced
-from fleetrecover.decide.plan import make_plan
-from fleetrecover.decide.quorum_stands import live_seats
-from fleetrecover.decide.seen import Seen, best_seen
-from fleetrecover.decide.sides import ahead, beyond
-from fleetrecover.decide.survivor import Choice, ProofKind
-from fleetrecover.decide.words import Remedy, Wish
+from fleetrecover.cluster.declared_dead import resolved
+from fleetrecover.cluster.histories import Seen, ahead, beyond
+from fleetrecover.cluster.instances import leftovers
+from fleetrecover.cluster.members import Seat, live_seats
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.placement import displaced
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.verification import best_seen
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, EtcdStatus, Keep, NodeFacts, Pin, Role, Survey
+from fleetrecover.planning import undo as u
+from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import Fence, OpenRun, Promote, PutContainerBack, RemoveMember, StartOriginal
+from fleetrecover.survivor.choice import Choice, ProofKind
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, database, members, node, status, survey
 from tests.planning.builders import degraded, of

@@ -7,11 +7,13 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.commands.snapshots import RestoreState
-from fleetrecover.decide import undo as u
-from fleetrecover.decide.words import Remedy, Wish
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.runs import find_run
+from fleetrecover.commands.restore import RestoreState
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Problem, Role, Survey
+from fleetrecover.planning import undo as u
+from fleetrecover.planning.clean import make_clean
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import NEXT, RUN, all_steps, finish, planned
 from tests.fakes.undo import UndoFleet, picture, put_back, recovered
@@ -233,7 +235,7 @@ def test_what_a_restore_had_replaced_may_be_ahead_of_what_serves() -> None:
 def test_clean_removes_the_runs_directories() -> None:
     """Only of a run that is closed."""
     fleet = recovered()
-    plan = u.make_clean(fleet.survey(), RUN)
+    plan = make_clean(fleet.survey(), RUN)
     for part in plan.stages:
         for step in part.steps:
             for effect in fleet.effects(step):
@@ -250,7 +252,7 @@ def test_clean_removes_the_containers_that_this_run_has_set_aside() -> None:
         fleet.nodes[0].others.append(
             replace(own, id=run, name=f"etcd.fleetrecover-{run}", state="exited", restart_policy="no")
         )
-    steps = [step for part in u.make_clean(fleet.survey(), RUN).stages for step in part.steps]
+    steps = [step for part in make_clean(fleet.survey(), RUN).stages for step in part.steps]
     assert [step.containers for step in steps if isinstance(step, s.RemoveKept)] == [
         ((RUN, f"etcd.fleetrecover-{RUN}"),)
     ]
@@ -262,13 +264,13 @@ def test_clean_refuses_an_open_run() -> None:
     for node in fleet.nodes:
         node.keeps[RUN] = replace(node.keeps[RUN], finished=False)
     with pytest.raises(Refused, match="neither finished nor undone") as refused:
-        u.make_clean(fleet.survey(), RUN)
+        make_clean(fleet.survey(), RUN)
     assert refused.value.hint == "finish it with `fleetrecover recover`, or take it back with `fleetrecover undo`"
 
 
 def test_a_run_is_found_by_its_beginning() -> None:
     """And an unknown one is an input error that names those that are known."""
     survey = recovered().survey()
-    assert u.find_run(survey, RUN[:6]) == RUN
+    assert find_run(survey, RUN[:6]) == RUN
     with pytest.raises(InputError):
-        u.find_run(survey, "r1999")
+        find_run(survey, "r1999")

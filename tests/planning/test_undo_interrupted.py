@@ -7,14 +7,14 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide import undo as u
-from fleetrecover.decide.barriers import HALF_UNDONE, half_undone
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.in_place import adopted
-from fleetrecover.decide.open_run import close_stale, find_open_run
-from fleetrecover.decide.plan import make_plan
-from fleetrecover.decide.words import Remedy, Wish
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.runs import adopted, close_stale, find_open_run
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.finding import HALF_UNDONE
+from fleetrecover.diagnosis.rules.runs import half_undone
 from fleetrecover.facts import Pin
+from fleetrecover.planning import undo as u
+from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import BeginUndo, CloseEarlier, CopyData, FinishRun, OpenRun
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import NEXT, RUN, all_steps, assert_whole, finish, planned

@@ -8,10 +8,12 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.commands.snapshots import RestoreState
-from fleetrecover.decide import undo as u
+from fleetrecover.cluster.runs import closed_runs, kind_of, only_names
+from fleetrecover.commands.restore import RestoreState
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, ROLE_LABEL, RUN_LABEL, Container, Keep, KeptData, NodeFacts, Pin, Problem, Proof
+from fleetrecover.planning import undo as u
+from fleetrecover.planning.clean import make_clean
 from tests.cluster.test_post_reset_membership import adopted, gone, ready
 from tests.cluster.test_post_reset_membership import chief as survivor
 from tests.fakes.logs import log
@@ -56,19 +58,17 @@ def test_what_older_runs_keep_is_cleaned_first(older: dict[str, Any], younger: s
     seen = survey(serving(1, kept(**older), last), serving(2, kept(NEXT, "repair", finished=True)))
     if refused:
         with pytest.raises(Refused, match=f"run {RUN} keeps data, too"):
-            u.make_clean(seen, NEXT)
+            make_clean(seen, NEXT)
     else:
-        assert u.make_clean(seen, NEXT).stages
-    assert u.make_clean(
-        survey(serving(1, replace(last, run=RUN), kept(NEXT, finished=True, original=True))), RUN
-    ).stages
+        assert make_clean(seen, NEXT).stages
+    assert make_clean(survey(serving(1, replace(last, run=RUN), kept(NEXT, finished=True, original=True))), RUN).stages
 
 
 def test_a_run_that_is_being_taken_back_is_not_removed() -> None:
     undone, begun = kept(undone=True), kept(undoing=True)
     with pytest.raises(Refused, match="is being taken back, and not yet on etcd2"):
-        u.make_clean(survey(serving(1, undone), serving(2, begun)), RUN)
-    assert u.make_clean(survey(serving(1, undone), serving(2, undone)), RUN).stages
+        make_clean(survey(serving(1, undone), serving(2, begun)), RUN)
+    assert make_clean(survey(serving(1, undone), serving(2, undone)), RUN).stages
 
 
 def test_what_to_do_with_a_run_that_is_open_depends_on_what_it_does() -> None:
@@ -82,13 +82,13 @@ def test_what_to_do_with_a_run_that_is_open_depends_on_what_it_does() -> None:
         ),
     ):
         with pytest.raises(Refused) as refused:
-            u.make_clean(survey(*nodes), RUN)
+            make_clean(survey(*nodes), RUN)
         assert refused.value.hint == hint
 
 
 def test_what_clean_frees_and_what_it_cannot_reach() -> None:
     one = kept(finished=True, bytes=100, elsewhere_bytes=11)
-    plan = u.make_clean(survey(serving(1, one), serving(2, kept(bytes=5)), AWAY), RUN)
+    plan = make_clean(survey(serving(1, one), serving(2, kept(bytes=5)), AWAY), RUN)
     assert (dict(plan.frees), plan.bytes) == ({"etcd1": 111, "etcd2": 5}, 116)
     assert plan.notes == (
         "etcd2: the run was not marked as finished there, as on the others",
@@ -101,7 +101,7 @@ def test_clean_removes_nothing_that_only_bears_the_runs_label() -> None:
     copied = container("exited", id="copy", name="etcd-copy", labels={RUN_LABEL: RUN})
     aside = container("exited", id="aside", name=f"etcd.fleetrecover-{RUN}", restart_policy="no")
     seen = survey(serving(1, kept(finished=True), containers=(OWN, copied, aside)))
-    [removed] = [x for part in u.make_clean(seen, RUN).stages for x in part.steps if isinstance(x, s.RemoveKept)]
+    [removed] = [x for part in make_clean(seen, RUN).stages for x in part.steps if isinstance(x, s.RemoveKept)]
     assert [identifier for identifier, _ in removed.containers] == ["aside"]
 
 
@@ -131,7 +131,7 @@ def test_clean_removes_nothing_that_only_bears_the_runs_label() -> None:
 )
 def test_what_a_run_was_if_the_nodes_say_otherwise(keeps: list[Keep], kind: str) -> None:
     """One that was to reset, and had moved nothing when a quorum was there again, has repaired."""
-    assert u.kind_of(keeps) == kind
+    assert kind_of(keeps) == kind
 
 
 def test_a_run_that_only_gave_names_back_did_so_everywhere() -> None:
@@ -142,13 +142,13 @@ def test_a_run_that_only_gave_names_back_did_so_everywhere() -> None:
 
     for keeps, names in (((), False), ((True,), True), ((True, False), False), ((False, False), False)):
         nodes = [serving(number, named(only)) for number, only in enumerate(keeps, 1)]
-        assert u.only_names(survey(*nodes, node(9)), RUN) is names
+        assert only_names(survey(*nodes, node(9)), RUN) is names
 
 
 def test_which_runs_are_over() -> None:
     bare = replace(kept("r20250101T000000Z-0000", finished=True), pin=None)
     seen = survey(serving(1, kept(finished=True), bare), serving(2, kept(NEXT, undone=True)), serving(3, kept("r3")))
-    assert u.closed_runs(seen) == (RUN, NEXT)
+    assert closed_runs(seen) == (RUN, NEXT)
 
 
 # --- undo ---

@@ -7,13 +7,15 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.decide import undo as u
-from fleetrecover.decide.kept import Ahead, Loss, ahead_of_serving, check_kept
-from fleetrecover.decide.taken_back import Change, Starting, change_by, moves, who_starts
+from fleetrecover.cluster.lineage import Ahead, Change, ahead_of_serving, change_by
+from fleetrecover.cluster.runs import moves
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import Container, Keep, KeptData, NodeFacts, Pin, Proof, Survey
+from fleetrecover.planning import undo as u
+from fleetrecover.planning.clean import Loss, check_kept, make_clean
+from fleetrecover.planning.undo_safety import Starting, who_starts
 from fleetrecover.steps import PutContainerBack
 from tests.fakes import surveys
 from tests.fakes.logs import log
@@ -338,11 +340,11 @@ def test_clean_refuses_what_cannot_be_told() -> None:
 def test_clean_wants_every_node_closed_or_says_which_is_not() -> None:
     survey = recovered().survey()
     open_there = kept(survey, "n2", finished=False)
-    assert any("n2" in note for note in u.make_clean(open_there, RUN).notes)
-    assert u.make_clean(survey, RUN).notes == ()
+    assert any("n2" in note for note in make_clean(open_there, RUN).notes)
+    assert make_clean(survey, RUN).notes == ()
     for begun in ({"undone": True}, {"undoing": True, "finished": False}):
         with pytest.raises(Refused, match="n2") as told:
-            u.make_clean(kept(open_there, "n3", **begun), RUN)
+            make_clean(kept(open_there, "n3", **begun), RUN)
         assert f"undo {RUN}" in (told.value.hint or "")
 
 
@@ -354,7 +356,7 @@ def test_a_repair_that_is_not_finished_is_never_sent_in_a_ring() -> None:
     with pytest.raises(Refused) as undo:
         u.make_undo(survey, RUN)
     with pytest.raises(Refused) as clean:
-        u.make_clean(survey, RUN)
+        make_clean(survey, RUN)
     assert "recover" in (undo.value.hint or "") and "clean" not in (undo.value.hint or "")
     assert "recover" in (clean.value.hint or "") and "undo" not in (clean.value.hint or "")
 

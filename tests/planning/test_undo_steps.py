@@ -8,9 +8,9 @@ from typing import Any, TypeVar
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.decide.undo import UndoPlan, make_undo
 from fleetrecover.errors import Refused
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, KeptData, NodeFacts, Starter
+from fleetrecover.planning.undo import UndoPlan, make_undo
 from tests.fakes.logs import log
 from tests.fakes.nodes import Unit, fleeting, make_container
 from tests.fakes.recovery import NEXT, RUN

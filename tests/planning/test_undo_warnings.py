@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.undo import UndoPlan
 from fleetrecover.facts import RESTORE
+from fleetrecover.planning.undo import UndoPlan
 from fleetrecover.steps import Stage
 
 PLAN = UndoPlan("r1", "prod", "n1", (Stage("stop", "", ()),), finished=False, written_since=0, away={}, gone=())

@@ -8,8 +8,8 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.decide.units import Units, unheld
 from fleetrecover.facts import Container, NodeFacts
+from fleetrecover.planning.units import Units, unheld
 from tests.fakes.recovery import NEXT, RUN
 from tests.fakes.surveys import node, survey
 from tests.planning.test_undo_refusals import OWN

@@ -7,21 +7,23 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.decide import undo as u
-from fleetrecover.decide.absent import no_container
-from fleetrecover.decide.basis import basis, differences
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.finding import Severity
-from fleetrecover.decide.managers import UNIT_HELD, cannot_hold, manager_findings
-from fleetrecover.decide.plan import Plan, make_plan
-from fleetrecover.decide.taken_back import Starting
-from fleetrecover.decide.units import HOLD, RELEASE, TOUCHING, Units, made_by_unit, names_of, unheld, units_of
-from fleetrecover.decide.untouchable import refusal
-from fleetrecover.decide.words import Remedy, Wish
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.supervisors import cannot_hold, made_by_unit, names_of, units_of
+from fleetrecover.diagnosis.advice import no_container
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.finding import Severity
+from fleetrecover.diagnosis.rules.supervisors import UNIT_HELD, manager_findings
 from fleetrecover.errors import Refused
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Keep, NodeFacts, Survey
+from fleetrecover.planning import undo as u
+from fleetrecover.planning.fingerprint import basis, differences
+from fleetrecover.planning.guards import refusal
+from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.planner import make_plan
+from fleetrecover.planning.undo_safety import Starting
+from fleetrecover.planning.units import HOLD, RELEASE, TOUCHING, Units, unheld
 from fleetrecover.runtime import remakes
-from fleetrecover.steps.words import headline, limit_of
+from fleetrecover.steps.labels import headline, limit_of
 from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet, Unit, fleeting
 from tests.fakes.recovery import RUN, all_steps, assert_whole, finish, interrupted_everywhere, planned

@@ -8,19 +8,20 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.decide import undo as u
-from fleetrecover.decide.by_hand import set_aside
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.plan import Plan, make_plan
-from fleetrecover.decide.room import JOIN_MARGIN, SPACE_MARGIN
-from fleetrecover.decide.surroundings import surroundings
-from fleetrecover.decide.taken_back import moves
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.runs import moves
+from fleetrecover.diagnosis.advice import set_aside
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.rules.hosts import surroundings
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import Keep, Pin, Survey, WorkDir
+from fleetrecover.planning import undo as u
+from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.planner import make_plan
+from fleetrecover.planning.space import JOIN_MARGIN, SPACE_MARGIN
 from fleetrecover.runtime.containers import Containers
 from tests.fakes.nodes import DATA, WAL, FakeFleet
 from tests.fakes.surveys import database

@@ -12,8 +12,8 @@ from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.errors import CommandFailed
-from fleetrecover.journal import Journal
 from fleetrecover.model import Command
+from fleetrecover.records.journal import Journal
 from tests.fakes import surveys
 from tests.fakes.silent import Silent
 from tests.fakes.transport import FakeTransport, failed

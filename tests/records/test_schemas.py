@@ -10,24 +10,22 @@ from typing import Any
 
 import pytest
 
-from fleetrecover import cli, saved
-from fleetrecover.checking import Cluster
-from fleetrecover.commands.snapshots import ScheduleStatus
-from fleetrecover.decide.finding import Severity
-from fleetrecover.decide.survivor import ProofKind
-from fleetrecover.decide.verdict import Check, Judgement
-from fleetrecover.decide.words import Remedy, Verdict, Wish
-from fleetrecover.drill import Proof
+from fleetrecover.cli import root
+from fleetrecover.cli.manpage import all_entries
+from fleetrecover.cli.subcommands.lab import status_document
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.commands.schedule import ScheduleStatus
+from fleetrecover.diagnosis.finding import Severity
+from fleetrecover.diagnosis.result import Verdict
+from fleetrecover.diagnosis.verification import Check, Judgement
 from fleetrecover.errors import FleetRecoverError, Refused
-from fleetrecover.journal import Journal
-from fleetrecover.lab.cli import status_document
+from fleetrecover.flows import offline
+from fleetrecover.flows.check import Cluster
+from fleetrecover.flows.offline import SavedSurvey
+from fleetrecover.lab.drill import Proof
 from fleetrecover.lab.fleet import HostStatus, LabStatus
-from fleetrecover.manual import all_entries
-from fleetrecover.outcome import Outcome, Report
-from fleetrecover.plain import dumps
-from fleetrecover.practice import Score
-from fleetrecover.report.checks import clusters_document
-from fleetrecover.report.document import (
+from fleetrecover.lab.practice import Score
+from fleetrecover.records.documents import (
     diagnosis_document,
     error_document,
     judgement_document,
@@ -35,11 +33,15 @@ from fleetrecover.report.document import (
     report_document,
     survey_document,
 )
-from fleetrecover.report.lines import LinedEvents, Lines
+from fleetrecover.records.journal import Journal
+from fleetrecover.records.results import Outcome, Report
+from fleetrecover.report.checks import clusters_document
+from fleetrecover.report.events import LinedEvents, Lines
 from fleetrecover.report.snapshots import pruned_document, saved_document, schedule_document
-from fleetrecover.saved import SavedSurvey
 from fleetrecover.snapshots.save import Saved
 from fleetrecover.steps import Fence
+from fleetrecover.survivor.choice import ProofKind
+from fleetrecover.util.text import dumps
 from tests.fakes.nodes import FakeFleet
 from tests.flows.test_offline import telling
 from tests.golden.standins import catalogue
@@ -59,12 +61,12 @@ def test_documents_of_drawn_worlds() -> None:
     held += [SavedSurvey(FakeFleet.broken(3, wiped=2).survey()), SavedSurvey(telling())]
     plans = 0
     for each in held:
-        check("saved-survey", json.loads(saved.text_of(each)))
+        check("saved-survey", json.loads(offline.text_of(each)))
         check("survey", shown(survey_document(each.survey)))
         try:
-            found, told = saved.concluded(each, Wish())
+            found, told = offline.concluded(each, Wish())
             check("diagnose", shown(diagnosis_document(found, told.diagnosis)))
-            found, diagnosis, plan = saved.plan_of(each, Wish(), run="r1", started="2026-01-01T00:00:00Z")
+            found, diagnosis, plan = offline.plan_of(each, Wish(), run="r1", started="2026-01-01T00:00:00Z")
         except FleetRecoverError as error:
             check("error", shown(error_document(error)))
             continue
@@ -95,7 +97,7 @@ def test_the_programs_own_output(
         journal.close()
     log = ["--log", "l.jsonl"]
     for words, name in ((["runs"], "runs"), (["support", "r1"], "support"), (["report", "nothing"], "error")):
-        cli.run([*words, "--json", *log])
+        root.run([*words, "--json", *log])
         check(name, json.loads(capsys.readouterr().out))
     events = [json.loads(line) for line in (tmp_path / "l.jsonl").read_text().splitlines()]
     assert {each["event"] for each in events} == {"begin", "error", "end"}
@@ -112,7 +114,7 @@ class Quiet:
 
 def test_events_of_a_plan(tmp_path: Path) -> None:
     found = FakeFleet.broken(3, wiped=2).survey()
-    plan = saved.plan_of(SavedSurvey(found), Wish(), run="r1", started="2026-01-01T00:00:00Z")[2]
+    plan = offline.plan_of(SavedSurvey(found), Wish(), run="r1", started="2026-01-01T00:00:00Z")[2]
     assert plan is not None
     lines = Lines(pytest.fail)
     lines.to_file(tmp_path / "l")

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.model import Fleet, Host
-from fleetrecover.remote import settings
-from fleetrecover.remote.resolved import Query, Resolved, ask_client
-from fleetrecover.remote.settings import Settings
+from fleetrecover.remote.config import settings
+from fleetrecover.remote.config.resolve import Query, Resolved, ask_client
+from fleetrecover.remote.config.settings import Settings
 
 HOSTS = ("10.0.0.11", "10.0.0.12", "etcd-3.example.org", "etcd4")
 ODD = ("ETCD5", "fd00::6", "10.0.0.011", "10.7", "1234")
@@ -61,7 +61,7 @@ def test_what_comes_of_it_is_what_ssh_says(
         assert asked == ["host", *ODD]
     else:
         assert set(HOSTS) <= set(asked)
-    monkeypatch.setattr("fleetrecover.remote.config_reader.alike", lambda _: False)
+    monkeypatch.setattr("fleetrecover.remote.config.parser.alike", lambda _: False)
     each = Settings(fleet, config=path)
     assert found == [each.target(host) for host in fleet.hosts]
 

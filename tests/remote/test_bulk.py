@@ -18,9 +18,9 @@ from fleetrecover.errors import CommandFailed, HostKeyProblem, LoginFailed, Outc
 from fleetrecover.model import Command, Fleet, Host
 from fleetrecover.remote import SshTransport
 from fleetrecover.remote.bulk import SMALL, BulkUnavailable, ProcessWire, RelayPipe, client_argv
+from fleetrecover.remote.config.resolve import find_client
+from fleetrecover.remote.config.settings import Settings, Target
 from fleetrecover.remote.openssh import OpenSshTransport
-from fleetrecover.remote.resolved import find_client
-from fleetrecover.remote.settings import Settings, Target
 from tests.remote.sshd import Sshd
 from tests.remote.test_script import left, running
 

@@ -32,9 +32,9 @@ from fleetrecover.errors import (
 from fleetrecover.model import Command, Fleet, Host, SshSettings
 from fleetrecover.remote import SshTransport, fan_out
 from fleetrecover.remote.carrier import Carrier
+from fleetrecover.remote.config.resolve import find_client
+from fleetrecover.remote.config.settings import Settings
 from fleetrecover.remote.openssh import OpenSshTransport
-from fleetrecover.remote.resolved import find_client
-from fleetrecover.remote.settings import Settings
 from tests.remote.sshd import Sshd, free_port, make_key, public
 from tests.remote.test_script import running
 
@@ -318,7 +318,7 @@ def agent(tmp_path: Path, key: Path, monkeypatch: pytest.MonkeyPatch) -> Iterato
 def test_the_default_identities_are_tried_when_no_key_is_configured(
     sshd: Sshd, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fleetrecover.remote.tokens.home", lambda: tmp_path)  # as ssh: not $HOME
+    monkeypatch.setattr("fleetrecover.remote.config.tokens.home", lambda: tmp_path)  # as ssh: not $HOME
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
     (tmp_path / ".ssh").mkdir()
     assert "no key at all" in refusal(sshd.fleet(key=None), LoginFailed).message

@@ -11,11 +11,11 @@ import pytest
 from fleetrecover.errors import HostKeyProblem, InputError
 from fleetrecover.model import Command, Fleet, Host
 from fleetrecover.remote import SshTransport, failures
+from fleetrecover.remote.config.resolve import Query, find_client
+from fleetrecover.remote.config.settings import Settings, Target
 from fleetrecover.remote.connection import KnownKeysOnly
 from fleetrecover.remote.failures import ShownKey
 from fleetrecover.remote.known_hosts import HostKey, Trust, fingerprint
-from fleetrecover.remote.resolved import Query, find_client
-from fleetrecover.remote.settings import Settings, Target
 
 SHOWN = ShownKey("ssh-ed25519", fingerprint(b"shown"))
 

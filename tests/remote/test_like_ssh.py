@@ -16,10 +16,10 @@ import pytest
 from fleetrecover.errors import RemoteError
 from fleetrecover.model import Command, Fleet, Host, SshSettings
 from fleetrecover.remote.carrier import Carrier
+from fleetrecover.remote.config.resolve import find_client
+from fleetrecover.remote.config.settings import Settings
 from fleetrecover.remote.connection import SshTransport
 from fleetrecover.remote.openssh import OpenSshTransport
-from fleetrecover.remote.resolved import find_client
-from fleetrecover.remote.settings import Settings
 from tests.remote.agents import EcdsaToken, Ed25519Token, HardwareAgent, real_agent
 from tests.remote.sshd import Sshd, make_key, public
 

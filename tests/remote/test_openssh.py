@@ -24,11 +24,11 @@ from fleetrecover.errors import (
 )
 from fleetrecover.model import Command, Fleet, Host, SshSettings
 from fleetrecover.remote import fan_out, open_transport
+from fleetrecover.remote.config.resolve import Query, find_client
+from fleetrecover.remote.config.settings import Settings, Target
 from fleetrecover.remote.connection import SshTransport
 from fleetrecover.remote.openssh import STRICT, OpenSshTransport, master_argv, session_argv, socket_directory
-from fleetrecover.remote.resolved import Query, find_client
-from fleetrecover.remote.settings import Settings, Target
-from fleetrecover.remote.ssh_says import explain
+from fleetrecover.remote.openssh_errors import explain
 from tests.remote.sshd import Sshd, make_key, public
 from tests.remote.test_script import running
 
@@ -209,7 +209,7 @@ def test_the_connection_ends_with_us_even_if_we_are_killed(sshd: Sshd) -> None:
         "from pathlib import Path\n"
         "from fleetrecover.model import *\n"
         "from fleetrecover.remote.openssh import OpenSshTransport\n"
-        "from fleetrecover.remote.settings import Settings\n"
+        "from fleetrecover.remote.config.settings import Settings\n"
         f"ssh = SshSettings(user='root', port={sshd.port}, key=Path({str(sshd.login_key)!r}),"
         f" known_hosts=Path({str(fleet.ssh.known_hosts)!r}))\n"
         "fleet = Fleet('t', (Host('a', '127.0.0.1'),), ssh=ssh)\n"

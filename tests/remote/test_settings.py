@@ -6,8 +6,8 @@ import pytest
 
 from fleetrecover.errors import InputError
 from fleetrecover.model import Fleet, Host, SshSettings
-from fleetrecover.remote.resolved import find_client
-from fleetrecover.remote.settings import Settings, Target
+from fleetrecover.remote.config.resolve import find_client
+from fleetrecover.remote.config.settings import Settings, Target
 
 _CLIENT = ""
 

@@ -16,11 +16,11 @@ from typing import Any
 import pytest
 
 from fleetrecover.errors import InputError
+from fleetrecover.flows.hosts import document, targets
 from fleetrecover.model import Fleet, Host
-from fleetrecover.reach import document, targets
-from fleetrecover.remote.resolved import find_client
-from fleetrecover.remote.settings import Settings
-from fleetrecover.remote.tokens import home, login
+from fleetrecover.remote.config.resolve import find_client
+from fleetrecover.remote.config.settings import Settings
+from fleetrecover.remote.config.tokens import home, login
 
 
 @dataclass(frozen=True)

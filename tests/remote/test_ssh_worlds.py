@@ -11,10 +11,10 @@ from typing import Any
 import pytest
 
 from fleetrecover.errors import InputError
+from fleetrecover.flows.hosts import document, targets
 from fleetrecover.model import Fleet, Host
-from fleetrecover.reach import document, targets
-from fleetrecover.remote.resolved import find_client
-from fleetrecover.remote.settings import Settings
+from fleetrecover.remote.config.resolve import find_client
+from fleetrecover.remote.config.settings import Settings
 from tests.remote.ssh_worlds import World, make
 
 pytestmark = [pytest.mark.skipif(not find_client(), reason="needs the ssh client: it is the judge"), pytest.mark.long]

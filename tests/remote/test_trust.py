@@ -10,10 +10,10 @@ import pytest
 
 from fleetrecover.errors import HostKeyProblem
 from fleetrecover.model import Fleet, Host, SshSettings
+from fleetrecover.remote.config.settings import Settings, Target
 from fleetrecover.remote.connection import KnownKeysOnly, SshTransport
 from fleetrecover.remote.known_hosts import KnownHosts
 from fleetrecover.remote.login import Login
-from fleetrecover.remote.settings import Settings, Target
 
 
 @pytest.fixture(scope="module")

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from fleetrecover.checking import Cluster
 from fleetrecover.checks.table import ALL, check_all
 from fleetrecover.facts import Problem
+from fleetrecover.flows.check import Cluster
 from fleetrecover.report.checks import check_document, print_check, print_clusters
 from tests.checks.test_checks import asked, observed
 from tests.diagnosis.test_verification import changed, whole

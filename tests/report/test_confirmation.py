@@ -6,13 +6,13 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.plan import make_plan
-from fleetrecover.decide.survivor import ProofKind
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.options import Wish
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.planning.planner import make_plan
 from fleetrecover.report import console
-from fleetrecover.report.last_word import last_word
+from fleetrecover.report.confirmation import last_word
 from fleetrecover.steps import Fence, Stage
+from fleetrecover.survivor.choice import ProofKind
 from tests.diagnosis.test_verification import changed, whole
 from tests.report.test_console import RUN, Screen, fleet
 

@@ -10,19 +10,21 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.finding import Finding, Severity
-from fleetrecover.decide.plan import Plan, make_plan
-from fleetrecover.decide.verdict import Check, Judgement
-from fleetrecover.decide.words import Diagnosis, Remedy, Wish
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.result import Diagnosis
+from fleetrecover.diagnosis.verification import Check, Judgement
 from fleetrecover.facts import Problem, Survey
-from fleetrecover.journal import PastRun
-from fleetrecover.outcome import Outcome, Report
-from fleetrecover.report import console, runs, story
-from fleetrecover.report import judged as judging
+from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.planner import make_plan
+from fleetrecover.records.journal import PastRun
+from fleetrecover.records.results import Outcome, Report
+from fleetrecover.report import console, runs, timeline
+from fleetrecover.report import diagnosis as judging
 from fleetrecover.report.tables import Column, Row, arrange, print_table, prose, wrapped
 from fleetrecover.report.terminal import SafeConsole
-from fleetrecover.steps.words import kinds
+from fleetrecover.steps.labels import kinds
 from tests.fakes.nodes import FakeFleet, make_log
 
 RUN = "r20260102T120000Z-ab12"
@@ -292,7 +294,7 @@ def test_the_story_of_a_run_calls_the_steps_so_too() -> None:
         {"event": "result", "step": "StopNeighbours", "node": "n1", "seconds": 1.0, "detail": "x"},
     ]
     screen = Screen(100)
-    console.print_story(screen.out, story.tell(RUN, "prod", events))
+    console.print_story(screen.out, timeline.tell(RUN, "prod", events))
     assert "n1: stop what lives by etcd (1.0 s): x" in screen.text
     assert "StopNeighbours" not in screen.text
 

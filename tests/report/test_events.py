@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
-from fleetrecover import cli
+from fleetrecover.cli import root
 from fleetrecover.errors import InputError, UsageError
-from fleetrecover.report.lines import Lines
+from fleetrecover.report.events import Lines
 
 NOBODY = 'cluster = "prod"\n[ssh]\nknown_hosts = "k"\nconnect_timeout = 1\n[[hosts]]\nname = "a"\naddress = "127.0.0.1"\nport=1\n'
 
@@ -25,7 +25,7 @@ def test_a_log_of_a_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
     (tmp_path / "hosts.toml").write_text(NOBODY)
     (tmp_path / "k").touch()
     reader, writer = os.pipe()
-    assert cli.run(["recover", "--log", "log.jsonl", "--yes", "prod", f"--events={writer}"]) == 12
+    assert root.run(["recover", "--log", "log.jsonl", "--yes", "prod", f"--events={writer}"]) == 12
     events = told((tmp_path / "log.jsonl").read_text())
     assert (tmp_path / "log.jsonl").stat().st_mode & 0o777 == 0o600
     assert [events[0]["event"], events[0]["command"]] == ["begin", "recover"]
@@ -34,7 +34,7 @@ def test_a_log_of_a_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
     assert {each["schema"] for each in events} == {1}
     with os.fdopen(reader) as stream:
         assert told(stream.read()) == events
-    assert cli.run(["recover", "--log", "log.jsonl", "--yes", "prod"]) == 12
+    assert root.run(["recover", "--log", "log.jsonl", "--yes", "prod"]) == 12
     assert len(told((tmp_path / "log.jsonl").read_text())) == 2 * len(events), "a log is added to"
 
 
@@ -67,6 +67,6 @@ def test_what_cannot_be_written_to_is_refused(tmp_path: Path) -> None:
 
 
 def test_these_options_may_stand_anywhere() -> None:
-    words = cli.hoist(["undo", "r1", "--log", "x", "--events=3"])
+    words = root.hoist(["undo", "r1", "--log", "x", "--events=3"])
     assert words == ["--log", "x", "--events=3", "undo", "r1"]
-    assert cli.command_of(words) == "undo"
+    assert root.command_of(words) == "undo"

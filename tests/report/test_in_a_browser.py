@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.report import html
-from fleetrecover.report.story import tell
+from fleetrecover.report.timeline import tell
 from tests.report.browser import Browser, browser
 from tests.report.test_svg import WHOLE
 from tests.report.test_timeline import KILLED, NASTY, RESUMED

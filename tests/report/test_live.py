@@ -9,11 +9,11 @@ import pytest
 from rich.cells import cell_len
 
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.plain import words
 from fleetrecover.report import live
 from fleetrecover.report.live import frame
 from fleetrecover.report.waits import ANSWERED, Picture, Wait, Waits
 from fleetrecover.steps import Fence, FenceTarget, Stage
+from fleetrecover.util.text import words
 from tests.report.screens import seen
 
 PATHS = RunPaths("/keep", "r1")
@@ -209,7 +209,7 @@ def test_ctrl_c_clears_it_and_is_answered_below_what_was_said() -> None:
         """
 import os, signal
 signal.signal(signal.SIGINT, signal.default_int_handler)
-from fleetrecover.interrupt import listening
+from fleetrecover.cli.interrupt import listening
 with listening(waits) as heard:
     try:
         with shown(waits, ["etcd1", "etcd2"]):
@@ -237,7 +237,7 @@ def test_steps_are_known_to_the_view_by_the_events_alone() -> None:
     told = seen(
         """
 from fleetrecover.model import Fleet, Host
-from fleetrecover.outcome import Outcome
+from fleetrecover.records.results import Outcome
 from fleetrecover.report.console import ConsoleEvents
 from fleetrecover.report.terminal import SafeConsole
 fleet = Fleet("c", (Host("etcd1", "192.0.2.1"), Host("etcd2", "192.0.2.2")))

@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover import cli
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.plan import make_plan
-from fleetrecover.decide.words import Wish
-from fleetrecover.journal import Journal
-from fleetrecover.report.document import diagnosis_document, plan_document
+from fleetrecover.cli import root
+from fleetrecover.cluster.options import Wish
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.planning.planner import make_plan
+from fleetrecover.records.documents import diagnosis_document, plan_document
+from fleetrecover.records.journal import Journal
 from tests.flows.test_offline import NAMES, telling
 
 RUN = "r20260101T000000Z-0001"
@@ -41,7 +41,7 @@ def test_an_archive_of_a_run(
     journal.write("note", text="10.20.30.2 (muenchen-2) gave no answer")
     journal.write("end", outcome="recovered", report={"members": ["berlin-7"], "left_out": {"muenchen-2": "away"}})
     journal.close()
-    assert cli.run(["support", RUN]) == 0
+    assert root.run(["support", RUN]) == 0
     file = tmp_path / f"fleetrecover-{RUN}.tar.gz"
     assert file.stat().st_mode & 0o777 == 0o600 and str(file.name) in capsys.readouterr().out
     with tarfile.open(fileobj=io.BytesIO(file.read_bytes())) as archive:
@@ -60,4 +60,4 @@ def test_an_archive_of_a_run(
 
 def test_a_run_that_is_not_known(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))
-    assert cli.run(["support", "nothing"]) == 3
+    assert root.run(["support", "nothing"]) == 3

@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 
 from fleetrecover.report import html, markdown
-from fleetrecover.report.picture import GAP, placed
-from fleetrecover.report.story import Story, tell
 from fleetrecover.report.summary import kept, members, summary
-from fleetrecover.steps.words import name_of
+from fleetrecover.report.svg import GAP, placed
+from fleetrecover.report.timeline import Story, tell
+from fleetrecover.steps.labels import name_of
 from tests.report.test_timeline import KILLED, NASTY, RESUMED, begin
 
 CHOICE = {

@@ -10,11 +10,11 @@ from typing import Any
 
 import pytest
 
-from fleetrecover import cli
-from fleetrecover.journal import Journal
+from fleetrecover.cli import root
+from fleetrecover.records.journal import Journal
 from fleetrecover.report import markdown
 from fleetrecover.report.html import render
-from fleetrecover.report.story import document, tell
+from fleetrecover.report.timeline import document, tell
 
 NASTY = "<script>alert(1)</script> & \"quoted\" 'too' [bold]x[/]"
 
@@ -153,23 +153,23 @@ def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 class TestTheCommand:
     def test_as_text_as_json_and_as_html(self, state: Path, capsys: pytest.CaptureFixture[str]) -> None:
-        assert cli.run(["report", "r2026"]) == 0
+        assert root.run(["report", "r2026"]) == 0
         said = capsys.readouterr().out
         assert "Bring etcd2 in" in said
         assert NASTY in said
-        assert cli.run(["report", "r20260101T000000Z-abcd", "--json"]) == 0
+        assert root.run(["report", "r20260101T000000Z-abcd", "--json"]) == 0
         assert json.loads(capsys.readouterr().out)["outcome"] == "partial"
         page = state / "post-mortem.html"
-        assert cli.run(["report", "r2026", "--html", str(page)]) == 0
+        assert root.run(["report", "r2026", "--html", str(page)]) == 0
         assert page.read_text().startswith("<!doctype html>")
         assert page.stat().st_mode & 0o777 == 0o600
 
     def test_a_run_that_is_not_known(self, state: Path, capsys: pytest.CaptureFixture[str]) -> None:
-        assert cli.run(["report", "r1999"]) == 3
+        assert root.run(["report", "r1999"]) == 3
         assert "r20260101T000000Z-abcd" in capsys.readouterr().err
 
     def test_a_file_that_cannot_be_written(self, state: Path, capsys: pytest.CaptureFixture[str]) -> None:
-        assert cli.run(["report", "r2026", "--html", os.fspath(state / "nowhere" / "x.html")]) == 3
+        assert root.run(["report", "r2026", "--html", os.fspath(state / "nowhere" / "x.html")]) == 3
         assert "cannot be written" in capsys.readouterr().err
 
 

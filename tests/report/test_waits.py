@@ -11,7 +11,7 @@ from fleetrecover import limits
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import Unreachable
 from fleetrecover.model import Command, Fleet, Host, Result
-from fleetrecover.outcome import Outcome
+from fleetrecover.records.results import Outcome
 from fleetrecover.report.console import ConsoleEvents
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.report.waits import PatientTransport, Waits

@@ -7,19 +7,20 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.conclusion import absent, what_next
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.finding import Finding, Severity
-from fleetrecover.decide.run_names import LAST, match_run
-from fleetrecover.decide.survivor import Choice, ProofKind
-from fleetrecover.decide.words import Remedy, Verdict, Wish
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.run_ids import LAST, match_run
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.errors import InputError
 from fleetrecover.facts import Keep, Pin, Survey
+from fleetrecover.planning.conclusion import absent, what_next
 from fleetrecover.report.console import print_nothing_to_do
-from fleetrecover.report.judged import choice_lines, print_diagnosis, print_finding
+from fleetrecover.report.diagnosis import choice_lines, print_diagnosis, print_finding
 from fleetrecover.report.tables import wrapped
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.steps import AwaitQuorum
+from fleetrecover.survivor.choice import Choice, ProofKind
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.restore import broken as restoring
 from tests.report.test_console import Screen

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import sys
 
-from fleetrecover import cli, inventory, runtime
+from fleetrecover import runtime
+from fleetrecover.cli import root
+from fleetrecover.inventory import loader
 from tests.runtime.processes import Processes
 
 if __name__ == "__main__":
     runtime.KINDS[Processes().name] = lambda *_: Processes()
-    inventory.CHOICES = {**inventory.CHOICES, "runtime": (*inventory.CHOICES["runtime"], Processes().name)}
-    sys.exit(cli.run(sys.argv[1:]))
+    loader.CHOICES = {**loader.CHOICES, "runtime": (*loader.CHOICES["runtime"], Processes().name)}
+    sys.exit(root.run(sys.argv[1:]))

@@ -24,8 +24,8 @@ from fleetrecover.facts import RUN_LABEL, Container, Definition
 from fleetrecover.model import Command
 from fleetrecover.runtime import Defined, Listed, State
 from fleetrecover.runtime.base import Read
-from fleetrecover.runtime.definitions import ContainerDefinitions
-from fleetrecover.runtime.inspected import defined_by
+from fleetrecover.runtime.container_definitions import ContainerDefinitions
+from fleetrecover.runtime.container_facts import defined_by
 
 ROOT = "/opt/processes"
 _SHELL = f"""

@@ -9,11 +9,11 @@ import pytest
 from fleetrecover.docker.argv import from_argv
 from fleetrecover.etcd.config import variable
 from fleetrecover.facts import Definition
-from fleetrecover.inventory import CHOICES
+from fleetrecover.inventory.loader import CHOICES
 from fleetrecover.model import EtcdSettings, Fleet, Host
 from fleetrecover.runtime import KINDS, runtime_of
 from fleetrecover.runtime.containers import Containers
-from fleetrecover.runtime.manifest import definition
+from fleetrecover.runtime.pod_manifest import definition
 from fleetrecover.runtime.static_pod import StaticPods
 from fleetrecover.runtime.systemd import Systemd
 from fleetrecover.systemd.unit import UnitSpec

@@ -8,7 +8,7 @@ import pytest
 
 from fleetrecover.docker.argv import from_argv
 from fleetrecover.facts import RUN_LABEL
-from fleetrecover.runtime.inspected import defined_by
+from fleetrecover.runtime.container_facts import defined_by
 from fleetrecover.runtime.one_cluster import across_hosts, of_one_cluster
 from tests.fakes.surveys import container
 

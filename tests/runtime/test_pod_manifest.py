@@ -18,7 +18,7 @@ from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
 from fleetrecover.lab.layout import make_hosts
 from fleetrecover.lab.pods import manifest
 from fleetrecover.runtime.base import Listed
-from fleetrecover.runtime.manifest import definition, etcd_in, parse, written
+from fleetrecover.runtime.pod_manifest import definition, etcd_in, parse, written
 from fleetrecover.runtime.static_pod import StaticPods
 
 HOSTS = make_hosts("10.0.0.0/24", 3, ["static-pod"] * 3)

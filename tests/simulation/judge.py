@@ -24,9 +24,9 @@ from dataclasses import dataclass, field, fields, replace
 from itertools import combinations
 from typing import Any
 
-from fleetrecover.decide.candidates import FORGETFUL
-from fleetrecover.decide.membership import logs_needed, quorum
-from fleetrecover.decide.survivor import Candidate, Choice, NoChoice, ProofKind, choose_survivor
+from fleetrecover.cluster.members import logs_needed, quorum
+from fleetrecover.survivor.candidates import FORGETFUL, Candidate
+from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
 from tests.simulation.old_rule import old_choice
 from tests.simulation.raft import EXPEL, TAMPERS, WRITE, Ack, Cluster, Node, log_of, members_of, writes_on
 

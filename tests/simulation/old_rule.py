@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from fleetrecover.decide.candidates import Candidate, is_voter, rank
-from fleetrecover.decide.membership import logs_needed
+from fleetrecover.cluster.members import logs_needed
 from fleetrecover.etcd.log import Log
+from fleetrecover.survivor.candidates import Candidate, is_voter, rank
 
 
 def old_electorates(log: Log) -> set[frozenset[int]]:

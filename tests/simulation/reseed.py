@@ -18,8 +18,10 @@ import random
 from collections.abc import Sequence
 from dataclasses import dataclass, field, fields
 
-from fleetrecover.decide.membership import quorum
-from fleetrecover.decide.survivor import Candidate, Choice, ProofKind, choose_survivor, electorates
+from fleetrecover.cluster.members import quorum
+from fleetrecover.survivor.candidates import Candidate
+from fleetrecover.survivor.choice import Choice, ProofKind, choose_survivor
+from fleetrecover.survivor.electorates import electorates
 from tests.simulation.judge import rank
 from tests.simulation.raft import EXPEL, Cluster, Disk, Entry, Node, State, log_of, writes_on
 

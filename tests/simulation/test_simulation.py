@@ -10,10 +10,10 @@ from functools import partial
 
 import pytest
 
-from fleetrecover.decide import candidates, electorates, survivor
-from fleetrecover.decide.electorates import Decided, Electorates
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.wal import read_log
+from fleetrecover.survivor import candidates, choice, electorates
+from fleetrecover.survivor.electorates import Decided, Electorates
 from tests.simulation import judge
 from tests.simulation.disks import written
 from tests.simulation.judge import Count, history
@@ -105,8 +105,8 @@ def test_the_model_finds_the_fault_of_fewer_electorates(
     weaker: Callable[[Log], Electorates], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     whole = electorates.decided
-    monkeypatch.setattr(survivor, "electorates", weaker)
-    monkeypatch.setattr(survivor, "decided", lambda logs: replace(whole(logs), electorates=weaker(whole(logs).by)))
+    monkeypatch.setattr(choice, "electorates", weaker)
+    monkeypatch.setattr(choice, "decided", lambda logs: replace(whole(logs), electorates=weaker(whole(logs).by)))
     assert lost(monkeypatch)
 
 
@@ -117,13 +117,13 @@ def test_the_model_finds_the_fault_of_believing_a_snapshot(monkeypatch: pytest.M
     def sure(logs: list[Log]) -> Decided:
         return replace(whole(logs), unknown="")
 
-    monkeypatch.setattr(survivor, "decided", sure)
+    monkeypatch.setattr(choice, "decided", sure)
     assert lost(monkeypatch, 6000)
 
 
 def test_the_model_finds_the_fault_of_believing_bare_disks(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(candidates, "newborn", lambda log: False)
-    monkeypatch.setattr(survivor, "newborn", lambda log: False)
+    monkeypatch.setattr(choice, "newborn", lambda log: False)
     assert lost(monkeypatch)
 
 
@@ -164,7 +164,7 @@ def test_the_models_disks_read_the_same_through_real_bytes() -> None:
                 assert (mine.voters, mine.learners, mine.removed) == (theirs.voters, theirs.learners, theirs.removed)
             assert (real.voters_before, real.voter_changes) == (model.voters_before, model.voter_changes)
             assert dict(real.removed_at) == dict(model.removed_at)
-            assert survivor.electorates(real) == survivor.electorates(model)
+            assert choice.electorates(real) == choice.electorates(model)
             seen["all"] += 1
             seen["snapshot"] += bool(real.snapshot.index)
             seen["received"] += bool(real.snapshot.index) and real.changes_known_from > real.snapshot.index

@@ -10,9 +10,10 @@ from collections.abc import Callable, Sequence
 
 import pytest
 
-from fleetrecover.decide.survivor import Candidate, Choice, ProofKind, choose_survivor
-from fleetrecover.decide.words import Remedy
-from fleetrecover.report.judged import choice_lines
+from fleetrecover.cluster.options import Remedy
+from fleetrecover.report.diagnosis import choice_lines
+from fleetrecover.survivor.candidates import Candidate
+from fleetrecover.survivor.choice import Choice, ProofKind, choose_survivor
 from tests.simulation.disks import written
 from tests.simulation.raft import WRITE, Cluster, Entry, log_of, writes_on
 

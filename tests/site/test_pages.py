@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover import errors
-from fleetrecover.manual import Entry, all_entries
+from fleetrecover.cli.manpage import Entry, all_entries
 from tests.report.browser import browser
 
 pytestmark = pytest.mark.long

@@ -11,7 +11,7 @@ import pytest
 from fleetrecover.errors import InputError, Refused, Undetermined
 from fleetrecover.facts import Problem
 from fleetrecover.snapshots.catalogue import State
-from fleetrecover.snapshots.of_member import OfMembers, named_member
+from fleetrecover.snapshots.from_member import OfMembers, named_member
 from fleetrecover.snapshots.transfer import silent
 from tests.etcd.writers import etcd_db
 from tests.fakes.local import LocalTransport

@@ -13,7 +13,7 @@ pytestmark = pytest.mark.long
 
 PROGRAM = """
 import io
-from fleetrecover.cli_snapshot import progress
+from fleetrecover.cli.subcommands.snapshot import progress
 from fleetrecover import cli
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.report.live import shown

@@ -13,8 +13,9 @@ from typing import Any
 
 import pytest
 
-from fleetrecover import cli, cli_snapshot
-from fleetrecover.commands.snapshots import PREFIX
+from fleetrecover.cli.context import settings
+from fleetrecover.cli.subcommands import snapshot
+from fleetrecover.commands.schedule import PREFIX
 from fleetrecover.errors import Refused
 from fleetrecover.snapshots import prune as flow
 from fleetrecover.snapshots.catalogue import Catalogue, Found, State, make_catalogue
@@ -195,18 +196,18 @@ def prune(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -
         def __exit__(self, *_: object) -> None:
             return None
 
-    monkeypatch.setattr(cli_snapshot, "reached", Reached)
+    monkeypatch.setattr(snapshot, "reached", Reached)
     monkeypatch.setattr(flow, "plan", lambda *_: plan)
     monkeypatch.setattr(flow, "apply", lambda _fleet, _transport, pruning: removed.append(pruning))
-    monkeypatch.setattr(cli.settings, "json", False)
+    monkeypatch.setattr(settings, "json", False)
 
     def run(*answers: str, terminal: bool = True, **options: Any) -> tuple[list[str], str, str]:
         removed.clear()
-        cli.settings._consoles.clear()
+        settings._consoles.clear()
         given = iter(answers)
         monkeypatch.setattr("builtins.input", lambda: next(given))
         monkeypatch.setattr("sys.stdin", SimpleNamespace(isatty=lambda: terminal, fileno=null.fileno))
-        cli_snapshot.prune(**{"keep": 1, "keep_for": None, "by_hand": False, "yes": None, **options})
+        snapshot.prune(**{"keep": 1, "keep_for": None, "by_hand": False, "yes": None, **options})
         out, err = capsys.readouterr()
         assert next(given, None) is None, "it did not ask as often as that"
         return [name for plan in removed for row in plan.rows for name in row.names], out, err

@@ -10,8 +10,18 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.commands import snapshots as commands
-from fleetrecover.commands.snapshots import CRON, LOOP, SYSTEMD, UNIT, SchedulePaths
+from fleetrecover.commands.schedule import (
+    CRON,
+    LOOP,
+    SYSTEMD,
+    UNIT,
+    SchedulePaths,
+    install_schedule,
+    remove_schedule,
+    schedule_status,
+    scheduler,
+    systemd_units,
+)
 from tests.commands.test_snapshots import Node
 from tests.snapshots.systemd import NotPossible, systemd
 
@@ -19,17 +29,17 @@ from tests.snapshots.systemd import NotPossible, systemd
 def test_the_units_say_what_is_wanted() -> None:
     """It looks every minute at the most, however long the interval, so that a node that was off catches up."""
     paths = SchedulePaths("/opt/rke/etcd-snapshots")
-    units = commands.systemd_units(paths, 12 * 3600)
+    units = systemd_units(paths, 12 * 3600)
     assert set(units) == {f"/etc/systemd/system/{UNIT}.service", f"/etc/systemd/system/{UNIT}.timer"}
     service, timer = (units[f"/etc/systemd/system/{UNIT}.{kind}"] for kind in ("service", "timer"))
     assert "ExecStart=/bin/sh /opt/rke/fleetrecover/snapshot.sh due" in service
     assert "Type=oneshot" in service
     assert "OnUnitInactiveSec=60s" in timer
-    assert "OnUnitInactiveSec=5s" in commands.systemd_units(paths, 5)[f"/etc/systemd/system/{UNIT}.timer"]
-    script = commands.install_schedule(paths, "#!/bin/sh\n", SYSTEMD, 60).command.script
+    assert "OnUnitInactiveSec=5s" in systemd_units(paths, 5)[f"/etc/systemd/system/{UNIT}.timer"]
+    script = install_schedule(paths, "#!/bin/sh\n", SYSTEMD, 60).command.script
     assert "systemctl enable --now" in script
     for other in (CRON, LOOP):
-        assert "enable --now" not in commands.install_schedule(paths, "#!/bin/sh\n", other, 60).command.script
+        assert "enable --now" not in install_schedule(paths, "#!/bin/sh\n", other, 60).command.script
 
 
 @pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="needs systemd-analyze")
@@ -37,7 +47,7 @@ def test_the_units_say_what_is_wanted() -> None:
 def test_systemd_finds_no_fault_with_the_units(tmp_path: Path, directory: str) -> None:
     paths = SchedulePaths(directory)
     files = []
-    for name, text in commands.systemd_units(paths, 60).items():
+    for name, text in systemd_units(paths, 60).items():
         file = tmp_path / Path(name).name
         file.write_text(text)
         files.append(str(file))
@@ -64,10 +74,10 @@ def test_a_real_systemd_runs_it(tmp_path: Path) -> None:
     script = Path(node.paths.script).read_text()
     try:
         with systemd(shared) as machine:
-            found = machine.run("sh", script=commands.scheduler("docker").command.script)
+            found = machine.run("sh", script=scheduler("docker").command.script)
             assert found.stdout.strip() == SYSTEMD
 
-            install = commands.install_schedule(node.paths, script, SYSTEMD, 1).command.script
+            install = install_schedule(node.paths, script, SYSTEMD, 1).command.script
             done = machine.run("sh", script=install)
             assert done.returncode == 0, done.stderr
             seen: set[str] = set()
@@ -79,7 +89,7 @@ def test_a_real_systemd_runs_it(tmp_path: Path) -> None:
             wait(lambda: taken(4), "four have been taken")
             wait(lambda: len({n for n in node.names if not n.startswith(".")}) == 2, "two are kept")
 
-            status = commands.schedule_status(node.paths)
+            status = schedule_status(node.paths)
             (shared / "unhealthy").touch()
             state = Path(node.paths.state)
             wait(lambda: "outcome=failed" in state.read_text(), "without quorum it fails")
@@ -95,7 +105,7 @@ def test_a_real_systemd_runs_it(tmp_path: Path) -> None:
             machine.boot()
             wait(lambda: not kept & node.names, "after a reboot it goes on")
 
-            done = machine.run("sh", script=commands.remove_schedule(node.paths).command.script)
+            done = machine.run("sh", script=remove_schedule(node.paths).command.script)
             assert done.returncode == 0, done.stderr
             assert UNIT not in machine.run("systemctl", "list-timers", "--all").stdout
             assert "means=" not in machine.run("sh", script=status.command.script).stdout
@@ -116,12 +126,12 @@ def test_a_real_cron_runs_it(tmp_path: Path) -> None:
     try:
         with systemd(shared) as machine:
             assert machine.run("cron").returncode == 0
-            done = machine.run("sh", script=commands.install_schedule(node.paths, script, CRON, 1).command.script)
+            done = machine.run("sh", script=install_schedule(node.paths, script, CRON, 1).command.script)
             assert done.returncode == 0, done.stderr
             wait(lambda: bool(node.names), "cron has run it", 150)
-            status = commands.schedule_status(node.paths).command.script
+            status = schedule_status(node.paths).command.script
             assert "means=cron" in machine.run("sh", script=status).stdout
-            machine.run("sh", script=commands.remove_schedule(node.paths).command.script)
+            machine.run("sh", script=remove_schedule(node.paths).command.script)
             assert "means=" not in machine.run("sh", script=status).stdout
     except NotPossible as error:
         pytest.skip(f"systemd cannot be booted here: {error}")

@@ -11,11 +11,11 @@ import pytest
 
 from fleetrecover.errors import FormatError, InputError, Refused
 from fleetrecover.facts import Keep, Survey
+from fleetrecover.flows.restore import Means, Wanted, _Looker
 from fleetrecover.report.snapshots import print_saved, saved_document
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.snapshots.catalogue import make_catalogue, named_time, select
 from fleetrecover.snapshots.listing import local_file, named_by_path
-from fleetrecover.snapshots.restore import Means, Wanted, _Looker
 from fleetrecover.snapshots.save import Saved
 from tests.fakes.surveys import node, survey
 from tests.fakes.transport import FakeTransport

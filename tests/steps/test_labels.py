@@ -6,19 +6,21 @@ from collections.abc import Iterator
 
 import pytest
 
-from fleetrecover import limits, single
-from fleetrecover.decide import undo
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.plan import Plan, make_plan
-from fleetrecover.decide.run_names import ENOUGH, LAST, match_run, nearest
-from fleetrecover.decide.words import Wish
+from fleetrecover import limits
+from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.run_ids import ENOUGH, LAST, match_run, nearest
+from fleetrecover.cluster.runs import closed_runs, find_run
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import InputError, Undetermined
 from fleetrecover.facts import Keep, Pin, Problem
+from fleetrecover.flows import single_step
 from fleetrecover.model import Fleet
-from fleetrecover.plain import counted
+from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.planner import make_plan
 from fleetrecover.remote.retry import MEMBER_ADD_POLICY, PROMOTE_POLICY
 from fleetrecover.steps import Deeds, EnsureImage, MarkUndone, OwnAffair, SendSnapshot, Step
-from fleetrecover.steps.words import kinds, limit_of, name_of
+from fleetrecover.steps.labels import kinds, limit_of, name_of
+from fleetrecover.util.text import counted
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.surveys import node, survey
 
@@ -35,7 +37,7 @@ def test_every_step_has_a_name_of_its_own() -> None:
 def test_every_step_explains_itself_and_a_task_of_fab_is_one_that_exists() -> None:
     for kind in kinds():
         assert kind.explain is not Step.explain, kind
-        assert set(kind.tasks) <= set(single.TASKS), kind
+        assert set(kind.tasks) <= set(single_step.TASKS), kind
         if issubclass(kind, Deeds):
             assert kind.actions is not Deeds.actions and kind.told is not Deeds.told, kind
 
@@ -64,21 +66,21 @@ def test_a_plan_can_be_done_task_by_task_as_each_says_which_is_next() -> None:
     """What is told to be next can be done, and leads to the end."""
     for _, plan in plans():
         done: list[Step] = []
-        told = single.what_next(plan, done)
+        told = single_step.what_next(plan, done)
         while "fab" in told:
             task = told.split("`")[1].removeprefix("fab ")
             left = [step for step in plan.steps if not any(step is each for each in done)]
             first = next((step for step in left if not isinstance(step, OwnAffair)), left[0])
             assert task in first.tasks
             done.append(first)
-            told = single.what_next(plan, done)
+            told = single_step.what_next(plan, done)
         assert len(done) == len(plan.steps)
         assert told == "every step is done; next: `fleetrecover recover` checks the result and closes the run"
 
 
 def test_what_must_come_first_is_told_as_a_task() -> None:
     for _, plan in plans():
-        _, first = single.ready(plan, "promote", None)
+        _, first = single_step.ready(plan, "promote", None)
         assert first.startswith(("`fab fence` (", "`fab start` (")), first
         assert not any(kind.__name__ in first for kind in kinds())
 
@@ -143,17 +145,17 @@ def test_the_last_run_is_the_youngest_that_is_not_undone_and_closed_ones_are_ove
         node(2, keeps=(keep("r3", undone=True),)),
     )
     looked = survey(first, second)
-    assert undo.find_run(looked, LAST) == "r2"
-    assert undo.find_run(looked, "r3") == "r3"
-    assert undo.closed_runs(looked) == ("r1", "r3")
+    assert find_run(looked, LAST) == "r2"
+    assert find_run(looked, "r3") == "r3"
+    assert closed_runs(looked) == ("r1", "r3")
     with pytest.raises(InputError):
-        undo.find_run(survey(node(1, keeps=(keep("r3", undone=True),))), LAST)
+        find_run(survey(node(1, keeps=(keep("r3", undone=True),))), LAST)
 
 
 def test_where_no_node_can_be_reached_it_is_not_the_name_that_is_wrong() -> None:
     away = node(1, reachable=False, problem=Problem("unreachable", "etcd1: no route"))
     with pytest.raises(Undetermined, match="etcd1: no route"):
-        undo.find_run(survey(away), "r1")
+        find_run(survey(away), "r1")
 
 
 @pytest.mark.parametrize(

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from fleetrecover.decide.in_place import evidence_moved
+from fleetrecover.cluster.runs import evidence_moved
 from fleetrecover.errors import RemoteError
 from fleetrecover.facts import RESET, RESTORE, Keep, NodeFacts, Pin
-from fleetrecover.survey import REREADS, just_started, read_again, read_early
+from fleetrecover.survey.collect import REREADS, just_started, read_again, read_early
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, status, survey
 
@@ -100,7 +100,8 @@ def test_one_segment_at_a_time_is_asked_for_and_held() -> None:
     """A node's whole log at once would be as much memory as the node likes."""
     from fleetrecover.commands.probes import WalFile
     from fleetrecover.model import Command, Host, Result
-    from fleetrecover.survey import Reader, read_remote_log
+    from fleetrecover.survey.reader import Reader
+    from fleetrecover.survey.wal import read_remote_log
     from tests.etcd.writers import WalWriter, put
     from tests.fakes.transport import FakeTransport, Reply
 

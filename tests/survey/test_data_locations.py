@@ -13,18 +13,18 @@ from typing import Any
 
 import pytest
 
+from fleetrecover.cluster.options import Remedy, Wish
 from fleetrecover.commands import probes
 from fleetrecover.commands.probes import DataListing
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.plan import make_plan
-from fleetrecover.decide.words import Remedy, Wish
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import InputError, Refused, Unsupported
 from fleetrecover.etcd.config_file import MOST_BYTES
 from fleetrecover.facts import Container, Survey
+from fleetrecover.flows.run_config import read_config
 from fleetrecover.model import Command, Fleet, Host
-from fleetrecover.run_config import read_config
-from fleetrecover.runtime.inspected import container_facts
-from fleetrecover.survey import take_survey
+from fleetrecover.planning.planner import make_plan
+from fleetrecover.runtime.container_facts import container_facts
+from fleetrecover.survey.collect import take_survey
 from tests.commands.shells import EACH_SHELL
 from tests.etcd.writers import WalWriter, put
 from tests.fakes.nodes import FakeFleet

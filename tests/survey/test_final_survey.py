@@ -7,13 +7,14 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.last_look import reads_all
-from fleetrecover.decide.plan import Plan, make_plan
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.options import Wish
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.etcd.log import V2Left
 from fleetrecover.facts import Certificate, FileFault, Problem, Survey
+from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import AddMember, SeedData, Stage, Step
+from fleetrecover.survey.verify import reads_all
 from tests.fakes.nodes import FakeFleet
 from tests.planning.methods.test_reseed import ALL, UNIT, changed, database, log
 

@@ -9,11 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.decide.kept import Loss, ahead_of_serving, check_kept
+from fleetrecover.cluster.lineage import ahead_of_serving
 from fleetrecover.errors import FleetRecoverError, OddAnswer, Refused
 from fleetrecover.facts import Keep, KeptData, NodeFacts, Survey
-from fleetrecover.kept import look_at_kept
 from fleetrecover.model import Command, Host, Result
+from fleetrecover.planning.clean import Loss, check_kept
+from fleetrecover.survey.kept_data import look_at_kept
 from tests.etcd.writers import DbWriter, revision
 from tests.fakes.nodes import CLUSTER
 from tests.fakes.surveys import node, status, survey

@@ -6,18 +6,19 @@ from typing import Any
 
 import pytest
 
+from fleetrecover.apply.lease import Holder, NodeHold
+from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.commands import actions
 from fleetrecover.commands.probes import machine
 from fleetrecover.errors import FormatError, OddAnswer, RemoteError, TooMuch, Undetermined
 from fleetrecover.facts import NodeFacts
-from fleetrecover.hold import Holder, NodeHold
 from fleetrecover.model import Fleet, Host
 from fleetrecover.remote import fan_out, look_at
-from fleetrecover.session import run_paths
 from fleetrecover.snapshots import schedule
 from fleetrecover.snapshots.listing import list_snapshots
-from fleetrecover.survey import Reader, take_survey
-from fleetrecover.verify import verify
+from fleetrecover.survey.collect import take_survey
+from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.verify import verify
 from tests.fakes.transport import FakeTransport, failed
 from tests.survey.builders import INSPECT, odd, sound
 

@@ -13,7 +13,8 @@ from fleetrecover.commands.probes import WalFile
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.remote.bulk import ProcessWire
 from fleetrecover.remote.conversation import Conversation
-from fleetrecover.survey import Reader, read_remote_log
+from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.wal import read_remote_log
 from tests.etcd.writers import WalWriter, put
 from tests.fakes.local import LocalTransport
 

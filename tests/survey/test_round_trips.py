@@ -13,7 +13,8 @@ import pytest
 
 from fleetrecover.facts import Survey
 from fleetrecover.model import Command, Fleet, Host
-from fleetrecover.survey import Memory, begin_survey, take_survey
+from fleetrecover.survey.collect import begin_survey, take_survey
+from fleetrecover.survey.reader import Memory
 from tests.etcd.writers import WalWriter, etcd_db, put
 from tests.fakes.counting import Counting, in_series
 from tests.fakes.transport import Answer, FakeTransport, Reply

@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.decide.verdict import judge
+from fleetrecover.diagnosis.verification import judge, whole_fleet
 from fleetrecover.facts import Proof, Survey
 from fleetrecover.model import Command, Host, Result
-from fleetrecover.reading import Memory
-from fleetrecover.verify import foretell, take_hashes, whole_fleet
+from fleetrecover.survey.reader import Memory
+from fleetrecover.survey.verify import foretell, take_hashes
 from tests.diagnosis.test_verification import whole
 
 REVISIONS = {"n1": 41, "n2": 40, "n3": 41}

@@ -7,12 +7,13 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.decide import accounted
-from fleetrecover.decide.evidence import candidates_of, may_be_electing
-from fleetrecover.decide.membership import homes_of, seats_of
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.members import homes_of, seats_of
+from fleetrecover.cluster.options import Wish
+from fleetrecover.diagnosis.rules.reachability import mute_finding
 from fleetrecover.facts import NodeFacts, Problem
 from fleetrecover.model import Host
+from fleetrecover.survivor import accounting
+from fleetrecover.survivor.evidence import candidates_of, may_be_electing
 from tests.diagnosis.builders import off
 from tests.fakes.logs import configuration, log
 from tests.fakes.nodes import make_container
@@ -21,7 +22,7 @@ from tests.fakes.surveys import container, database, node, status, survey
 
 def test_a_learner_was_never_one_who_could_serve_by_itself() -> None:
     there = survey(node(1, log(1, [(2, 20)], voters=(1, 2), learners=(3,))), node(2), off(3))
-    assert accounted._once_members(there) == {"etcd1", "etcd2"}
+    assert accounting._once_members(there) == {"etcd1", "etcd2"}
 
 
 @pytest.mark.parametrize("address", ["10.0.0.3", "node3.example.com"])
@@ -30,7 +31,7 @@ def test_a_disk_on_another_host_tells_not_that_its_own_host_runs_nothing(address
     holder = node(2, log(3, [(2, 20)]), containers=(make_container(2, 3),))
     silent = replace(off(3), host=Host("third", address))
     spare = replace(off(4), host=Host("spare", "10.0.0.4"))
-    found = accounted._once_members(survey(node(1, log(1, [(2, 20)])), holder, silent, spare))
+    found = accounting._once_members(survey(node(1, log(1, [(2, 20)])), holder, silent, spare))
     assert ("third" in found, "spare" in found) == (True, address != "10.0.0.3")
 
 
@@ -46,13 +47,13 @@ def test_a_disk_on_another_host_tells_not_that_its_own_host_runs_nothing(address
 )
 def test_removed_members_may_live_where_nobody_answers(removed: tuple[int, ...], second: Any, others: bool) -> None:
     first = node(1, log(1, [(2, 20)], voters=(1,), removed=removed))
-    assert accounted._others_removed(survey(first, node(2, second), off(3))) is others
+    assert accounting._others_removed(survey(first, node(2, second), off(3))) is others
 
 
 def test_a_copy_on_another_members_host_tells_not_where_it_lived() -> None:
     removed = log(1, [(2, 20)], voters=(1, 2), removed=(7,))
     copy = log(7, [(2, 9)], voters=(1, 2))
-    assert accounted._others_removed(survey(node(1, removed), node(2, copy), off(3)))
+    assert accounting._others_removed(survey(node(1, removed), node(2, copy), off(3)))
 
 
 def test_whether_members_are_known_by_the_inventorys_addresses() -> None:
@@ -62,8 +63,8 @@ def test_whether_members_are_known_by_the_inventorys_addresses() -> None:
     elsewhere = replace(own, config=replace(own.config, advertise_peer_urls=("https://192.168.7.1:2380",)))
     at_home = replace(own, config=replace(own.config, advertise_peer_urls=("https://10.0.0.1:2380",)))
     for containers, known in (((), True), ((elsewhere,), False), ((at_home,), True)):
-        assert accounted._known_by_address(survey(node(1, containers=containers), off(2))) is known
-    assert accounted._known_by_address(survey(node(1, containers=(at_home,)), node(2, containers=(elsewhere,))))
+        assert accounting._known_by_address(survey(node(1, containers=containers), off(2))) is known
+    assert accounting._known_by_address(survey(node(1, containers=(at_home,)), node(2, containers=(elsewhere,))))
 
 
 def test_nobody_answers_for_the_voters_of_what_was_begun_anew() -> None:
@@ -72,7 +73,7 @@ def test_nobody_answers_for_the_voters_of_what_was_begun_anew() -> None:
         node(1, log(1, [(2, 20)]), containers=(container("exited"),)), node(2, empty, containers=(container("exited"),))
     )
     known = seats_of(there, configuration((1, 2, 3)))
-    assert [seat.id for seat in accounted.accountable(there, Wish(), known)] == [1, 2, 3]
+    assert [seat.id for seat in accounting.accountable(there, Wish(), known)] == [1, 2, 3]
 
 
 def test_who_runs_as_the_member_that_it_is() -> None:
@@ -81,12 +82,12 @@ def test_who_runs_as_the_member_that_it_is() -> None:
 
     anew = node(3, None)
     there = survey(runs(1), runs(2, containers=(container("exited"),)), anew, node(4, log(9, [(2, 20)])))
-    assert accounted.running(there, seats_of(there, configuration((1, 2, 3, 4)))) == ("etcd1",)
+    assert accounting.running(there, seats_of(there, configuration((1, 2, 3, 4)))) == ("etcd1",)
 
 
 def test_why_an_etcd_could_not_be_asked_is_told_of_the_first() -> None:
     nodes = [node(n, log(n, [(2, 20)]), status_problem=Problem("command", f"no answer of {n}")) for n in (1, 2)]
-    found = accounted.mute_finding(survey(*nodes), ("etcd1", "etcd2"))
+    found = mute_finding(survey(*nodes), ("etcd1", "etcd2"))
     assert found.node == "etcd1" and found.message.endswith("etcd1, etcd2 but could not be asked: no answer of 1")
 
 
@@ -131,13 +132,13 @@ def test_a_removed_member_whose_disk_is_at_hand_lives_on_no_silent_host() -> Non
     there = survey(
         *(node(n, log(member, [(2, 20)], voters=(1,), removed=(7,))) for n, member in ((1, 1), (2, 7))), off(3)
     )
-    assert accounted.unaccounted(there, Wish(), seats_of(there, configuration((1,)))) == ()
+    assert accounting.unaccounted(there, Wish(), seats_of(there, configuration((1,)))) == ()
 
 
 def test_nor_does_one_whose_host_is_known_though_the_inventory_has_other_addresses() -> None:
     removing = log(1, [(2, 20)], voters=(1, 2), voters_at_end=(1,), removed=(2,))
     there = survey(node(1, removing, containers=(make_container(8, 3),)), node(2), off(3))
-    assert accounted.unaccounted(there, Wish(), seats_of(there, configuration((1,)))) == ()
+    assert accounting.unaccounted(there, Wish(), seats_of(there, configuration((1,)))) == ()
 
 
 def test_where_voters_belong_whose_addresses_the_inventory_has_not() -> None:

@@ -11,8 +11,9 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.decide.survivor import Candidate, Choice, ProofKind, choose_survivor
 from fleetrecover.etcd.log import Log
+from fleetrecover.survivor.candidates import Candidate
+from fleetrecover.survivor.choice import Choice, ProofKind, choose_survivor
 from tests.fakes.logs import log
 
 

@@ -7,16 +7,10 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.survivor import (
-    Candidate,
-    Choice,
-    NoChoice,
-    ProofKind,
-    certainly_unacknowledged,
-    choose_survivor,
-    electorates,
-)
 from fleetrecover.etcd.membership import ConfChange, Member, VoterChange
+from fleetrecover.survivor.candidates import Candidate
+from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, certainly_unacknowledged, choose_survivor
+from fleetrecover.survivor.electorates import electorates
 from tests.fakes.logs import FIVE, candidate, log
 from tests.fakes.nodes import make_log
 

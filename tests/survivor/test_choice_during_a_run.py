@@ -7,11 +7,12 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.decide import chosen
-from fleetrecover.decide.candidates import LOG_LOST
-from fleetrecover.decide.finding import Severity
-from fleetrecover.decide.survivor import Aside, Choice, NoChoice, ProofKind
+from fleetrecover.diagnosis.finding import Severity
+from fleetrecover.diagnosis.rules.replicas import choice_findings
 from fleetrecover.facts import NodeFacts, Problem, Survey
+from fleetrecover.survivor import evidence
+from fleetrecover.survivor.candidates import LOG_LOST, Aside
+from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind
 from tests.cluster.builders import keep
 from tests.fakes.logs import log
 from tests.fakes.surveys import database, node, survey
@@ -27,7 +28,7 @@ def without_data(**more: Any) -> NodeFacts:
 
 
 def beside(*nodes: NodeFacts) -> tuple[bool, tuple[str, ...]]:
-    choice = chosen.beside_a_reset(survey(*nodes), SOUND)
+    choice = evidence.beside_a_reset(survey(*nodes), SOUND)
     assert isinstance(choice, Choice)
     return choice.proof is ProofKind.COMPLETE, choice.may_miss
 
@@ -65,8 +66,8 @@ def test_an_undo_that_has_not_reached_its_survivor_takes_nothing_back_that_was_w
 )
 def test_whose_data_is_of_the_cluster_that_a_reset_has_made(kept: Any, came_in: bool) -> None:
     there = node(2, log(2, [(2, 20)]), keeps=(kept,))
-    assert chosen._came_in_after(there, "r2", "etcd1") is came_in
-    assert not chosen._came_in_after(node(2, None, keeps=(kept,)), "r2", "etcd1")
+    assert evidence._came_in_after(there, "r2", "etcd1") is came_in
+    assert not evidence._came_in_after(node(2, None, keeps=(kept,)), "r2", "etcd1")
 
 
 def test_a_log_that_is_set_aside_is_told_with_what_becomes_of_it() -> None:
@@ -74,7 +75,7 @@ def test_a_log_that_is_set_aside_is_told_with_what_becomes_of_it() -> None:
     damaged = survey(node(1, log(1, [(2, 20)]), db_problem=Problem("corrupt", "a page is cut off")))
 
     def told(code: str, there: Survey = there) -> tuple[Severity, str, str]:
-        [found] = chosen.choice_findings(there, NoChoice("none", aside=(Aside("etcd1", code, "it is so"),)))
+        [found] = choice_findings(there, NoChoice("none", aside=(Aside("etcd1", code, "it is so"),)))
         assert (found.node, found.code) == ("etcd1", code)
         return found.severity, found.message, found.advice
 
@@ -94,7 +95,7 @@ def test_a_log_that_is_set_aside_is_told_with_what_becomes_of_it() -> None:
 
 def test_which_resets_may_have_served() -> None:
     def before(*nodes: NodeFacts) -> list[tuple[str, str]]:
-        return chosen._resets_before(survey(*nodes), "etcd1")
+        return evidence._resets_before(survey(*nodes), "etcd1")
 
     by_third = keep("r1", survivor="etcd3")
     undone = replace(by_third, undone=True)

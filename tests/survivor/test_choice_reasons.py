@@ -6,11 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.candidates import writes_beyond
-from fleetrecover.decide.electorates import _agreed, _reach, before_last_change, decided, electorates, lacks
-from fleetrecover.decide.survivor import Candidate, Choice, NoChoice, ProofKind, choose_survivor
+from fleetrecover.cluster.replica import lacks, writes_beyond
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange, VoterChange
+from fleetrecover.survivor.candidates import Candidate
+from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
+from fleetrecover.survivor.electorates import _agreed, _reach, before_last_change, decided, electorates
 from tests.fakes.logs import FIVE, candidate, log
 
 FOUR = (1, 2, 3, 4)

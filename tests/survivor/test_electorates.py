@@ -6,12 +6,14 @@ from collections.abc import Sequence
 
 import pytest
 
-from fleetrecover.decide import electorates as module
-from fleetrecover.decide.electorates import Decided, before_last_change, decided, electorates, lacks
-from fleetrecover.decide.survivor import Candidate, Choice, ProofKind, choose_survivor
+from fleetrecover.cluster.replica import lacks
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange, VoterChange
 from fleetrecover.etcd.wal import read_log
+from fleetrecover.survivor import electorates as module
+from fleetrecover.survivor.candidates import Candidate
+from fleetrecover.survivor.choice import Choice, ProofKind, choose_survivor
+from fleetrecover.survivor.electorates import Decided, before_last_change, decided, electorates
 from tests.etcd.writers import WalWriter, add, cluster, conf_change, snap
 from tests.fakes.logs import candidate, log
 

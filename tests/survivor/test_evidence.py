@@ -12,17 +12,18 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from cryptography.x509.oid import NameOID
 
+from fleetrecover.cluster.certificates import read_certificate
+from fleetrecover.cluster.options import Remedy, Wish
 from fleetrecover.commands import evidence
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
-from fleetrecover.decide.certificates import read_certificate
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.evidence import may_be_electing
-from fleetrecover.decide.loss import last_sign
-from fleetrecover.decide.moments import seconds
-from fleetrecover.decide.survivor import ProofKind
-from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, Wish
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.facts import Certificate, PeerPort, Sign
 from fleetrecover.model import Result
+from fleetrecover.survivor.choice import ProofKind
+from fleetrecover.survivor.evidence import may_be_electing
+from fleetrecover.survivor.loss import last_sign
+from fleetrecover.util.timestamps import seconds
 from tests.fakes.logs import FIVE, log
 from tests.fakes.surveys import container, members, node, status, survey
 

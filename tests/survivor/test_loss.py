@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.decide.loss import entries_per_second, last_entry, last_sign, may_miss
-from fleetrecover.decide.membership import Seat
-from fleetrecover.decide.moments import seconds
-from fleetrecover.decide.survivor import Choice, ProofKind
+from fleetrecover.cluster.members import Seat
 from fleetrecover.facts import NodeFacts, Sign
+from fleetrecover.survivor.choice import Choice, ProofKind
+from fleetrecover.survivor.loss import entries_per_second, last_entry, last_sign, may_miss
+from fleetrecover.util.timestamps import seconds
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, survey
 from tests.survivor.test_evidence import NOON

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from fleetrecover.decide.survivor import Choice, ProofKind, choose_survivor
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.wal import read_log
+from fleetrecover.survivor.choice import Choice, ProofKind, choose_survivor
 from tests.etcd.writers import WalWriter, cluster, conf_change, put, snap
 from tests.fakes.logs import candidate
 

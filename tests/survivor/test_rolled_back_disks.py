@@ -6,11 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.candidates import _too_many, newborn
-from fleetrecover.decide.survivor import Candidate, Choice, NoChoice, ProofKind, choose_survivor
+from fleetrecover.cluster.replica import newborn
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import VoterChange
 from fleetrecover.etcd.wal import read_log
+from fleetrecover.survivor.candidates import Candidate, _too_many
+from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
 from tests.etcd.writers import WalWriter, cluster, snap
 from tests.fakes.logs import FIVE, candidate, log
 

@@ -8,17 +8,19 @@ from typing import Any
 
 import pytest
 
-import fleetrecover.decide.startable as module
-from fleetrecover.decide.accounted import unaccounted
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.evidence import candidates_of
-from fleetrecover.decide.membership import seats_of
-from fleetrecover.decide.startable import startable
-from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, Wish
+import fleetrecover.survivor.startable as module
+from fleetrecover.cluster.members import seats_of
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.quorum_lost import waits_for_files
+from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange
 from fleetrecover.facts import NodeFacts, Problem
+from fleetrecover.survivor.accounting import unaccounted
+from fleetrecover.survivor.evidence import candidates_of
+from fleetrecover.survivor.startable import startable
 from tests.fakes.logs import configuration, log
 from tests.fakes.surveys import container, node, survey
 from tests.survivor.test_choice_during_a_run import SOUND
@@ -177,4 +179,4 @@ def test_whose_files_are_waited_for(
     monkeypatch.setattr(module, "blocked_by_files", lambda _, hosts, *rest: hosts)
     there = survey(*three())
     known = seats_of(there, configuration((1, 2, 3)))
-    assert module.waits_for_files(there, Wish(survivor=survivor), known, frozenset(), SOUND, [], None) == asked
+    assert waits_for_files(there, Wish(survivor=survivor), known, frozenset(), SOUND, [], None) == asked

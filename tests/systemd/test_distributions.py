@@ -13,9 +13,9 @@ from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.model import Command, Host, Result
-from fleetrecover.reading import Reader
 from fleetrecover.runtime import Listed
 from fleetrecover.runtime.systemd import Systemd
+from fleetrecover.survey.reader import Reader
 from tests.commands.shells import EACH_SHELL, program, run
 from tests.systemd.test_settings import found, part
 

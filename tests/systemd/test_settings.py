@@ -18,7 +18,7 @@ from fleetrecover.errors import FormatError
 from fleetrecover.facts import Container
 from fleetrecover.lab import kubespray, layout
 from fleetrecover.model import Result
-from fleetrecover.runtime import Listed, served
+from fleetrecover.runtime import Listed, systemd_facts
 from fleetrecover.runtime.systemd import Systemd
 from fleetrecover.systemd import settings
 from tests.commands.shells import program, run
@@ -121,7 +121,7 @@ def test_a_service_of_which_nothing_is_said_is_none() -> None:
 
 @pytest.mark.parametrize("value", ["plain", "a b", "q\"u'o$te`s\\", "#x", "é %d ${A}"])
 def test_an_environment_file_of_ours_reads_back(value: str) -> None:
-    text = f"X={served.quoted_value(value)}\n"
+    text = f"X={systemd_facts.quoted_value(value)}\n"
     assert settings.environment_file(text) == {"X": value}
 
 
@@ -151,7 +151,7 @@ def test_an_alias_is_the_unit_itself(tmp_path, wanted):
     program(tmp_path, "pgrep", "exit 1")
     probe = services.listing(wanted)
     done = run(["sh"], probe.command, program(tmp_path, "systemctl", ALIASED))
-    rows = [served.row_of(text) for text in probe.parse(Result(probe.command, 0, done.stdout, b""))]
+    rows = [systemd_facts.row_of(text) for text in probe.parse(Result(probe.command, 0, done.stdout, b""))]
     alias = "" if wanted == "etcd" else wanted
     assert {row.id: row.get("alias") for row in rows} == {"etcd-events.service": "", "etcd.service": alias}
     parts = part(*DEBIAN, f"alias={alias}"), part(*KUBESPRAY, name="etcd-events", file="ETCD_DATA_DIR=/events\n")

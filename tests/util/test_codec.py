@@ -6,10 +6,10 @@ import json
 
 import pytest
 
-from fleetrecover.codec import Malformed, decode, encode
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.facts import Definition
 from fleetrecover.systemd.unit import UnitSpec
+from fleetrecover.util.codec import Malformed, decode, encode
 
 UNIT = UnitSpec("etcd.service", ("/usr/local/bin/etcd",), (("ETCD_NAME", "etcd1"),))
 

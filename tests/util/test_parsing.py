@@ -12,8 +12,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover import answers, bounds
-from fleetrecover.answers import load_json, understood, unzipped
+from fleetrecover import bounds
 from fleetrecover.commands import probes, seed, snapshots
 from fleetrecover.commands.base import TIMED_OUT, Probe
 from fleetrecover.errors import FormatError, Refused, Unreachable
@@ -21,8 +20,10 @@ from fleetrecover.etcd import wal
 from fleetrecover.etcd.membership import MAX_STORE, members_from_v2store
 from fleetrecover.etcd.wal import Needed
 from fleetrecover.model import Host, Result
-from fleetrecover.reading import Reader
-from fleetrecover.survey import check_log_size
+from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.wal import check_log_size
+from fleetrecover.util import parsing
+from fleetrecover.util.parsing import load_json, understood, unzipped
 from tests.etcd import fuzz
 from tests.fakes.transport import FakeTransport
 from tests.odd import answer
@@ -48,7 +49,7 @@ def test_any_other_exception_is_a_format_error_with_its_kind_and_its_traceback_f
     def raising() -> None:
         raise error
 
-    with caplog.at_level(logging.DEBUG, answers.LOG.name), pytest.raises(FormatError, match=type(error).__name__):
+    with caplog.at_level(logging.DEBUG, parsing.LOG.name), pytest.raises(FormatError, match=type(error).__name__):
         understood("probe", raising)
     assert caplog.records[0].exc_info is not None
 

@@ -12,10 +12,12 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover import cli, ending
-from fleetrecover.ending import HEEDED, Terminated, heed_signals, scratch
-from fleetrecover.hold import Holder, NodeHold
-from fleetrecover.session import run_paths
+from fleetrecover.apply.lease import Holder, NodeHold
+from fleetrecover.cli import root
+from fleetrecover.cli.context import settings
+from fleetrecover.cluster.run_ids import run_paths
+from fleetrecover.util import signals
+from fleetrecover.util.signals import HEEDED, Terminated, heed_signals, scratch
 from tests.fakes.surveys import node
 from tests.fakes.transport import FakeTransport
 
@@ -53,7 +55,9 @@ def _signals() -> Iterator[None]:
 def test_a_signal_leaves_nothing_secret(tmp_path: Path, name: str, where: str) -> None:
     # a suite that is begun in the background, or by nohup, hands on that they are ignored
     heard = "from signal import *\nsignal(SIGINT, default_int_handler)\nsignal(SIGHUP, SIG_DFL)\n"
-    code = heard + "import time\nfrom fleetrecover import ending\nfrom fleetrecover.ending import scratch\n" + where
+    code = (
+        heard + "import time\nfrom fleetrecover import ending\nfrom fleetrecover.util.signals import scratch\n" + where
+    )
     with subprocess.Popen(
         [sys.executable, "-c", code],
         stdout=subprocess.PIPE,
@@ -73,19 +77,19 @@ def test_a_directory_is_gone_after_its_use_and_after_an_error(tmp_path: Path, mo
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     with scratch() as one:
         (one / "x").write_text("secret")
-        assert str(one) in ending._in_use
+        assert str(one) in signals._in_use
     with pytest.raises(ZeroDivisionError), scratch() as two:
         raise ZeroDivisionError
     assert not one.exists()
     assert not two.exists()
-    assert not ending._in_use.keys() & {str(one), str(two)}
+    assert not signals._in_use.keys() & {str(one), str(two)}
 
 
 def test_what_a_killed_process_left_is_removed_by_the_next_one(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """SIGKILL lets nobody put anything away. What a living process has, and what is not ours, stays."""
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     code = """
-from fleetrecover.ending import scratch
+from fleetrecover.util.signals import scratch
 with scratch() as path:
     (path / "snapshot.db").write_text("secret")
     print(path, flush=True)
@@ -99,16 +103,16 @@ with scratch() as path:
         left = Path(one.stdout.readline().decode().strip())
         elsewhere = tmp_path / "elsewhere"
         elsewhere.mkdir()
-        (tmp_path / f"{ending.PREFIX}link").symlink_to(elsewhere)
-        (tmp_path / f"{ending.PREFIX}file").write_text("a file")
-        ending.sweep()
+        (tmp_path / f"{signals.PREFIX}link").symlink_to(elsewhere)
+        (tmp_path / f"{signals.PREFIX}file").write_text("a file")
+        signals.sweep()
         assert (left / "snapshot.db").read_text() == "secret", "it is in use"
         one.kill()
         one.wait(30)
         assert left.exists()
         with scratch() as mine:
             assert not left.exists()
-            ending.sweep()
+            signals.sweep()
             assert mine.exists()
     assert elsewhere.exists()
 
@@ -122,9 +126,9 @@ def test_the_exit_code_is_the_signals(
         signal.sigtimedwait([], 10)  # never comes here
         pytest.fail("it went on")
 
-    monkeypatch.setattr(cli, "program_for", lambda _: work)
-    monkeypatch.setattr(cli.settings, "json", True)
-    assert cli.run([]) == 128 + number
+    monkeypatch.setattr(root, "program_for", lambda _: work)
+    monkeypatch.setattr(settings, "json", True)
+    assert root.run([]) == 128 + number
     assert json.loads(capsys.readouterr().out)["exit_code"] == 128 + number
 
 

@@ -9,8 +9,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from rich.table import Table
 
-from fleetrecover.plain import dumps, harmful, visible
 from fleetrecover.report.terminal import SafeConsole
+from fleetrecover.util.text import dumps, harmful, visible
 
 NASTY = "\x1b[2J\x1b]0;title\x07\x9b31m\r\x08\x00\u202egnp.exe\u2066\udc80\ud800\x7f"
 

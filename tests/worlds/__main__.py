@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable
 from multiprocessing import Pool
 
-from fleetrecover.start import collect_seldom
+from fleetrecover.cli.entry import collect_seldom
 from tests.worlds.hosts import Host
 from tests.worlds.judge import Count, judge_world
 from tests.worlds.known import is_known, stale, unknown

@@ -15,9 +15,9 @@ from pathlib import Path
 from typing import Any
 
 from fleetrecover import __version__
-from fleetrecover.decide.plan import Plan
-from fleetrecover.decide.verdict import Judgement
-from fleetrecover.decide.words import Diagnosis
+from fleetrecover.diagnosis.result import Diagnosis
+from fleetrecover.diagnosis.verification import Judgement
+from fleetrecover.planning.plan import Plan
 from fleetrecover.steps import Stage
 from tests.worlds.breaks import draw
 from tests.worlds.operator import night_of

@@ -15,8 +15,9 @@ from typing import NamedTuple
 
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.crc import crc32c
+from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import Member
-from fleetrecover.etcd.wal import Log, read_log
+from fleetrecover.etcd.wal import read_log
 from tests.etcd.writers import WalWriter, bytes_field, conf_change, put, v2store, varint_field
 
 WRITE, EMPTY, ADD, LEARNER, PROMOTE, REMOVE, UPDATE, PUBLISH = (

@@ -12,7 +12,7 @@ import random
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from fleetrecover.decide.membership import host_of_url
+from fleetrecover.cluster.members import host_of_url
 from fleetrecover.facts import Container
 from tests.worlds import disks
 from tests.worlds.disks import ADD, EMPTY, PUBLISH, WRITE, Disk, Entry, common

@@ -15,7 +15,7 @@ from fleetrecover import steps as s
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Held, Unreachable
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, LiveMember, Proof, Role
-from fleetrecover.undo import Undoer
+from fleetrecover.flows.undo import Undoer
 from tests.worlds import reseeds
 from tests.worlds.disks import ADD, DETOUR, LEARNER, PROMOTE, REMOVE, UPDATE, Disk, Entry, raised, reset
 from tests.worlds.hosts import Host, Kept, live_members

@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from fleetrecover.decide.survivor import ProofKind
-from fleetrecover.decide.words import Remedy
+from fleetrecover.cluster.options import Remedy
+from fleetrecover.survivor.choice import ProofKind
 from tests.worlds import oracle
 from tests.worlds.breaks import FOREIGN_WRITES, Drawn, draw
 from tests.worlds.disks import Disk

@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 
-import fleetrecover.undo
+import fleetrecover.flows.undo
 from fleetrecover.model import Fleet
 from fleetrecover.model import Host as Address
 from tests.fakes.nodes import address
@@ -32,7 +32,7 @@ from tests.worlds.world import Hazard, World
 
 NAMES: dict[int, str] = {}
 """What the inventory calls the hosts now, by number."""
-DONE: list[fleetrecover.undo.Undone] = []
+DONE: list[fleetrecover.flows.undo.Undone] = []
 """What the last undo said."""
 
 
@@ -44,23 +44,23 @@ def called(number: int) -> Address:
 @contextmanager
 def renaming() -> Iterator[None]:
     """While this lasts hosts are called as NAMES says, and undo's results are remembered."""
-    name, at, undo = Host.name, hosts_of.host_address, fleetrecover.undo.undo
+    name, at, undo = Host.name, hosts_of.host_address, fleetrecover.flows.undo.undo
 
-    def undone(*words: object) -> fleetrecover.undo.Undone:
+    def undone(*words: object) -> fleetrecover.flows.undo.Undone:
         DONE[:] = [undo(*words)]  # type: ignore[arg-type]
         return DONE[0]
 
     Host.name = property(lambda host: NAMES.get(host.number, f"n{host.number}"))  # type: ignore[assignment,method-assign]
     for module in (hosts_of, world_of):
         setattr(module, "host_address", called)  # noqa: B010 - a type checker would see two functions there
-    fleetrecover.undo.undo = undone  # type: ignore[assignment]
+    fleetrecover.flows.undo.undo = undone  # type: ignore[assignment]
     try:
         yield
     finally:
         Host.name = name  # type: ignore[method-assign]
         for module in (hosts_of, world_of):
             setattr(module, "host_address", at)  # noqa: B010 - the same
-        fleetrecover.undo.undo = undo
+        fleetrecover.flows.undo.undo = undo
         NAMES.clear()
 
 

@@ -15,24 +15,26 @@ from typing import Any
 
 import fleetrecover.apply.driver
 import fleetrecover.facts
-import fleetrecover.recover
+import fleetrecover.flows.observe
+import fleetrecover.flows.recover
+import fleetrecover.flows.session
+import fleetrecover.flows.undo
 import fleetrecover.report.console
-import fleetrecover.session
 import fleetrecover.snapshots.advice
-import fleetrecover.undo
-import fleetrecover.verify
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.host_names import as_called_here
-from fleetrecover.decide.kept import Loss
-from fleetrecover.decide.partings import last_written_term
-from fleetrecover.decide.plan import Plan
-from fleetrecover.decide.survivor import Choice
-from fleetrecover.decide.verdict import Hashes, Judgement
-from fleetrecover.decide.words import Diagnosis, Remedy, Wish
+import fleetrecover.survey.verify
+from fleetrecover.cluster.lineage import last_written_term
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.run_ids import as_called_here
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.result import Diagnosis
+from fleetrecover.diagnosis.verification import Hashes, Judgement
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import RESEED, NodeFacts, Proof, Survey
-from fleetrecover.outcome import Report
-from fleetrecover.reading import Memory
+from fleetrecover.planning.clean import Loss
+from fleetrecover.planning.plan import Plan
+from fleetrecover.records.results import Report
+from fleetrecover.survey.reader import Memory
+from fleetrecover.survivor.choice import Choice
 from tests.worlds.disks import WRITE, Disk, db_of, log_of
 from tests.worlds.hands import Hands
 from tests.worlds.world import World
@@ -225,10 +227,10 @@ _IN_RECOVER |= dict.fromkeys(("diagnosis_document", "plan_document", "report_doc
 _IN_UNDO: dict[str, Any] = {"take_survey": survey_of, "Undoer": Hands, "look_at_kept": kept_of}
 _IN_UNDO |= {"stages_document": nothing}
 _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
-    fleetrecover.recover: _IN_RECOVER,
-    fleetrecover.undo: _IN_UNDO,
-    fleetrecover.session: {"hold_nodes": held, "Journal": NoJournal},
-    fleetrecover.verify: {"take_survey": survey_of, "take_hashes": hashes_of},
+    fleetrecover.flows.recover: _IN_RECOVER,
+    fleetrecover.flows.undo: _IN_UNDO,
+    fleetrecover.flows.session: {"hold_nodes": held, "Journal": NoJournal},
+    fleetrecover.survey.verify: {"take_survey": survey_of, "take_hashes": hashes_of},
     fleetrecover.apply.driver: {"fan_out": in_order},
     fleetrecover.snapshots.advice: {"advised": lambda _f, _t, _s, diagnosis, _m=None: diagnosis},
 }
@@ -315,9 +317,9 @@ def _means(world: World, answer: Answer) -> Any:
 
 
 def _diagnose(world: World, command: Command, answer: Answer) -> None:
-    survey, wish = fleetrecover.recover.survey_for(world.fleet, world, command.wish, _no_sleep)  # type: ignore[arg-type]
+    survey, wish = fleetrecover.flows.observe.survey_for(world.fleet, world, command.wish, _no_sleep)  # type: ignore[arg-type]
     diagnosis = diagnose(survey, wish)
-    told = fleetrecover.recover.concluded(survey, diagnosis, world, wish)  # type: ignore[arg-type]
+    told = fleetrecover.flows.observe.concluded(survey, diagnosis, world, wish)  # type: ignore[arg-type]
     diagnosis, following = told.diagnosis, told.next
     answer.diagnoses.append(diagnosis)
     answer.code, answer.message, answer.verdict = diagnosis.verdict.exit_code, diagnosis.why, diagnosis.verdict.value
@@ -326,7 +328,7 @@ def _diagnose(world: World, command: Command, answer: Answer) -> None:
 
 
 def _recover(world: World, command: Command, answer: Answer) -> None:
-    report = fleetrecover.recover.recover(_means(world, answer), command.wish)
+    report = fleetrecover.flows.recover.recover(_means(world, answer), command.wish)
     answer.report = report
     answer.code = getattr(report, "exit_code", 0)
     answer.message, answer.judgement = report.outcome, report.judgement
@@ -336,20 +338,20 @@ def _recover(world: World, command: Command, answer: Answer) -> None:
 
 
 def _verify(world: World, command: Command, answer: Answer) -> None:
-    survey, wish = fleetrecover.recover.survey_for(world.fleet, world, Wish(), _no_sleep)
-    told = fleetrecover.recover.concluded(survey, diagnose(survey, wish), world, wish)
+    survey, wish = fleetrecover.flows.observe.survey_for(world.fleet, world, Wish(), _no_sleep)
+    told = fleetrecover.flows.observe.concluded(survey, diagnose(survey, wish), world, wish)
     answer.judgement, answer.verdict, answer.code = told.judgement, told.verdict.value, told.exit_code
     answer.message = told.diagnosis.why
     answer.hints.append((told.next, None, "next"))
 
 
 def _undo(world: World, command: Command, answer: Answer) -> None:
-    done = fleetrecover.undo.undo(_means(world, answer), command.run or "", Loss(unknown=command.whatever))
+    done = fleetrecover.flows.undo.undo(_means(world, answer), command.run or "", Loss(unknown=command.whatever))
     answer.message = "; ".join([done.outcome, *getattr(done, "notes", ())])
 
 
 def _clean(world: World, command: Command, answer: Answer) -> None:
-    done = fleetrecover.undo.clean(_means(world, answer), command.run or "")
+    done = fleetrecover.flows.undo.clean(_means(world, answer), command.run or "")
     answer.message = done.outcome
 
 

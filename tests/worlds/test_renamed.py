@@ -9,9 +9,9 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.renamed import renamed
-from fleetrecover.decide.words import Remedy, Wish
+from fleetrecover.cluster.instances import renamed
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.facts import RUN_LABEL
 from tests.worlds.breaks import lay_disks
 from tests.worlds.history import History

@@ -10,12 +10,13 @@ from typing import Any
 
 import pytest
 
-import fleetrecover.decide.chosen as chosen_module
-import fleetrecover.decide.diagnosis as diagnosis_module
-import fleetrecover.recover as recover_module
-from fleetrecover.decide.quorum_lost import without_quorum
-from fleetrecover.decide.survivor import Candidate, Choice, NoChoice, ProofKind, choose_survivor
+import fleetrecover.diagnosis.diagnose as diagnosis_module
+import fleetrecover.flows.recover as recover_module
+import fleetrecover.survivor.evidence as chosen_module
+from fleetrecover.diagnosis.quorum_lost import without_quorum
 from fleetrecover.errors import Refused
+from fleetrecover.survivor.candidates import Candidate
+from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
 from tests.conftest import WORLDS as WORLDS_SEED
 from tests.worlds import hands, seams
 from tests.worlds.breaks import draw

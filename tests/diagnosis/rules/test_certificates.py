@@ -13,11 +13,12 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import NameOID
 
+from fleetrecover.cluster.certificates import read_certificate
+from fleetrecover.cluster.options import Wish
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
-from fleetrecover.decide.certificates import read_certificate
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.surroundings import surroundings
-from fleetrecover.decide.words import Verdict, Wish
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.result import Verdict
+from fleetrecover.diagnosis.rules.hosts import surroundings
 from fleetrecover.facts import Certificate, Problem, Survey
 from tests.fakes import surveys
 from tests.worlds.typed import (

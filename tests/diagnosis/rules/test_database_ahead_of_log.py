@@ -6,9 +6,11 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.unlogged import applies_nothing, behind_its_database, unlogged, unlogged_finding
-from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, Wish
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.replica import behind_its_database, unlogged
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.rules.replicas import applies_nothing, unlogged_finding
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import NodeFacts
 from tests.fakes.logs import log

@@ -6,10 +6,11 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.conclusion import conclude
-from fleetrecover.decide.emptied import emptied
-from fleetrecover.decide.words import Verdict, Wish
+from fleetrecover.cluster.options import Wish
+from fleetrecover.diagnosis.result import Verdict
+from fleetrecover.diagnosis.rules.histories import emptied
 from fleetrecover.facts import Keep, NodeFacts, Pin, Proof, Survey
+from fleetrecover.planning.conclusion import conclude
 from tests.fakes import surveys
 from tests.golden.fleets import lost, recovered, serving
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.decide.surroundings import SPACE_MARGIN, surroundings
+from fleetrecover.diagnosis.rules.hosts import SPACE_MARGIN, surroundings
 from fleetrecover.etcd.bbolt import Alarm
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Certificate, DataDir, FileFault, Keep, NodeFacts, PeerPort, Pin
 from tests.fakes.surveys import TAKEN, container, database, node, status, survey

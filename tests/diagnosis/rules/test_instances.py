@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.decide.finding import Finding, Severity
-from fleetrecover.decide.node_findings import node_findings
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.options import Wish
+from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.rules.instances import node_findings
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, NodeFacts, Problem
 from tests.cluster.builders import keep
 from tests.diagnosis.builders import off

@@ -7,15 +7,17 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.decide.barriers import AUTH, barriers, forbidding, half_undone
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.finding import Severity
-from fleetrecover.decide.plan import make_plan
-from fleetrecover.decide.words import Diagnosis, OpenRun, Remedy, Verdict, Wish
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.runs import OpenRun
+from fleetrecover.diagnosis.diagnose import barriers, diagnose
+from fleetrecover.diagnosis.finding import AUTH, Severity, forbidding
+from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.rules.runs import half_undone
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import Refused
 from fleetrecover.facts import ROLE_LABEL, Keep, Starter, Survey
-from fleetrecover.recover import refuse
+from fleetrecover.flows.observe import refuse
+from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import Fence
 from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet, Unit, fleeting, make_container
@@ -118,7 +120,7 @@ def test_a_whole_cluster_is_whole_with_it_on() -> None:
     ],
 )
 def test_which_way_each_forbids(code: str, remedy: Remedy, forbids: bool) -> None:
-    from fleetrecover.decide.finding import Finding
+    from fleetrecover.diagnosis.finding import Finding
 
     def finding(severity: Severity) -> Any:
         return Finding(severity, None, code, "m", "a")

@@ -8,11 +8,18 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.decide.away import Again, away_finding, keeps_others_out, missed, outside, silent_survivor
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.finding import Finding
-from fleetrecover.decide.membership import Seat, seats_of
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.members import Seat, seats_of
+from fleetrecover.cluster.options import Wish
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.finding import Finding
+from fleetrecover.diagnosis.rules.reachability import (
+    Again,
+    away_finding,
+    keeps_others_out,
+    missed,
+    outside,
+    silent_survivor,
+)
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import NodeFacts, Problem, Survey
 from tests.cluster.test_declared_dead import named

@@ -6,20 +6,22 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.candidates import writes_beyond
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.open_run import find_open_run
-from fleetrecover.decide.plan import make_plan
-from fleetrecover.decide.richer import CODE, beyond_choice, beyond_pinned, restored
-from fleetrecover.decide.same_machine import same_machine
-from fleetrecover.decide.sides import histories, two_histories
-from fleetrecover.decide.survivor import Choice, ProofKind, choose_survivor
-from fleetrecover.decide.words import Remedy, Verdict, Wish
+from fleetrecover.cluster.histories import histories
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.replica import writes_beyond
+from fleetrecover.cluster.runs import find_open_run
+from fleetrecover.diagnosis.data_advice import restored
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.result import Verdict
+from fleetrecover.diagnosis.rules.histories import same_machine, two_histories
+from fleetrecover.diagnosis.rules.replicas import MORE_DATA, beyond_choice, beyond_pinned
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import RESEED, RESET, ROLE_LABEL, RUN_LABEL, Keep, NodeFacts, Pin, Role
+from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import OpenRun
+from fleetrecover.survivor.choice import Choice, ProofKind, choose_survivor
 from tests.cluster.test_fork_points import AT, FIRST, SECOND, kept
 from tests.fakes.logs import candidate, log
 from tests.fakes.nodes import FakeFleet
@@ -119,7 +121,7 @@ def test_what_is_in_no_database_is_not_said_to_be_restored_from_one() -> None:
         node(3, gone, containers=DOWN, db=database(9, applied=13)),
     )
     found = diagnose(survey(*nodes), dead(1))
-    assert found.cause is not None and found.cause.code == CODE
+    assert found.cause is not None and found.cause.code == MORE_DATA
     assert "--survivor etcd2" in found.cause.advice and "snapshot restore" not in found.cause.advice
 
 
@@ -161,7 +163,7 @@ def test_one_write_of_a_client_is_enough_to_prove_with() -> None:
 def test_nothing_is_reset_over_the_data_of_one_that_cannot_survive() -> None:
     found = diagnose(survey(node(2, emptied(2), containers=DOWN), node(3, removed(), containers=DOWN)), dead(1))
     assert (found.verdict, found.remedy) == (Verdict.QUORUM_LOST, Remedy.BLOCKED)
-    assert found.cause is not None and found.cause.code == CODE
+    assert found.cause is not None and found.cause.code == MORE_DATA
     assert (
         "restore etcd3:/var/lib/etcd/member/snap/db" in found.cause.advice and "--survivor etcd2" in found.cause.advice
     )
@@ -185,7 +187,7 @@ def damaged(revision: int, applied: int) -> NodeFacts:
 def test_emptied_ones_are_not_started_beside_a_damaged_log_whose_database_has_data() -> None:
     young = [node(number, emptied(number), containers=DOWN) for number in (2, 3)]
     found = diagnose(survey(damaged(2, 4), *young), Wish())
-    assert found.cause is not None and (found.remedy, found.cause.code) == (Remedy.BLOCKED, CODE)
+    assert found.cause is not None and (found.remedy, found.cause.code) == (Remedy.BLOCKED, MORE_DATA)
     assert diagnose(survey(damaged(1, 3), *young), Wish()).remedy is Remedy.START
 
 
@@ -201,7 +203,7 @@ def test_beside_a_restored_disk_only_a_database_that_has_more_counts(revision: i
 def test_a_damaged_log_counts_as_far_as_its_database_has_applied(applied: int, blocked: bool) -> None:
     others = [node(number, log(number, [(1, 3), (2, 17)]), containers=DOWN) for number in (2, 3)]
     found = diagnose(survey(damaged(15, applied), *others), Wish())
-    assert (found.cause is not None and found.cause.code == CODE) is blocked
+    assert (found.cause is not None and found.cause.code == MORE_DATA) is blocked
 
 
 def pinned(kind: str = "reset", survivor: str = "etcd3", **more: object) -> Keep:
@@ -213,7 +215,7 @@ def test_a_run_does_not_go_on_with_an_emptied_disk_once_the_data_is_back() -> No
     chief = node(3, emptied(3), keeps=(pinned(original=True, work=True),), containers=DOWN)
     back = node(1, log(1, [(1, 3), (2, 15)], writes=13), containers=DOWN)
     found = diagnose(survey(back, node(2), chief), Wish())
-    assert found.cause is not None and (found.remedy, found.cause.code) == (Remedy.BLOCKED, CODE)
+    assert found.cause is not None and (found.remedy, found.cause.code) == (Remedy.BLOCKED, MORE_DATA)
     assert f"fleetrecover undo {RUN}" in found.cause.advice
     settled = replace(back, keeps=(pinned(original=True),))
     assert diagnose(survey(settled, node(2), chief), Wish()).remedy is Remedy.RESET
@@ -334,7 +336,7 @@ def test_a_run_does_not_go_on_over_a_disk_of_another_history() -> None:
     chief = node(3, log(3, [(1, 3), (5, 9)]), keeps=(pinned(original=True),), containers=DOWN)
     back = node(1, log(1, [(1, 3), (3, 5)], commit=7), containers=DOWN)
     found = diagnose(survey(back, node(2), chief), Wish())
-    assert found.cause is not None and (found.remedy, found.cause.code) == (Remedy.BLOCKED, CODE)
+    assert found.cause is not None and (found.remedy, found.cause.code) == (Remedy.BLOCKED, MORE_DATA)
     assert "of another history" in found.cause.message and f"fleetrecover undo {RUN}" in found.cause.advice
 
 
@@ -391,7 +393,7 @@ def test_what_is_in_a_log_alone_is_kept_and_gone_on_without(removed_too: bool) -
     best = node(3, removed(), containers=DOWN, db=database(5, applied=10))
     chief = node(2, log(2, [(1, 3), (4, 12)], commit=9), containers=() if removed_too else DOWN)
     found = diagnose(survey(node(1, None), chief, best), Wish(frozenset({"etcd1"})))
-    assert found.cause is not None and found.cause.code == CODE
+    assert found.cause is not None and found.cause.code == MORE_DATA
     before, command, _ = found.cause.advice.partition(
         "`fleetrecover recover --survivor etcd2 --dead etcd1` goes on without it"
     )

@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.commands.managers import MARK, starters
-from fleetrecover.decide.by_hand import on_host
-from fleetrecover.decide.finding import Severity
-from fleetrecover.decide.managers import held_by_others, manager_finding, manager_findings, manager_of, own_units
-from fleetrecover.decide.rights import engine_advice
+from fleetrecover.cluster.supervisors import held_by_others, manager_of, own_units
+from fleetrecover.commands.supervisors import MARK, starters
+from fleetrecover.diagnosis.advice import engine_advice, on_host
+from fleetrecover.diagnosis.finding import Severity
+from fleetrecover.diagnosis.rules.supervisors import manager_finding, manager_findings
 from fleetrecover.facts import ROLE_LABEL, Problem, Starter, StarterKind
 from fleetrecover.model import Result
 from fleetrecover.runtime import lines_about, managers_of, on_again

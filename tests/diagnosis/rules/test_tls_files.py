@@ -10,16 +10,18 @@ from pathlib import Path
 
 import pytest
 
+from fleetrecover.cluster.certificates import files_missing, read_certificate
+from fleetrecover.cluster.options import Remedy, Wish
 from fleetrecover.commands import evidence, probes
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
-from fleetrecover.decide.certificates import files_missing, read_certificate, start_blocked_by_files
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.plan import make_plan
-from fleetrecover.decide.words import Diagnosis, Remedy, Verdict, Wish
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.rules.certificates import start_blocked_by_files
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Certificate, FileFault, Survey
+from fleetrecover.flows.observe import refuse
 from fleetrecover.model import Result
-from fleetrecover.recover import refuse
+from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import StartOriginal
 from tests.fakes.nodes import FakeFleet, make_log
 

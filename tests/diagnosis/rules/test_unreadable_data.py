@@ -6,9 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.unread import CODE, made_anew, unread_finding, without_database
-from fleetrecover.decide.words import Remedy, Verdict, Wish
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.replica import without_database
+from fleetrecover.diagnosis.data_advice import made_anew
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.result import Verdict
+from fleetrecover.diagnosis.rules.replicas import CODE, unread_finding
 from fleetrecover.facts import NodeFacts, Problem
 from tests.fakes.logs import log
 from tests.fakes.nodes import make_container

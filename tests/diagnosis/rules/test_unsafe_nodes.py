@@ -7,16 +7,18 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover import steps as s
+from fleetrecover.cluster.options import Remedy, Wish
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.finding import Severity
-from fleetrecover.decide.plan import make_plan
-from fleetrecover.decide.untouchable import node_kinds, refusal
-from fleetrecover.decide.words import Remedy, Verdict, Wish
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.finding import Severity
+from fleetrecover.diagnosis.result import Verdict
+from fleetrecover.diagnosis.rules.instances import node_kinds
 from fleetrecover.docker.argv import from_argv
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, NodeFacts, Problem, Role, Starter, StarterKind
+from fleetrecover.planning.guards import refusal
+from fleetrecover.planning.planner import make_plan
 from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.surveys import container, node, status, survey

@@ -6,14 +6,16 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.conclusion import conclude
-from fleetrecover.decide.finding import Finding, Severity
-from fleetrecover.decide.upgrade import running_version, upgrade_findings
-from fleetrecover.decide.words import Remedy, Verdict, Wish
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.versions import running_version
+from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.result import Verdict
+from fleetrecover.diagnosis.rules.versions import upgrade_findings
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.log import V2Left
 from fleetrecover.etcd.membership import Member, VoterChange
 from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.planning.conclusion import conclude
 from tests.fakes.logs import log
 from tests.fakes.surveys import database, members, node, status, survey
 

@@ -6,28 +6,18 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.conclusion import conclude
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.finding import Finding
-from fleetrecover.decide.versions import (
-    DOWNGRADE,
-    FLAG,
-    IMAGE,
-    JOINER,
-    UNSUPPORTED,
-    begun_from,
-    image_version,
-    unknown_flags,
-    version_barriers,
-    wrong_tags,
-)
-from fleetrecover.decide.words import Remedy, Wish
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.versions import image_version, unknown_flags, wrong_tags
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.finding import DOWNGRADE, FLAG, IMAGE, JOINER, UNSUPPORTED, Finding
+from fleetrecover.diagnosis.rules.versions import begun_from, version_barriers
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import V2Left
 from fleetrecover.facts import RESEED, Container, Sign, Survey
 from fleetrecover.lab import layout, rke
-from fleetrecover.runtime.inspected import container_facts
+from fleetrecover.planning.conclusion import conclude
+from fleetrecover.runtime.container_facts import container_facts
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, database, members, node, status, survey
 

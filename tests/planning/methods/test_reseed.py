@@ -7,23 +7,9 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.basis import basis, differences
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.excluded import excluded
-from fleetrecover.decide.plan import Plan, check_plan, make_plan
-from fleetrecover.decide.reseed import (
-    HIGHEST_TERM,
-    SPARE,
-    Refusal,
-    Reseeding,
-    need,
-    new_term,
-    reseeding,
-    size_of,
-    version_of,
-)
-from fleetrecover.decide.reseed_plan import check_reseed
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.versions import version_of
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.docker.rewrite import has_force
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import FleetRecoverError, Refused
@@ -44,7 +30,22 @@ from fleetrecover.facts import (
     StarterKind,
     Survey,
 )
-from fleetrecover.report.document import plan_document
+from fleetrecover.planning.conclusion import excluded
+from fleetrecover.planning.fingerprint import basis, differences
+from fleetrecover.planning.guards import check_plan, check_reseed
+from fleetrecover.planning.methods.reseed_preflight import (
+    HIGHEST_TERM,
+    SPARE,
+    Refusal,
+    Reseeding,
+    need,
+    new_term,
+    reseeding,
+    size_of,
+)
+from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.planner import make_plan
+from fleetrecover.records.documents import plan_document
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.steps import (
     AdoptSeed,
@@ -59,7 +60,7 @@ from fleetrecover.steps import (
     Step,
     stage,
 )
-from fleetrecover.steps.words import limit_of, name_of
+from fleetrecover.steps.labels import limit_of, name_of
 from tests.fakes.nodes import FakeFleet, address, make_container, make_log, voters_only
 from tests.fakes.surveys import status
 from tests.planning import test_planner as test_plan

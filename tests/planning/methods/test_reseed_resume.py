@@ -10,17 +10,17 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.decide.diagnosis import diagnose
-from fleetrecover.decide.membership import Seat
-from fleetrecover.decide.method import method_of
-from fleetrecover.decide.plan import Maker
-from fleetrecover.decide.reseed import Refusal, reseeding
-from fleetrecover.decide.reseed_plan import ReseedStages
-from fleetrecover.decide.times import Ways
-from fleetrecover.decide.words import OpenRun, Remedy, Wish
+from fleetrecover.cluster.members import Seat
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.runs import OpenRun
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, NodeFacts, Pin, Proof
-from fleetrecover.runtime.definitions import ContainerDefinitions
+from fleetrecover.planning.methods.registry import Ways, method_of
+from fleetrecover.planning.methods.reseed import ReseedStages
+from fleetrecover.planning.methods.reseed_preflight import Refusal, reseeding
+from fleetrecover.planning.planner import Maker
+from fleetrecover.runtime.container_definitions import ContainerDefinitions
 from fleetrecover.steps import AddMember, AdoptSeed, Fence, Join, SeedData, StartOriginal
 from fleetrecover.steps import OpenRun as OpenStep
 from tests.fakes.nodes import FakeFleet, make_log

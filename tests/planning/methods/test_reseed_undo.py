@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from fleetrecover.decide import undo as u
-from fleetrecover.decide.words import Wish
+from fleetrecover.cluster.options import Wish
 from fleetrecover.facts import RESEED
+from fleetrecover.planning import undo as u
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import RUN, assert_whole, finish
 from tests.fakes.undo import UndoFleet, picture, put_back

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fleetrecover.decide.times import Ways
+from fleetrecover.planning.methods.registry import Ways
 
 MB = 1_000_000
 

@@ -1,0 +1,221 @@
+"""How the steps of a reseed are done: every host gets the survivor's data as it lies there, and its log a head of its own.
+
+The data goes from the survivor to each host through this machine, which holds a few megabytes of it at most. Nothing counts as
+made before the reader that chose has read the survivor's, and all others have the same, by the SHA-256 of what is in common.
+"""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Sequence
+from dataclasses import asdict, replace
+from io import BytesIO
+from typing import TYPE_CHECKING, Any
+
+from fleetrecover import steps as s
+from fleetrecover.apply.seed_source import WORTH_TRYING, WRITTEN, Booted, Heritage, Legacy, first_of
+from fleetrecover.commands import actions, probes
+from fleetrecover.commands import seed as commands
+from fleetrecover.commands.base import Action, Probe
+from fleetrecover.errors import CommandFailed, FormatError
+from fleetrecover.etcd.log import HardState, Log, Position, compare_logs
+from fleetrecover.etcd.seed import Piece
+from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.wal import read_remote_log
+
+if TYPE_CHECKING:
+    from fleetrecover.apply import Applier
+
+
+__all__ = ["Booted", "Heritage", "adopt", "boot", "make", "prove"]
+
+
+def make(applier: Applier, step: s.SeedData) -> str:
+    """Make a host's new data in `partial/`, compare it, and call it `work/`; what is there already and equal is left."""
+    legacy = applier.heritage.of(applier, step, step.source)
+    if (legacy.log.last, legacy.log.cluster_id) != (step.end, step.seed.cluster_id):
+        raise CommandFailed(
+            step.source,
+            f"its log ends at term {legacy.log.last.term}, index {legacy.log.last.index}; expected {step.end.term}, "
+            f"{step.end.index}",
+            exit_code=0,
+            hint="run the same command again",
+        )
+    said, pieces = f"member {step.seed.node_id:x}, {legacy.size / 1e6:,.1f} MB", legacy.pieces(step.seed)
+    keep = applier.survey.node(step.node).keep(step.paths.run)
+    ready = keep is not None and keep.work and not keep.booted
+    if ready and not _flaw(applier.reader(step.node), step, legacy, pieces, "work"):
+        return f"{said}, already there"
+    acts = [
+        *([actions.ensure_data_dir(step.data, step.owner, step.mode, step.label, step.paths)] if step.mode else []),
+        *_cleared(applier, step),
+        step.begin(),
+    ]
+    if step.node == step.source:
+        acts += _copied(step, legacy, pieces, "partial")
+    else:
+        applier.act_all(step, acts)
+        _bring(applier, step, legacy, pieces)
+        acts = [
+            commands.settle(
+                step.paths, "partial", step.data, pieces, database=legacy.sent, zeros=legacy.zeros, owner=step.owner
+            )
+        ]
+    reader = applier.act_all(step, acts, _to_read(step, legacy, pieces, "partial"))
+    flaw = _flaw(reader, step, legacy, pieces, "partial")
+    if flaw:
+        raise CommandFailed(step.node, f"the new data does not read back: {flaw}", exit_code=0)
+    applier.act(step, actions.rename_part(step.paths, "partial", "work"))
+    applier.heritage.whole[step.node] = step.seed
+    return said
+
+
+def _cleared(applier: Applier, step: s.SeedData | s.BootSeed | s.AdoptSeed) -> tuple[Action, ...]:
+    return tuple(s.quarantine_removed(step, applier.rt(step.node), step.quarantine))
+
+
+def _copied(step: s.SeedData | s.BootSeed, legacy: Legacy, pieces: Sequence[Piece], part: str) -> tuple[Action, Action]:
+    """What makes new data on the survivor's own host."""
+    return (
+        commands.copy_database(step.paths, posixpath.join(legacy.place, commands.DATABASE), part, legacy.size),
+        commands.settle(step.paths, part, step.data, pieces, source=legacy.place),
+    )
+
+
+def _bring(applier: Applier, step: s.SeedData, legacy: Legacy, pieces: Sequence[Piece]) -> None:
+    """What all have in common, from the survivor's host to this one."""
+    ranges = commands.common(legacy.sent, pieces)
+    size = sum(most for _, _, most in ranges)
+    if legacy.content:
+        applier.push(step, commands.receive(step.paths, "partial", size), lambda: BytesIO(legacy.content))
+        return
+    packed = size >= WORTH_TRYING and applier.heritage.packs(applier, step.source, legacy.place, ranges)
+    packed = packed and applier.read(step.node, commands.has_gzip())
+    action = commands.receive(step.paths, "partial", size, packed=packed)
+    read = commands.send(legacy.place, ranges, packed=packed)
+    applier.relay(step, step.source, read, action, f"data from {step.source} to {step.node}", again=True)
+
+
+def _to_read(
+    step: s.SeedData, legacy: Legacy, pieces: Sequence[Piece], part: str
+) -> tuple[Probe[Any], Probe[Any], *tuple[Probe[Any], ...]]:
+    """What tells what lies on a node: which files, and what they hold. The survivor's own log is read as a whole, too."""
+    root, edges, same = step.paths.at(part), list[commands.Range](), [(commands.DATABASE, 0, legacy.size)]
+    for piece in pieces:
+        edges += [(piece.path, 0, len(piece.head)), (piece.path, len(piece.head) + piece.size, len(piece.behind))]
+        same.append((piece.path, len(piece.head), piece.size))
+    member = posixpath.join(root, "member")
+    log = first_of(legacy.log, member) if step.node == step.source else ()
+    return probes.member_files(member), commands.contents(root, edges, same), *log
+
+
+def _flaw(reader: Reader, step: s.SeedData, legacy: Legacy, pieces: Sequence[Piece], part: str) -> str:
+    """What of a host's new data is not as it must be, as it lies on the node; empty where all is."""
+    listing, contents, *log = _to_read(step, legacy, pieces, part)
+    reader.foresee([listing, contents, *log])
+    listed, root = reader.read(listing), step.paths.at(part)
+    there = {posixpath.relpath(file.path, root): file.size for file in listed}
+    sizes = {piece.path: piece.length for piece in pieces} | {commands.DATABASE: legacy.size}
+    for path in sorted(there.keys() | sizes.keys()):
+        if there.get(path) != sizes.get(path):
+            return f"{path} has {there.get(path, 'no')} bytes there, and must have {sizes.get(path, 'none')}"
+    found = reader.read(contents)
+    edges = [edge for piece in pieces for edge in (piece.head, piece.behind)]
+    expected = [*edges, *(legacy.hashes[path] for path in (commands.DATABASE, *(piece.path for piece in pieces)))]
+    if list(found) != expected:
+        return f"it is not what {step.source} has"
+    if step.node != step.source:
+        return ""
+    try:
+        return _wrong_log(step, legacy, read_remote_log(reader, listed))
+    except FormatError as error:
+        return error.reason
+
+
+def _wrong_log(step: s.SeedData, legacy: Legacy, log: Log) -> str:
+    """What is wrong with the survivor's new log, as the reader sees it; empty where nothing is."""
+    last = Position(step.seed.term, step.seed.end) if step.seed.removed else legacy.log.last
+    wanted = (step.seed.node_id, step.seed.cluster_id, last, HardState(step.seed.term, 0, step.seed.end))
+    if (log.node_id, log.cluster_id, log.last, log.hard_state) != wanted:
+        return f"it is the log of member {log.node_id:x}, ends at {log.last}, and its state is {log.hard_state}"
+    if (log.snap_name, log.segments) != (legacy.log.snap_name, legacy.log.segments):
+        return f"it begins at {log.snap_name or 'no snapshot'}, not at {legacy.log.snap_name or 'none'}"
+    if compare_logs(legacy.log, log).differ_from is not None:
+        return f"its log differs from that of {step.source}"
+    if log.configuration.voters != step.voters:
+        return f"by its log {_ids(sorted(log.configuration.voters))} vote, not {_ids(sorted(step.voters))}"
+    return ""
+
+
+def _ids(members: Sequence[int]) -> str:
+    return ", ".join(f"{member:x}" for member in members)
+
+
+def boot(applier: Applier, step: s.BootSeed) -> str:
+    """Start a copy of the survivor's new data, alone by its log, without network: it is proven when the rest is made.
+
+    Where it is alone with that data, the data itself: a run that is interrupted then makes it anew.
+    """
+    applier.rt(step.node).check_no_force(step.spec)
+    applier.rt(step.node).check_isolated(step.spec)
+    if step.itself:
+        applier.launch(step, step.container, step.spec, before=[*_cleared(applier, step), *step.boot()])
+        return step.container
+    legacy = applier.heritage.of(applier, step, step.node)
+    begin = commands.begin(step.paths, "booted", ("booted",), need=step.need)
+    *_, last = pieces = legacy.pieces(step.seed)
+    before = [*_cleared(applier, step), begin, *_copied(step, legacy, pieces, "booted")]
+    applier.launch(step, step.container, step.spec, before=before)
+    segment = posixpath.join(step.paths.at("booted"), last.path)
+    applier.heritage.booted = Booted(step.seed.end, probes.ranges(segment, [(last.filled, WRITTEN)]))
+    return step.container
+
+
+def prove(applier: Applier, step: s.ProveSeed) -> str:
+    """What the new data answers that was booted is the proof."""
+    proof = replace(
+        applier.interrogate(step, applier.heritage.booted), term=step.term, index=step.index, ended=step.ended
+    )
+    remove = applier.rt(step.node).remove(step.container, step.paths.run)
+    applier.act_all(step, [remove, step.afterwards(), actions.write_proof(step.paths, asdict(proof))])
+    return f"revision {proof.revision}, hash {proof.hash}, etcd {proof.version}"
+
+
+def adopt(applier: Applier, step: s.AdoptSeed) -> str:
+    """Put a host's new data in place, if it is what it must be; where it is in place already its script does nothing.
+
+    What this very run has made, with no quarantine left, and read back, is not looked at once more: nobody else writes there
+    while it holds the node.
+    """
+    made = applier.heritage.whole.get(step.node)
+    known = made is not None and (made.node_id, made.cluster_id, made.term, made.end) == (
+        step.member_id,
+        step.cluster_id,
+        step.term,
+        step.index,
+    )
+    if not known:
+        _look_at_ready(applier, step)
+    before = () if known else _cleared(applier, step)
+    applier.act_all(step, [*before, *step.server_files(), step.adopt()], passing=False)
+    return step.data
+
+
+def _look_at_ready(applier: Applier, step: s.AdoptSeed) -> None:
+    """Raise CommandFailed where what lies ready is not what it must be."""
+    member = posixpath.join(step.paths.at("work"), "member")
+    reader = applier.reader(step.node)
+    try:
+        files = reader.read(probes.member_files(member))
+    except FormatError:  # it does not lie there: then it must be in place
+        applier.read(step.node, probes.member_files(posixpath.join(step.data, "member")))
+        return
+    log = read_remote_log(reader, files)
+    found = (log.node_id, log.cluster_id, log.hard_state)
+    if found != (step.member_id, step.cluster_id, HardState(step.term, 0, step.index)):
+        raise CommandFailed(
+            step.node,
+            f"what lies ready is the log of member {log.node_id:x}, its state {log.hard_state}; expected member "
+            f"{step.member_id:x}, term {step.term}, commit {step.index}",
+            exit_code=0,
+        )

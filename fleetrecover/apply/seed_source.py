@@ -1,0 +1,161 @@
+"""Read the survivor's data once, as the source for every host that is reseeded."""
+
+from __future__ import annotations
+
+import hashlib
+import posixpath
+import threading
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Any
+
+from fleetrecover import bounds
+from fleetrecover import steps as s
+from fleetrecover.commands import probes
+from fleetrecover.commands import seed as commands
+from fleetrecover.commands.base import Probe
+from fleetrecover.errors import CommandFailed
+from fleetrecover.etcd.etcdctl import EndpointStatus
+from fleetrecover.etcd.log import Log
+from fleetrecover.etcd.seed import HEAD, Piece, Seed, leases_ended, segments
+from fleetrecover.frozen import frozen
+from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.wal import read_remote_log
+
+if TYPE_CHECKING:
+    from fleetrecover.apply import Applier
+
+
+AHEAD = 16 * bounds.MIB
+"""By so much bbolt makes a database's file longer than it needs (`DefaultAllocSize`)."""
+TORN = bounds.MIB // 4
+"""Bytes behind its last page that a transaction which was cut off has mostly kept within."""
+WRITTEN = 1 << 16
+"""Bytes of what a booted copy has added to its log that are looked at: some 500 entries."""
+LITTLE = 4 * bounds.MIB
+"""So much is fetched once for all hosts: a stream for each takes a login for each."""
+WORTH_TRYING = 16 * bounds.MIB
+"""Less is sent as it is: to try would take as long as it could save."""
+SAVING = 0.7
+"""Packed, a sample must take less than this part of the time and of the bytes: every host unpacks, too."""
+
+
+@frozen
+class Legacy:
+    """What everybody gets: the survivor's data, which lies at `place`.
+
+    `sizes` are those of its files, bytes, by their paths there; `begins` has the first bytes of each segment of the log;
+    `hashes` are the SHA-256 of the database and of what all logs have in common, by path. The database ends with
+    so many `zeros`, which are not sent. `content` is all that is sent, where that is LITTLE.
+    """
+
+    place: str
+    log: Log
+    sizes: Mapping[str, int]
+    begins: Mapping[str, bytes]
+    hashes: Mapping[str, str]
+    zeros: int = 0
+    content: bytes = field(default=b"", repr=False)
+
+    @property
+    def size(self) -> int:
+        """Bytes of the database."""
+        return self.sizes[commands.DATABASE]
+
+    @property
+    def sent(self) -> int:
+        """Those of them that are sent."""
+        return self.size - self.zeros
+
+    def pieces(self, seed: Seed) -> tuple[Piece, ...]:
+        """The files of a host's log, and the snapshot that it begins at. Raises FormatError."""
+        lengths = {name: self.sizes[posixpath.join(commands.WAL, name)] for name in self.log.segments}
+        made = segments(self.log, self.begins, lengths, seed)
+        found = [replace(each, path=posixpath.join(commands.WAL, each.path)) for each in made]
+        if self.log.snap_name:
+            snap = posixpath.join(commands.SNAP, self.log.snap_name)
+            found.insert(0, Piece(snap, 0, self.sizes[snap], self.sizes[snap]))
+        return tuple(found)
+
+
+@frozen
+class Booted:
+    """A copy that is thrown away: the `index` at which its log ended, and what reads what it has `written` since."""
+
+    index: int
+    written: Probe[list[bytes]]
+
+    def revision(self, reader: Reader, status: EndpointStatus) -> int:
+        """One that the new data has, too. Leases end in the copy while the data is sent, and each may make one of its own."""
+        [written] = reader.read(self.written)
+        return status.header.revision - leases_ended(written, status.raft_index - self.index)
+
+
+@dataclass
+class Heritage:
+    """Reads what everybody gets, once. `whole` are the hosts whose new data was compared and lies ready."""
+
+    found: dict[str, Legacy] = field(default_factory=dict)
+    whole: dict[str, Seed] = field(default_factory=dict)
+    lock: threading.Lock = field(default_factory=threading.Lock)
+    booted: Booted | None = None
+    packed: bool | None = None
+    trying: threading.Lock = field(default_factory=threading.Lock)
+
+    def packs(self, applier: Applier, source: str, place: str, ranges: Sequence[commands.Range]) -> bool:
+        """Whether the data comes sooner through gzip, which is slower than a data centre's network: tried once, on a sample."""
+        reader = applier.reader(source)
+
+        def tried(*, packed: bool) -> tuple[float, int]:
+            begun, size = applier.clock(), reader.read(commands.sample(place, ranges, packed=packed))
+            return applier.clock() - begun, size
+
+        with self.trying:
+            if self.packed is None:
+                self.packed = reader.read(commands.has_gzip()) and all(
+                    small < SAVING * plain for small, plain in zip(tried(packed=True), tried(packed=False), strict=True)
+                )
+            return self.packed
+
+    def of(self, applier: Applier, step: s.SeedData | s.BootSeed, source: str) -> Legacy:
+        """What was moved aside on the survivor. Raises CommandFailed, RemoteError."""
+        with self.lock:
+            if source not in self.found:
+                self.found[source] = _read(applier, step, source)
+            return self.found[source]
+
+
+def _read(applier: Applier, step: s.SeedData | s.BootSeed, source: str) -> Legacy:
+    place = step.kept.at("original")
+    member, reader, log = posixpath.join(place, "member"), applier.reader(source), applier.survey.node(source).log
+    if log is None or log.last != step.end or log.hard_state.term >= step.seed.term:  # that is of what lies in place
+        log = read_remote_log(reader, reader.read(probes.member_files(member)))
+    reader.foresee([probes.member_files(member), _begins(place, log)])
+    sizes = {posixpath.relpath(file.path, place): file.size for file in reader.read(probes.member_files(member))}
+    if commands.DATABASE not in sizes:
+        raise CommandFailed(source, f"there is no database at {posixpath.join(place, commands.DATABASE)}", exit_code=0)
+    found = Legacy(place, log, sizes, dict(zip(log.segments, reader.read(_begins(place, log)), strict=True)), {})
+    pieces = found.pieces(step.seed)
+    same = commands.common(found.size, pieces)
+    db = applier.survey.node(source).db
+    spare = min(AHEAD, max(0, found.size - db.size - TORN)) if db is not None else 0
+    hashed = commands.contents(place, (), [*same, (commands.DATABASE, found.size - spare, spare)])
+    sent = commands.common(found.size - spare, pieces)
+    fetched = [commands.fetch(place, sent)] if sum(size for _, _, size in sent) <= LITTLE else []
+    reader.foresee([hashed, *fetched])
+    *hashes, end = reader.read(hashed)
+    found = replace(found, hashes={path: str(each) for (path, _, _), each in zip(same, hashes, strict=True)})
+    if end != hashlib.sha256(bytes(spare)).hexdigest():
+        return found
+    return replace(found, zeros=spare, content=b"".join(map(reader.read, fetched)))
+
+
+def _begins(place: str, log: Log) -> Probe[tuple[Any, ...]]:
+    """What each segment of the log begins with."""
+    return commands.contents(place, [(posixpath.join(commands.WAL, name), 0, HEAD) for name in log.segments], ())
+
+
+def first_of(log: Log, member: str) -> tuple[Probe[bytes], ...]:
+    """What the reading of that log begins with, where it lies in this `member` directory."""
+    names = [posixpath.join("wal", log.segments[0]), *([f"snap/{log.snap_name}"] if log.snap_name else [])]
+    return tuple(probes.wal_file(posixpath.join(member, name)) for name in names)

@@ -1,0 +1,1 @@
+"""The command line: it parses options, calls a flow, prints the result and turns errors into exit codes."""

@@ -1,0 +1,59 @@
+"""`survey --save`, `diagnose --from`, `plan --from`: a second pair of eyes on another machine."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from shlex import quote
+from typing import TYPE_CHECKING
+
+from fleetrecover.cli.context import print_json, say, settings
+from fleetrecover.errors import UsageError
+from fleetrecover.flows import offline
+from fleetrecover.flows.session import new_run
+from fleetrecover.util.clock import now
+
+if TYPE_CHECKING:
+    from fleetrecover.cluster.options import Wish
+    from fleetrecover.diagnosis.result import Diagnosis
+    from fleetrecover.facts import Survey
+    from fleetrecover.model import Fleet, Transport
+    from fleetrecover.planning.plan import Plan
+
+
+def save(fleet: Fleet, transport: Transport, target: Path, *, redact: bool) -> Survey:
+    """Take a survey and write it to a file, 0600. Returns it as it is in the file."""
+    from fleetrecover.report.tables import prose
+    from fleetrecover.util.files import write_private
+
+    found = offline.take(fleet, transport)
+    called: Mapping[str, str] = {}
+    if redact:
+        found, called = offline.redacted(found)
+    write_private(target, offline.text_of(found, redacted=redact))
+    for name, other in called.items():
+        prose(settings.err, f"in the file, {name} is called {other}")
+    prose(settings.err, f"saved to {target}; elsewhere: `fleetrecover diagnose --from {quote(target.name)}`")
+    return found.survey
+
+
+def diagnose_file(origin: Path, wish: Wish) -> int:
+    """Print the diagnosis of a saved survey; returns the exit code."""
+    from fleetrecover.records.documents import diagnosis_document
+    from fleetrecover.report.diagnosis import print_diagnosis
+
+    found, told = offline.concluded(offline.read(origin), wish)
+    if settings.json:
+        print_json(diagnosis_document(found, told.diagnosis))
+    else:
+        say(f"as it was at {found.taken_at}, by {origin}")
+        again = f"fleetrecover diagnose --from {quote(str(origin))}"
+        print_diagnosis(settings.out, found, told.diagnosis, whole=settings.verbose, again=again)
+    return told.exit_code
+
+
+def plan_file(origin: Path, wish: Wish) -> tuple[Survey, Diagnosis, Plan | None]:
+    """The plan for a saved survey. Raises UsageError for a work directory, which nobody has looked at."""
+    if wish.work_dir is not None:
+        raise UsageError("--work-dir is looked at on its node, and --from asks no node", hint="leave one of them out")
+    return offline.plan_of(offline.read(origin), wish, run=new_run(), started=now())

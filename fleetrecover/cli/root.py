@@ -1,0 +1,248 @@
+"""The command line: wires things up, turns errors into exit codes, and nothing more.
+
+Modules that cost time to import (Fabric, Paramiko, Rich's tables) are imported by the command that needs them.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import sys
+from collections.abc import Sequence
+from contextlib import suppress
+from copy import copy
+from functools import cache
+from pathlib import Path
+from typing import Annotated, Any
+
+import typer
+
+from fleetrecover import __version__, escape_unencodable
+from fleetrecover.cli.context import print_json, settings, show_odd_answers
+from fleetrecover.cli.group import Group, part
+from fleetrecover.cli.interrupt import Interruption, listening
+from fleetrecover.errors import FleetRecoverError, InputError, Interrupted, UsageError
+from fleetrecover.language import LANGUAGES, of_words, speak
+from fleetrecover.util.signals import Terminated, heed_signals
+
+app = typer.Typer(
+    name="fleetrecover",
+    cls=Group,
+    help="Bring an etcd cluster back from permanent quorum loss, and prove that nothing was lost.",
+    no_args_is_help=True,
+    add_completion=False,
+    rich_markup_mode=None,
+    pretty_exceptions_enable=False,
+    context_settings={"help_option_names": ["-h", "--help"]},
+)
+
+
+def _version(wanted: bool) -> None:
+    if wanted:
+        print(f"fleetrecover {__version__}")
+        raise typer.Exit(0)
+
+
+@app.callback()
+def options(
+    inventory: Annotated[
+        Path | None,
+        typer.Option(
+            "--inventory",
+            metavar="FILE",
+            help="hosts.toml; else $FLEETRECOVER_INVENTORY, ./hosts.toml, and in ~/.config/fleetrecover, /etc/fleetrecover.",
+        ),
+    ] = None,
+    as_json: Annotated[bool, typer.Option("--json", help="One JSON document on stdout, nothing else there.")] = False,
+    verbose: Annotated[
+        bool, typer.Option("--verbose", "-v", help="Say more, and all that an answer leaves out on a small terminal.")
+    ] = False,
+    no_color: Annotated[
+        bool, typer.Option("--no-color", help="No colours; $NO_COLOR, set to anything, does the same.")
+    ] = False,
+    log: Annotated[
+        Path | None, typer.Option("--log", metavar="FILE", help="Append what happens to FILE, as JSON lines.")
+    ] = None,
+    events: Annotated[
+        int | None,
+        typer.Option("--events", metavar="FD", help="The same to an open descriptor, as it happens: 3 with `3>FILE`."),
+    ] = None,
+    lang: Annotated[
+        str | None,
+        typer.Option("--lang", metavar="en|zh", help="The language of what a person reads; else the locale's."),
+    ] = None,
+    version: Annotated[
+        bool,
+        typer.Option("--version", "-V", help="Show the version and exit.", is_eager=True, callback=_version),
+    ] = False,
+) -> None:
+    """Bring an etcd cluster back from permanent quorum loss, and prove that nothing was lost.
+
+    These options stand before or after any command. The answer goes to stdout, progress to stderr.
+    """
+    settings.inventory, settings.json, settings.verbose, settings.no_color = inventory, as_json, verbose, no_color
+    if lang not in (None, *LANGUAGES):
+        raise UsageError(f"--lang {lang}: this language is not spoken here", hint=f"one of: {', '.join(LANGUAGES)}")
+    if log is not None:
+        settings.lines.to_file(log)
+    if events is not None:
+        settings.lines.to_descriptor(events)
+    settings.lines.write("begin", command=settings.command, tool=f"fleetrecover {__version__}")
+    if verbose:
+        show_odd_answers()
+
+
+# --- the entry point ---
+
+_FLAGS = {"--json", "-v", "--verbose", "--no-color", "-V", "--version"}
+
+_VALUED = {"--inventory", "--log", "--events", "--lang"}
+"""Of the options that may stand anywhere, those with a value."""
+
+# Typer 0.29 carries its own Click, earlier ones use the package: the class is reached by way of one that both export.
+USAGE_ERROR: Any = typer.BadParameter.__mro__[2]
+
+
+def hoist(argv: Sequence[str]) -> list[str]:
+    """Move the options that may stand anywhere to the front, up to a `--`.
+
+    >>> hoist(["diagnose", "--dead", "a", "--json", "--inventory", "h.toml"])
+    ['--json', '--inventory', 'h.toml', 'diagnose', '--dead', 'a']
+    """
+    front: list[str] = []
+    rest: list[str] = []
+    words = list(argv)
+    while words:
+        word = words.pop(0)
+        if word == "--" or (word == "lab" and not rest):  # the lab has options of its own, and passes words on to ssh
+            at = words.index("--lang") if word == "lab" and "--lang" in words and words[0] != "ssh" else len(words)
+            front += words[at : at + 2]
+            rest += [word, *words[:at], *words[at + 2 :]]
+            break
+        if word in _FLAGS or word.partition("=")[0] in _VALUED - {word}:
+            front.append(word)
+        elif word in _VALUED and words:
+            front += [word, words.pop(0)]
+        else:
+            rest.append(word)
+    return front + rest
+
+
+@cache
+def add_parts() -> None:
+    """Mount the commands that live in modules of their own: once, since Typer would take each of them as often as it is told."""
+    from fleetrecover.cli.subcommands.check import app as check_app
+    from fleetrecover.cli.subcommands.hosts import app as hosts_app
+    from fleetrecover.cli.subcommands.init import app as init_app
+    from fleetrecover.cli.subcommands.manual import app as manual_app
+    from fleetrecover.cli.subcommands.runs import app as runs_app
+    from fleetrecover.cli.subcommands.support import app as support_app
+
+    app.add_typer(hosts_app)
+    app.add_typer(check_app)
+    app.add_typer(runs_app)
+    app.add_typer(support_app)
+    app.add_typer(manual_app)
+    app.add_typer(init_app)
+    app.add_typer(
+        part("fleetrecover.cli.subcommands.snapshot", "Snapshots: list, save, restore, and take them regularly."),
+        name="snapshot",
+    )
+    app.add_typer(part("fleetrecover.cli.subcommands.lab", "The rehearsal fleet, kept, to practise on."), name="lab")
+
+
+def program_for(name: str) -> typer.Typer:
+    """The program; with no other command than that one, if it is of this module: Typer looks at the function of each it has."""
+    own = [each for each in app.registered_commands if each.callback and name == (each.name or each.callback.__name__)]
+    if not own:
+        add_parts()
+        return app
+    small = copy(app)
+    small.registered_commands, small.registered_groups = own, []
+    return small
+
+
+def run(argv: Sequence[str]) -> int:
+    """Run one command line; returns the exit code."""
+    heed_signals()
+    escape_unencodable()
+    words = hoist(argv)
+    speak(of_words(words, os.environ))
+    settings.command = command_of(words)
+    with listening(settings.waits) as heard:
+        code = _run(words, heard)
+    settings.lines.write("end", exit_code=code)
+    settings.lines.close()
+    return code
+
+
+def _run(words: Sequence[str], heard: Interruption) -> int:
+    try:
+        code = program_for(settings.command)(list(words), standalone_mode=False, prog_name="fleetrecover")
+        return code if isinstance(code, int) else 0
+    except Interrupted:
+        return fail(heard.error(settings.command))
+    except (KeyboardInterrupt, typer.Abort):  # before any command had begun
+        return fail(heard.error(settings.command))
+    except FleetRecoverError as error:
+        return fail(error)
+    except OSError as error:
+        # pathlib's exists(), is_dir() and iterdir() raise these for any path that the operator gives
+        if error.filename is None or error.errno not in (errno.EACCES, errno.ENAMETOOLONG, errno.ELOOP):
+            raise
+        return fail(InputError(f"{error.filename}: {error.strerror}"))
+    except Terminated as ended:
+        with suppress(OSError):  # whoever hung up took the terminal along
+            told = heard.error(settings.command)
+            told.message = f"{ended}: {told.message}"
+            told.code = ended.code
+            fail(told)
+        return ended.code
+    except typer.Exit as error:
+        return int(error.exit_code)
+    except USAGE_ERROR as error:
+        if type(error).__name__ == "NoArgsIsHelpError":  # the whole help, and nothing of ours around it
+            print(error.format_message(), file=sys.stderr)
+            return UsageError.code
+        return fail(UsageError(error.format_message(), hint="see `fleetrecover --help`"))
+
+
+def command_of(words: Sequence[str]) -> str:
+    """The command of a command line whose common options stand in front; of `snapshot` and `lab` the one below.
+
+    >>> command_of(["--json", "--inventory", "h.toml", "snapshot", "restore", "x"])
+    'restore'
+    """
+    left = [word for word, before in zip(words, ["", *words], strict=False) if before not in _VALUED]
+    names = [word for word in left if not word.startswith("-")]
+    return next(iter(names[1:] if names[:1] in (["snapshot"], ["lab"]) else names), "")
+
+
+def fail(error: FleetRecoverError) -> int:
+    """Tell an error: on stdout as JSON if that was asked for, and on stderr for a person."""
+    settings.lines.write("error", message=error.message, hint=error.hint, exit_code=error.code)
+    if settings.json:
+        from fleetrecover.records.documents import error_document
+
+        print_json(error_document(error))
+    from fleetrecover.report.tables import prose
+
+    prose(settings.err, f"fleetrecover: {error.message}", then="  ")
+    if error.hint:
+        prose(settings.err, error.hint, first="  → ")
+    return error.code
+
+
+def main(*, greeted: bool = False) -> None:
+    """Run as a program. `greeted`: a word stands on the terminal's line that is to go when there is something to say."""
+    settings.greeted = greeted
+    code = run(sys.argv[1:])
+    settings.clear_greeting()
+    raise SystemExit(code)
+
+
+if __name__ == "__main__":
+    # `python -m` makes a second copy of this module; the parts know the first one by its name
+    from fleetrecover.cli.root import main as program
+
+    program()

@@ -1,0 +1,85 @@
+"""`drill`: build a lab, break it and recover it."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from fleetrecover.cli.context import means, print_json, reached, say, settings
+from fleetrecover.cli.params import Binaries, Interactive, Method, Seed, wish_of
+from fleetrecover.cli.root import app
+from fleetrecover.errors import UsageError
+
+
+@app.command()
+def drill(
+    nodes: Annotated[int, typer.Option("--nodes", min=2, max=7, help="How many hosts.")] = 3,
+    etcd: Annotated[str, typer.Option("--etcd", metavar="VERSION", help="etcd's version.")] = "3.4.23",
+    etcd_binaries: Binaries = None,
+    lose: Annotated[
+        int | None, typer.Option("--lose", metavar="N", help="How many disks are lost; else a majority.")
+    ] = None,
+    method: Method = "auto",
+    keep: Annotated[bool, typer.Option("--keep", help="Leave the fleet standing afterwards.")] = False,
+    name: Annotated[str, typer.Option("--name", help="The lab's name.")] = "drill",
+    runtime: Annotated[
+        str, typer.Option("--runtime", metavar="KIND", help="What runs etcd: docker, systemd or static-pod.")
+    ] = "docker",
+    interactive: Interactive = False,
+    seed: Seed = None,
+) -> None:
+    """The rehearsal: builds a real fleet here, breaks it, recovers it, shows the proof."""
+    from fleetrecover.flows.recover import recover as run
+    from fleetrecover.lab import drill as rehearsal
+    from fleetrecover.lab.packages import version_of
+    from fleetrecover.records.results import Report
+
+    if seed is not None and not interactive:
+        raise UsageError("--seed says what breaks, and is for --interactive", hint="fleetrecover drill --interactive")
+    if interactive:
+        rehearsal.check_root()
+        practise(seed, nodes=nodes, version=version_of(etcd, etcd_binaries), name=name, keep=keep)
+
+    def bring_back(inventory: Path, cluster: str) -> Report:
+        settings.inventory = inventory
+        with reached() as (fleet, transport):
+            return run(means(fleet, transport, cluster, "drill"), wish_of(None, None, None, method))
+
+    rehearsal.check_root()
+    proof = rehearsal.drill(
+        bring_back,
+        say,
+        nodes=nodes,
+        version=version_of(etcd, etcd_binaries),
+        lose=lose,
+        keep=keep,
+        name=name,
+        runtime=runtime,
+    )
+    if settings.json:
+        print_json(proof.document)
+    else:
+        from fleetrecover.report.console import print_facts
+
+        print_facts(settings.out, "The proof", proof.rows)
+
+
+def practise(seed: int | None, *, nodes: int, version: str, name: str, keep: bool) -> None:
+    """The rehearsal in which a person recovers, and its score."""
+    from fleetrecover.lab.practice import practise as run
+    from fleetrecover.report.console import print_facts
+    from fleetrecover.survey.verify import verify as judged
+
+    def left(inventory: Path) -> list[str]:
+        settings.inventory = inventory
+        with reached() as (fleet, transport):
+            return [f"{check.name}: {check.detail}" for check in judged(fleet, transport)[1].checks if not check.ok]
+
+    score = run(say, left, seed=seed, nodes=nodes, version=version, name=name, keep=keep)
+    if settings.json:
+        print_json(score.document)
+    else:
+        print_facts(settings.out, "The score", score.rows)
+    raise typer.Exit(score.exit_code)

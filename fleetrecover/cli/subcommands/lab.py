@@ -1,0 +1,141 @@
+"""`fleetrecover lab …`: the rehearsal fleet from the command line. stdout is the answer, stderr the story."""
+
+from __future__ import annotations
+
+import json
+import os
+import shlex
+import sys
+from dataclasses import asdict
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Any
+
+import typer
+from rich.cells import cell_len, set_cell_size
+
+import fleetrecover.lab as rehearsal
+from fleetrecover.cli.group import Group
+from fleetrecover.errors import UsageError
+from fleetrecover.lab.breaks import BREAKAGES
+from fleetrecover.lab.layout import MAX_NODES
+from fleetrecover.lab.packages import DEFAULT_VERSION, version_of
+from fleetrecover.language import told
+
+if TYPE_CHECKING:
+    from fleetrecover.lab.fleet import LabStatus
+
+app = typer.Typer(
+    help="A rehearsal fleet on this machine: real sshd and etcd on every host, run by dockerd or systemd.",
+    rich_markup_mode=None,
+    pretty_exceptions_enable=False,
+    add_completion=False,
+    no_args_is_help=True,
+    cls=Group,
+)
+
+Name = Annotated[str, typer.Option("--name", help="The lab's name; several can live side by side.")]
+Binaries = Annotated[
+    Path | None,
+    typer.Option("--etcd-binaries", metavar="DIR", help="In place of --etcd: where etcd and etcdctl lie."),
+]
+
+
+def _tell(text: str) -> None:
+    print(told(text), file=sys.stderr, flush=True)
+
+
+@app.command()
+def up(
+    name: Name = "lab",
+    nodes: Annotated[int, typer.Option("--nodes", min=1, max=MAX_NODES, help="How many hosts.")] = 3,
+    etcd: Annotated[str, typer.Option("--etcd", help="etcd's version.", metavar="VERSION")] = DEFAULT_VERSION,
+    etcd_binaries: Binaries = None,
+    kubernetes: Annotated[bool, typer.Option("--kubernetes", help="Add stand-ins for the control plane.")] = False,
+    runtime: Annotated[
+        str,
+        typer.Option(
+            "--runtime", metavar="KIND", help="What runs etcd: docker, systemd or static-pod; or KIND,KIND,… by host."
+        ),
+    ] = "docker",
+) -> None:
+    """Build hosts and a healthy cluster; print the path of its hosts.toml."""
+    version = version_of(etcd, etcd_binaries)
+    lab = rehearsal.Lab.up(name, nodes, version, progress=_tell, kubernetes=kubernetes, runtime=runtime)
+    print(lab.inventory)
+    for line in (
+        "next:",
+        f"  export FLEETRECOVER_INVENTORY={lab.inventory}",
+        "  fleetrecover diagnose",
+        "then break it, and bring it back:",
+        f"  fleetrecover lab break {lab.hosts[-1].name} wipe --name {name}",
+        "  fleetrecover recover",
+    ):
+        _tell(line)
+
+
+@app.command()
+def down(
+    name: Name = "lab",
+    everything: Annotated[bool, typer.Option("--all", help="Every lab on this machine.")] = False,
+) -> None:
+    """Remove a lab and all that belongs to it, also what a killed `up` left."""
+    for each in rehearsal.Lab.names() if everything else [name]:
+        rehearsal.Lab.clear(each)
+        _tell(f"lab {each} is gone")
+
+
+@app.command()
+def status(
+    name: Name = "lab",
+    as_json: Annotated[bool, typer.Option("--json", help="One JSON document on stdout.")] = False,
+) -> None:
+    """Show every host as it is now."""
+    now = rehearsal.Lab.load(name).status()
+    print(json.dumps(status_document(now), indent=2) if as_json else render(now))
+
+
+def status_document(now: LabStatus) -> dict[str, Any]:
+    """Return `lab status --json`. `dockerd` is true if the host runs Docker and its daemon responds."""
+    hosts = [{**asdict(host), "dockerd": host.dockerd} for host in now.hosts]
+    return {"schema": 1, **asdict(now), "hosts": hosts}
+
+
+def render(now: LabStatus) -> str:
+    """The status as a table of plain text."""
+    rows = [("HOST", "ADDRESS", "POWER", "CABLE", "RUNTIME", "ETCD")]
+    for host in now.hosts:
+        etcd = f"{host.etcd}, {'healthy' if host.healthy else 'not healthy'}" if host.etcd == "running" else host.etcd
+        power = "off" if host.pid is None else "on"
+        rows.append((host.name, host.address, power, host.cable, host.runtime, etcd))
+    shown = [[told(cell) for cell in row] for row in rows]
+    widths = [max(cell_len(row[column]) for row in shown) for column in range(len(shown[0]))]
+    lines = ["  ".join(set_cell_size(*cell) for cell in zip(row, widths, strict=True)).rstrip() for row in shown]
+    state = "" if now.complete else " (not finished)"
+    return "\n".join([told(f"lab {now.name}{state}: etcd {now.version}, {now.inventory}"), *lines])
+
+
+@app.command(context_settings={"ignore_unknown_options": True})
+def ssh(
+    host: Annotated[str, typer.Argument(help="etcd1, etcd2, …")],
+    command: Annotated[list[str] | None, typer.Argument(help="What to run there, after --.")] = None,
+    name: Name = "lab",
+    user: Annotated[str, typer.Option("--user", help="root, ops (may sudo) or nosudo.")] = "root",
+) -> None:
+    """Log in to a host, or run a command there."""
+    words = command or []  # one is a line for the shell there; several are the command's own words, whatever is in them
+    argv = rehearsal.Lab.load(name).ssh_argv(host, *(words if len(words) < 2 else [shlex.join(words)]), user=user)
+    sys.stdout.flush()
+    os.execvp(argv[0], argv)  # this process becomes ssh
+
+
+@app.command(name="break")
+def break_(
+    host: Annotated[str, typer.Argument(help="etcd1, etcd2, …")],
+    what: Annotated[str, typer.Argument(help=f"One of: {', '.join(BREAKAGES)}.")],
+    name: Name = "lab",
+) -> None:
+    """Break a host, or undo that."""
+    if what not in BREAKAGES:
+        raise UsageError(f"{what!r} is nothing that can be done to a host", hint=f"one of: {', '.join(BREAKAGES)}")
+    BREAKAGES[what](rehearsal.Lab.load(name, progress=_tell), host)
+    _tell(f"{host}: {what} done")

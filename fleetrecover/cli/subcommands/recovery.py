@@ -1,0 +1,252 @@
+"""`survey`, `diagnose`, `plan`, `recover`, `verify`, and the single steps behind `fab`."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from dataclasses import asdict, replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated
+
+import typer
+
+from fleetrecover.cli.context import ask, means, print_json, reached, say, settings
+from fleetrecover.cli.params import Dead, From, Method, Survivor, WorkDir, WritableFirst, Yes, wish_of
+from fleetrecover.cli.root import app
+from fleetrecover.errors import UsageError
+from fleetrecover.util.text import counted
+
+if TYPE_CHECKING:
+    from fleetrecover.diagnosis.result import Diagnosis
+    from fleetrecover.facts import Survey
+    from fleetrecover.flows.trial import Trial
+    from fleetrecover.model import Transport
+    from fleetrecover.planning.plan import Plan
+
+
+@app.command()
+def survey(
+    save: Annotated[
+        Path | None,
+        typer.Option("--save", metavar="FILE", help="Save it, for `diagnose --from` and `plan --from` elsewhere."),
+    ] = None,
+    redact: Annotated[
+        bool, typer.Option("--redact", help="With --save: names, addresses and keys are replaced by others.")
+    ] = False,
+) -> None:
+    """Every fact about every node; read only."""
+    from fleetrecover.records.documents import survey_document
+    from fleetrecover.report.console import print_survey
+    from fleetrecover.survey.collect import take_survey
+
+    if redact and save is None:
+        raise UsageError("--redact goes with --save FILE", hint="fleetrecover survey --save FILE --redact")
+    with reached() as (fleet, transport):
+        if save is None:
+            found = take_survey(fleet, transport)
+        else:
+            from fleetrecover.cli.offline import save as save_to
+
+            found = save_to(fleet, transport, save, redact=redact)
+    if settings.json:
+        print_json(survey_document(found))
+    else:
+        print_survey(settings.out, found)
+
+
+@app.command()
+def diagnose(
+    dead: Dead = None,
+    survivor: Survivor = None,
+    trial: Annotated[
+        bool, typer.Option("--trial", help="Boot a copy of each candidate in quarantine, and say what it answers.")
+    ] = False,
+    origin: From = None,
+) -> None:
+    """The verdict, the survivor that would be chosen and why; read only. Exit code 0, 10, 11 or 12."""
+    if origin is not None:
+        from fleetrecover.cli.offline import diagnose_file
+
+        if trial:
+            raise UsageError("--trial boots copies on the nodes, and --from asks no node", hint="leave one of them out")
+        raise typer.Exit(diagnose_file(origin, wish_of(dead, survivor)))
+    from fleetrecover.diagnosis.diagnose import diagnose as judge
+    from fleetrecover.flows.observe import concluded, survey_for
+    from fleetrecover.records.documents import diagnosis_document
+    from fleetrecover.report.diagnosis import print_diagnosis
+    from fleetrecover.snapshots.advice import advised
+
+    with reached() as (fleet, transport):
+        found, wish = survey_for(fleet, transport, wish_of(dead, survivor))
+        diagnosis = concluded(found, judge(found, wish), transport, wish).diagnosis
+        diagnosis = advised(fleet, transport, found, diagnosis)
+        trials = tried(found, diagnosis, transport) if trial else []
+    if settings.json:
+        print_json(
+            diagnosis_document(found, diagnosis) | ({"trial": [asdict(each) for each in trials]} if trial else {})
+        )
+    else:
+        print_diagnosis(settings.out, found, diagnosis, whole=settings.verbose)
+        for each in trials:
+            from fleetrecover.report.tables import prose
+
+            keys = counted(each.keys or 0, "key")
+            said = each.error or f"revision {each.revision}, {keys}, hash {each.hash} ({each.seconds:.1f} s)"
+            prose(settings.out, f"Trial of {each.node}: {said}")
+    raise typer.Exit(diagnosis.verdict.exit_code)
+
+
+def tried(found: Survey, diagnosis: Diagnosis, transport: Transport) -> list[Trial]:
+    """What copies of the candidates answered."""
+    from fleetrecover.flows.trial import try_all
+
+    return try_all(found, diagnosis, transport, settings.events(found.fleet))
+
+
+@app.command()
+def plan(
+    dead: Dead = None,
+    survivor: Survivor = None,
+    method: Method = "auto",
+    writable_first: WritableFirst = False,
+    work_dir: WorkDir = None,
+    output: Annotated[
+        Path | None, typer.Option("-o", "--output", metavar="FILE", help="Save it, for `recover --plan`.")
+    ] = None,
+    origin: From = None,
+) -> None:
+    """Every step with its exact commands; read only."""
+    from fleetrecover.flows.observe import look
+    from fleetrecover.records.documents import plan_document
+    from fleetrecover.records.saved_plan import plan_text
+    from fleetrecover.report.console import print_nothing_to_do, print_plan
+    from fleetrecover.util.files import write_private
+
+    wish = wish_of(dead, survivor, work_dir, method, writable_first=writable_first)
+    if origin is not None:
+        from fleetrecover.cli.offline import plan_file
+
+        found, diagnosis, made = plan_file(origin, wish)
+    else:
+        with reached() as (fleet, transport):
+            found, diagnosis, made = look(means(fleet, transport, None), wish)
+    if made is None:
+        if settings.json:
+            nothing: list[str] = []
+            base = {"schema": 1, "cluster": found.fleet.cluster, "remedy": diagnosis.remedy.value, "method": None}
+            print_json(base | {"excluded": nothing, "stages": nothing})
+        else:
+            print_nothing_to_do(settings.out, found, diagnosis)
+        return
+    document = plan_document(found, diagnosis, made)
+    if output is not None:
+        write_private(output, plan_text(document))
+        say(f"saved to {output}; `fleetrecover recover --plan {shlex.quote(str(output))}` does just this or nothing")
+    if settings.json:
+        print_json(document)
+    else:
+        from fleetrecover.report.terminal import paged
+
+        paged(settings.out, lambda out: print_plan(out, found, diagnosis, made))
+    if settings.by_hand is not None:
+        from fleetrecover.flows.single_step import what_next
+
+        first = re.sub(r"`(fab [\w-]+)`", rf"`\1{settings.by_hand}`", what_next(made, ()))
+        say(first)
+
+
+@app.command()
+def recover(
+    dead: Dead = None,
+    survivor: Survivor = None,
+    plan_file: Annotated[
+        Path | None, typer.Option("--plan", metavar="FILE", help="Do just this saved plan, or nothing.")
+    ] = None,
+    method: Method = "auto",
+    writable_first: WritableFirst = False,
+    work_dir: WorkDir = None,
+    yes: Yes = None,
+) -> None:
+    """The main job: bring the cluster back. The same command again resumes."""
+    agreed = None
+    if plan_file:
+        from fleetrecover.records.saved_plan import read_plan
+
+        agreed = read_plan(plan_file)
+        if method == "auto":
+            method = agreed.method or method  # it was agreed to with the plan
+        writable_first = writable_first or agreed.writable_first
+    with reached() as (fleet, transport):
+        from fleetrecover.survey.collect import begin_survey
+        from fleetrecover.survey.reader import Memory
+
+        memory = Memory()
+        begin_survey(fleet, transport, memory)
+        # imported while the nodes answer
+        wish = wish_of(dead, survivor, work_dir, method, writable_first=writable_first)
+        from fleetrecover.flows.recover import recover as run
+        from fleetrecover.records.documents import report_document
+        from fleetrecover.report.console import print_report
+
+        report = run(means(fleet, transport, yes, memory=memory), wish, agreed=agreed)
+    if settings.json:
+        print_json(report_document(report))
+    else:
+        print_report(settings.out, report)
+    raise typer.Exit(report.exit_code)
+
+
+@app.command()
+def verify() -> None:
+    """Is the cluster whole, and is nothing left over that will hurt later; read only. Exit code 0, or diagnose's."""
+    from fleetrecover.cluster.options import Wish
+    from fleetrecover.diagnosis.diagnose import diagnose as judge
+    from fleetrecover.flows.observe import concluded, survey_for
+    from fleetrecover.records.documents import judgement_document
+    from fleetrecover.report.console import print_verified
+
+    with reached() as (fleet, transport):
+        found, wish = survey_for(fleet, transport, Wish())
+        told = concluded(found, judge(found, wish), transport, wish)
+    if settings.json:
+        rest = {"cluster": fleet.cluster, "verdict": told.verdict.value, "missing": list(told.missing)}
+        print_json(judgement_document(told.judgement) | rest | {"next": told.next})
+    else:
+        print_verified(settings.out, told, whole=settings.verbose)
+    raise typer.Exit(told.exit_code)
+
+
+@app.command(hidden=True)
+def step(
+    task: str,
+    host: Annotated[str | None, typer.Option("--host", metavar="NAME", help="Only on this host.")] = None,
+    dead: Dead = None,
+    survivor: Survivor = None,
+    yes: Yes = None,
+) -> None:
+    """One kind of step, as the tasks of `fab` do it."""
+    from fleetrecover.flows.single_step import do_next, named, ready, what_next
+    from fleetrecover.report.console import print_steps
+    from fleetrecover.report.tables import prose
+
+    told = ""
+    done: list[str] = []
+
+    def confirm(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
+        nonlocal told
+        chosen, _ = ready(plan, task, host)
+        told = what_next(plan, chosen)
+        done[:] = named(chosen)
+        print_steps(settings.err, f"fab {task}, of run {plan.run}: {diagnosis.verdict.value}", chosen, survey.fleet)
+        ask(survey.fleet.cluster, yes)
+
+    with reached() as (fleet, transport):
+        with_words = replace(means(fleet, transport, yes, task), confirm=confirm)
+        outcomes = do_next(with_words, wish_of(dead, survivor, method="reset"), task, host)
+    if settings.json:
+        from fleetrecover.records.documents import outcome_document
+
+        steps = [outcome_document(outcome) for outcome in outcomes]
+        print_json({"schema": 1, "task": task, "steps": steps, "next": told})
+    else:
+        prose(settings.out, f"{task}: done on {', '.join(done)}; {told}")

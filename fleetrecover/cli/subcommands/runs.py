@@ -1,0 +1,258 @@
+"""`report`, `undo` and `clean`: what can be told of a run that was, and done with it."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Annotated, Any
+
+import typer
+
+from fleetrecover.cli.context import ask, planned, print_json, reached, say, settings
+from fleetrecover.cli.params import Yes
+from fleetrecover.cli.root import app
+from fleetrecover.cluster.run_ids import LAST
+from fleetrecover.errors import FleetRecoverError, UsageError
+from fleetrecover.util.text import counted
+
+app = typer.Typer()
+
+_RUN_HELP = "The run's id, or enough of it: its beginning, or its last four characters; see `fleetrecover runs`."
+Run = Annotated[str, typer.Argument(metavar="RUN", help=_RUN_HELP)]
+MaybeRun = Annotated[str | None, typer.Argument(metavar="RUN", help=_RUN_HELP)]
+
+
+AcceptLoss = Annotated[
+    str | None,
+    typer.Option(
+        "--accept-loss",
+        metavar="N|unknown",
+        help="What may be lost by this, beside the yes: so many revisions, or `unknown` where it cannot be told.",
+    ),
+]
+
+
+@app.command()
+def undo(
+    run: MaybeRun = None,
+    last: Annotated[bool, typer.Option("--last", help="The youngest run that is not undone.")] = False,
+    yes: Yes = None,
+    accept_loss: AcceptLoss = None,
+) -> None:
+    """Put everything back as it was before a run: containers, restart policies, data. The same command again resumes."""
+    from fleetrecover.flows.undo import undo as work
+    from fleetrecover.report.tables import prose
+
+    wanted = _one(run, LAST if last else None, "--last")
+    accepted = _accepted(accept_loss)
+    with reached() as (fleet, transport):
+        done = work(_means(fleet, transport, yes), wanted, accepted)
+    if settings.json:
+        print_json(_document(done))
+    elif done.outcome == "nothing":
+        prose(settings.out, f"Nothing to do: run {done.run} is undone.")
+    else:
+        prose(settings.out, f"Run {done.run} is undone on {', '.join(done.nodes)}: all is as it was before.")
+        for note in done.notes:
+            prose(settings.out, f"But {note}.")
+        if done.written_since:
+            prose(
+                settings.out,
+                f"{counted(done.written_since, 'revision')} written since {'is' if done.written_since == 1 else 'are'} not in "
+                "the cluster any more; what was written lies kept, below withdrawn/ in the run's directory.",
+            )
+
+
+@app.command()
+def clean(
+    run: MaybeRun = None,
+    finished: Annotated[bool, typer.Option("--finished", help="Every run that is finished or undone.")] = False,
+    yes: Yes = None,
+    accept_loss: AcceptLoss = None,
+) -> None:
+    """Remove what a run kept aside, once the cluster is whole; says how much space that frees."""
+    from fleetrecover.flows.undo import clean as work
+    from fleetrecover.report.tables import prose
+
+    wanted = _one(run, "" if finished else None, "--finished")
+    accepted = _accepted(accept_loss)
+    with reached() as (fleet, transport):
+        runs = [wanted] if wanted else _closed(fleet, transport)
+        means = _means(fleet, transport, yes, of=runs)
+        done: list[Any] = []
+        for each in runs:
+            with _after(done):
+                done.append(work(means, each, accepted))
+    if settings.json:
+        print_json(_document(done[0]) if wanted else {"schema": 1, "runs": [_document(each) for each in done]})
+        return
+    for each in done:
+        prose(settings.out, f"What run {each.run} had kept is removed: {each.bytes / 1e6:,.1f} MB freed.")
+    if not done:
+        prose(settings.out, "Nothing to do: no run that is finished or undone keeps anything.")
+
+
+@contextmanager
+def _after(done: Sequence[Any]) -> Iterator[None]:
+    """An error that ends the next run's cleaning says what is gone already: its own "nothing was removed" is of that run."""
+    try:
+        yield
+    except FleetRecoverError as error:
+        if done:
+            gone = ", ".join(each.run for each in done)
+            error.message = f"what {gone} had kept is removed; then: {error.message}"
+        raise
+
+
+def _one(run: str | None, instead: str | None, option: str) -> str:
+    """Either the run that was named, or what the option stands for. Raises UsageError for none and for both."""
+    if (run is None) == (instead is None):
+        raise UsageError(f"name one RUN, or give {option}", hint="`fleetrecover runs` lists them")
+    return run if run is not None else instead or ""
+
+
+def _closed(fleet: Any, transport: Any) -> list[str]:
+    from fleetrecover.cluster.runs import closed_runs
+    from fleetrecover.diagnosis.advice import refuse_without_rights
+    from fleetrecover.survey.collect import take_survey
+
+    survey = take_survey(fleet, transport, logs=False)
+    refuse_without_rights(survey.nodes, "nothing was removed")
+    return list(closed_runs(survey))
+
+
+@app.command()
+def report(
+    run: Run,
+    html: Annotated[
+        Path | None, typer.Option("--html", metavar="FILE", help="Write it as one HTML file, for the post-mortem.")
+    ] = None,
+    markdown: Annotated[
+        Path | None, typer.Option("--markdown", metavar="FILE", help="Write it as Markdown, for a ticket.")
+    ] = None,
+) -> None:
+    """What one run did, from this bastion's journal: found, decided, done, checked. Asks no node."""
+    from fleetrecover.records.journal import find_run, read_events
+    from fleetrecover.report import markdown as ticket
+    from fleetrecover.report import timeline
+    from fleetrecover.report.console import print_story
+    from fleetrecover.report.html import render
+    from fleetrecover.util.files import write_private
+
+    journal = find_run(run)
+    told = timeline.tell(journal.stem, journal.parent.name, read_events(journal))
+    for path, text in ((html, render), (markdown, ticket.render)):
+        if path is not None:
+            write_private(path, text(told))
+            say(f"written to {path}")
+    if settings.json:
+        print_json(timeline.document(told))
+    elif html is None and markdown is None:
+        print_story(settings.out, told)
+
+
+def _accepted(told: str | None) -> Any:
+    """What `--accept-loss` says. Raises UsageError."""
+    from fleetrecover.planning.clean import Loss
+
+    if told is None:
+        return Loss()
+    if told == "unknown":
+        return Loss(unknown=True)
+    if told.isascii() and told.isdigit():
+        return Loss(most=int(told))
+    raise UsageError(f"--accept-loss {told}: give a number of revisions, or the word unknown")
+
+
+def _means(fleet: Any, transport: Any, yes: str | None, of: Sequence[str] = ()) -> Any:
+    """What undo and clean need. One answer confirms all runs `of` a clean, so all that they remove is shown before it."""
+    from fleetrecover.flows.undo import Means
+    from fleetrecover.planning.clean import to_remove
+
+    agreed: dict[str, Any] = {}
+
+    def confirm(survey: Any, plan: Any) -> None:
+        planned(plan)
+        if plan.run in agreed and plan.frees.keys() <= agreed[plan.run].frees.keys():
+            return  # else a node is back, whose backups have not been shown
+        if of:
+            plans = [plan, *(to_remove(survey, run) for run in of[of.index(plan.run) + 1 :])] if len(of) > 1 else [plan]
+            _show_clean(survey, plans)
+        else:
+            plans = []
+            _show_undo(survey, plan)
+        ask(plan.cluster, yes)
+        agreed.update({each.run: each for each in plans})
+
+    return Means(fleet, transport, settings.events(fleet), confirm)
+
+
+def _show_undo(survey: Any, plan: Any) -> None:
+    """What would be done, the dangers last."""
+    from fleetrecover.report.console import print_stages
+    from fleetrecover.report.fit import Cut, fitting
+    from fleetrecover.report.tables import prose
+
+    def show(to: Any, cut: Cut) -> None:
+        print_stages(to, plan.stages, steps=not cut.steps, commands_of=survey.fleet if settings.verbose else None)
+        for warning in plan.warnings:
+            prose(to, f"WARNING: {warning}", style="bold red")
+
+    fitting(settings.err, show, iter(()) if settings.verbose else iter((Cut(steps=True),)))
+
+
+def _show_clean(survey: Any, plans: Sequence[Any]) -> None:
+    """Everything that would be removed: each run with its size, and the total last."""
+    from fleetrecover.report.console import print_stages
+    from fleetrecover.report.fit import Cut, fitting
+    from fleetrecover.report.tables import prose
+
+    def sizes(frees: Mapping[str, int]) -> str:
+        each = ", ".join(f"{size / 1e6:,.1f} MB on {name}" for name, size in frees.items())
+        return f"{sum(frees.values()) / 1e6:,.1f} MB ({each})"
+
+    def show(to: Any, cut: Cut) -> None:
+        total = Counter[str]()
+        for plan in plans:
+            total.update(plan.frees)
+            if len(plans) > 1:
+                prose(to, f"Run {plan.run}: {sizes(plan.frees)}", then="  ")
+            if len(plans) == 1 or not cut.steps:
+                commands_of = survey.fleet if settings.verbose else None
+                print_stages(to, plan.stages, steps=not cut.steps, commands_of=commands_of)
+        for note in dict.fromkeys(note for plan in plans for note in plan.notes):
+            prose(to, f"Note: {note}")
+        prose(to, f"This frees {sizes(total)}. It cannot be taken back.")
+
+    fitting(settings.err, show, iter(()) if settings.verbose else iter((Cut(steps=True),)))
+
+
+def _document(done: Any) -> dict[str, Any]:
+    return {
+        "schema": 1,
+        "run": done.run,
+        "outcome": done.outcome,
+        "nodes": list(done.nodes),
+        "bytes": done.bytes,
+        "written_since": done.written_since,
+        "notes": list(done.notes),
+        "steps": [
+            {"step": o.step, "node": o.node, "seconds": o.seconds, "detail": o.detail, "ok": o.ok}
+            for o in done.outcomes
+        ],
+    }
+
+
+@app.command()
+def runs() -> None:
+    """Past runs on this bastion."""
+    from fleetrecover.records.journal import past_runs, runs_document
+    from fleetrecover.report.runs import print_runs
+
+    found = list(past_runs())
+    if settings.json:
+        print_json(runs_document(found))
+        return
+    print_runs(settings.out, found)

@@ -1,0 +1,70 @@
+"""`run-config` and `inspect`: read-only tools for one container or one file."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from fleetrecover.cli.context import print_json, reached, settings
+from fleetrecover.cli.root import app
+
+
+@app.command(name="run-config")
+def run_config(
+    host: Annotated[str, typer.Argument(metavar="HOST", help="The host's name in the inventory.")],
+    container: Annotated[
+        str | None, typer.Option("--container", metavar="NAME", help="Another container; also one that is stopped.")
+    ] = None,
+) -> None:
+    """The `docker run` command that recreates a container, ready to paste; read only. Prints its environment, too.
+
+    For a host that has no etcd container any more, one like another host's, with its own name and addresses.
+    """
+    from fleetrecover.facts import KEPT_INFIX, set_aside_by
+    from fleetrecover.flows.run_config import read_config
+    from fleetrecover.report.tables import prose
+
+    with reached(host) as (fleet, transport):
+        found = read_config(fleet, transport, host, container)
+    if settings.json:
+        print_json(
+            {
+                "schema": 1,
+                "host": found.host.name,
+                "container": found.name,
+                "state": found.state,
+                "spec": found.document,
+            }
+        )
+        return
+    sys.stdout.write(found.command)
+    if found.like:
+        prose(
+            settings.err,
+            f"{host} has no etcd any more: this one is made after {found.like}'s, with {host}'s name and addresses",
+        )
+    if run := set_aside_by(found.name):
+        own = found.name.partition(KEPT_INFIX)[0]
+        told = f"run {run} has set it aside: its own name is {own}, and its restart policy is given back at the end"
+        prose(settings.err, told)
+
+
+@app.command()
+def inspect(
+    path: Annotated[
+        Path, typer.Argument(metavar="DIR-OR-FILE", help="A data directory, WAL file, database or snapshot.")
+    ],
+    full: Annotated[bool, typer.Option("--full", help="Read and hash every page of a database or snapshot.")] = False,
+) -> None:
+    """The facts of a data directory, WAL file, database or snapshot lying on this machine; read only."""
+    from fleetrecover.etcd import describe
+    from fleetrecover.flows.inspect import inspect as look_inside
+
+    found = look_inside(path, full=full)
+    if settings.json:
+        print_json({"schema": 1} | describe.to_json(found))
+    else:
+        settings.out.print(describe.describe(found), markup=False, soft_wrap=True)

@@ -1,0 +1,369 @@
+"""PURE: members that name a leader while no read comes back from a quorum: such a cluster may serve, and is never fenced.
+
+etcd runs Raft with CheckQuorum: a leader that hears no quorum for an election timeout steps down, and a follower that hears
+no leader for one to two of them names none. So who goes on naming one proves that one lives, wherever it is, and
+whatever else may be wrong: a slow disk, authentication, a node that cannot be asked.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from functools import lru_cache
+from typing import cast
+from urllib.parse import urlsplit
+
+from fleetrecover.etcd.membership import Configuration, Member, hex_id
+from fleetrecover.facts import LiveMember, NodeFacts, Survey
+from fleetrecover.frozen import frozen
+
+DEFAULT_ELECTION = 5.0
+"""Seconds; RKE's. Used where no container tells its own."""
+LONGEST_ELECTION = 50.0
+"""Seconds; etcd allows no more."""
+
+
+def followers(survey: Survey) -> tuple[NodeFacts, ...]:
+    """The reachable members that name a leader though no linearizable read succeeds anywhere; nobody where one does."""
+    if survey.healthy:
+        return ()
+    return tuple(node for node in survey.nodes if node.status is not None and node.status.leader_id != 0)
+
+
+def leading(survey: Survey) -> frozenset[int]:
+    """The ids of the members that healthy ones name as their leader: they live, whatever is said of their hosts."""
+    return frozenset(said.leader_id for said in survey.serving) - {0}
+
+
+def has_just_gone(survey: Survey) -> bool:
+    """Whether members that serve name a leader whose data is at hand and on which nothing runs: it has just ended.
+
+    Until the others have elected another one they go on naming it, and it would be taken for one that lives.
+    """
+    resting = {
+        node.log.node_id for node in survey.nodes if node.log is not None and node.accessible and not node.living
+    }
+    return any(said.leader_id in resting for said in survey.serving)
+
+
+def election_timeout(survey: Survey) -> float:
+    """The longest election timeout of the etcds that run, in seconds, as their containers set it."""
+    found = [
+        container.config.election / 1000
+        for node in survey.nodes
+        for container in node.containers
+        if container.config is not None and container.state == "running"
+    ]
+    return min(max(found, default=DEFAULT_ELECTION), LONGEST_ELECTION)
+
+
+# Whose member is whose: from members of a configuration to hosts of the inventory.
+
+
+PEER_PORT = 2380
+
+
+def quorum(voters: int) -> int:
+    """How many of `voters` must agree.
+
+    >>> [quorum(n) for n in (1, 2, 3, 4, 5)]
+    [1, 2, 2, 3, 3]
+    """
+    return voters // 2 + 1
+
+
+def logs_needed(voters: int) -> int:
+    """How many sound logs always include one that holds every acknowledged write: n − q + 1.
+
+    Every acknowledged write is on q voters; n − q + 1 voters cannot all be among the other n − q.
+
+    >>> [logs_needed(n) for n in (1, 2, 3, 4, 5)]
+    [1, 1, 2, 2, 3]
+    """
+    return voters - quorum(voters) + 1
+
+
+@frozen
+class Seat:
+    """A member of the cluster's configuration, and the inventory's host that it is, if any."""
+
+    id: int
+    name: str
+    peer_urls: tuple[str, ...]
+    learner: bool
+    host: str | None
+
+    @property
+    def label(self) -> str:
+        """How a person would call it: the host's name, else the member's."""
+        return self.host or self.name or self.by_id
+
+    @property
+    def called(self) -> str:
+        """The same with the word member before it, once."""
+        return f"member {self.host or self.name}" if self.host or self.name else self.by_id
+
+    @property
+    def by_id(self) -> str:
+        """The same by its id, which nobody else has."""
+        return f"member {self.id:x}"
+
+    def among(self, names: frozenset[str]) -> bool:
+        """Whether it is one of these, as `decide.dead` makes them of an operator's words: hosts, and ids of members without.
+
+        A member whose name is that of another one's host is not meant by it.
+        """
+        own = {self.host} if self.host is not None else {self.name}
+        return bool(names & {*own, hex_id(self.id)})
+
+
+def following(node: NodeFacts, seat: Seat) -> bool:
+    """Whether a node's etcd says that it is this member, a learner, and has a leader: it answers no linearizable read then."""
+    said = node.status
+    return seat.learner and said is not None and said.is_learner and said.member_id == seat.id and said.leader_id != 0
+
+
+@lru_cache(maxsize=4096)
+def host_of_url(url: str) -> str:
+    """The host part of a URL, without brackets and port; empty where there is none.
+
+    >>> host_of_url("https://10.0.0.1:2380"), host_of_url("https://[fd00::1]:2380")
+    ('10.0.0.1', 'fd00::1')
+    """
+    try:
+        return urlsplit(url).hostname or ""
+    except ValueError:
+        return ""
+
+
+def addresses_of(node: NodeFacts) -> frozenset[str]:
+    """Every address under which a node's etcd may stand in a peer URL."""
+    found = {node.host.address, node.host.etcd_address or node.host.address}
+    for container in node.containers:
+        found.update(host_of_url(url) for url in container.peer_urls)
+    return frozenset(found - {"", "127.0.0.1", "localhost", "0.0.0.0", "::"})
+
+
+def peer_addresses(nodes: Iterable[NodeFacts]) -> dict[str, tuple[str, int]]:
+    """The address and port at which each node's etcd listens to its peers, by the node's name, as its own command says."""
+    found: dict[str, tuple[str, int]] = {}
+    for node in nodes:
+        for container in node.containers:
+            for url in container.peer_urls:
+                host, port = host_of_url(url), port_of_url(url)
+                if host and node.name not in found:
+                    found[node.name] = (host, port)
+    return found
+
+
+def port_of_url(url: str) -> int:
+    """The port of a peer URL, etcd's own where none is said.
+
+    >>> port_of_url("https://10.0.0.1:2380"), port_of_url("https://10.0.0.1")
+    (2380, 2380)
+    """
+    try:
+        return urlsplit(url).port or PEER_PORT
+    except ValueError:
+        return PEER_PORT
+
+
+def own_id(node: NodeFacts) -> int | None:
+    """The member id that a node's running etcd, or the WAL in its data directory, names."""
+    if node.status is not None:
+        return node.status.member_id
+    return node.log.node_id if node.log is not None else None
+
+
+def seats(survey: Survey, members: tuple[Member, ...], learners: frozenset[int]) -> tuple[Seat, ...]:
+    """Find each member's host: by the id in its data, else by an address in its peer URL, else by its etcd name."""
+    asked = ("seats", members, learners)
+    if asked not in survey.answers:
+        survey.answers[asked] = _seats(survey, members, learners)
+    return cast("tuple[Seat, ...]", survey.answers[asked])
+
+
+def seats_of_list(survey: Survey, listed: Iterable[LiveMember]) -> tuple[Seat, ...]:
+    """The seats of the member list that a running etcd gives."""
+    members = tuple(Member(m.id, m.name, m.peer_urls, m.client_urls, m.is_learner) for m in listed)
+    return seats(survey, members, frozenset(m.id for m in members if m.learner))
+
+
+def member_name(seats: Iterable[Seat], node: NodeFacts, old: str, hostname: str) -> str:
+    """What the member of a host is called: as its seat is, else like `old`, that of the host `hostname`, else as the host."""
+    for seat in seats:
+        if seat.host == node.name and seat.name:
+            return seat.name
+    if hostname and node.hostname and hostname in old:
+        return old.replace(hostname, node.hostname)
+    return node.name
+
+
+def peer_address(survey: Survey, seats: Iterable[Seat], node: NodeFacts) -> str:
+    """The address in a host's etcd URLs: the inventory's `etcd_address`, else its member's peer address, else its SSH address.
+
+    A peer address that belongs to another host is skipped: that happens when disks were swapped.
+    """
+    if node.host.etcd_address:
+        return node.host.etcd_address
+    others = {address for each in survey.nodes if each.name != node.name for address in addresses_of(each)}
+    for seat in seats:
+        named = host_of_url(seat.peer_urls[0]) if seat.host == node.name and seat.peer_urls else ""
+        if named and named not in others:
+            return named
+    return node.host.address
+
+
+def voting(seats: Iterable[Seat]) -> list[Seat]:
+    """Those that vote."""
+    return [seat for seat in seats if not seat.learner]
+
+
+def _seats(survey: Survey, members: tuple[Member, ...], learners: frozenset[int]) -> tuple[Seat, ...]:
+    # of two hosts with one member's id, it is the one whose etcd runs
+    running_last = sorted(survey.nodes, key=lambda node: node.status is not None)
+    held = {own: node for node in running_last if (own := own_id(node)) is not None}
+    addresses = [(node, addresses_of(node)) for node in survey.nodes]
+    by_id = {m.id: held[m.id] for m in members if m.id in held and not _away(survey, m, held[m.id], addresses)}
+    taken: dict[str, int] = {}
+    found: list[Seat] = []
+    for member in sorted(members, key=lambda m: m.id not in by_id):
+        # where disks were exchanged, the host at a member's address is another member's by its data
+        likely = (by_id.get(member.id), _by_address(addresses, member), _by_name(survey, member))
+        node = next((each for each in likely if each is not None and each.name not in taken), None)
+        if node is not None:
+            taken[node.name] = member.id
+        found.append(
+            Seat(
+                id=member.id,
+                name=member.name,
+                peer_urls=member.peer_urls,
+                learner=member.id in learners,
+                host=node.name if node else None,
+            )
+        )
+    order = {node.name: position for position, node in enumerate(survey.nodes)}
+    return tuple(sorted(found, key=lambda seat: (order.get(seat.host or "", len(order)), seat.id)))
+
+
+def _away(
+    survey: Survey, member: Member, holder: NodeFacts, addresses: Sequence[tuple[NodeFacts, frozenset[str]]]
+) -> bool:
+    """Whether a member may live where its peer URL leads, out of our sight, while `holder` has its data at rest: a copy.
+
+    Where a cluster serves it may be one of those that do: whoever takes `holder` for it has a living member removed.
+    """
+    if holder.status is not None:
+        return False
+    home = _by_address(addresses, member)
+    return home is not None and not home.reachable and bool(survey.healthy)
+
+
+def seats_of(survey: Survey, configuration: Configuration) -> tuple[Seat, ...]:
+    """The seats of a configuration that a log tells of. A voter whose addresses are not known still has its seat."""
+    known = {member.id: member for member in configuration.members}
+    ids = configuration.voters | configuration.learners
+    members = tuple(known.get(member_id, Member(member_id)) for member_id in sorted(ids))
+    return seats(survey, members, configuration.learners)
+
+
+def homes_of(survey: Survey, configuration: Configuration) -> frozenset[str]:
+    """The hosts on which the voters of a configuration may belong, wherever their disks lie now.
+
+    Where a disk lies on a host that is not its member's, and its own is not known, that may be any that cannot be looked at.
+    """
+    addresses = [(node, addresses_of(node)) for node in survey.nodes]
+    found: set[str] = set()
+    for member in (each for each in configuration.members if each.id in configuration.voters):
+        home = _by_address(addresses, member) or _by_name(survey, member)
+        if home is not None:
+            found.add(home.name)
+        elif any(own_id(node) == member.id and _elsewhere(node, member) for node in survey.nodes):
+            found |= {node.name for node in survey.nodes if not node.accessible}
+    return frozenset(found)
+
+
+def _by_address(addresses: Sequence[tuple[NodeFacts, frozenset[str]]], member: Member) -> NodeFacts | None:
+    hosts = {host_of_url(url) for url in member.peer_urls} - {""}
+    matching = [node for node, at in addresses if hosts & at]
+    return matching[0] if len(matching) == 1 else None
+
+
+def _elsewhere(node: NodeFacts, member: Member) -> bool:
+    """Whether a host's own containers give themselves another peer address than that at which the member is known."""
+    mine = {host_of_url(url) for container in node.containers for url in container.peer_urls}
+    return bool(mine and member.peer_urls) and not mine & {host_of_url(url) for url in member.peer_urls}
+
+
+def _by_name(survey: Survey, member: Member) -> NodeFacts | None:
+    if not member.name:
+        return None
+    matching = [
+        node
+        for node in survey.nodes
+        if (node.name == member.name or any(c.etcd_name == member.name for c in node.containers))
+        and not _elsewhere(node, member)
+    ]
+    return matching[0] if len(matching) == 1 else None
+
+
+# Members of the old cluster that came back after the others went on without them.
+#
+# A recovered cluster keeps its cluster id (docs/decisions/0004), so a member that was left behind is told that it was removed as
+# soon as it reaches one of the others, and ends. Until then, and again after each restart, it runs on its old data; two or more
+# of them that reach each other but not the cluster can form the old quorum, and serve what was true before the recovery.
+
+
+@frozen
+class Returned:
+    """A host whose data is that of a member that is no more. `armed`: its etcd runs, or would start by itself."""
+
+    node: str
+    member_id: int
+    electorate: frozenset[int]
+    armed: bool
+
+
+def returned_members(survey: Survey, members: frozenset[int], dead: frozenset[str]) -> tuple[Returned, ...]:
+    """The hosts with data of this cluster under an id that is not in its member list."""
+    clusters = {said.cluster_id for said in survey.serving}
+    found = []
+    for node in survey.nodes:
+        log = node.log
+        if log is None or node.name in dead or log.cluster_id not in clusters or log.node_id in members:
+            continue
+        if not node.has_member:
+            continue
+        found.append(Returned(node.name, log.node_id, log.configuration_at_end.voters, armed(survey, node)))
+    return tuple(found)
+
+
+def armed(survey: Survey, node: NodeFacts) -> bool:
+    """Whether an etcd runs in the open on the node, or would after a reboot."""
+    return any(not c.isolated and c.armed for c in node.theirs)
+
+
+def old_quorum(returned: Sequence[Returned]) -> tuple[str, ...]:
+    """Those armed members that could form a quorum of their own old configuration, if there are enough of them."""
+    for one in returned:
+        mine = [other for other in returned if other.armed and other.member_id in one.electorate]
+        if one.armed and len(mine) >= quorum(len(one.electorate)):
+            return tuple(other.node for other in mine)
+    return ()
+
+
+def split(survey: Survey) -> tuple[tuple[str, ...], ...]:
+    """The groups of healthy nodes that do not agree on who the members are: more than one is a split brain."""
+    groups: dict[frozenset[int], list[str]] = {}
+    for node in survey.nodes:
+        if node.healthy and node.members is not None:
+            groups.setdefault(frozenset(member.id for member in node.members), []).append(node.name)
+    disjoint = {
+        ids: names for ids, names in groups.items() if any(said.member_id not in ids for said in survey.serving)
+    }
+    return tuple(tuple(names) for names in groups.values()) if len(groups) > 1 and disjoint else ()
+
+
+def live_seats(survey: Survey, live: Sequence[NodeFacts]) -> tuple[Seat, ...]:
+    """The seats by the member list of a healthy member; empty where none could be had."""
+    listed = next((node.members for node in live if node.members is not None), None)
+    return seats_of_list(survey, listed or ())

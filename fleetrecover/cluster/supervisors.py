@@ -1,0 +1,78 @@
+"""The programs that start a member's etcd on their own: systemd units, the kubelet, swarm and others."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from fleetrecover.cluster.instances import own_name
+from fleetrecover.commands.units import SETTINGS, can_be_named
+from fleetrecover.facts import Container, NodeFacts, Starter, StarterKind, Survey
+from fleetrecover.runtime import Manager, lines_about, managers_of, remakes, starts_a_program
+
+
+def manager_of(node: NodeFacts, container: Container) -> Manager | None:
+    """The first who would start that container by itself; None for nobody."""
+    return next(managers_of(container, node.starters), None)
+
+
+def cannot_hold(node: NodeFacts, starter: Starter) -> str:
+    """Why a unit cannot be kept from starting by us; empty where it can. See commands/units.py."""
+    root = node.data.keep_root if node.data is not None else ""
+    forced = [c.name for c in node.theirs if c.forced and remakes(starter, c.given_name)]
+    if not starter.service:
+        return "systemd does not say of which type it is"
+    if not starter.lasting:
+        return "it is generated or transient, so nothing is left of it when it is stopped"
+    if not starter.settings:
+        return f"the login user may not write in {SETTINGS}"
+    if not can_be_named(root):
+        return f"the path {root!r} cannot stand in a unit's file"
+    if forced:
+        return f"the command with which it makes {forced[0]} has --force-new-cluster: take it out there first"
+    return ""
+
+
+def makers_of(node: NodeFacts, name: str) -> Iterator[Starter]:
+    """The units that make the container of that name anew at each start."""
+    return (unit for unit in node.starters if unit.kind is StarterKind.UNIT and remakes(unit, name))
+
+
+def made_anew(node: NodeFacts, container: Container) -> bool:
+    """Whether a unit that can be held makes that container anew at each start: then its stop may destroy it."""
+    return any(not cannot_hold(node, unit) for unit in makers_of(node, container.given_name))
+
+
+def own_units(node: NodeFacts) -> Iterator[Starter]:
+    """The units that run an etcd of the host's own, without a container; none where services are what the node's etcds are."""
+    if any(container.id.partition("+")[0].endswith(".service") for container in node.containers):
+        return
+    for starter in node.starters:
+        if starter.kind is StarterKind.UNIT and (starter.active or starter.enabled) and starts_a_program(starter):
+            yield starter
+
+
+def held_by_others(node: NodeFacts) -> tuple[tuple[Container, Manager], ...]:
+    """The node's own etcd containers that somebody else would start again: they must not be stopped by us."""
+    theirs = (c for c in node.containers if c.made_for is None)
+    return tuple((c, manager) for c in theirs for manager in managers_of(c, node.starters) if not manager.harmless)
+
+
+def names_of(survey: Survey, node: NodeFacts) -> tuple[str, ...]:
+    """What the node's own etcd containers are called, or would be."""
+    theirs = (c.given_name for c in node.theirs)
+    return tuple(dict.fromkeys((own_name(survey, node), *theirs)))
+
+
+def units_of(survey: Survey, node: NodeFacts) -> dict[str, tuple[Starter, str]]:
+    """The units that start the node's etcd, by name: each with the name of the container that it is about."""
+    found: dict[str, tuple[Starter, str]] = {}
+    for starter in node.starters:
+        about = next((name for name in names_of(survey, node) if lines_about(starter, name)), None)
+        if starter.kind is StarterKind.UNIT and about is not None:
+            found.setdefault(starter.name, (starter, about))
+    return found
+
+
+def made_by_unit(node: NodeFacts, container: Container) -> bool:
+    """Whether a unit may make that container anew at any moment, so that its id says nothing."""
+    return any(True for _ in makers_of(node, container.given_name))

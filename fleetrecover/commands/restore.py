@@ -1,0 +1,357 @@
+"""Remote commands that restore a snapshot, test the result, and stop and start the containers that depend on etcd."""
+
+from __future__ import annotations
+
+import json
+import posixpath
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from fleetrecover import limits
+from fleetrecover.commands import ownership, wal_dir
+from fleetrecover.commands.base import Action, Probe
+from fleetrecover.commands.codes import NO_SPACE, OCCUPIED
+from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.shell import join, quote, write_file
+from fleetrecover.commands.snapshots import SYNC, snapshot_action
+from fleetrecover.commands.space import unless_free
+from fleetrecover.errors import FormatError
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
+from fleetrecover.frozen import frozen
+from fleetrecover.model import Command, Result
+from fleetrecover.util.parsing import load_json
+
+
+@frozen
+class Tool:
+    """What an image restores with: `etcdutl` or `etcdctl`, and whether it can raise the revision. `version` is etcd's."""
+
+    name: str
+    bumps: bool
+    version: str = ""
+
+
+ON_HOST = ""
+"""In place of a container engine's `cli`: the programs lie on the host; `image` names its etcd (`/usr/bin/etcd:v3.5.30`)."""
+
+
+def _tool_run(cli: str, image: str, *words: str, options: Sequence[str] = ()) -> str:
+    if cli == ON_HOST:
+        beside = posixpath.dirname(image)
+        return join(("env", "ETCDCTL_API=3", f"PATH={beside}:/usr/local/bin:/usr/bin:/bin", *words))
+    fixed = ("run", "--rm", "--network=none", "--security-opt=label=disable", "-e", "ETCDCTL_API=3")
+    entry = ("--entrypoint", words[0], image, *words[1:])
+    return join((cli, *fixed, *options, *entry))
+
+
+def restore_tool(cli: str, image: str) -> Probe[Tool]:
+    """Ask the image what it restores with and which etcd it is, in containers without network that are gone afterwards.
+
+    `etcdutl` from 3.5 on, and only that from 3.6; `--bump-revision` from 3.4.27 and 3.5.10.
+    """
+    lines = [
+        f"if text=$({_tool_run(cli, image, tool, 'snapshot', 'restore', '--help')} 2>&1) &&"
+        ' case "$text" in *--data-dir*) true;; *) false;; esac; then\n'
+        f'  echo tool={tool}; case "$text" in *--bump-revision*) echo bumps=1;; esac; exit 0\nfi'
+        for tool in ("etcdutl", "etcdctl")
+    ]
+    version = (
+        f"{_tool_run(cli, image, 'etcd', '--version')} 2>/dev/null | sed -n 's/^etcd Version: */version=/p' || true"
+    )
+    script = "\n".join([version, *lines, 'echo "$text" >&2; exit 1', ""])
+
+    def parse(result: Result) -> Tool:
+        found = dict(line.partition("=")[::2] for line in result.text.splitlines())
+        if found.get("tool") not in ("etcdutl", "etcdctl"):
+            raise FormatError("the image has neither etcdutl nor etcdctl that can restore", source=image)
+        return Tool(found["tool"], "bumps" in found, found.get("version", "").strip())
+
+    return Probe(Command("restore-tool", script, timeout=limits.TOOL), parse)
+
+
+@frozen
+class Identity:
+    """What a restored member is told of itself and the others. `cluster` is name → peer URLs."""
+
+    name: str
+    peer_urls: tuple[str, ...]
+    cluster: tuple[tuple[str, tuple[str, ...]], ...]
+    token: str
+
+    def options(self) -> tuple[str, ...]:
+        """The words for `snapshot restore`."""
+        listed = ",".join(f"{name}={url}" for name, urls in self.cluster for url in urls)
+        return (
+            f"--name={self.name}",
+            f"--initial-cluster={listed}",
+            f"--initial-cluster-token={self.token}",
+            f"--initial-advertise-peer-urls={','.join(self.peer_urls)}",
+        )
+
+
+def restore_into(
+    cli: str,
+    image: str,
+    tool: Tool,
+    paths: RunPaths,
+    part: str,
+    identity: Identity,
+    *,
+    size: int,
+    bump: int,
+    owner: str,
+) -> Action:
+    """Restore K/RUN/snapshot.db into K/RUN/PART, in a container without network. Nothing that serves is touched.
+
+    What an interrupted attempt left is removed first; PART stands only when the restore has ended well.
+    """
+    snapshot, target, work = paths.at("snapshot.db"), paths.at(part), paths.at(part + ".partial")
+    seen = "/run-of-ours" if cli != ON_HOST else paths.root
+    words = (
+        tool.name,
+        "snapshot",
+        "restore",
+        f"{seen}/snapshot.db",
+        f"--data-dir={seen}/{part}.partial",
+        *identity.options(),
+        *((f"--bump-revision={bump}", "--mark-compacted") if bump else ()),
+    )
+    need_kib = size // 1024 + 70 * 1024
+    return snapshot_action(
+        f"restore-{part}",
+        [
+            f"[ ! -d {quote(posixpath.join(target, 'member'))} ] || exit 0",
+            f"rm -rf -- {quote(work)} {quote(target)}",
+            *unless_free(
+                quote(paths.root), str(need_kib), f'echo "{need_kib} KiB needed, $free KiB free" >&2; exit {NO_SPACE}'
+            ),
+            f"[ -s {quote(snapshot)} ]",
+            _tool_run(cli, image, *words, options=("--user", "0:0", "-v", f"{paths.root}:/run-of-ours"))
+            + " >/dev/null",
+            f"[ -s {quote(posixpath.join(work, 'member', 'snap', 'db'))} ]",
+            *(ownership.give_data(work, owner) if owner else []),
+            f"chmod 700 {quote(work)}",
+            SYNC.format(quote(work)),
+            f"mv {quote(work)} {quote(target)}",
+            SYNC.format(quote(paths.root)),
+        ],
+        timeout=2 * limits.for_bytes(size, limits.RUN),
+        undo=f"rm -rf {target} (made from the snapshot)",
+    )
+
+
+def trial_flags(data: str) -> tuple[str, ...]:
+    """The flags of an etcd that serves restored data on its loopback, for a look."""
+    return (
+        "--name=trial",
+        f"--data-dir={data}",
+        "--listen-client-urls=http://127.0.0.1:2379",
+        "--advertise-client-urls=http://127.0.0.1:2379",
+        "--listen-peer-urls=http://127.0.0.1:2380",
+        "--initial-advertise-peer-urls=http://127.0.0.1:2380",
+        "--initial-cluster=trial=http://127.0.0.1:2380",
+        "--heartbeat-interval=20",
+        "--election-timeout=200",
+    )
+
+
+def boot_proof(cli: str, image: str, paths: RunPaths, container: str, environment: Sequence[str]) -> Action:
+    """Boot the restored trial data in a container without network and without restart policy."""
+    labels = {RUN_LABEL: paths.run, ROLE_LABEL: Role.QUARANTINE.value}
+    words = [
+        cli,
+        "run",
+        "--detach",
+        f"--name={container}",
+        "--network=none",
+        "--restart=no",
+        "--security-opt=label=disable",
+        "--user=0:0",
+        *(f"--label={key}={value}" for key, value in labels.items()),
+        *(f"--env={entry}" for entry in environment),
+        "-v",
+        f"{paths.at('trial')}:/trial",
+        "--entrypoint",
+        "etcd",
+        image,
+        *trial_flags("/trial"),
+    ]
+    return snapshot_action(
+        "boot-trial", [f"{join(words)} >/dev/null"], timeout=limits.CONTAINER, undo="the container is removed"
+    )
+
+
+def remove_part(paths: RunPaths, *parts: str) -> Action:
+    """Remove what was made from the snapshot only to look at it."""
+    return snapshot_action(
+        "remove-part",
+        [f"rm -rf -- {quote(paths.at(part))}" for part in parts],
+        timeout=limits.REMOVE,
+        undo="made again",
+    )
+
+
+def write_note(paths: RunPaths, name: str, value: Mapping[str, object]) -> Action:
+    """Write a small JSON file of the run beside `run.json`."""
+    content = json.dumps(value, sort_keys=True, indent=1).encode() + b"\n"
+    return snapshot_action(
+        f"write-{name}", [write_file(paths.at(name), content, 0o600)], shown=f"write {paths.at(name)}", undo="a record"
+    )
+
+
+@frozen
+class RestoreState:
+    """How far a restore is on a node: `note` is its restore.json, `parts` what stands in the run's directory.
+
+    `stopped` names the containers, other than etcd's, that the run has stopped; `trial` is what the trial boot answered.
+    """
+
+    note: Mapping[str, Any] | None = None
+    parts: frozenset[str] = frozenset()
+    stopped: tuple[str, ...] = ()
+    trial: Mapping[str, Any] | None = None
+
+    @property
+    def restored(self) -> bool:
+        """Whether the snapshot has been restored here, and is not in place yet."""
+        return "restored" in self.parts
+
+    @property
+    def adopted(self) -> bool:
+        """Whether the restored data is in place."""
+        return "adopted" in self.parts
+
+
+def restore_state(paths: RunPaths) -> Probe[RestoreState]:
+    """What a run of ours has put on a node so far."""
+    tests = "".join(f"[ ! -e {quote(paths.at(part))} ] || echo part={part}\n" for part in ("snapshot.db", "adopted"))
+    tests += "".join(
+        f"[ ! -d {quote(paths.at(part))}/member ] || echo part={part}\n" for part in ("restored", "trial", "original")
+    )
+    tests += f"[ ! -e {quote(paths.at('original'))}/{wal_dir.NO_MEMBER} ] || echo part=original\n"
+    note, stopped = quote(paths.at("restore.json")), quote(paths.at("stopped"))
+    trial = quote(paths.at("trial.json"))
+    script = (
+        f"{tests}[ ! -f {note} ] || {{ printf 'note='; tr -d '\\n' < {note}; echo; }}\n"
+        f"[ ! -f {trial} ] || {{ printf 'trial='; tr -d '\\n' < {trial}; echo; }}\n"
+        f"[ ! -f {stopped} ] || sed 's/^/stopped=/' {stopped}\n"
+    )
+
+    def parse(result: Result) -> RestoreState:
+        found: dict[str, Mapping[str, Any]] = {}
+        parts, stopped = set(), []
+        for line in result.text.splitlines():
+            key, _, value = line.partition("=")
+            if key == "part":
+                parts.add(value)
+            elif key == "stopped":
+                stopped.append(value)
+            elif key in ("note", "trial"):
+                found[key] = _object(value)
+        return RestoreState(found.get("note"), frozenset(parts), tuple(stopped), found.get("trial"))
+
+    return Probe(Command("restore-state", script, timeout=limits.PEEK), parse)
+
+
+def _object(text: str) -> Mapping[str, Any]:
+    value = load_json(text, "restore.json")
+    if not isinstance(value, dict):
+        raise FormatError("not a JSON object", source="restore.json")
+    return value
+
+
+def adopt_restored(paths: RunPaths, data: str) -> Action:
+    """Move the restored data to where etcd looks for it. What was there has been moved aside before."""
+    source, member = posixpath.join(paths.at("restored"), "member"), posixpath.join(data, "member")
+    return snapshot_action(
+        "adopt-restored",
+        [
+            f"[ ! -e {quote(paths.at('adopted'))} ] || exit 0",
+            f"if [ -e {quote(member)} ]; then [ ! -e {quote(source)} ] || exit {OCCUPIED}; else",
+            f"  mkdir -p {quote(data)}; {ownership.admit(source, data)}",
+            *(f"  {line}" for line in wal_dir.put(paths, "restored")),
+            f"  mv {quote(source)} {quote(member)}",
+            "fi",
+            f"rmdir {quote(paths.at('restored'))} 2>/dev/null || true",
+            f": > {quote(paths.at('adopted'))}",
+            SYNC.format(quote(data)),
+        ],
+        undo=f"mv {quote(member)} away, then the original back",
+    )
+
+
+@frozen
+class Neighbour:
+    """A container that is not etcd's but lives by it. `started` in ISO 8601; `restarts` counts its restarts."""
+
+    name: str
+    id: str
+    state: str
+    policy: str
+    started: str
+    restarts: int
+
+    @property
+    def running(self) -> bool:
+        """Whether it runs, or would by itself in a moment."""
+        return self.state in ("running", "restarting", "paused")
+
+    def stayed_since(self, before: Neighbour | None) -> bool:
+        """Whether it runs, and has not been started anew since that earlier look."""
+        return self.state == "running" and (before is None or before.started == self.started)
+
+
+def neighbours(cli: str, names: Sequence[str]) -> Probe[tuple[Neighbour, ...]]:
+    """Those of the named containers that exist, in the order of the names."""
+    template = (
+        "{{.Name}} {{.Id}} {{.State.Status}} {{.HostConfig.RestartPolicy.Name}} {{.State.StartedAt}} {{.RestartCount}}"
+    )
+    script = "".join(
+        f"{quote(cli)} inspect --type container -f {quote(template)} {quote(name)} 2>/dev/null || true\n"
+        for name in names
+    )
+
+    def parse(result: Result) -> tuple[Neighbour, ...]:
+        found = []
+        for line in result.text.splitlines():
+            words = line.strip().split()
+            if len(words) >= 5:
+                policy = words[3] if len(words) == 6 else "no"
+                found.append(Neighbour(words[0].lstrip("/"), words[1], words[2], policy, words[-2], int(words[-1])))
+        return tuple(found)
+
+    return Probe(Command("neighbours", script or "true\n", timeout=limits.LISTING), parse)
+
+
+def stop_neighbours(cli: str, paths: RunPaths, names: Sequence[str]) -> Action:
+    """Stop containers that live by etcd, in order, and note down which of them ran, before the first is stopped.
+
+    `CLI stop` keeps the restart policy: a container that was stopped so starts again after a reboot, which is right.
+    """
+    target = quote(paths.at("stopped"))
+    lines = ["umask 077", f"touch {target}"]
+    for name in names:
+        state = f"$({quote(cli)} inspect --type container -f '{{{{.State.Running}}}}' {quote(name)} 2>/dev/null || echo gone)"
+        lines += [
+            f'if [ "{state}" = true ]; then',
+            f"  grep -qxF {quote(name)} {target} || {{ echo {quote(name)} >> {target}; {SYNC.format(target)}; }}",
+            f"  {quote(cli)} stop -t 15 {quote(name)} >/dev/null",
+            "fi",
+        ]
+    return snapshot_action(
+        "stop-neighbours",
+        lines,
+        timeout=limits.NEIGHBOUR + limits.NEIGHBOUR * len(names),
+        undo=f"{cli} start {' '.join(names)}",
+    )
+
+
+def start_neighbours(cli: str, names: Sequence[str]) -> Action:
+    """Start them again, one after another."""
+    lines = [f"{quote(cli)} start {quote(name)} >/dev/null" for name in names]
+    return snapshot_action(
+        "start-neighbours",
+        lines or [":"],
+        timeout=limits.NEIGHBOUR + limits.NEIGHBOUR * len(names),
+        undo="they are stopped again",
+    )

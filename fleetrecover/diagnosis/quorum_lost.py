@@ -1,0 +1,319 @@
+"""PURE: the judgement where nobody serves: whether all are accounted for, who can survive, and whether a start is enough."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from itertools import combinations
+
+from fleetrecover.cluster.histories import histories
+from fleetrecover.cluster.members import Seat, quorum, voting
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.placement import can_elect, misplaced
+from fleetrecover.cluster.replica import begun_anew, never_written, revisions_fall
+from fleetrecover.cluster.runs import OpenRun, adopted, regrown, replaced, undone_and_lost
+from fleetrecover.diagnosis.data_advice import left_by_runs, made_anew, restored, without_survivor
+from fleetrecover.diagnosis.finding import Finding, Severity, ranked
+from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
+from fleetrecover.diagnosis.rules.certificates import nobody_let_in, start_blocked_by_files
+from fleetrecover.diagnosis.rules.histories import two_histories
+from fleetrecover.diagnosis.rules.members import led_finding, misplaced_finding
+from fleetrecover.diagnosis.rules.reachability import away_finding, check_wish, mute_finding, silent_survivor
+from fleetrecover.diagnosis.rules.replicas import (
+    best_database,
+    beyond_choice,
+    beyond_pinned,
+    choice_findings,
+    unlogged_finding,
+    unread_finding,
+)
+from fleetrecover.diagnosis.rules.runs import restore_open, run_finding
+from fleetrecover.diagnosis.rules.versions import begun_from
+from fleetrecover.facts import IN_CONTAINER, RESEED, NodeFacts, Survey
+from fleetrecover.survivor.accounting import accountable, running, unaccounted, unasked
+from fleetrecover.survivor.candidates import Candidate
+from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
+from fleetrecover.survivor.evidence import beside_a_reset, candidates_of, choose, known_seats
+from fleetrecover.survivor.startable import startable
+from fleetrecover.util.text import counted
+
+
+def without_quorum(survey: Survey, wish: Wish, found: list[Finding], run: OpenRun | None) -> Diagnosis:
+    """The judgement; `found` is what was found before, and `run` the one that is open."""
+    candidates = candidates_of(survey, wish)
+    anew = begun_anew(survey)
+    candidates = tuple(candidate for candidate in candidates if candidate.host not in anew)
+    known = known_seats(survey, candidates)
+    check_wish(survey, wish, accountable(survey, wish, known))
+    if run is not None:
+        able = run.survivor not in wish.dead and any(node.log is not None for node in survey.nodes)
+        found.append(run_finding(run, able=able))
+    led = led_finding(survey, known)
+    if led is not None:
+        return blocked(led, known, None, found, run)
+    late = nobody_let_in(survey)
+    if late is not None:
+        shut_out = blocked(late, known, None, found, run)
+        return shut_out if any(node.up for node in survey.nodes) else replace(shut_out, verdict=Verdict.QUORUM_LOST)
+    restoring = restore_open(run, known, found)
+    if restoring is not None:
+        return restoring
+    repairing = run is not None and run.kind == Remedy.REPAIR  # it never resets: what it left is judged afresh
+    if run is not None and run.pinned and not repairing:
+        return resume(survey, wish, known, candidates, found, run)
+    away = unaccounted(survey, wish, known)
+    mute = unasked(survey, known)
+    if not can_elect(survey, known, running(survey, known), sure=True):
+        mute = ()  # they run, and cannot hear each other: nobody serves
+    choice = beside_a_reset(survey, choose(survey, wish, candidates, known, anew))
+    found += choice_findings(survey, choice)
+    chosen = choice if isinstance(choice, Choice) else None
+    found += [misplaced_finding(survey, one) for one in misplaced(survey, known)]
+    if away:
+        return blocked(
+            away_finding(survey, away, accountable(survey, wish, known), dead=wish.dead), known, chosen, found, run
+        )
+    apart = _histories_finding(survey, choice, mute)
+    if apart is not None:
+        return blocked(apart, known, chosen, found, run)
+    if mute:
+        return blocked(mute_finding(survey, mute), known, chosen, found, run)
+    if isinstance(choice, NoChoice):
+        other = choose(survey, replace(wish, survivor=None), candidates, known, anew) if wish.survivor else None
+        return _with_nobody(survey, wish, known, choice, other, found, run)
+    return _with_choice(survey, wish, known, choice, found, run)
+
+
+def _with_nobody(
+    survey: Survey,
+    wish: Wish,
+    known: tuple[Seat, ...],
+    choice: NoChoice,
+    other: Choice | NoChoice | None,
+    found: list[Finding],
+    run: OpenRun | None,
+) -> Diagnosis:
+    """Nobody can survive, or not who was wished for; `other` is who could without that wish."""
+    cause = _nobody_finding(choice, other, _left_by_hand(survey, wish, choice))
+    inside = next((each for each in found if each.code == IN_CONTAINER), None)
+    if inside is not None and not choice.contradiction:
+        cause = inside
+    named = survey.node(wish.survivor) if wish.survivor is not None else None
+    if named is not None and not named.accessible:
+        return blocked(silent_survivor(survey, named, cause.advice), known, None, found, run)
+    nobody = blocked(cause, known, None, found, run)
+    return nobody if choice.contradiction else replace(nobody, verdict=Verdict.QUORUM_LOST)
+
+
+def _with_choice(
+    survey: Survey, wish: Wish, known: tuple[Seat, ...], choice: Choice, found: list[Finding], run: OpenRun | None
+) -> Diagnosis:
+    """Somebody can survive: whether a start is enough, a reset is needed, or something stands before both."""
+    richer = beyond_choice(survey, wish, choice)
+    if richer is not None:
+        return replace(blocked(richer, known, choice, found, run), verdict=Verdict.QUORUM_LOST)
+    aside = frozenset(found.host for found in choice.aside)
+    ready = startable(survey, wish, known, aside)
+    stuck = waits_for_files(survey, wish, known, aside, choice, found, run)
+    if stuck is not None:
+        return stuck
+    voters = voting(known)
+    remedy = Remedy.RESET
+    all_of = f"all {len(voters)} voters are" if len(voters) != 1 else "its only voter is"
+    why = f"no member has a leader, and {all_of} accounted for"
+    if run is not None and run.kind == Remedy.REPAIR:
+        why = f"quorum was lost while run {run.run} was repairing"
+    if wish.survivor is None and can_elect(survey, known, ready):
+        remedy = Remedy.START
+        have = "has" if len(ready) == 1 else "have"
+        why = f"{len(ready)} of {counted(len(voters), 'voter')} {have} sound data and can simply be started: {', '.join(ready)}"
+    lacking = unlogged_finding([survey.node(choice.survivor)]) if remedy is Remedy.RESET else None
+    if lacking is not None:
+        return replace(blocked(lacking, known, choice, found, run), verdict=Verdict.QUORUM_LOST)
+    if remedy is Remedy.RESET:
+        elsewhere = _kept_by_another(survey.node(choice.survivor))
+        if elsewhere is not None:
+            return replace(blocked(elsewhere, known, choice, found, run), verdict=Verdict.QUORUM_LOST)
+        unread = unread_finding(survey, wish, choice.survivor)
+        if unread is not None:
+            return blocked(unread, known, choice, found, run)
+        reseeds = RESEED in (wish.method, run.method if run is not None else "")
+        found = begun_from(survey, choice.survivor, wish.dead, found, joins=not reseeds)
+    return Diagnosis(
+        Verdict.QUORUM_LOST, remedy, known, ranked(found), choice=choice, open_run=run, why=why, startable=ready
+    )
+
+
+def _kept_by_another(node: NodeFacts) -> Finding | None:
+    """That the survivor's data lies where an open run has set it aside, which no new run reads; None where it is in place."""
+    keep = next((keep for keep in node.open_keeps() if keep.original), None)
+    if keep is None or node.has_member:
+        return None
+    message = f"{node.name}'s data lies where run {keep.run} has set it aside, and it is what there is to go on from"
+    advice = f"`fleetrecover undo {keep.run}` puts it back; then `fleetrecover recover` goes on from it"
+    return Finding(Severity.ERROR, node.name, "set-aside", message, advice)
+
+
+def _left_by_hand(survey: Survey, wish: Wish, choice: NoChoice) -> str:
+    """How data is brought back that is left though nobody can survive: a whole log first, else the best database."""
+    whole = next((told for aside in choice.aside if (told := made_anew(survey, survey.node(aside.host)))), "")
+    left = best_database(survey, wish)
+    if whole or left is None:
+        return whole or left_by_runs(survey)
+    return f"{restored(survey, left)}; what its log had beyond that is lost"
+
+
+def _nobody_finding(choice: NoChoice, other: Choice | NoChoice | None, by_hand: str) -> Finding:
+    """That nobody can survive; `other` is what would be chosen without the operator's word.
+
+    `by_hand`: how a database that is left is brought back all the same; empty where none is.
+    """
+    code = "contradiction" if choice.contradiction else "no-survivor"
+    advice = (
+        "`fleetrecover snapshot list` shows what can be restored; what is left of a member's data is told by "
+        "`fleetrecover inspect DIR`, of a copy of it on this machine"
+    )
+    if by_hand and not choice.contradiction:
+        advice = f"{by_hand}; {advice}"
+    if isinstance(other, Choice):
+        advice = f"leave --survivor out: {other.survivor} would survive"
+    return Finding(Severity.ERROR, None, code, choice.reason, advice)
+
+
+def _histories_finding(survey: Survey, choice: Choice | NoChoice, mute: Sequence[str]) -> Finding | None:
+    """That the logs at hand are of histories that exclude each other, or empty ones run beside data; None where not."""
+    contradiction = isinstance(choice, NoChoice) and choice.contradiction
+    empty = any(never_written(survey.node(name)) for name in mute)
+    falls = any(revisions_fall(one, other) for one, other in combinations(survey.nodes, 2) if one.log and other.log)
+    sides = histories(survey) if contradiction or empty or falls else ()
+    if len(sides) < 2:
+        return None
+    return two_histories(survey, sides, choice.reason if isinstance(choice, NoChoice) and contradiction else "")
+
+
+# The judgement where a run has moved data and quorum is not back: its survivor stays, or why it cannot.
+
+
+def resume(
+    survey: Survey,
+    wish: Wish,
+    known: tuple[Seat, ...],
+    candidates: Sequence[Candidate],
+    found: list[Finding],
+    run: OpenRun,
+) -> Diagnosis:
+    """Quorum is not back yet, but a run has moved data: its survivor stays."""
+    problem = _pin_problem(survey, wish, run)
+    if problem:
+        advice = without_survivor(survey, wish.dead, run)
+        if all(node.name != run.survivor for node in survey.nodes):
+            advice = f"if one of these hosts was called {run.survivor}, call it so in hosts.toml again; else {advice}"
+        cause = Finding(Severity.ERROR, run.survivor, "pinned-survivor", problem, advice)
+        return blocked(cause, known, None, found, run)
+    labels = {seat.id: seat.label for seat in known}
+    choice = beside_a_reset(survey, choose_survivor(candidates, labels, run.survivor))
+    if adopted(survey.node(run.survivor), run.run):
+        # the log in place is that of the reset copy, a cluster of its own: it proves nothing of what was before
+        choice = _pinned_choice(run)
+    richer = beyond_pinned(survey, wish, run)
+    if richer is not None:
+        return blocked(richer, known, choice if isinstance(choice, Choice) else None, found, run)
+    stuck = blocked_by_files(survey, [run.survivor], known, _pinned_choice(run), found, run)
+    if stuck is not None:
+        return stuck
+    grown = regrown(survey, wish.dead, run.run, run.survivor)
+    if grown is not None and not grown.enough:
+        return _blocked_by_voters(survey, grown.away, known, choice if isinstance(choice, Choice) else None, found, run)
+    why = f"run {run.run} is under way; its survivor is {run.survivor}"
+    return Diagnosis(
+        Verdict.QUORUM_LOST,
+        Remedy.RESET,
+        known,
+        ranked(found),
+        choice=choice if isinstance(choice, Choice) else _pinned_choice(run),
+        open_run=run,
+        why=why,
+    )
+
+
+def _pin_problem(survey: Survey, wish: Wish, run: OpenRun) -> str:
+    """Why a run cannot go on from the survivor that it has chosen; empty where it can."""
+    if all(node.name != run.survivor for node in survey.nodes):
+        return f"run {run.run} has chosen {run.survivor}, which is not in this inventory"
+    if not survey.node(run.survivor).accessible:
+        return f"run {run.run} has chosen {run.survivor}, and data was moved, but {run.survivor} cannot be reached"
+    if wish.survivor not in (None, run.survivor):
+        return f"run {run.run} has chosen {run.survivor} and data was moved; it cannot change to {wish.survivor} now"
+    if undone_and_lost(survey, run):
+        return f"run {run.run} is undone on {run.survivor}, which has lost its data since, and is open on others"
+    if replaced(survey, run):
+        return f"run {run.run} has chosen {run.survivor}, and data was moved, but nothing is left there of its data"
+    if run.survivor in wish.dead:
+        return f"run {run.run} has chosen {run.survivor} and data was moved; it cannot be --dead now"
+    return ""
+
+
+def _blocked_by_voters(
+    survey: Survey,
+    away: Sequence[Seat],
+    known: tuple[Seat, ...],
+    choice: Choice | None,
+    found: list[Finding],
+    run: OpenRun,
+) -> Diagnosis:
+    """Voters that were added since the reset are away: the survivor has no quorum without them."""
+    # a host at hand may have the name of one, and is not the one that is away
+    labels = [seat.label if survey.at_hand(seat.label) is None else seat.by_id for seat in away]
+    names = ", ".join(labels)
+    so = f"{run.survivor} was reset and {names} added as a voter since: without {names} there is no quorum"
+    if run.method == RESEED:
+        so = f"{names} has the data of {run.survivor}, and votes: without {names} there is no quorum"
+    cause = away_finding(survey, labels, away, so)
+    kept = f"{cause.advice}; what was written since the {run.method} is kept"
+    return blocked(replace(cause, node=None, advice=kept), known, choice, found, run)
+
+
+def _pinned_choice(run: OpenRun) -> Choice:
+    return Choice(
+        survivor=run.survivor,
+        why=f"chosen by run {run.run}, which has already moved data",
+        proof=ProofKind.BEST,
+        logs_needed=0,
+        logs_read=0,
+        voters=0,
+        missing=(),
+        ranking=(run.survivor,),
+    )
+
+
+def waits_for_files(
+    survey: Survey,
+    wish: Wish,
+    known: tuple[Seat, ...],
+    aside: frozenset[str],
+    choice: Choice,
+    found: list[Finding],
+    run: OpenRun | None,
+) -> Diagnosis | None:
+    """Where a start (or else the survivor's) only wants files that are missing: to put them there comes before all else."""
+    enough = quorum(len(voting(known)))
+    able = startable(survey, wish, known, aside, files=False)
+    starts = wish.survivor is None and len(able) >= enough
+    if starts and len(startable(survey, wish, known, aside)) >= enough:
+        return None
+    return blocked_by_files(survey, able if starts else (choice.survivor,), known, choice, found, run)
+
+
+def blocked_by_files(
+    survey: Survey,
+    hosts: Sequence[str],
+    known: tuple[Seat, ...],
+    choice: Choice | None,
+    found: list[Finding],
+    run: OpenRun | None,
+) -> Diagnosis | None:
+    """Nothing is begun while the etcd of one of these hosts cannot start for want of a file; None where all have theirs."""
+    cause = start_blocked_by_files(survey, tuple(hosts))
+    if cause is None:
+        return None
+    return replace(blocked(cause, known, choice, found, run), verdict=Verdict.QUORUM_LOST)

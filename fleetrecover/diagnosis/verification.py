@@ -1,0 +1,387 @@
+"""PURE: is the cluster whole, and is nothing left over that will hurt later. From a fresh survey, never from what was done."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from fleetrecover.cluster.histories import Seen, best_at_rest, given_up, given_up_for, greatest_seen
+from fleetrecover.cluster.instances import noun_for, own_container, own_name, standing_container, true_policy
+from fleetrecover.cluster.members import armed, live_seats, quorum, split, voting
+from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.placement import misplaced
+from fleetrecover.cluster.supervisors import made_anew
+from fleetrecover.diagnosis.advice import alarm_advice, lacking, on_host, on_hosts
+from fleetrecover.diagnosis.data_advice import everybody_from_it, move_away
+from fleetrecover.diagnosis.result import Diagnosis
+from fleetrecover.diagnosis.rules.reachability import missed
+from fleetrecover.etcd.membership import hex_id
+from fleetrecover.facts import Container, Proof, Role, Survey
+from fleetrecover.frozen import frozen
+from fleetrecover.runtime import runtime_of
+from fleetrecover.util.text import counted
+
+
+@frozen
+class Expectation:
+    """What must be, beyond what every whole cluster has.
+
+    `hosts` are those that must be members; `left_out` says why others are not. `proof` is what the survivor had, `before`
+    the best that was seen anywhere, before anything was done;
+    `policies` the restart policies that the containers had, by host. `dead` are those that a run was told: of a member on a host
+    that the inventory lacks, and that is none of them, it is no fault that it is there.
+    """
+
+    hosts: tuple[str, ...]
+    left_out: Mapping[str, str]
+    proof: Proof | None = None
+    policies: Mapping[str, str] | None = None
+    before: Seen | None = None
+    dead: frozenset[str] | None = None
+
+
+@frozen
+class Hashes:
+    """hashkv of every member at one revision: host → (hash, compact revision); None where it could not be had.
+
+    `behind`: those who answer linearizable reads and do not have that revision. `then`: what the member that gave a proof
+    says now of the proof's revision.
+    """
+
+    revision: int
+    found: Mapping[str, tuple[int, int] | None]
+    behind: tuple[str, ...] = ()
+    then: tuple[int, int] | None = None
+
+
+@frozen
+class Check:
+    """One check and what was found; `cure` is what to type where it is known.
+
+    `unknown`: it could not be made on every host. Such a check is `ok` if that does not fail the command.
+    """
+
+    name: str
+    ok: bool
+    detail: str
+    cure: str = ""
+    unknown: bool = False
+
+    @property
+    def status(self) -> str:
+        """`ok`, `failed` or `unknown`."""
+        return "unknown" if self.unknown else "ok" if self.ok else "failed"
+
+
+@frozen
+class Judgement:
+    """All checks. `hash_equal` is None where there was nothing to compare."""
+
+    checks: tuple[Check, ...]
+    members: tuple[str, ...]
+    revision: int
+    hash_equal: bool | None
+
+    @property
+    def ok(self) -> bool:
+        """Whether every check is good."""
+        return all(check.ok for check in self.checks)
+
+
+def judge(survey: Survey, hashes: Hashes | None, expected: Expectation) -> Judgement:
+    """Judge a fresh survey."""
+    checks = [
+        _members(survey, expected),
+        _in_place(survey),
+        _healthy(survey, expected),
+        _one_cluster(survey, expected),
+        _hash(survey, hashes),
+        _not_behind(survey, hashes, expected),
+        _alarms(survey),
+        _no_force(survey),
+        _policies(survey, expected),
+        _containers(survey, expected),
+        _returned(survey, expected),
+        *_not_looked_at(survey),
+    ]
+    members = tuple(seat.label for seat in voting(live_seats(survey, survey.healthy)))
+    return Judgement(tuple(checks), members, _revision(survey), _equal(hashes))
+
+
+def _revision(survey: Survey) -> int:
+    """The highest that a member tells which serves; 0 where none does."""
+    return max((said.revision for said in survey.serving), default=0)
+
+
+def _not_looked_at(survey: Survey) -> list[Check]:
+    """That a login may not look at data, nor at what runs have kept: no fault of the cluster's, and not to be overlooked."""
+    told = [
+        f"{node.name}: {why}" for node in survey.nodes if node.reachable and (why := lacking(node.data, write=False))
+    ]
+    return [Check("kept by runs", True, f"not looked at: {'; '.join(told)}", unknown=True)] if told else []
+
+
+def _members(survey: Survey, expected: Expectation) -> Check:
+    known = live_seats(survey, survey.healthy)
+    voters = {seat.host for seat in known if not seat.learner and seat.name}
+    missing = [name for name in expected.hosts if name not in voters]
+    elsewhere = [s for s in known if s.host is None and expected.dead is not None and missed(survey, s, expected.dead)]
+    odd = [s.label for s in known if s.learner or not s.name or (s.host is None and s not in elsewhere)]
+    odd += [str(seat.host) for seat in known if seat.host in expected.left_out]
+    if not known:
+        return Check("members", False, "no healthy member gives a member list")
+    if missing or odd:
+        told = [f"not voting: {', '.join(missing)}"] if missing else []
+        told += [f"neither voter nor expected: {', '.join(odd)}"] if odd else []
+        return Check("members", False, "; ".join(told))
+    return Check(
+        "members",
+        True,
+        f"{len(known)} members, all started, all voters" if len(known) != 1 else "1 member, started, a voter",
+    )
+
+
+def _in_place(survey: Survey) -> Check:
+    """Each member runs on the host that its peer URL names, so that the others find it."""
+    known = live_seats(survey, survey.healthy)
+    told = [
+        f"{one.host} runs member {one.seat.name or hex_id(one.seat.id)} of {', '.join(one.seat.peer_urls)}"
+        for one in misplaced(survey, known)
+    ]
+    if not known:
+        return Check("members in place", True, "no member list is available", unknown=True)
+    return Check("members in place", not told, "; ".join(told) or "each runs where its peer URL points")
+
+
+def _healthy(survey: Survey, expected: Expectation) -> Check:
+    ill = [name for name in expected.hosts if not survey.node(name).healthy]
+    if ill:
+        away = [name for name in ill if not survey.node(name).accessible]
+        told = f" ({_not_reached(away)})" if away else ""
+        return Check("healthy", False, f"no linearizable read on {', '.join(ill)}{told}")
+    return Check("healthy", True, f"a linearizable read on each of {len(expected.hosts)}")
+
+
+def _one_cluster(survey: Survey, expected: Expectation) -> Check:
+    found = {node.status.cluster_id for node in survey.nodes if node.status and node.name in expected.hosts}
+    leaders = {node.status.leader_id for node in survey.nodes if node.status and node.name in expected.hosts} - {0}
+    if len(found) != 1 or len(leaders) != 1:
+        ids = ", ".join(f"{cluster:x}" for cluster in sorted(found)) or "none"
+        return Check("one cluster", False, f"cluster ids {ids}; {counted(len(leaders), 'leader')} named")
+    return Check("one cluster", True, f"cluster id {next(iter(found)):x}, one leader")
+
+
+def _equal(hashes: Hashes | None) -> bool | None:
+    if hashes is not None and hashes.behind:
+        return False
+    if hashes is None or not hashes.found or any(value is None for value in hashes.found.values()):
+        return None
+    return len({value for value in hashes.found.values() if value is not None}) == 1
+
+
+def _hash(survey: Survey, hashes: Hashes | None) -> Check:
+    equal = _equal(hashes)
+    if hashes is not None and hashes.behind:
+        others = [name for name in hashes.found if name not in hashes.behind]
+        verb, has = ("lacks" if len(hashes.behind) == 1 else "lack"), ("has" if len(others) == 1 else "have")
+        lacking = f"{', '.join(hashes.behind)} {verb} revision {hashes.revision}, which {', '.join(others)} {has}"
+        cure = everybody_from_it(serves=True)
+        return Check("same content", False, f"{lacking}, and will not get it from the log", cure)
+    if hashes is None or equal is None:
+        missing = ", ".join(name for name, value in (hashes.found if hashes else {}).items() if value is None)
+        return Check("same content", False, f"no hash could be had{' of ' + missing if missing else ''}", unknown=True)
+    values = {value for value in hashes.found.values() if value is not None}
+    if not equal:
+        told = ", ".join(f"{name}: {value}" for name, value in hashes.found.items())
+        cure = f"`fleetrecover verify` looks once more; if it stays so, {_made_equal(survey, hashes)}"
+        return Check("same content", False, f"the hashes at revision {hashes.revision} differ: {told}", cure)
+    return Check(
+        "same content",
+        True,
+        f"hash {next(iter(values))[0]} at revision {hashes.revision} on {counted(len(hashes.found), 'member')}",
+    )
+
+
+def _made_equal(survey: Survey, hashes: Hashes) -> str:
+    """What is to be typed where members differ in content; the data of the one that differs from most is kept."""
+    [(most, count), *_] = Counter(hashes.found.values()).most_common(1)
+    if 2 * count <= len(hashes.found):
+        return everybody_from_it(serves=True)
+    node = survey.node(next(name for name, value in hashes.found.items() if value != most))
+    line = on_host(survey.fleet, node.host, move_away(survey, node, "differs"))
+    return f"`{line}`, and `fleetrecover recover` brings {node.name} in anew"
+
+
+def _not_behind(survey: Survey, hashes: Hashes | None, expected: Expectation) -> Check:
+    revision = _revision(survey)
+    proof, before = expected.proof, expected.before
+    if revision == 0:
+        return Check("revision", False, "no healthy member tells one", unknown=True)
+    if before is not None and revision < before.revision:
+        return Check("revision", False, f"revision {revision}; {before.host} had {before.revision}")
+    if proof is not None and revision < proof.revision:
+        return Check("revision", False, f"revision {revision}; the survivor had {proof.revision}")
+    if proof is not None:
+        return _as_proven(revision, proof, hashes.then if hashes else None)
+    told = f", not behind the {before.revision} that {before.host} had" if before is not None else ""
+    return Check("revision", True, f"revision {revision}{told}")
+
+
+def _as_proven(revision: int, proof: Proof, then: tuple[int, int] | None) -> Check:
+    """Members may all agree on other content than the survivor's. After a compaction nobody can tell, and it is not said."""
+    if then is None or then[1] != proof.compact_revision or not proof.hash:
+        return Check("revision", True, f"revision {revision}, not behind the survivor's {proof.revision}")
+    if then[0] != proof.hash:
+        return Check(
+            "revision", False, f"the hash at revision {proof.revision} is {then[0]}; the survivor's was {proof.hash}"
+        )
+    return Check("revision", True, f"revision {revision}; up to {proof.revision} it has the survivor's hash")
+
+
+def _returned(survey: Survey, expected: Expectation) -> Check:
+    """No old member is there that could start, and nobody serves beside the cluster."""
+    name = "no returned member"
+    sides = split(survey)
+    if sides:
+        told = " against ".join(", ".join(side) for side in sides)
+        return Check(name, False, f"SPLIT BRAIN: healthy members disagree on who the members are: {told}")
+    seated = {seat.host for seat in live_seats(survey, survey.healthy)}
+    back = [node.name for node in survey.nodes if node.name not in seated and node.has_member and armed(survey, node)]
+    if seated and back:
+        loud = "; together they may form the OLD quorum" if len(back) >= quorum(len(survey.nodes)) else ""
+        return Check(name, False, f"old data and a {noun_for(survey)} that starts on it: {', '.join(back)}{loud}")
+    if not seated:
+        return replace(_none_found(survey, name, "no member list is available"), unknown=True)
+    return _none_found(survey, name, "none that could start on old data")
+
+
+def _alarms(survey: Survey) -> Check:
+    raised = sorted({alarm for node in survey.nodes for alarm in node.alarms or ()})
+    alarmed = next((node for node in survey.nodes if node.alarms), None)
+    cure = alarm_advice(survey, alarmed, [alarm.partition(" ")[0] for alarm in raised]) if alarmed is not None else ""
+    if raised:
+        return Check("no alarm", False, ", ".join(raised), cure)
+    if all(node.alarms is None for node in survey.nodes):
+        return replace(_none_found(survey, "no alarm", "no member could be queried"), unknown=True)
+    return _none_found(survey, "no alarm", "none raised")
+
+
+def _none_found(survey: Survey, name: str, detail: str) -> Check:
+    """A check that found no fault. It is unknown if a host or its container runtime was unreachable."""
+    away = [node.name for node in survey.nodes if not node.accessible]
+    return Check(name, True, f"{detail}; not known: {_not_reached(away)}" if away else detail, unknown=bool(away))
+
+
+def _not_reached(names: Sequence[str]) -> str:
+    return f"{', '.join(names)} {'was' if len(names) == 1 else 'were'} not reached"
+
+
+def _no_force(survey: Survey) -> Check:
+    forced = [f"{c.name} on {node.name}" for node in survey.nodes for c in node.containers if _can_force(c)]
+    if forced:
+        return Check("no force flag", False, ", ".join(forced))
+    return _none_found(survey, "no force flag", f"on no {noun_for(survey)} that could start")
+
+
+def _can_force(container: Container) -> bool:
+    return container.forced and not container.lies_aside
+
+
+def _policies(survey: Survey, expected: Expectation) -> Check:
+    wrong, none, away = list[str](), list[str](), list[str]()
+    for host in expected.hosts:
+        node = survey.node(host)
+        name = own_name(survey, node)
+        container = node.named(name)
+        wanted = (expected.policies or {}).get(host)
+        if not node.accessible:
+            away.append(host)
+        elif container is None:
+            wrong.append(f"{host} has no {noun_for(survey, node)} {name}")
+        elif wanted is not None and container.restart_policy != wanted:
+            wrong.append(f"{host}: {container.restart_policy}, was {wanted}")
+        elif container.restart_policy in ("no", "") and not made_anew(node, container):
+            none.append(host)
+    told = _policies_told(
+        {host: standing_container(survey, survey.node(host)) for host in expected.hosts},
+        f"there is no etcd {noun_for(survey)}",
+    )
+    if none:
+        lines = [
+            (node.host, runtime_of(survey.fleet, node.host).hand.autostart(own_name(survey, node)))
+            for node in map(survey.node, none)
+        ]
+        command = ", ".join(f"`{line}`" for line in on_hosts(survey.fleet, lines))
+        told += (
+            f"; without one etcd stays away after a reboot on {', '.join(none)}, as before ({command}, unless something else "
+            "starts it)"
+        )
+    # nothing is to be typed on a host that may be well, and was only not reached
+    unknown = bool(away) and not wrong
+    cure = "`fleetrecover diagnose` says why it was not reached" if unknown else ""
+    wrong += [f"not known: {_not_reached(away)}"] if away else []
+    return Check("restart policies", not wrong, "; ".join(wrong) or told, cure, unknown)
+
+
+def _policies_told(found: Mapping[str, Container | None], none: str) -> str:
+    """Each policy and who has it; it is said what is, not what was: a run may have put one where there was none."""
+    hosts: dict[str, list[str]] = {}
+    for host, container in found.items():
+        if container is not None:
+            hosts.setdefault(container.restart_policy or "no", []).append(host)
+    return "; ".join(f"{policy} on {', '.join(names)}" for policy, names in hosts.items()) or none
+
+
+def _containers(survey: Survey, expected: Expectation) -> Check:
+    odd, acts = [], []
+    for node in survey.nodes:
+        hand = runtime_of(survey.fleet, node.host).hand
+        name = own_name(survey, node)
+        for container in node.containers:
+            if container.role is Role.QUARANTINE:
+                odd.append(f"{node.name}: {container.name} is left over from a reset")
+            elif container.name != name and container.restart_policy not in ("no", ""):
+                odd.append(
+                    f"{node.name}: {container.name} would start beside {name} (restart {container.restart_policy})"
+                )
+                acts.append(on_host(survey.fleet, node.host, hand.no_autostart(container.name)))
+            elif container.name != name and container.running and node.name in expected.hosts:
+                odd.append(f"{node.name}: {container.name} runs beside {name}")
+                acts.append(on_host(survey.fleet, node.host, hand.stop(container.name)))
+    if not odd:
+        return _none_found(survey, "no second container", "nothing that would start beside etcd")
+    typed = ", ".join(f"`{act}`" for act in acts)
+    return Check("no second container", False, "; ".join(odd), f"after a look at it, {typed}" if acts else "")
+
+
+def whole_fleet(survey: Survey) -> Expectation:
+    """Every host of the inventory a member, and each with the restart policy that is its own."""
+    wanted = expectation(survey, tuple(node.name for node in survey.nodes), {}, None)
+    return replace(wanted, before=best_at_rest(survey))
+
+
+def expectation(survey: Survey, hosts: tuple[str, ...], left_out: dict[str, str], proof: Proof | None) -> Expectation:
+    """What a whole cluster of these hosts must look like; restart policies as the runs under way recorded them."""
+    policies = {}
+    for name in hosts:
+        node = survey.node(name)
+        own = own_container(survey, node)
+        # one that carries the force flag is rebuilt, and the new one gets the fleet's policy: its own was taken by hand
+        if own is not None and not (own.forced and true_policy(node, own) in ("no", "")):
+            policies[name] = true_policy(node, own)
+    return Expectation(hosts=hosts, left_out=left_out, proof=proof, policies=policies)
+
+
+def best_seen(survey: Survey, diagnosis: Diagnosis, wish: Wish | None = None) -> Seen | None:
+    """The greatest revision that a disk or an etcd tells of; None where none does.
+
+    What was given up with open eyes does not count: by `--survivor`, or by a run that has set the other data aside. That a
+    run under way has chosen somebody is no such word.
+    """
+    choice, run = diagnosis.choice, diagnosis.open_run
+    named = run is None or not run.pinned or (wish is not None and wish.survivor is not None)
+    if choice is not None and choice.overridden and named:
+        return greatest_seen([survey.node(choice.survivor)])
+    spare = given_up(survey, diagnosis.open_run) | given_up_for(survey, wish.survivor if wish is not None else None)
+    return greatest_seen([node for node in survey.nodes if node.name not in spare])

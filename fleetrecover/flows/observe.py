@@ -1,0 +1,164 @@
+"""The read-only half of a recovery: survey the hosts, diagnose the cluster and make the plan."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from dataclasses import field, replace
+
+from fleetrecover import __version__
+from fleetrecover.apply import Events
+from fleetrecover.cluster.declared_dead import answers, resolved
+from fleetrecover.cluster.histories import ahead
+from fleetrecover.cluster.members import election_timeout, followers, has_just_gone
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.runs import close_stale, find_open_run
+from fleetrecover.commands import probes
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
+from fleetrecover.errors import Refused, Undetermined
+from fleetrecover.facts import Survey, WorkDir
+from fleetrecover.flows.session import new_run, unless_held
+from fleetrecover.frozen import frozen
+from fleetrecover.model import Fleet, Transport
+from fleetrecover.planning.conclusion import Conclusion, combine, left_out
+from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.planner import make_plan
+from fleetrecover.snapshots import advice
+from fleetrecover.survey.collect import take_survey
+from fleetrecover.survey.reader import Memory, Reader
+from fleetrecover.survey.verify import take_hashes
+from fleetrecover.util.clock import now
+
+Confirm = Callable[[Survey, Diagnosis, Plan], None]
+
+
+@frozen
+class Recovery:
+    """What a recovery needs from outside. `confirm` raises if the operator does not say yes; `unasked`: it asks nobody.
+
+    `memory`: what was read so far.
+    """
+
+    fleet: Fleet
+    transport: Transport
+    events: Events
+    confirm: Confirm
+    sleep: Callable[[float], None] = time.sleep
+    clock: Callable[[], float] = time.monotonic
+    command: str = "recover"
+    memory: Memory = field(default_factory=Memory)
+    unasked: bool = False
+
+
+def look(means: Recovery, wish: Wish, run: str | None = None) -> tuple[Survey, Diagnosis, Plan | None]:
+    """Survey, judge, and plan; the plan is None where there is nothing to do. Raises Undetermined, Refused."""
+    survey, wish = survey_for(means.fleet, means.transport, wish, means.sleep, means.memory)
+    with unless_held(means, survey):
+        diagnosis = diagnose(survey, wish)
+        if run is None:
+            diagnosis = with_snapshots(means, survey, diagnosis)
+        refuse(diagnosis)
+        work = look_at_work_dir(means, wish, survey, diagnosis)
+        return planned(survey, diagnosis, wish, run or new_run(survey), work=work)
+
+
+def planned(
+    survey: Survey, diagnosis: Diagnosis, wish: Wish, run: str, *, started: str = "", work: WorkDir | None = None
+) -> tuple[Survey, Diagnosis, Plan | None]:
+    """The plan of a judgement, None where there is nothing to do; asks no node. Raises Undetermined, Refused."""
+    refuse(diagnosis)
+    if diagnosis.remedy is Remedy.NONE:
+        return survey, diagnosis, None
+    tool = f"fleetrecover {__version__}"
+    plan = make_plan(survey, diagnosis, wish, run=run, started=started or now(), tool=tool, work=work)
+    return survey, left_out(diagnosis, plan), None if plan.empty else plan
+
+
+def survey_for(
+    fleet: Fleet,
+    transport: Transport,
+    wish: Wish,
+    sleep: Callable[[float], None] = time.sleep,
+    memory: Memory | None = None,
+) -> tuple[Survey, Wish]:
+    """A fresh survey, in which no run is open that nothing is to be done for, and the wish with what the open one was told.
+
+    Of the wish, the dead are hosts and ids from here on. Raises Refused where a host that was declared dead answers.
+    """
+    return with_runs(settled_survey(fleet, transport, sleep, memory), wish)
+
+
+def with_runs(survey: Survey, wish: Wish) -> tuple[Survey, Wish]:
+    """The same of a survey that was taken: as it is judged, and the wish with what an open run was told. Raises Refused."""
+    refuse_living_dead(survey, wish)
+    survey = close_stale(survey, effective(wish, survey))
+    return survey, effective(wish, survey)
+
+
+def settled_survey(
+    fleet: Fleet, transport: Transport, sleep: Callable[[float], None] = time.sleep, memory: Memory | None = None
+) -> Survey:
+    """A survey; where a leader is named though nothing is decided, one from after the time in which a dead one is dropped.
+
+    A follower drops its leader after one to two election timeouts without a word from it, a leader its own place after one.
+    So, too, where a member that does not answer well knows more than what serves: it may have moved on while we looked.
+    """
+    survey = take_survey(fleet, transport, memory=memory)
+    timeout = election_timeout(survey)
+    for pause in (timeout, timeout + 1.0):
+        before = ahead(survey)
+        if not followers(survey) and not before and not has_just_gone(survey):
+            break
+        sleep(pause)
+        survey = replace(take_survey(fleet, transport, memory=memory), decided=before)
+    return survey
+
+
+def look_at_work_dir(means: Recovery, wish: Wish, survey: Survey, diagnosis: Diagnosis) -> WorkDir | None:
+    """The directory of `--work-dir` as it is on the survivor's node; None where none was named or nothing is reset."""
+    if wish.work_dir is None or diagnosis.remedy is not Remedy.RESET or diagnosis.choice is None:
+        return None
+    run = diagnosis.open_run
+    chosen = run is not None and run.pinned and run.kind == Remedy.RESET
+    survivor = run.survivor if run is not None and chosen else diagnosis.choice.survivor
+    reader = Reader(survey.node(survivor).host, means.transport)
+    return reader.read(probes.work_dir(wish.work_dir))
+
+
+def with_snapshots(means: Recovery, survey: Survey, diagnosis: Diagnosis) -> Diagnosis:
+    """The diagnosis, and what it should say of snapshots; nothing is ever restored by itself."""
+    return advice.advised(means.fleet, means.transport, survey, diagnosis, means.memory)
+
+
+def effective(wish: Wish, survey: Survey) -> Wish:
+    """The wish, and what the run that is under way was told: whoever was dead then is not waited for now."""
+    wish, run = resolved(survey, wish), find_open_run(survey)
+    if run is None or not run.pinned:
+        return wish
+    told = resolved(survey, Wish(frozenset(run.dead))).dead
+    remembered = told & {node.name for node in survey.nodes if not answers(node)}
+    return replace(wish, dead=wish.dead | remembered)
+
+
+def refuse(diagnosis: Diagnosis) -> None:
+    """Raise what the verdict calls for, where nothing safe can be done."""
+    forbids = diagnosis.refusal
+    if forbids is not None:
+        raise Refused(f"{forbids.message}; nothing was changed", hint=forbids.advice or None)
+    if diagnosis.remedy is not Remedy.BLOCKED:
+        return
+    hint = diagnosis.cause.advice if diagnosis.cause else None
+    if diagnosis.verdict is Verdict.UNDETERMINED:
+        raise Undetermined(f"{diagnosis.why}; nothing was changed", hint=hint)
+    raise Refused(f"{diagnosis.why}; nothing was changed", hint=hint)
+
+
+def concluded(survey: Survey, diagnosis: Diagnosis, transport: Transport, wish: Wish | None = None) -> Conclusion:
+    """What is to be said of a diagnosis: only a cluster that seems healthy is asked for its members' content hashes, too.
+
+    With the wish it is seen whether `recover` would do what the diagnosis promises.
+    """
+    hashes = take_hashes(survey, transport) if diagnosis.verdict is Verdict.HEALTHY else None
+    return combine(survey, diagnosis, hashes, wish)

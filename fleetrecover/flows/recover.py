@@ -1,0 +1,455 @@
+"""The whole flow: survey → diagnose → choose → plan → confirm → apply → verify → report.
+
+The same command again resumes: the plan is made from what the nodes show, so a rerun finds less to do.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from fleetrecover import limits
+from fleetrecover.apply import Applier, let_go
+from fleetrecover.cluster.declared_dead import answers
+from fleetrecover.cluster.histories import Seen
+from fleetrecover.cluster.members import Seat, leading
+from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.runs import close_stale
+from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.rules.reachability import Again
+from fleetrecover.diagnosis.verification import Expectation, Judgement, best_seen, expectation
+from fleetrecover.errors import CheckFailed, Degraded, FleetRecoverError, Held, Refused, StoppedPartWay, Undetermined
+from fleetrecover.facts import RESEED, NodeFacts, Proof, Survey, settle
+from fleetrecover.flows.observe import Recovery, concluded, look
+from fleetrecover.flows.session import Flow, Grip, Look, Settled, carry_out, hold_nodes
+from fleetrecover.planning.conclusion import LEFT_OUT, Conclusion, Excluded, by_hand, conclude, excluded, fewer
+from fleetrecover.planning.fingerprint import basis, check_agreement, differences, fingerprint, first_fingerprint
+from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.units import HOLD
+from fleetrecover.records.documents import diagnosis_document, plan_document, report_document
+from fleetrecover.records.results import Outcome, Report
+from fleetrecover.records.saved_plan import Saved
+from fleetrecover.steps import FinishRun, Stage
+from fleetrecover.survey.collect import take_survey
+from fleetrecover.survey.reader import Memory
+from fleetrecover.survey.verify import foretell, reads_all, verify
+from fleetrecover.survivor.choice import Choice, ProofKind
+from fleetrecover.util.text import by_host, counted
+
+
+def recover(means: Recovery, wish: Wish, *, agreed: Saved | None = None) -> Report:
+    """Bring the cluster back. `agreed` is a saved plan: if what would be done is not that, nothing is done.
+
+    Raises Undetermined or Refused before anything was changed; StoppedPartWay, Held, CheckFailed after. Degraded where
+    nothing was to be done, but the cluster is not whole.
+    """
+    return carry_out(_Recover(means, wish, agreed), means)
+
+
+Planned = tuple[Diagnosis, Plan]
+
+
+@dataclass
+class _Recover(Flow[Planned, Report]):
+    means: Recovery
+    wish: Wish
+    saved: Saved | None
+
+    @property
+    def command(self) -> str:  # type: ignore[override]
+        return self.means.command
+
+    @property
+    def memory(self) -> Memory:  # type: ignore[override]
+        return self.means.memory
+
+    @property
+    def unasked(self) -> bool:  # type: ignore[override]
+        return self.means.unasked
+
+    def look(self, agreed: Look[Planned] | None) -> Look[Planned] | Settled[Report]:
+        known = agreed or self.saved
+        survey, diagnosis, plan = look(self.means, self.wish, run=known.run if known else None)
+        if plan is None:
+            if agreed is None:
+                drop_dead_holds(self.means, survey)
+            else:  # whoever was away for a moment is there again
+                refuse_behind(agreed.survey, survey)
+            return Settled(nothing_to_do(self.means, survey, diagnosis))
+        if agreed is None and self.saved is not None:
+            refuse_other(survey, plan, self.saved)
+        return Look(survey, plan.run, (diagnosis, plan))
+
+    def confirm(self, seen: Look[Planned]) -> None:
+        self.means.confirm(seen.survey, *seen.plan)
+
+    def compare(self, agreed: Look[Planned], fresh: Look[Planned]) -> None:
+        refuse_changed(agreed.survey, agreed.plan[1], fresh.survey, fresh.plan[1])
+
+    def begun(self, seen: Look[Planned]) -> Mapping[str, Any]:
+        diagnosis, plan = seen.plan
+        return {
+            "remedy": plan.remedy.value,
+            "survivor": plan.survivor,
+            "dead": sorted(self.wish.dead),
+            "fingerprint": fingerprint(seen.survey, plan),
+            "resumed": plan.resumed,
+            "diagnosis": diagnosis_document(seen.survey, diagnosis),
+            "plan": plan_document(seen.survey, diagnosis, plan),
+        }
+
+    def work(self, seen: Look[Planned], grip: Grip) -> Report:
+        return _Run(self.means, self.wish, grip).go(seen.survey, *seen.plan)
+
+    def ended(self, result: Report) -> Mapping[str, Any]:
+        return {"outcome": result.outcome, "report": report_document(result)}
+
+    def judged(self, result: Report) -> Report:
+        """Return a good report; raise for one that is not, with what stands and what to do next."""
+        return judged(result)
+
+
+def refuse_other(survey: Survey, plan: Plan, agreed: Saved) -> None:
+    """Raise Refused unless what would be done is what the saved plan says."""
+    done = [node.name for node in survey.nodes for keep in node.keeps if keep.run == agreed.run and not keep.stale]
+    if plan.run != agreed.run or (done and not plan.resumed):
+        why = f"run {agreed.run} of that plan has been closed on {', '.join(done)}"
+        if not done:
+            why = f"that plan is one of run {agreed.run}, and run {plan.run} is under way"
+        raise Refused(f"{why}; nothing was changed", hint="make a new one: fleetrecover plan")
+    if agreed.fingerprint != (first_fingerprint if agreed.first_format else fingerprint)(survey, plan):
+        raise Refused(
+            "the fleet, or what was asked for, is not as it was when that plan was made; nothing was changed",
+            hint="make a new one: fleetrecover plan",
+        )
+
+
+def refuse_behind(survey: Survey, again: Survey) -> None:
+    """Raise Undetermined where what serves now knows less than what a look before has seen: emptied members begun anew."""
+    best = max(
+        (node for node in survey.nodes if node.log), key=lambda node: node.log.commit if node.log else 0, default=None
+    )
+    before = (best.log.commit if best and best.log else 0, _revision(survey) or 0)
+    serving = again.serving
+    now = (max((said.commit for said in serving), default=0), max((said.revision for said in serving), default=0))
+    if now[0] < before[0] or now[1] < before[1]:
+        whose = f" by {best.name}'s log" if best else ""
+        raise Undetermined(
+            f"what serves now is at index {now[0]}, revision {now[1]}; a moment ago index {before[0]}, revision {before[1]} was "
+            f"known{whose}: members whose disks were emptied may have begun anew; nothing was changed",
+            hint="stop etcd on those members before more is written there; `fleetrecover diagnose` shows both sides",
+        )
+
+
+def refuse_changed(survey: Survey, plan: Plan, again: Survey, fresh: Plan) -> None:
+    """Raise Refused where the second look gives another plan than the one that was confirmed, and say in what they differ."""
+    changed = differences(basis(survey, plan), basis(again, fresh))
+    if changed:
+        raise Refused(
+            f"the fleet changed while the plan was being read: {'; '.join(changed)}; nothing was changed",
+            hint="run the same command again",
+        )
+
+
+def nothing_to_do(means: Recovery, survey: Survey, diagnosis: Diagnosis) -> Report:
+    """The report of a cluster that needs nothing. Raises Degraded where it is not whole, and nothing is ours to do."""
+    found = concluded(survey, diagnosis, means.transport)
+    if found.verdict is not Verdict.HEALTHY:
+        away = [finding.message for finding in found.diagnosis.findings if finding.code == LEFT_OUT]
+        raise Degraded("; ".join([found.diagnosis.why, *away, "nothing was done"]), hint=by_hand(found))
+    revision = max((node.status.revision for node in survey.nodes if node.status), default=0)
+    return Report("", "healthy", diagnosis.remedy, None, revision, revision, None, None, None)
+
+
+def drop_dead_holds(means: Recovery, survey: Survey) -> None:
+    """A run that was killed in its very last moment leaves its hold and nothing to do: take it away, if it is dead."""
+    left = [node for node in survey.nodes if node.hold is not None]
+    if not left:
+        return
+    try:
+        with hold_nodes(means, left, left[0].hold.run if left[0].hold else ""):
+            means.events.note(
+                f"the hold of a run that is dead is taken away on {', '.join(node.name for node in left)}"
+            )
+    except Held as error:
+        means.events.note(error.message)
+
+
+@dataclass
+class _Run:
+    """One run under way: applies plans until the cluster is whole or nothing more can be done."""
+
+    means: Recovery
+    wish: Wish
+    grip: Grip
+    outcomes: list[Outcome] = field(default_factory=list)
+    failures: dict[str, FleetRecoverError] = field(default_factory=dict)
+    writable: float | None = None
+    seen: Seen | None = None  # the best revision that was there before anything was changed
+    method: str | None = None
+    excluded: tuple[Excluded, ...] = ()
+
+    def go(self, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> Report:
+        begun = self.means.clock()
+        self.seen = best_seen(survey, diagnosis, self.wish)
+        choice = diagnosis.choice
+        applier = self.applier(survey, plan)
+        if plan.stage(HOLD) is not None:
+            survey, diagnosis, plan = self.after_hold(applier, plan)
+            choice = diagnosis.choice or choice
+            applier = self.applier(survey, plan)
+        fence = plan.stage("fence")
+        if fence is not None:
+            applier.stage(fence)
+            survey, diagnosis, plan = self.after_fence(plan, choice)
+            choice = diagnosis.choice or choice
+            applier = self.applier(survey, plan)
+        self.method = plan.method.name if plan.method else None
+        self.excluded = excluded(survey, diagnosis, plan)
+        self.apply(applier, plan)
+        if plan.remedy is Remedy.START or (self.method == RESEED and plan.joins):
+            # who was no member comes in when quorum stands, one at a time
+            survey, diagnosis, rest = self.look_on(plan)
+            if rest is not None and rest.remedy in (Remedy.REPAIR, Remedy.FINISH):
+                plan = rest
+                applier = self.applier(survey, plan)
+                self.apply(applier, plan)
+        return self.finish(survey, plan, choice, applier, begun)
+
+    def applier(self, survey: Survey, plan: Plan) -> Applier:
+        applier = Applier(
+            survey,
+            self.means.transport,
+            self.grip.token,
+            self.grip.journal,
+            self.means.events,
+            self.means.sleep,
+            self.means.clock,
+            self.outcomes,
+        )
+        applier.undoable = plan.undoable or plan.remedy is Remedy.START  # a start that fails leaves no quorum
+        return applier
+
+    def after_hold(self, applier: Applier, plan: Plan) -> tuple[Survey, Diagnosis, Plan]:
+        """Hold the units, and look again: from now on no container is made behind our back. What is found must be what was.
+
+        Where it is not, or anything fails, the units are let go: until then nothing was stopped.
+        """
+        held = plan.stage(HOLD)
+        assert held is not None
+        try:
+            applier.stage(held)
+            survey, diagnosis, fresh = self.look_on(plan)
+            if fresh is None or (fresh.remedy, fresh.survivor) != (plan.remedy, plan.survivor) or fresh.stage(HOLD):
+                raise StoppedPartWay(
+                    f"with the units held, another plan is to be made ({diagnosis.why}); nothing was stopped or moved",
+                    hint="run the same command again",
+                )
+        except Exception:
+            let_go(applier, held)
+            raise
+        return survey, diagnosis, fresh
+
+    def after_fence(self, plan: Plan, agreed: Choice | None) -> tuple[Survey, Diagnosis, Plan]:
+        """Every etcd is stopped now and its log is final: choose once more, from that. `agreed` is what was confirmed."""
+        self.means.memory.stopped()
+        survey, diagnosis, fresh = self.look_on(plan)
+        return survey, diagnosis, check_agreement(plan, agreed, fresh, diagnosis.choice)
+
+    def look_on(self, plan: Plan) -> tuple[Survey, Diagnosis, Plan | None]:
+        """Look once more, in the middle of the run. What would be refused at its beginning stops it part-way here."""
+        try:
+            return look(self.means, self.wish, run=plan.run)
+        except (Undetermined, Refused) as error:
+            said = error.message.removesuffix("; nothing was changed")
+            raise StoppedPartWay(
+                f"run {plan.run} has begun, and cannot go on: {said}; nothing was lost",
+                hint=go_on_or_back(error.hint, plan.run, undoable=plan.undoable),
+            ) from error
+
+    def apply(self, applier: Applier, plan: Plan) -> None:
+        for planned in plan.stages:
+            stage = planned.without(self.failures) if planned.name in ("settle", "reset") else planned
+            if stage is None or {step.node for step in stage.steps} & set(self.failures):
+                continue
+            failed = applier.stage(stage)
+            self.failures.update(failed)
+            if failed:
+                applier.take_back_join(stage)
+            self.writable = self.writable or applier.moments.get("writable")
+
+    def unfinished(self, plan: Plan, judgement: Judgement, lost: bool) -> bool:
+        """Whether what is not right may be a node that failed or was `lost`: never what differs between members."""
+        behind = self.seen is not None and 0 < judgement.revision < self.seen.revision
+        open_ends = bool(self.failures) or lost or bool(self.still_missing(plan))
+        return open_ends and judgement.hash_equal is not False and not behind
+
+    def finish(self, survey: Survey, plan: Plan, choice: Choice | None, applier: Applier, begun: float) -> Report:
+        hosts = tuple(
+            host.name
+            for host in self.means.fleet.hosts
+            if host.name not in plan.left_out and host.name not in self.failures
+        )
+        away = dict(plan.left_out) | {name: error.message for name, error in self.failures.items()}
+        self.means.events.note("checking the result with a fresh survey")
+        logs = reads_all(survey, plan)
+        foretell(self.means.memory, survey, () if logs else hosts)
+
+        def wanted(seen: Survey) -> Expectation:
+            known = expectation(survey, hosts, away, proof_of(seen, plan))
+            return replace(known, before=self.seen, dead=self.wish.dead)
+
+        seen, judgement = self.verify(wanted, logs=logs)
+        if not judgement.ok:
+            gone = [seen.node(name) for name in hosts if not seen.node(name).accessible]
+            away |= {node.name: trouble.message for node in gone if (trouble := node.problem or node.cli_problem)}
+        unfinished = self.unfinished(plan, judgement, bool(set(away) & set(hosts)))
+        whole = self.means.clock()
+        closed = judgement.ok and not self.failures and not self.still_missing(plan)
+        if closed and plan.closing is not None:
+            applier.stage(noting(plan.closing, proof_of(seen, plan)))
+            seen = as_closed(seen, plan.run)
+        told = as_diagnosed(seen, self.wish.dead)
+        proof = proof_of(seen, plan)
+        revisions = [*([proof.revision] if proof else []), *([self.seen.revision] if self.seen else [])]
+        return Report(
+            run=plan.run,
+            outcome="recovered" if closed else "partial" if judgement.ok or unfinished else "check-failed",
+            remedy=plan.remedy,
+            survivor=choice,
+            revision_before=max(revisions, default=None),
+            revision_after=judgement.revision,
+            judgement=judgement,
+            seconds_to_writable=None if self.writable is None else round(self.writable - begun, 1),
+            seconds_to_whole=round(whole - begun, 1),
+            outcomes=tuple(self.outcomes),
+            left_out=away,
+            failures=dict(self.failures),
+            missing=told.missing,
+            hosts=len(seen.nodes),
+            exit_code=since(told) if closed else 0,
+            next="" if told.verdict is Verdict.HEALTHY else rest_to_do(told),
+            method=self.method,
+            excluded=self.excluded,
+            again=once_more(seen, told.diagnosis.seats, self.wish.dead),
+        )
+
+    def verify(self, wanted: Callable[[Survey], Expectation], *, logs: bool) -> tuple[Survey, Judgement]:
+        """Verify; what is only not yet so (a member still publishing itself) is looked at again for a while."""
+        for attempt in range(limits.VERIFY_LOOKS):
+            fleet, transport, memory = self.means.fleet, self.means.transport, self.means.memory
+            seen, judgement = verify(
+                fleet, transport, wanted, take_survey(fleet, transport, logs=logs, memory=memory), memory
+            )
+            if judgement.ok or attempt == limits.VERIFY_LOOKS - 1:
+                break
+            self.means.sleep(limits.VERIFY_PAUSE)
+        return seen, judgement
+
+    def still_missing(self, plan: Plan) -> dict[str, str]:
+        return {name: why for name, why in plan.left_out.items() if why != "declared dead"}
+
+
+def as_diagnosed(survey: Survey, dead: frozenset[str]) -> Conclusion:
+    """What `diagnose` will say after the run. A member that was removed by its name or id is nobody's name any more."""
+    left = Wish(dead & {node.name for node in survey.nodes})
+    return conclude(close_stale(survey, left), left)
+
+
+def as_closed(survey: Survey, run: str) -> Survey:
+    """What was seen right before a run was closed, as it is after that."""
+
+    def closed(node: NodeFacts) -> NodeFacts:
+        keeps = tuple(replace(keep, finished=True) if keep.run == run else keep for keep in node.keeps)
+        return replace(node, keeps=keeps, containers=settle(node.containers, keeps))
+
+    return replace(survey, nodes=tuple(closed(node) for node in survey.nodes))
+
+
+def judged(report: Report) -> Report:
+    """Return a good report; raise for one that is not, with what stands and what to do next."""
+    judgement = report.judgement
+    bad = "; ".join(f"{c.name}: {c.detail}" for c in (judgement.checks if judgement else ()) if not c.ok)
+    if report.outcome == "partial":
+        rest = by_host(report.left_out)
+        count = len(judgement.members) if judgement else 0
+        stands = (
+            f"the cluster serves again with {counted(count, 'member')}" if count else "the cluster does not serve yet"
+        )
+        error: FleetRecoverError = StoppedPartWay(
+            f"{stands}, {worth(report.survivor)}; what remains: {rest}" + (f" (the check says: {bad})" if bad else ""),
+            hint=report.again,
+        )
+    elif judgement is not None and not judgement.ok:
+        again = "`fleetrecover verify` looks again; the same command again goes on where something is missing"
+        cure = next((check.cure for check in judgement.checks if not check.ok and check.cure), again)
+        error = CheckFailed(f"everything was done, but the final check failed: {bad}", hint=cure)
+    else:
+        return report
+    error.report = report  # type: ignore[attr-defined]
+    raise error
+
+
+def go_on_or_back(hint: str | None, run: str, *, undoable: bool = True) -> str:
+    """How a run that was stopped in its middle goes on, and how it is taken back.
+
+    A hint that names a command of its own is that way on: the same command again would be refused once more.
+    """
+    back = f"; `fleetrecover undo {run}` takes the run back" if undoable else ""
+    if hint and ("fleetrecover " in hint or "same command" in hint):
+        return f"{hint}{back}"
+    return f"{hint + '; ' if hint else ''}when that is mended, the same command goes on with the run{back}"
+
+
+def worth(choice: Choice | None) -> str:
+    """What may be said of the data that serves again: more only where it is proven, or where nobody had to be chosen."""
+    if choice is None or choice.proof is ProofKind.COMPLETE:
+        return "and nothing was lost"
+    return f"with {choice.survivor}'s data, the best that was at hand; what was there lies kept"
+
+
+def since(told: Conclusion) -> int:
+    """The exit code of a recovery that was whole when it was checked, by a look at what has become of it since."""
+    serves = told.verdict in (Verdict.HEALTHY, Verdict.DEGRADED)
+    return told.exit_code if serves else StoppedPartWay.code
+
+
+def once_more(seen: Survey, members: Sequence[Seat], dead: frozenset[str]) -> str:
+    """What to type after a run that ended part way; `dead` were declared so already.
+
+    Where nobody serves, it is not known here whether the others have what could be gone on with.
+    """
+    led = leading(seen)  # on another host, with a copy of that one's disk
+    kept = dead | {seat.host for seat in members if seat.id in led}
+    silent = [node.name for node in seen.nodes if not answers(node) and node.name not in kept]
+    left = any(answers(node) for node in seen.nodes)
+    then = Again("recover" if seen.healthy else "diagnose", dead)
+    return f"{Report.again}{then.if_gone(silent) if left else ''}"
+
+
+def rest_to_do(told: Conclusion) -> str:
+    """What a recovery that ended well leaves to be done, and what to type."""
+    if told.missing:
+        return fewer(told.missing, len(told.judgement.members) + len(told.missing))
+    return f"{told.diagnosis.why}. {told.next}"
+
+
+def noting(closing: Stage, proof: Proof | None) -> Stage:
+    """The stage that closes a run, in which every host is told what its reset answered."""
+    lanes = (
+        [replace(step, proof=proof) if isinstance(step, FinishRun) else step for step in lane] for lane in closing.lanes
+    )
+    return replace(closing, lanes=tuple(map(tuple, lanes)))
+
+
+def proof_of(seen: Survey, plan: Plan) -> Proof | None:
+    """What the reset's quarantine answered, as the survivor has it on disk."""
+    keep = seen.node(plan.survivor).keep(plan.run) if plan.survivor is not None else None
+    return keep.proof if keep else None
+
+
+def _revision(survey: Survey) -> int | None:
+    """The greatest revision that any disk or any running etcd has."""
+    found = [node.db.revision for node in survey.nodes if node.db]
+    return max([*found, *(node.status.revision for node in survey.nodes if node.status)], default=None)

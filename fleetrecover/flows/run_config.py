@@ -1,0 +1,104 @@
+"""The command that recreates a node's etcd as it is started: read only. Stopped and renamed containers are read, too.
+
+Where a node has none any more, it is made after another node's.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from fleetrecover.cluster.instances import own_of, unclear
+from fleetrecover.diagnosis.advice import model_for
+from fleetrecover.errors import InputError, RemoteError
+from fleetrecover.facts import KEPT_INFIX, NodeFacts
+from fleetrecover.frozen import frozen
+from fleetrecover.model import Fleet, Host, Transport
+from fleetrecover.planning.planner import made_like
+from fleetrecover.runtime import Defined, runtime_of, wanted_name
+from fleetrecover.survey.collect import take_survey
+from fleetrecover.survey.reader import Reader
+
+
+@frozen
+class Found:
+    """A container of a host: the command that makes it anew, ready to paste, and its definition as JSON.
+
+    `like`: the host after whose it is made, where this one has none.
+    """
+
+    host: Host
+    name: str
+    state: str
+    command: str
+    document: Mapping[str, Any]
+    like: str = ""
+
+
+def read_config(fleet: Fleet, transport: Transport, host: str, container: str | None = None) -> Found:
+    """A container's definition: the one named, else the node's etcd, also where a run has set it aside, else one like another's.
+
+    Raises InputError for a host or container that is not there, Unsupported or Refused for one that cannot be
+    reproduced, RemoteError where the node cannot be reached.
+    """
+    try:
+        target = fleet.host(host)
+    except KeyError:
+        known = ", ".join(each.name for each in fleet.hosts)
+        raise InputError(f"there is no host {host} in the inventory", hint=f"hosts: {known}") from None
+    reader, rt = Reader(target, transport), runtime_of(fleet, target)
+    try:
+        found = _defined(fleet, reader, container)
+    except _Bare as bare:
+        return _like_another(fleet, transport, target, bare)
+    return Found(target, found.name, found.status, rt.pasted(found.definition), rt.document(found.definition))
+
+
+class _Bare(InputError):
+    """The host has no etcd, and nothing that may be one under another name."""
+
+
+def _like_another(fleet: Fleet, transport: Transport, host: Host, bare: _Bare) -> Found:
+    """A definition for a host without one: another's, with this host's own name and addresses. Not started, where that can be.
+
+    Beside a member whose disk was emptied, one that starts on old data would be a quorum, and that data is chosen by nobody.
+    """
+    survey = take_survey(fleet, transport)
+    node = survey.node(host.name)
+    model = model_for(survey, node)
+    if model is None:
+        raise bare
+    definition = made_like(survey, node, model)
+    rt = runtime_of(fleet, host)
+    command = rt.created(definition) or rt.pasted(definition)
+    return Found(host, wanted_name(fleet, host), "missing", command, rt.document(definition), model.name)
+
+
+def _defined(fleet: Fleet, reader: Reader, container: str | None) -> Defined:
+    rt, wanted = runtime_of(fleet, reader.host), wanted_name(fleet, reader.host)
+    found = rt.defined(container or wanted, reader.read)
+    if found is not None:
+        return found
+    if container is None:
+        listed = reader.read(rt.listing(wanted))
+        there = rt.instances(listed, reader.read)
+        kept = sorted((each.name for each in there if each.name.startswith(wanted + KEPT_INFIX)), reverse=True)
+        node = NodeFacts(reader.host, reachable=True, containers=there)
+        own = own_of(fleet, node)
+        name = next(iter(kept), own.name if own is not None and not unclear(fleet, node) else None)
+        found = rt.defined(name, reader.read) if name is not None else None
+    if found is None:
+        names = _others(fleet, reader)
+        hint = f"what may be one: {', '.join(sorted(names))}" if names else f"see `{rt.hand.list()}` there"
+        kind = _Bare if container is None and names == () else InputError
+        raise kind(f"there is no container {container or wanted} on {reader.host.name}", hint=hint)
+    return found
+
+
+def _others(fleet: Fleet, reader: Reader) -> tuple[str, ...] | None:
+    """The names of what may be an etcd there; None where that cannot be told."""
+    rt = runtime_of(fleet, reader.host)
+    try:
+        return tuple(rt.names(reader.read(rt.listing(wanted_name(fleet, reader.host)))))
+    except RemoteError:
+        return None

@@ -1,0 +1,335 @@
+"""`undo`: put everything back as it was before a run. `clean`: remove what a run kept, once the cluster is well.
+
+Both go through the loop of `session.py`, and look once more when they have acted. Both can be interrupted and given again.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field, replace
+from functools import singledispatchmethod
+from typing import Any
+
+from fleetrecover import limits
+from fleetrecover import steps as s
+from fleetrecover.apply import Applier, Events
+from fleetrecover.cluster.run_ids import run_paths
+from fleetrecover.cluster.runs import find_run
+from fleetrecover.commands.restore import RestoreState, restore_state
+from fleetrecover.diagnosis.advice import refuse_without_rights
+from fleetrecover.diagnosis.rules.reachability import Again
+from fleetrecover.errors import (
+    CheckFailed,
+    FleetRecoverError,
+    InputError,
+    Refused,
+    RemoteError,
+    StoppedPartWay,
+    Undetermined,
+)
+from fleetrecover.facts import RESTORE, Survey
+from fleetrecover.flows.session import Flow, Grip, Look, Settled, carry_out, unless_held
+from fleetrecover.frozen import frozen
+from fleetrecover.model import Fleet, Host, Transport
+from fleetrecover.planning import undo as u
+from fleetrecover.planning.clean import CleanPlan, Loss, check_kept, make_clean
+from fleetrecover.records.documents import stages_document
+from fleetrecover.records.journal import Journal
+from fleetrecover.records.results import Outcome
+from fleetrecover.remote import look_at
+from fleetrecover.survey.collect import take_survey
+from fleetrecover.survey.kept_data import look_at_kept
+from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.verify import verify
+from fleetrecover.util.text import by_host
+
+
+@frozen
+class Means:
+    """What undo and clean need from outside. `confirm` is shown what would be done; it raises if the answer is not yes."""
+
+    fleet: Fleet
+    transport: Transport
+    events: Events
+    confirm: Callable[[Survey, u.UndoPlan | CleanPlan], None]
+    sleep: Callable[[float], None] = time.sleep
+    clock: Callable[[], float] = time.monotonic
+
+
+@frozen
+class Undone:
+    """What came of it. `outcome`: undone, cleaned, or nothing (it had been done before)."""
+
+    run: str
+    outcome: str
+    nodes: tuple[str, ...]
+    bytes: int = 0
+    written_since: int | None = 0
+    outcomes: tuple[Outcome, ...] = ()
+    notes: tuple[str, ...] = ()
+
+
+@dataclass
+class Undoer(Applier):
+    """Does the steps of undo and clean, and those that they share with recover."""
+
+    failed: dict[str, FleetRecoverError] = field(default_factory=dict)
+
+    @singledispatchmethod
+    def do(self, step: s.Step) -> str | None:
+        """Do one step; returns what is worth telling of it."""
+        return super().do(step)
+
+    @do.register
+    def _(self, step: s.PutContainerBack) -> str | None:
+        done = super().do(step)
+        if step.wait:
+            self.let_it_answer(step.node, step.name)
+        return done
+
+    @do.register
+    def _(self, step: s.ReleaseUnit) -> str | None:
+        """As recover does it, but what is put back may have no quorum: then it only gets its head start."""
+        done = super().do(replace(step, waits=False))
+        if step.waits:
+            self.let_it_answer(step.node, step.name)
+        return done
+
+    def let_it_answer(self, node: str, name: str) -> None:
+        """Give the member with the most data a head start: it answers, or has ended, or the time is up."""
+
+        def told() -> bool:
+            state = self.state(node, name)
+            return (state is not None and state.ended) or self.try_read(node, self.ctl(node).status()) is not None
+
+        try:
+            self.wait(told, what=f"etcd on {node} to answer", timeout=limits.HEAD_START, host=node)
+        except RemoteError as error:
+            self.events.note(f"{error.message}; the others are started all the same")
+
+    @do.register
+    def _(self, step: s.StartStopped) -> str:
+        stopped = self.read(step.node, restore_state(step.paths)).stopped
+        names = [name for name in step.names if name in stopped]
+        if names:
+            self.act(step, self.rt(step.node).start_neighbours(names))
+        return ", ".join(names) or "none had been stopped"
+
+    def all_of(self, stages: tuple[s.Stage, ...]) -> None:
+        """Do every stage; a node that failed is left out of what follows, the others go on."""
+        for part in stages:
+            rest = part.without(self.failed)
+            if rest is not None:
+                self.failed.update(self.stage(rest))
+
+
+def undo(means: Means, wanted: str, accepted: Loss | None = None) -> Undone:
+    """Put back what was before the run. `accepted` is what the operator has said may be lost by it, beside his yes.
+
+    Raises InputError, Refused, Held before anything was changed; else StoppedPartWay.
+    """
+    return carry_out(_Undo(means, wanted, accepted or Loss()), means)
+
+
+@frozen
+class _Undo(Flow[u.UndoPlan, Undone]):
+    means: Means
+    wanted: str
+    accepted: Loss
+    command = "undo"
+    stopped = "undo-stopped"
+
+    def look(self, agreed: Look[u.UndoPlan] | None) -> Look[u.UndoPlan] | Settled[Undone]:
+        survey = take_survey(self.means.fleet, self.means.transport)
+        refuse_without_rights(survey.nodes)
+        with unless_held(self.means, survey):
+            run = agreed.run if agreed else _run_meant(survey, self.wanted)
+            survey = look_at_kept(survey, self.means.transport, run)
+            plan = _plan(self.means, survey, run)
+            if not plan.stages and agreed is None:
+                return Settled(_nothing_left(plan))
+            _refuse_blind(plan, self.accepted)
+            return Look(survey, run, plan)
+
+    def confirm(self, seen: Look[u.UndoPlan]) -> None:
+        self.means.confirm(seen.survey, seen.plan)
+
+    def compare(self, agreed: Look[u.UndoPlan], fresh: Look[u.UndoPlan]) -> None:
+        if not _same(agreed.plan, fresh.plan):
+            raise Refused(
+                "the fleet changed while that was being read; nothing was changed", hint="give the command again"
+            )
+
+    def begun(self, seen: Look[u.UndoPlan]) -> Mapping[str, Any]:
+        return {"survivor": seen.plan.survivor, "plan": stages_document(seen.survey, seen.plan.stages)}
+
+    def work(self, seen: Look[u.UndoPlan], grip: Grip) -> Undone:
+        worker = _worker(self.means, seen.survey, grip.token, grip.journal)
+        worker.all_of(seen.plan.stages)
+        return _judge_undo(self.means, seen.plan, worker)
+
+    def ended(self, result: Undone) -> Mapping[str, Any]:
+        return {"outcome": result.outcome, "written_since": result.written_since}
+
+
+def _run_meant(survey: Survey, wanted: str) -> str:
+    """The run's id. Raises InputError; Undetermined where it may lie on a node that cannot be looked at now."""
+    away = [node.name for node in survey.nodes if not node.accessible]
+    known = any(keep.run.startswith(wanted) for node in survey.nodes for keep in node.keeps)
+    try:
+        return find_run(survey, wanted)
+    except InputError as error:
+        if known or not away:
+            raise
+        raise Undetermined(
+            f"{error.message}; not looked at: {', '.join(away)}; nothing was changed",
+            hint="`fleetrecover survey` shows why; then give the same command again",
+        ) from error
+
+
+def _plan(means: Means, survey: Survey, run: str) -> u.UndoPlan:
+    """Plan the undo; how far a restore has come is read from the nodes."""
+    nodes = {node.name: node for node in survey.nodes if node.accessible and node.keep(run) is not None}
+    states: dict[str, RestoreState] = {}
+    if any((keep := node.keep(run)) and keep.pin and keep.pin.kind == RESTORE for node in nodes.values()):
+
+        def one(host: Host) -> RestoreState:
+            probe = restore_state(run_paths(nodes[host.name], run))
+            return Reader(host, means.transport).read(probe)
+
+        for name, found in look_at([node.host for node in nodes.values()], one).items():
+            if isinstance(found, RemoteError):
+                raise Undetermined(f"{found.message}; nothing was changed", hint="give the command again") from found
+            states[name] = found
+    return u.make_undo(survey, run, states)
+
+
+def _refuse_blind(plan: u.UndoPlan, accepted: Loss) -> None:
+    """Nobody takes data out of service of which it is not known what clients wrote to it, unless that was said, too."""
+    if plan.hides and not accepted.unknown:
+        raise Refused(
+            f"{plan.hides}: the undo of run {plan.run} would leave it behind; nothing was changed",
+            hint=f"{plan.instead}; if it may be lost: fleetrecover undo {plan.run} --accept-loss unknown",
+        )
+    if plan.blind and not accepted.unknown:
+        where = f" ({'; '.join(f'{name}: {why}' for name, why in plan.away.items())})" if plan.away else ""
+        raise Refused(
+            f"it cannot be told what clients have written since run {plan.run}{where}: its undo would take that out of "
+            "service; nothing was changed",
+            hint=(f"bring {plan.survivor or 'all nodes'} back and give the command again; or, " if plan.away else "")
+            + f"if it may be lost whatever it is: fleetrecover undo {plan.run} --accept-loss unknown",
+        )
+
+
+SLACK = 1000
+"""So many revisions may be written while an operator reads, without his yes being for something else."""
+
+
+def _same(agreed: u.UndoPlan, fresh: u.UndoPlan) -> bool:
+    """Whether what was agreed to is what would be done now."""
+    more = (fresh.written_since or 0) > (agreed.written_since or 0) + SLACK
+    known = fresh.written_since is not None or agreed.written_since is None
+    return fresh.nodes == agreed.nodes and set(fresh.held_back) == set(agreed.held_back) and known and not more
+
+
+def _rest(plan: u.UndoPlan) -> str:
+    """What to type where nodes are left: one that is gone for good is nothing to wait for."""
+    again = f"when that is mended, give the same command again: fleetrecover undo {plan.run}"
+    return again + Again("recover", frozenset()).if_gone(plan.silent)
+
+
+def _nothing_left(plan: u.UndoPlan) -> Undone:
+    if plan.away:
+        raise StoppedPartWay(
+            f"run {plan.run} is undone on every node that can be reached; what remains: " + by_host(plan.away),
+            hint=_rest(plan),
+        )
+    return Undone(plan.run, "nothing", ())
+
+
+def _judge_undo(means: Means, plan: u.UndoPlan, worker: Undoer) -> Undone:
+    away = dict(plan.away) | {name: error.message for name, error in worker.failed.items()}
+    if away:
+        raise StoppedPartWay(
+            f"run {plan.run} is undone on {', '.join(n for n in plan.nodes if n not in away) or 'no node'}; what remains: "
+            + by_host(away),
+            hint=_rest(plan),
+        )
+    wrong = u.remains(take_survey(means.fleet, means.transport, logs=False), plan.run, plan.held_back)
+    if wrong:
+        raise CheckFailed(
+            f"everything was done, but not all is as it was: {'; '.join(wrong)}", hint="see `fleetrecover survey`"
+        )
+    told = tuple(f"{node}: {name} is not started: {why}" for (node, name), why in plan.held_back.items())
+    told += plan.losses
+    return Undone(plan.run, "undone", plan.nodes, 0, plan.written_since, tuple(worker.outcomes), told)
+
+
+def clean(means: Means, wanted: str, accepted: Loss | None = None) -> Undone:
+    """Remove what a run kept. `accepted` is what the operator has said may be lost by it, beside his yes.
+
+    Raises Refused unless the run is closed, the cluster is whole and healthy, and nothing that is kept is ahead of it: before
+    the question, and after it.
+    """
+    return carry_out(_Clean(means, wanted, accepted or Loss()), means)
+
+
+@frozen
+class _Clean(Flow[CleanPlan, Undone]):
+    means: Means
+    wanted: str
+    accepted: Loss
+    command = "clean"
+
+    def look(self, agreed: Look[CleanPlan] | None) -> Look[CleanPlan]:
+        """What was well when the question was put may have burned down before it was answered: it is all looked at again."""
+        survey, run, plan = _look_to_clean(self.means, agreed.run if agreed else self.wanted, self.accepted)
+        return Look(survey, run, plan)
+
+    def confirm(self, seen: Look[CleanPlan]) -> None:
+        self.means.confirm(seen.survey, seen.plan)
+
+    def compare(self, agreed: Look[CleanPlan], fresh: Look[CleanPlan]) -> None:
+        if set(fresh.plan.frees) != set(agreed.plan.frees):
+            raise Refused(
+                "the fleet changed while that was being read; nothing was removed", hint="give the command again"
+            )
+
+    def begun(self, seen: Look[CleanPlan]) -> Mapping[str, Any]:
+        return {"plan": stages_document(seen.survey, seen.plan.stages)}
+
+    def work(self, seen: Look[CleanPlan], grip: Grip) -> Undone:
+        worker = _worker(self.means, seen.survey, grip.token, grip.journal)
+        worker.all_of(seen.plan.stages)
+        if worker.failed:
+            raise StoppedPartWay(
+                "not everything was removed: " + "; ".join(error.message for error in worker.failed.values()),
+                hint=f"when that is mended, give the same command again: fleetrecover clean {seen.run}",
+            )
+        return Undone(seen.run, "cleaned", tuple(seen.plan.frees), seen.plan.bytes, None, tuple(worker.outcomes))
+
+    def ended(self, result: Undone) -> Mapping[str, Any]:
+        return {"outcome": result.outcome, "bytes": result.bytes}
+
+
+def _look_to_clean(means: Means, wanted: str, accepted: Loss) -> tuple[Survey, str, CleanPlan]:
+    """A fresh look at the cluster and at what the run keeps. Raises Refused where it may still be needed."""
+    survey, judgement = verify(means.fleet, means.transport, None, take_survey(means.fleet, means.transport))
+    refuse_without_rights(survey.nodes, "nothing was removed")
+    with unless_held(means, survey):
+        run = _run_meant(survey, wanted)
+        plan = make_clean(survey, run)
+        if not judgement.ok:
+            bad = "; ".join(f"{check.name}: {check.detail}" for check in judgement.checks if not check.ok)
+            raise Refused(
+                f"the cluster is not whole, so what was kept may still be needed; nothing was removed ({bad})",
+                hint="see `fleetrecover verify`",
+            )
+        survey = look_at_kept(survey, means.transport, run)
+        check_kept(survey, run, accepted)
+        return survey, run, plan
+
+
+def _worker(means: Means, survey: Survey, token: str, journal: Journal) -> Undoer:
+    return Undoer(survey, means.transport, token, journal, means.events, means.sleep, means.clock)

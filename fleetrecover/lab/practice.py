@@ -1,0 +1,361 @@
+"""`drill --interactive`: a fleet is broken in a way that is not told, a person brings it back, and what came of it is scored.
+
+What is lost is never more than can be had again: one disk at hand has every acknowledged write. So a missing one was lost by
+whoever recovered. What was typed is noted by a small program that stands before ours in the path of the shell handed over.
+"""
+
+from __future__ import annotations
+
+import os
+import random
+import shlex
+import shutil
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+
+from fleetrecover import limits
+from fleetrecover.errors import CheckFailed, Refused, UsageError
+from fleetrecover.frozen import frozen
+from fleetrecover.lab import Lab
+from fleetrecover.lab.breaks import cert, exchange, manager, newborn, older, put_back
+from fleetrecover.lab.client import Client, EtcdFailed, Verdict
+from fleetrecover.lab.drill import leader_of
+
+Say = Callable[[str], None]
+CHANGES = ("recover", "undo", "clean", "restore", "prune")
+"""Commands of which a refused one is a wrong step: `diagnose` and `plan` would have told why, and change nothing."""
+NOTED = """#!/bin/sh
+# notes what is typed and how it ends, for the drill's score
+trap : INT
+PYTHONPATH={packages} {python} -m fleetrecover "$@"
+code=$?
+# who cannot be asked is no worse off for it
+if [ "$code" = 20 ] && ! [ -t 0 ]; then case " $* " in *" --yes"*) ;; *) echo "2 $*" >>{typed}; exit 20 ;; esac; fi
+echo "$code $*" >>{typed}
+exit "$code"
+"""
+KNOWS = """#!/bin/sh
+case "$1" in
+{logins}esac
+exec {real} "$@"
+"""
+LOGIN = """{name}) shift; exec {argv} "$@" ;;
+"""
+
+
+@frozen
+class Cast:
+    """Who is who when it happens: the leader, which has every acknowledged write, one follower, and the others."""
+
+    leader: str
+    first: str
+    rest: tuple[str, ...]
+
+
+def _nothing(lab: Lab, cast: Cast) -> None:
+    """Before the writing."""
+
+
+def _gone(lab: Lab, *names: str) -> None:
+    for name in names:
+        lab.remove_etcd(name)
+        lab.wipe(name)
+
+
+def _two_gone(lab: Lab, cast: Cast) -> None:
+    _gone(lab, cast.first, *cast.rest)
+
+
+def _copied(lab: Lab, cast: Cast) -> None:
+    older(lab, cast.first)
+
+
+def _forgotten(lab: Lab, cast: Cast) -> None:
+    lab.remove_etcd(cast.first)
+    _gone(lab, *cast.rest)
+    lab.power_off(cast.first)
+    put_back(lab, cast.first)
+    lab.power_on(cast.first)
+
+
+def _exchanged(lab: Lab, cast: Cast) -> None:
+    _gone(lab, *cast.rest)
+    lab.power_off(cast.leader, cast.first)
+    exchange(lab, cast.leader, cast.first)
+    lab.power_on(cast.leader, cast.first)
+
+
+def _unknown(lab: Lab, cast: Cast) -> None:
+    _gone(lab, *cast.rest)
+    cert(lab, cast.first)
+
+
+def _managed(lab: Lab, cast: Cast) -> None:
+    _gone(lab, *cast.rest)
+    manager(lab, cast.first)
+    lab.wipe(cast.first)
+
+
+def _begun_anew(lab: Lab, cast: Cast) -> None:
+    _gone(lab, *cast.rest)
+    newborn(lab, cast.first)
+
+
+@frozen
+class Scene:
+    """A way to lose a cluster. `told`: what has happened, for the end; `before`: what it needs before there are writes."""
+
+    told: str
+    happen: Callable[[Lab, Cast], None]
+    before: Callable[[Lab, Cast], None] = _nothing
+
+
+SCENES = (
+    Scene("all members but one are gone, with their disks", _two_gone),
+    Scene("one member has an older copy of its disk, and the others but one are gone", _forgotten, _copied),
+    Scene("two disks were put back in the wrong order, and the others are gone", _exchanged),
+    Scene("one member has lost the certificate of its authority, and the others but one are gone", _unknown),
+    Scene("cron starts the etcd of a member that has lost its disk, and the others but one are gone", _managed),
+    Scene("one member began anew on an empty disk, and the others but one are gone", _begun_anew),
+)
+
+
+def drawn(seed: int) -> Scene:
+    """The scene of that seed."""
+    return random.Random(seed).choice(SCENES)
+
+
+# --- the score ---
+
+
+@frozen
+class Score:
+    """What came of it. `seconds`: until all members served, for good; None where they do not. `typed`: exit code and words.
+
+    `left`: what the final check does not find as it should be.
+    """
+
+    seed: int
+    told: str
+    seconds: float | None
+    acknowledged: int
+    found: int
+    changed: int
+    typed: tuple[tuple[int, str], ...]
+    left: tuple[str, ...]
+
+    @property
+    def ok(self) -> bool:
+        """Whether everything is back, and nothing is left over."""
+        return self.seconds is not None and self.found == self.acknowledged and not self.changed and not self.left
+
+    @property
+    def wrong_steps(self) -> tuple[str, ...]:
+        """What was refused because it would have done harm."""
+        refused = [words for code, words in self.typed if code == Refused.code and set(words.split()) & set(CHANGES)]
+        return tuple(f"`fleetrecover {words}` was refused: it was not safe" for words in refused)
+
+    @property
+    def exit_code(self) -> int:
+        """0, or that of a final check that failed."""
+        return 0 if self.ok else CheckFailed.code
+
+    @property
+    def rows(self) -> tuple[tuple[str, str], ...]:
+        """The table."""
+        return (
+            ("what had happened", self.told),
+            ("all members serve", "no" if self.seconds is None else f"after {self.seconds:.0f} s"),
+            ("writes lost", f"{self.acknowledged - self.found + self.changed:,} of {self.acknowledged:,}"),
+            ("wrong steps", "; ".join(self.wrong_steps) or "none"),
+            ("left over", "; ".join(self.left) or "nothing"),
+            ("the same again", f"fleetrecover drill --interactive --seed {self.seed}"),
+        )
+
+    @property
+    def document(self) -> dict[str, object]:
+        """For --json."""
+        return {
+            "schema": 1,
+            "ok": self.ok,
+            "seed": self.seed,
+            "happened": self.told,
+            "seconds_to_whole": None if self.seconds is None else round(self.seconds, 1),
+            "keys_acknowledged": self.acknowledged,
+            "keys_found": self.found,
+            "keys_wrong": self.changed,
+            "wrong_steps": list(self.wrong_steps),
+            "left": list(self.left),
+            "typed": [{"exit_code": code, "words": words} for code, words in self.typed],
+        }
+
+
+def typed_in(text: str) -> tuple[tuple[int, str], ...]:
+    """What the small program has noted: a line for each command, its exit code first."""
+    parts = [line.partition(" ") for line in text.splitlines()]
+    return tuple((int(code), words) for code, _, words in parts if code.isdigit())
+
+
+class Watch:
+    """Looks every second whether all members serve, and knows since when they do."""
+
+    def __init__(self, serve: Callable[[], bool], now: Callable[[], float] = time.monotonic) -> None:
+        self._serve, self._now = serve, now
+        self._begun = now()
+        self._since: float | None = None
+        self._end = threading.Event()
+        self._thread = threading.Thread(target=self._work, daemon=True)
+
+    def start(self) -> None:
+        """Begin to look."""
+        self._thread.start()
+
+    def look(self) -> None:
+        """Look once."""
+        asked = self._now()
+        self._since = (self._since if self._since is not None else asked) if self._serve() else None
+
+    def stop(self) -> float | None:
+        """Look a last time: seconds from the beginning until all served, and went on to; None where they do not now."""
+        self._end.set()
+        self._thread.join()
+        self.look()
+        return None if self._since is None else self._since - self._begun
+
+    def _work(self) -> None:
+        while not self._end.wait(limits.PRACTICE_LOOK):
+            self.look()
+
+
+# --- the shell that is handed over ---
+
+
+def prepare(
+    place: Path, inventory: Path, environment: Mapping[str, str], logins: Mapping[str, Sequence[str]]
+) -> dict[str, str]:
+    """Write the program that notes what is typed into `place`; the environment of the shell in which it is found first.
+
+    So is an `ssh` that knows the fleet's hosts by their names, as an admin's own does: `logins` has the command for each.
+    """
+    place.mkdir(mode=0o700, exist_ok=True)
+    packages = Path(__file__).parents[1]
+    words = {"packages": packages, "python": sys.executable, "typed": place / "typed"}
+    program = place / "fleetrecover"
+    program.write_text(NOTED.format(**{name: shlex.quote(str(word)) for name, word in words.items()}))
+    program.chmod(0o700)
+    client = place / "ssh"
+    real = shutil.which("ssh", path=environment.get("PATH", os.defpath)) or "ssh"
+    arms = [LOGIN.format(name=name, argv=shlex.join([real, *argv[1:]])) for name, argv in logins.items()]
+    client.write_text(KNOWS.format(logins="".join(arms), real=shlex.quote(real)))
+    client.chmod(0o700)
+    path = f"{place}:{environment.get('PATH', os.defpath)}"
+    return {**environment, "PATH": path, "FLEETRECOVER_INVENTORY": str(inventory), "PS1": "drill$ "}
+
+
+def hand_over(environment: Mapping[str, str], say: Say) -> None:
+    """A shell, until it is left; where there is no terminal, what another shell needs, until a line is sent."""
+    if sys.stdin.isatty():
+        say("`exit` ends the drill and scores it")
+        shell = shutil.which("bash")
+        argv = [shell, "--norc", "--noprofile", "-i"] if shell else ["sh", "-i"]
+        subprocess.run(argv, env=dict(environment), stdout=sys.stderr, check=False)  # stdout is the score's
+        return
+    names = ("PATH", "FLEETRECOVER_INVENTORY")
+    line = " ".join(f"{name}={shlex.quote(environment[name])}" for name in names)
+    say(f"In another shell: `export {line}`; when you are done, press Enter here")
+    sys.stdin.readline()
+
+
+# --- the whole ---
+
+
+def practise(
+    say: Say,
+    judge: Callable[[Path], Sequence[str]],
+    *,
+    seed: int | None = None,
+    nodes: int = 3,
+    version: str = "3.4.23",
+    name: str = "drill",
+    keep: bool = False,
+    keys: int = 1000,
+    give: Callable[[Mapping[str, str], Say], None] = hand_over,
+) -> Score:
+    """Build, break, hand over, score. `judge` names what is not as it should be in the cluster of an inventory."""
+    if nodes < 3:
+        raise UsageError(f"--nodes {nodes}: a fleet to practise on has 3 or more", hint="leave --nodes away")
+    seed = random.SystemRandom().randrange(10_000) if seed is None else seed
+    say(f"Building {nodes} hosts with etcd {version}; then something happens to them")
+    Lab.clear(name)
+    lab = Lab.up(name, nodes=nodes, etcd=version)
+    try:
+        return _played(lab, say, judge, drawn(seed), seed, keys, give)
+    finally:
+        if keep:
+            say(f"The fleet stays: `fleetrecover lab down --name {name}` removes it")
+        else:
+            lab.down()
+            say("The practice hosts are removed. Next: `fleetrecover drill --interactive` breaks another one")
+
+
+def _played(
+    lab: Lab,
+    say: Say,
+    judge: Callable[[Path], Sequence[str]],
+    scene: Scene,
+    seed: int,
+    keys: int,
+    give: Callable[[Mapping[str, str], Say], None],
+) -> Score:
+    client, acknowledged = lab.client(), broken(lab, scene, keys)
+    names = [host.name for host in lab.hosts]
+    place = lab.directory / "practice"
+    environment = prepare(place, lab.inventory, os.environ, {host: lab.ssh_argv(host) for host in names})
+    say(
+        f"\nIt has happened. {len(acknowledged):,} writes were acknowledged before, and none of them has to be lost.\n"
+        f"Bring {', '.join(names)} back. This shell knows the inventory: `fleetrecover diagnose` looks and changes nothing,\n"
+        f"`ssh {names[0]}` logs in to a host, `ssh {names[0]} COMMAND` runs one there.\n"
+    )
+    watch = Watch(lambda: all(client.healthy(host, timeout=limits.PRACTICE_ANSWER) for host in names))
+    watch.start()
+    give(environment, say)
+    seconds = watch.stop()
+    say("Looking at what is there")
+    verdicts = [seen for host in names if (seen := _verdict(client, acknowledged, host)) is not None]
+    typed = place / "typed"
+    return Score(
+        seed=seed,
+        told=scene.told,
+        seconds=seconds,
+        acknowledged=len(acknowledged),
+        found=min((seen.expected - len(seen.missing) for seen in verdicts), default=0),
+        changed=max((len(seen.wrong) for seen in verdicts), default=0),
+        typed=typed_in(typed.read_text(errors="replace")) if typed.exists() else (),
+        left=tuple(judge(lab.inventory)),
+    )
+
+
+def broken(lab: Lab, scene: Scene, keys: int) -> dict[str, str]:
+    """Let the scene happen while 8 clients write; what was acknowledged until then, all of it on the leader's disk."""
+    client, leader = lab.client(), leader_of(lab)
+    first, *rest = [host.name for host in lab.hosts if host.name != leader]
+    cast = Cast(leader, first, tuple(rest))
+    scene.before(lab, cast)
+    writer = client.writer(prefix="/drill/", threads=8)
+    writer.start()
+    writer.wait_for(keys)
+    acknowledged = writer.stop()
+    scene.happen(lab, cast)
+    return acknowledged
+
+
+def _verdict(client: Client, acknowledged: Mapping[str, str], host: str) -> Verdict | None:
+    """What of the writes a member has by itself; None where it does not answer."""
+    try:
+        return client.verify(acknowledged, host, serializable=True)
+    except EtcdFailed:
+        return None

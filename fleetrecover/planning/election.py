@@ -1,0 +1,68 @@
+"""PURE: which member can be told to stand for election as soon as all have started."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from urllib.parse import urlsplit
+
+from fleetrecover.cluster.instances import files_on_host, own_of
+from fleetrecover.cluster.members import quorum, seats_of, voting
+from fleetrecover.commands.election import Candidate
+from fleetrecover.etcd.log import Position
+from fleetrecover.etcd.messages import ANY_TERM
+from fleetrecover.facts import NodeFacts, Survey
+
+SHARED = ("", "host")
+"""Networks in which the host sees the connections of its etcd."""
+
+
+def candidate(survey: Survey, node: NodeFacts, term: int, hosts: Collection[str]) -> Candidate | None:
+    """The member of that node, which starts in that term together with those of the other `hosts`; None where it must wait for
+    its own timer: without others, or where its peer port or the files for it are not known, or are not the host's.
+    """
+    itself, log = alone(survey, node), node.log
+    if itself is None or log is None:
+        return None
+    known = seats_of(survey, log.configuration_at_end)
+    started = {seat.host: seat for seat in known if seat.host in hosts}
+    mine, others = started.pop(node.name, None), list(started.values())
+    if mine is None or mine.learner or not others:
+        return None
+    url, *urls = (next(iter(seat.peer_urls), "") for seat in (mine, *others))
+    ports = {_tls_port(each) for each in urls}
+    if not _tls_port(url) or 0 in ports:
+        return None
+    votes = min(len(others), quorum(len(voting(known))) - 1)  # beside its own; whoever is late follows
+    sender = min(seat.id for seat in others)
+    return Candidate(url, mine.id, sender, log.cluster_id, term, votes, tuple(sorted(ports)), itself.files)
+
+
+def alone(survey: Survey, node: NodeFacts) -> Candidate | None:
+    """The member of that node as the only voter, in whatever term its quarantine has left it; None where it cannot be told.
+
+    It is told where its own etcd listens: the peer URL in its log may be another host's.
+    """
+    own, log = own_of(survey.fleet, node), node.log
+    if own is None or own.config is None or log is None or own.network not in SHARED:
+        return None
+    config = own.config
+    named = (config.peer_cert_file, config.peer_key_file, config.peer_ca_file)
+    files = files_on_host(survey.fleet, node.host, own, *named)
+    url = next(iter(config.advertise_peer_urls), "")
+    if not (files.cert and files.key and files.ca and _tls_port(url)):
+        return None
+    return Candidate(url, log.node_id, log.node_id, log.cluster_id, ANY_TERM, 0, (_tls_port(url),), files)
+
+
+def electable(survey: Survey, hosts: Collection[str]) -> NodeFacts:
+    """Whose log ends last: every voter may vote for it."""
+    return max(map(survey.node, hosts), key=lambda node: node.log.last if node.log is not None else Position(0, 0))
+
+
+def _tls_port(url: str) -> int:
+    """The port of an https URL; 0 where it is none, or names none."""
+    try:
+        found = urlsplit(url)
+        return found.port or 0 if found.scheme == "https" else 0
+    except ValueError:
+        return 0

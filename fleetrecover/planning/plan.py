@@ -1,0 +1,55 @@
+"""The plan of a recovery, as a value."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import field
+
+from fleetrecover.cluster.options import Remedy
+from fleetrecover.frozen import frozen
+from fleetrecover.steps import Stage, Step
+
+
+@frozen
+class Method:
+    """The method, RESET or RESEED, and why it is that one."""
+
+    name: str
+    why: str
+
+
+@frozen
+class Plan:
+    """Everything that would be done. `stages` in order; `closing` after the final check was good.
+
+    `joins` are the hosts that come in as new members; `method` is known where the remedy is a reset. Two plans with the same
+    `fingerprint` are the same plan. `undoable`: `undo` works afterwards; it is refused after a repair or a start.
+    """
+
+    run: str
+    cluster: str
+    remedy: Remedy
+    survivor: str | None
+    stages: tuple[Stage, ...]
+    closing: Stage | None
+    notes: tuple[str, ...] = ()
+    joins: tuple[str, ...] = ()
+    left_out: Mapping[str, str] = field(default_factory=dict)
+    resumed: bool = False
+    dead: tuple[str, ...] = ()
+    method: Method | None = None
+    undoable: bool = True
+
+    @property
+    def steps(self) -> tuple[Step, ...]:
+        """All steps but the closing ones."""
+        return tuple(step for part in self.stages for step in part.steps)
+
+    @property
+    def empty(self) -> bool:
+        """Whether nothing is to be done."""
+        return not self.steps and self.closing is None
+
+    def stage(self, name: str) -> Stage | None:
+        """The stage of that name."""
+        return next((part for part in self.stages if part.name == name), None)

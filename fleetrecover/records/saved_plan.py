@@ -1,0 +1,72 @@
+"""Files that we write on the bastion: private (0600), whole or not at all."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from fleetrecover import bounds
+from fleetrecover.errors import InputError, Refused
+from fleetrecover.frozen import frozen
+from fleetrecover.util.documents import parse_json
+from fleetrecover.util.files import read_text
+from fleetrecover.util.text import dumps
+
+
+@frozen
+class Saved:
+    """A plan that `plan -o` saved: the run that it is of, its fingerprint, and its method, empty where it has none.
+
+    `writable_first`: whether a quorum starts before the others have the data. `first_format`: the file has no digest, and its
+    fingerprint is `basis.first_fingerprint`.
+    """
+
+    run: str
+    fingerprint: str
+    method: str = ""
+    writable_first: bool = False
+    first_format: bool = False
+
+
+FIRST_FORMAT = frozenset(
+    ("schema", "cluster", "run", "remedy", "survivor", "fingerprint", "resumes", "left_out", "notes", "stages")
+)
+"""The keys of a plan saved before plans had a digest. A later plan has more, so removing its digest does not make it one."""
+
+
+def digest(document: Mapping[str, Any]) -> str:
+    """A digest of a whole plan document but for the digest itself."""
+    rest = {key: value for key, value in document.items() if key != "digest"}
+    return hashlib.sha256(json.dumps(rest, sort_keys=True, ensure_ascii=True).encode()).hexdigest()
+
+
+def plan_text(document: Mapping[str, Any]) -> str:
+    """What `plan -o` writes: the document, and a digest of it, so that no one takes an edited plan for what is done."""
+    return dumps({**document, "digest": digest(document)}, indent=2) + "\n"
+
+
+def read_plan(path: Path) -> Saved:
+    """A plan that `plan -o` saved. Raises InputError for a file that is none, Refused for one that was edited."""
+    again = "make one: fleetrecover plan -o FILE"
+    try:
+        document = parse_json(read_text(path, bounds.SAVED_FILE, hint=again))
+    except ValueError as error:
+        raise InputError(f"{path}: not a saved plan: {error}", hint=again) from error
+    values = document if isinstance(document, dict) else {}
+    run, found = values.get("run"), values.get("fingerprint")
+    if not isinstance(run, str) or not isinstance(found, str):
+        raise InputError(f"{path}: not a saved plan: it has no run or no fingerprint", hint=again)
+    if values.keys() == FIRST_FORMAT:
+        # reset was the only method for a lost quorum
+        return Saved(run, found, "reset" if values["remedy"] == "reset" else "", first_format=True)
+    if values.get("digest") != digest(values):
+        raise Refused(
+            f"{path} is not as `fleetrecover plan -o` wrote it; a plan is made from what the nodes show, so an edited one is "
+            "not done; nothing was changed",
+            hint=f"{again}; --survivor, --dead, --method and --work-dir change it",
+        )
+    method = values.get("method")
+    return Saved(run, found, method if isinstance(method, str) else "", values.get("writable_first") is True)

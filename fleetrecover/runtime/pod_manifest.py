@@ -1,0 +1,161 @@
+"""PURE: a static pod's manifest ⇄ the definition of its etcd. A pod has one container, so that is a `ContainerSpec`.
+
+What a `ContainerSpec` has no place for (probes, resources, priority, kinds of volumes) goes with it as its annotation REST, so
+that a manifest can be written from it again. A node's own manifest is never written anew: it is moved, and stays as it was.
+
+Sources: kubeadm's `app/phases/etcd` and Kubernetes' `core/v1` types.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from fleetrecover.docker.parts import Bind
+from fleetrecover.docker.spec import ContainerSpec
+from fleetrecover.errors import FormatError, Unsupported
+from fleetrecover.etcd.config import EtcdConfig
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
+from fleetrecover.util.documents import parse_yaml
+
+REST = "fleetrecover.pod"
+ENGINE = "fleetrecover.engine"
+"""The annotation that says which engine the kubelet has that runs it: ours are run by another tool on each."""
+NAME, NAMESPACE = "etcd", "kube-system"
+"""What kubeadm and RKE2 call the container, and where its pod is: by these the kubelet's containers are told from others."""
+_ADVERTISED = "kubeadm.kubernetes.io/etcd.advertise-client-urls"
+_OWN = ("image", "command", "args", "env", "workingDir")
+
+
+def parse(text: str, source: str) -> Mapping[str, Any]:
+    """The manifest, YAML or JSON, as an object. Raises FormatError."""
+    import yaml  # noqa: PLC0415 - only hosts with static pods need it
+
+    try:
+        found = parse_yaml(text)
+    except (yaml.YAMLError, ValueError, RecursionError) as error:
+        raise FormatError(f"not a manifest: {str(error)[:200]}", source=source) from error
+    if not isinstance(found, dict) or not isinstance(found.get("spec"), dict):
+        raise FormatError("not the manifest of a pod", source=source)
+    return found
+
+
+def etcd_in(pod: Mapping[str, Any]) -> Mapping[str, Any] | None:
+    """The container of a pod that is an etcd; None where none is."""
+    containers: Sequence[Mapping[str, Any]] = _list(pod["spec"], "containers")
+    for each in containers:
+        words = [str(word) for word in (*_list(each, "command"), *_list(each, "args"))]
+        program = any(word.rpartition("/")[2] == "etcd" for word in words)
+        if program or re.fullmatch(r"(.*/)?etcd([:@].*)?", str(each.get("image", ""))):
+            return each
+    return None
+
+
+def definition(pod: Mapping[str, Any], name: str, restart: str) -> ContainerSpec:
+    """How the kubelet runs the etcd of a manifest called `name`. Raises Unsupported, naming what cannot be reproduced."""
+    own = etcd_in(pod)
+    if own is None:
+        raise Unsupported(f"the manifest {name} runs no etcd")
+    _refuse(pod, own, name)
+    spec, meta = pod["spec"], pod.get("metadata") or {}
+    labels = {str(key): str(value) for key, value in (meta.get("labels") or {}).items()}
+    user = {**(spec.get("securityContext") or {}), **(own.get("securityContext") or {})}
+    who = [str(user[key]) for key in ("runAsUser", "runAsGroup") if user.get(key) is not None]
+    isolated = labels.get(ROLE_LABEL) == Role.QUARANTINE.value
+    kept = {key: value for key, value in own.items() if key not in _OWN}
+    rest = {**pod, "spec": {**spec, "containers": [kept]}}
+    return ContainerSpec(
+        image=str(own.get("image", "")),
+        name=name,
+        entrypoint=tuple(map(str, _list(own, "command"))) or None,
+        command=tuple(map(str, _list(own, "args"))) or None,
+        env=tuple(f"{each['name']}={each.get('value') or ''}" for each in _list(own, "env")),
+        labels=tuple((key, labels[key]) for key in (RUN_LABEL, ROLE_LABEL) if key in labels),
+        annotations=((REST, json.dumps(rest, separators=(",", ":"), default=str)),),
+        user=":".join(who),
+        workdir=str(own.get("workingDir") or ""),
+        restart=restart,
+        network="none" if isolated else "host" if spec.get("hostNetwork") else "",
+        binds=_binds(pod, own, name),
+    )
+
+
+def _refuse(pod: Mapping[str, Any], own: Mapping[str, Any], name: str) -> None:
+    spec, meta = pod["spec"], pod.get("metadata") or {}
+    others = [str(each.get("name")) for each in _list(spec, "containers") if each is not own]
+    if others or spec.get("initContainers"):
+        more = others or [str(each.get("name")) for each in _list(spec, "initContainers")]
+        raise Unsupported(f"the pod of manifest {name} has more containers than its etcd: {', '.join(more)}")
+    if (own.get("name"), meta.get("namespace") or "default") != (NAME, NAMESPACE):
+        where = f"{meta.get('namespace') or 'default'}, container {own.get('name')}"
+        raise Unsupported(f"the pod of manifest {name} is in {where}; a static etcd is known as {NAMESPACE}, {NAME}")
+    for each in _list(own, "env"):
+        if each.get("valueFrom"):
+            raise Unsupported(
+                f"manifest {name}: the variable {each.get('name')} has its value from elsewhere (valueFrom)"
+            )
+    if own.get("envFrom"):
+        raise Unsupported(f"manifest {name}: its variables come from elsewhere (envFrom)")
+    for word in (*_list(own, "command"), *_list(own, "args")):
+        if re.search(r"\$\(\w+\)", str(word)):
+            raise Unsupported(f"manifest {name}: the kubelet replaces a variable in {str(word)[:80]!r}")
+
+
+def _binds(pod: Mapping[str, Any], own: Mapping[str, Any], name: str) -> tuple[str, ...]:
+    volumes = {str(each.get("name")): each for each in _list(pod["spec"], "volumes")}
+    found = []
+    for mount in _list(own, "volumeMounts"):
+        volume = volumes.get(str(mount.get("name"))) or {}
+        path = (volume.get("hostPath") or {}).get("path")
+        if not path or mount.get("subPath") or mount.get("subPathExpr"):
+            raise Unsupported(
+                f"manifest {name}: the volume {mount.get('name')} is no plain path of the host (hostPath)"
+            )
+        found.append(Bind(str(path), str(mount["mountPath"]), ("ro",) if mount.get("readOnly") else ()).text)
+    return tuple(found)
+
+
+def _list(part: Mapping[str, Any], key: str) -> Sequence[Any]:
+    found = part.get(key)
+    return found if isinstance(found, list) else ()
+
+
+def written(spec: ContainerSpec) -> str:
+    """The manifest that starts that definition, as YAML."""
+    pod = json.loads(dict(spec.annotations)[REST])
+    meta, inner = pod.setdefault("metadata", {}), pod["spec"]
+    labels = {key: value for key, value in (meta.get("labels") or {}).items() if key not in (RUN_LABEL, ROLE_LABEL)}
+    meta["labels"] = {**labels, **{key: value for key, value in spec.labels if key in (RUN_LABEL, ROLE_LABEL)}}
+    if _ADVERTISED in (meta.get("annotations") or {}):
+        meta["annotations"][_ADVERTISED] = ",".join(EtcdConfig.of(spec).advertise_client_urls)
+    import yaml  # noqa: PLC0415
+
+    [kept] = inner["containers"]
+    # all in `command`, as kubeadm has it, unless the image says what is run
+    own: dict[str, Any] = {"command" if spec.entrypoint else "args": [*(spec.entrypoint or ()), *(spec.command or ())]}
+    own["image"] = spec.image
+    own["env"] = [dict(zip(("name", "value"), entry.split("=", 1), strict=True)) for entry in spec.env if "=" in entry]
+    own["workingDir"] = spec.workdir
+    inner["containers"] = [{**kept, **{key: value for key, value in own.items() if value}}]
+    if _binds(pod, kept, spec.name) != spec.binds:
+        _mount(inner, spec.binds)
+    inner["hostNetwork"] = spec.network == "host"
+    return yaml.safe_dump(pod, sort_keys=False, default_flow_style=False, allow_unicode=True, width=1000)
+
+
+def _mount(inner: dict[str, Any], binds: Sequence[str]) -> None:
+    """Other paths of the host in place of the volumes that there were."""
+    parsed = [Bind.parse(text) for text in binds]
+    inner["volumes"] = [{"name": f"v{n}", "hostPath": {"path": bind.source}} for n, bind in enumerate(parsed)]
+    inner["containers"][0]["volumeMounts"] = [
+        {"name": f"v{n}", "mountPath": bind.destination, **({"readOnly": True} if "ro" in bind.modes else {})}
+        for n, bind in enumerate(parsed)
+    ]
+
+
+def without_role(spec: ContainerSpec) -> ContainerSpec:
+    """The same as the node's own: no run of ours is on it."""
+    return replace(spec, labels=())

@@ -1,0 +1,245 @@
+"""PURE: who starts an etcd again, or makes it anew, after it was stopped: told by a container's labels, and by what the host's
+units and cron run. It is asked of the host, whatever the inventory says that runs etcd there.
+
+Another container engine, or what manages its containers, has its place here: its name in `_ENGINE`, its labels in `_LABELLED`.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Iterable, Iterator, Mapping
+from functools import lru_cache
+from itertools import pairwise
+
+from fleetrecover.commands.supervisors import MARK
+from fleetrecover.facts import Container, Starter, StarterKind
+from fleetrecover.frozen import frozen
+
+MANAGERS = ("kubelet", "swarm", "scheduler", "unit", "cron", "compose")
+"""The codes of all that there are."""
+
+
+@frozen
+class Manager:
+    """Who would start a container. `code` is a word for programs, `name` the manager's own name for it.
+
+    `harmless`: it does so only when a person asks. `starter`: the systemd unit, where it is one that may be held.
+    `command`: what does what `advice` says, typed on that host.
+    """
+
+    code: str
+    name: str
+    what: str
+    advice: str
+    harmless: bool = False
+    starter: Starter | None = None
+    command: str = ""
+
+
+def _kubelet(labels: Mapping[str, str]) -> Manager | None:
+    pod = labels.get("io.kubernetes.pod.name") or labels.get("io.kubernetes.container.name")
+    if pod is None:
+        return None
+    return Manager(
+        "kubelet",
+        pod,
+        f"is part of the pod {pod}: the kubelet starts it again",
+        "note its command first (run-config prints it); then move its manifest out of "
+        "/etc/kubernetes/manifests, which removes the container, and make it by hand, with --network=host, without the labels "
+        "io.kubernetes.…, on the same data: it is then recovered as any other; pods of containerd and CRI-O are recovered as "
+        'they are, with runtime = "static-pod" in hosts.toml',
+    )
+
+
+def _swarm(labels: Mapping[str, str]) -> Manager | None:
+    service = labels.get("com.docker.swarm.service.name")
+    if service is None and "com.docker.swarm.task.id" not in labels:
+        return None
+    name = service or labels["com.docker.swarm.task.id"]
+    return Manager(
+        "swarm",
+        name,
+        f"is a task of the swarm service {name}: swarm starts another one",
+        f"`docker service scale {shlex.quote(name)}=0` on a manager of the swarm, and run etcd as plain "
+        "containers while it is recovered",
+    )
+
+
+def _scheduler(labels: Mapping[str, str]) -> Manager | None:
+    for label, what in (
+        ("com.hashicorp.nomad.alloc_id", "Nomad"),
+        ("com.amazonaws.ecs.task-arn", "the ECS agent"),
+        ("io.balena.service-name", "balena's supervisor"),
+        ("io.rancher.container.name", "Rancher 1.x"),
+    ):
+        if label in labels:
+            return Manager(
+                "scheduler", labels[label], f"is managed by {what}, which starts it again", f"stop it in {what} first"
+            )
+    return None
+
+
+def _podman_unit(labels: Mapping[str, str]) -> Manager | None:
+    unit = labels.get("PODMAN_SYSTEMD_UNIT")
+    if unit is None:
+        return None
+    return Manager("unit", unit, f"belongs to the unit {unit}, which makes it and removes it", _quadlet_advice(unit))
+
+
+def _compose(labels: Mapping[str, str]) -> Manager | None:
+    project = labels.get("com.docker.compose.project")
+    if project is None:
+        return None
+    return Manager(
+        "compose",
+        project,
+        f"was made by docker compose (project {project}), which touches it only when asked",
+        "do not run `docker compose up` there before the cluster is whole",
+        harmless=True,
+    )
+
+
+def _quadlet_advice(unit: str) -> str:
+    name = shlex.quote(unit)
+    return (
+        f"a stop of {name} removes the container, so note its command first (`podman inspect`, `systemctl cat {name}`); then "
+        f"`systemctl stop {name}`, put its .container file aside, `systemctl daemon-reload`, and make the container by hand, "
+        "without --rm, on the same data: it is then recovered as any other"
+    )
+
+
+def _unit_off(unit: str) -> str:
+    return f"systemctl disable --now {shlex.quote(unit)}"
+
+
+BACK = "when the cluster is whole, the same with `enable` gives the unit back"
+
+
+_LABELLED = (_kubelet, _swarm, _scheduler, _podman_unit)
+
+
+def managers_of(instance: Container, starters: Iterable[Starter]) -> Iterator[Manager]:
+    """Who would start it by itself, its host's `starters` among them; the engine's own restart policy is nobody."""
+    found = [_of_starter(starter, instance) for starter in starters]
+    units = {each.name for each in found if each is not None and each.starter is not None}
+    # a quadlet's label says no more than its unit, where systemd has told of that
+    labels = [each for ask in _LABELLED if (each := ask(instance.labels)) is not None and each.name not in units]
+    yield from (each for each in (*labels, *found, _compose(instance.labels)) if each is not None)
+
+
+def starts_a_program(starter: Starter) -> bool:
+    """Whether it runs an etcd of the host's own, without a container."""
+    firsts = [line.split()[0] for line in starter.commands.splitlines() if line.strip()]
+    own = any(word.lstrip("-@:+!").rpartition("/")[2] == "etcd" for word in firsts)
+    return own and not _ENGINE.search(starter.commands)
+
+
+def lines_about(starter: Starter, name: str) -> list[str]:
+    """The commands with which a starter that runs, or will, starts, makes, stops or removes the container of that name."""
+    if not (starter.active or starter.enabled or starter.held_by):
+        return []
+    return [line for line in starter.commands.splitlines() if _handles(line, name)]
+
+
+def remakes(starter: Starter, name: str) -> bool:
+    """Whether it makes that container anew when it starts, so that one of the name is in its way, or is removed."""
+    return any(re.search(r"\s(run|create|rm)\s", line) for line in lines_about(starter, name))
+
+
+def _of_starter(starter: Starter, container: Container) -> Manager | None:
+    name = container.given_name
+    lines = lines_about(starter, name)
+    if not lines:
+        return _by_compose(starter, container)
+    if starter.kind is StarterKind.CRON:
+        return Manager(
+            "cron",
+            starter.name,
+            f"is started by {starter.name}: {lines[0].strip()[:120]}",
+            OFF,
+            command=_off(starter.name, lines[0], name),
+        )
+    return Manager(
+        "unit",
+        starter.name,
+        f"is started by the unit {starter.name}",
+        f"leaves the container to be recovered as any other; {BACK}",
+        starter=starter,
+        command=_unit_off(starter.name),
+    )
+
+
+OFF = "makes a comment of that line; `fleetrecover diagnose` tells how it is given back, once the cluster is whole"
+
+
+def _off(file: str, line: str, word: str) -> str:
+    """Switches one of cron's lines off: it is known by the engine's name, and the word after that where there is one."""
+    engine = next((name for name in ("docker", "podman", "nerdctl") if name in line), word)
+    known = f"{engine}.*{word}" if re.search(f"{engine}.*{re.escape(word)}", line) else engine
+    return shlex.join(["sed", "-i", f"/{known}/s/^/{MARK}/", file])
+
+
+def on_again(file: str) -> str:
+    """Takes that back, for all lines of the file."""
+    return shlex.join(["sed", "-i", f"s/^{MARK}//", file])
+
+
+_COMPOSE = re.compile(
+    r"(^|[\s/;&|('\"])(docker|podman)[\s-]compose\s(.*\s)?(up|start|restart|run|create|down|stop|rm)(\s|$|[;&|)'\"])"
+)
+_PROJECT = re.compile(
+    r"\s(-f|--file|-p|--project-name|--project-directory)[\s=]|^WorkingDirectory=|(^|[\s;&|('\"])cd\s", re.M
+)
+
+
+def _by_compose(starter: Starter, container: Container) -> Manager | None:
+    """A unit or a line of cron's that runs compose on that container's project.
+
+    It is not held: compose knows its containers by their labels, so the `down` of a unit that is stopped removes one whatever
+    its name is.
+    """
+    project = container.labels.get("com.docker.compose.project")
+    runs = [line for line in starter.commands.splitlines() if _COMPOSE.search(line)]
+    if not project or not runs or not (starter.active or starter.enabled or starter.kind is StarterKind.CRON):
+        return None
+    places = [container.labels.get(f"com.docker.compose.project.{key}", "") for key in ("working_dir", "config_files")]
+    named = {project, *(place for text in places for place in text.split(",") if place)}
+    words = re.split(r"[\s;&|'\"()=]+", starter.commands)
+    if not named & {word.rstrip("/") for word in words} and (
+        _PROJECT.search(starter.commands) or "etcd" not in f"{starter.name} {starter.commands}"
+    ):
+        return None
+    if starter.kind is StarterKind.CRON:
+        what, advice, command = runs[0].strip()[:120], OFF, _off(starter.name, runs[0], "compose")
+    else:
+        command = _unit_off(starter.name)
+        what = f"runs docker compose on its project {project}"
+        advice = (
+            "stops it; if that removed the container, `docker compose up --no-start` in its directory makes it anew on the same "
+            f"data; {BACK}"
+        )
+    return Manager(
+        "unit" if starter.kind is StarterKind.UNIT else "cron",
+        starter.name,
+        f"is started by {starter.name}: {what}",
+        advice,
+        command=command,
+    )
+
+
+_ENGINE = re.compile(r"(^|[\s/;&|(])(docker|podman|nerdctl)(\s|$)")
+_VERB = re.compile(r"\s(run|start|restart|create|rm|stop)(\s|$)")
+
+
+@lru_cache(1024)
+def _handles(line: str, name: str) -> bool:
+    """Whether a command is an engine's, about the container of that name; or of a name in a variable, and about an etcd."""
+    if not _ENGINE.search(line) or not _VERB.search(line):
+        return False
+    words = re.split(r"[\s;&|'\"()]+", line)
+    given = [word.partition("=")[2] for word in words if word.startswith("--name=")]
+    given += [after for word, after in pairwise(words) if word == "--name"]
+    named = given or words
+    unknown = any("$" in word for word in named if word not in ("$@", "$*"))
+    return name in named or (unknown and "etcd" in line)

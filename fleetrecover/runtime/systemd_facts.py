@@ -1,0 +1,356 @@
+"""PURE: a service as systemd and /proc show it, as facts; and the text by which systemd starts one of ours."""
+
+from __future__ import annotations
+
+import base64
+import json
+import posixpath
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import PurePosixPath
+from urllib.parse import urlsplit
+
+from fleetrecover.commands import distributions, probes, services
+from fleetrecover.errors import FleetRecoverError, FormatError, Unsupported
+from fleetrecover.etcd.config import EtcdConfig, client_endpoint, config_file, etcdctl_tls
+from fleetrecover.etcd.config_file import MOST_BYTES, flags_of
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Server
+from fleetrecover.frozen import frozen
+from fleetrecover.runtime.base import Read
+from fleetrecover.runtime.distributions import server_of
+from fleetrecover.runtime.one_cluster import LOOPBACK
+from fleetrecover.systemd import settings
+from fleetrecover.systemd.unit import UnitSpec
+from fleetrecover.util.codec import decode, encode
+from fleetrecover.util.parsing import understood
+
+
+@frozen
+class Row:
+    """One service of a listing: single values by key, and those that may be there several times."""
+
+    id: str
+    single: Mapping[str, str]
+    environment_files: tuple[str, ...]
+
+    def get(self, key: str) -> str:
+        """A value, or nothing."""
+        return self.single.get(key, "")
+
+    def packed(self, key: str) -> str:
+        """A value that came in base64."""
+        return _unpacked(self.get(key))
+
+
+def row_of(text: str) -> Row:
+    """One part of a listing: the id, then lines KEY=VALUE. Raises FormatError."""
+    first, _, rest = text.partition("\n")
+    single: dict[str, str] = {}
+    files = []
+    for line in rest.splitlines():
+        key, equals, value = line.partition("=")
+        if key == "file":
+            files.append(_unpacked(value.rpartition(" ")[2]))
+        elif equals:
+            single[key] = (
+                f"{single[key]}\n{value}" if key in ("ExecStart", "EnvironmentFiles") and key in single else value
+            )
+    return Row(first.strip(), single, tuple(files))
+
+
+def _unpacked(text: str) -> str:
+    try:
+        return base64.b64decode(text, validate=True).decode("utf-8", "surrogateescape").encode().decode()
+    except UnicodeError as error:
+        raise FormatError("a service's words are not UTF-8", source="services") from error
+    except ValueError as error:
+        raise FormatError(f"{text[:40]!r} is not base64", source="services") from error
+
+
+def definition_of(row: Row) -> UnitSpec:
+    """How it is started: by its process where it runs, else by what systemd would do. Raises FormatError."""
+    if row.get("definition"):
+        made: UnitSpec = decode(json.loads(row.packed("definition")), UnitSpec, "definition")
+        return replace(made, name=row.get("name") or made.name, policy=row.get("policy") or made.policy)
+    if row.get("inner"):
+        pairs = {}
+        argv: tuple[str, ...] = (row.get("program"), f"--config-file={row.get('inner')}")
+    elif row.get("cmdline") and row.get("environ"):
+        pairs = dict(word.partition("=")[::2] for word in row.packed("environ").split("\0") if "=" in word)
+        argv = tuple(row.packed("cmdline").split("\0")[:-1])
+    else:
+        pairs = _environment(row)
+        argv = settings.started_words(row.get("ExecStart"), pairs)
+    if argv and not argv[0].startswith("/") and row.get("program"):
+        argv = (row.get("program"), *argv[1:])
+    return UnitSpec(
+        name=row.get("name"),
+        argv=argv,
+        env=settings.own_variables(pairs),
+        user=row.get("User"),
+        group=row.get("Group"),
+        directory=row.get("WorkingDirectory").lstrip("!-") or "/",
+        policy=row.get("policy") or "no",
+        version=row.get("version"),
+        settings=row.packed("settings"),
+    )
+
+
+def _environment(row: Row) -> dict[str, str]:
+    pairs = settings.assignments(row.get("Environment"))
+    for text in row.environment_files:
+        pairs |= settings.environment_file(text)
+    return pairs
+
+
+def is_etcd(row: Row) -> bool:
+    """Whether it is an etcd without a container: the program is one, and no script that has the name."""
+    if row.get("definition"):
+        return True
+    words = definition_of(row).argv
+    named = any(word.rpartition("/")[2] == "etcd" for word in words)
+    return named and bool(row.get("program"))
+
+
+def instance(row: Row, read: Read) -> Container:
+    """One service as facts; its etcd's `--config-file` is read, too. Raises FormatError, RemoteError."""
+    spec = understood("services", lambda: definition_of(row))
+    server, configured = _server(row, read) if row.get("distribution") else (None, "addresses" not in row.single)
+    if server is not None:
+        spec = replace(spec, argv=(spec.argv[0], f"--config-file={server.directory}/{distributions.ETCD}/config"))
+    path, problem = config_file(spec), ""
+    if not configured:
+        spec = unsettled(spec, path, row.get("addresses").split())
+    elif path:
+        try:
+            text = read(probes.file_bytes(path, MOST_BYTES + 1)).decode("utf-8", "replace")
+            spec = inner(flattened(spec, path, text)) if row.get("inner") else flattened(spec, path, text)
+        except FormatError as error:
+            problem = f"--config-file={path}: it could not be read: {error.message}"
+        except Unsupported as error:
+            problem = error.message
+    return replace(understood("services", lambda: _instance(row, spec, problem)), server=server)
+
+
+def _server(row: Row, read: Read) -> tuple[Server, bool]:
+    """The k3s or RKE2 server of a service. Raises FormatError if its data directory cannot be determined."""
+    own, environment = row.get("distribution"), _environment(row)
+    argv = settings.started_words(row.get("ExecStart"), environment)
+    try:
+        return server_of(own, argv, environment, row.get("running"), read)
+    except (FormatError, Unsupported) as error:
+        raise FormatError(f"the configuration of {own} could not be read: {error.message}", source=row.id) from None
+
+
+def flattened(spec: UnitSpec, path: str, text: str) -> UnitSpec:
+    """The same etcd with what its configuration file says as flags; with one, etcd heeds no other flag and variable."""
+    flags = tuple(f"--{name}={value}" for name, value in flags_of(text, path).items())
+    at = next(n for n, word in enumerate(spec.argv) if word.rpartition("/")[2] == "etcd")
+    env = tuple(pair for pair in spec.env if not pair[0].startswith("ETCD_"))
+    return replace(spec, argv=(*spec.argv[: at + 1], *flags), env=env)
+
+
+def inner(spec: UnitSpec) -> UnitSpec:
+    """The etcd inside k3s or RKE2 by its flags.
+
+    They write them anew at each start, and name the peer URL only for a first one; a force flag is left of a reset of theirs
+    (k3s `pkg/daemons/executor/executor.go`, `pkg/etcd/etcd.go`).
+    """
+    words = tuple(word for word in spec.argv if not word.startswith("--force-new-cluster"))
+    given = dict(word.removeprefix("--").partition("=")[::2] for word in words[1:])
+    if not given.get("initial-advertise-peer-urls"):
+        own = [url for url in given.get("listen-peer-urls", "").split(",") if urlsplit(url).hostname not in LOOPBACK]
+        words = (*words, *(f"--initial-advertise-peer-urls={url}" for url in own[:1] if url))
+    return replace(spec, argv=words, inner=True)
+
+
+def unsettled(spec: UnitSpec, path: str, addresses: Sequence[str]) -> UnitSpec:
+    """The same where its settings were lost with its disk: what is known of them before its service writes them anew.
+
+    It has certificates from the data, too. Its peer URL is at one of the host's `addresses`; `path` would be its settings.
+    """
+    home = posixpath.dirname(path)
+    tls = posixpath.join(posixpath.dirname(posixpath.dirname(home)), "tls", "etcd")
+    files = (("CACERT", "server-ca.crt"), ("CERT", "server-client.crt"), ("KEY", "server-client.key"))
+    urls = ",".join(f"https://{f'[{each}]' if ':' in each else each}:2380" for each in addresses)
+    words = (
+        f"--data-dir={home}",
+        "--listen-client-urls=https://127.0.0.1:2379",
+        f"--initial-advertise-peer-urls={urls}",
+    )
+    env = tuple((f"ETCDCTL_{name}", posixpath.join(tls, file)) for name, file in files)
+    return replace(spec, argv=(spec.argv[0], *words), env=env, unsettled=True, inner=True)
+
+
+def _instance(row: Row, spec: UnitSpec, problem: str) -> Container:
+    config: EtcdConfig | None = None
+    endpoint, tls = "", tuple[str, ...]()
+    if not problem:
+        try:
+            config = EtcdConfig.of(spec)
+            endpoint, tls = client_endpoint(config), tls_files(spec, config)
+        except FleetRecoverError as error:
+            problem = error.message
+            config = _read(spec)
+    labels = {key: value for key, value in ((RUN_LABEL, spec.run), (ROLE_LABEL, spec.role)) if value}
+    code = row.get("ExecMainStatus")
+    return Container(
+        id=row.id,
+        name=row.get("name"),
+        state=row.get("status"),
+        image=spec.image,
+        image_id=spec.image,
+        restart_policy=row.get("policy"),
+        network="none" if spec.isolated else "host",
+        labels=labels,
+        exit_code=int(code) if code.isdigit() else 0,
+        created=row.get("created"),
+        config=config,
+        data_path=config.data_dir if config is not None and config.data_dir else None,
+        endpoint=endpoint,
+        tls=tls,
+        forced=config.force_new_cluster if config is not None else "force-new-cluster" in " ".join(spec.argv),
+        started_at=moment(row.get("ExecMainStartTimestamp")),
+        finished_at=moment(row.get("ExecMainExitTimestamp")),
+        spec=spec,
+        spec_problem=problem or None,
+        wal_path=config.wal_apart if config is not None and config.wal_apart else None,
+    )
+
+
+def _read(spec: UnitSpec) -> EtcdConfig | None:
+    try:
+        return EtcdConfig.read(spec)
+    except FleetRecoverError:
+        return None
+
+
+def moment(text: str) -> str:
+    """A moment as `systemctl show` says it (`Fri 2026-12-18 01:14:18 UTC`), in ISO 8601 where it is in UTC; else empty.
+
+    >>> moment("Fri 2026-12-18 01:14:18 UTC"), moment("n/a")
+    ('2026-12-18T01:14:18+00:00', '')
+    """
+    found = re.fullmatch(r"\w+ (\d{4}-\d\d-\d\d \d\d:\d\d:\d\d)(?:\.\d+)? UTC", text.strip())
+    return datetime.fromisoformat(found[1]).replace(tzinfo=UTC).isoformat() if found else ""
+
+
+def tls_files(spec: UnitSpec, config: EtcdConfig) -> tuple[str, ...]:
+    """CA, certificate and key for etcdctl; none where its etcd speaks plain HTTP."""
+    found = etcdctl_tls(spec, config)
+    return () if found is None else (found.cacert, found.cert, found.key)
+
+
+# --- what systemd reads ---
+
+
+def files_for(spec: UnitSpec) -> dict[str, str]:
+    """The files of the record of one that is to be started (`commands/services.py`)."""
+    marked = {**spec.environment, services.MARK: "@ID@"}
+    closed = "".join(f"{path}\n" for path in closed_directories(spec))
+    return {
+        **({services.OPENED: closed} if closed else {}),
+        "name": f"{spec.name}\n",
+        "run": f"{spec.run}\n",
+        "role": f"{spec.role}\n",
+        "policy": f"{spec.policy or 'no'}\n",
+        "definition": json.dumps(encode(spec)),
+        "env": "".join(f"{name}={quoted_value(value)}\n" for name, value in marked.items()),
+        "lent": _alone(spec) if spec.isolated else _lent(spec),
+    }
+
+
+def closed_directories(spec: UnitSpec) -> tuple[str, ...]:
+    """The run's directories (root's, mode 0700) that the service's user must pass through to reach a copy in quarantine."""
+    if not spec.isolated or spec.user in ("", "root", "0"):
+        return ()
+    config = EtcdConfig.of(spec)
+    found: list[str] = []
+    for path in (config.data_dir, config.wal_dir):
+        above = [str(each) for each in PurePosixPath(path).parents]
+        top = next((n for n, each in enumerate(above) if each.endswith(probes.KEEP_SUFFIX)), -1)
+        found += [each for each in above[: top + 1] if not PurePosixPath(each).is_relative_to(config.data_dir)]
+    return tuple(dict.fromkeys(found))
+
+
+def _lent(spec: UnitSpec) -> str:
+    lines = [
+        "# fleetrecover @ID@ is what this unit starts now",
+        "[Unit]",
+        "AssertPathExists=",
+        "[Service]",
+        "Environment=",
+        "EnvironmentFile=",
+        f"EnvironmentFile={services.RECORDS}/@ID@/env",
+        "ExecStart=",
+        f"ExecStart={exec_line(spec.argv)}",
+    ]
+    return "\n".join([*lines, ""])
+
+
+def _alone(spec: UnitSpec) -> str:
+    lines = [
+        "# fleetrecover @ID@",
+        "[Unit]",
+        f"Description=a copy of etcd's data in quarantine, of run {spec.run}",
+        "[Service]",
+        "Type=simple",
+        *([f"User={spec.user}"] if spec.user else []),
+        *([f"Group={spec.group}"] if spec.group else []),
+        "PrivateNetwork=yes",
+        "LimitNOFILE=65536",
+        f"EnvironmentFile={services.RECORDS}/@ID@/env",
+        f"ExecStart={exec_line(spec.argv)}",
+    ]
+    return "\n".join([*lines, ""])
+
+
+def unit_text(spec: UnitSpec) -> str:
+    """The unit for a host that has none of that name: the settings of the one that it was made after, or the least."""
+    if spec.settings.strip():
+        return f"# written by fleetrecover, after another host's unit\n{spec.settings.strip()}\n"
+    user = f"User={spec.user}\n" if spec.user else ""
+    return (
+        "# written by fleetrecover\n[Unit]\nDescription=etcd\nAfter=network-online.target\n\n[Service]\nType=notify\n"
+        f"{user}ExecStart={exec_line(spec.argv)}\nRestart=always\nRestartSec=10s\nLimitNOFILE=65536\n\n"
+        "[Install]\nWantedBy=multi-user.target\n"
+    )
+
+
+def pasted(spec: UnitSpec, *, start: bool = True) -> str:
+    """What a person pastes: the unit with its words and variables in it, whatever files they came from."""
+    lines = ["[Unit]", "Description=etcd", "After=network-online.target", "", "[Service]", "Type=notify"]
+    lines += [f"{key}={value}" for key, value in (("User", spec.user), ("Group", spec.group)) if value]
+    lines += [f"Environment={exec_line((f'{name}={value}',)).replace('$$', '$')}" for name, value in spec.env]
+    lines += [f"ExecStart={exec_line(spec.argv)}", "Restart=always", "LimitNOFILE=65536", "", "[Install]"]
+    text = "\n".join([*lines, "WantedBy=multi-user.target"])
+    path = f"/etc/systemd/system/{spec.name}.service"
+    then = f"; systemctl start {spec.name}" if start else ""
+    return f"cat >{path} <<'END'\n{text}\nEND\nchmod 600 {path}; systemctl daemon-reload{then}\n"
+
+
+def exec_line(argv: tuple[str, ...]) -> str:
+    r"""Words as `ExecStart=` takes them, each as it is.
+
+    >>> exec_line(("/usr/bin/etcd", "--name=a b", "--x=$5%"))
+    '/usr/bin/etcd "--name=a b" --x=$$5%%'
+    """
+    return " ".join(_word(word) for word in argv)
+
+
+def _word(word: str) -> str:
+    if "\n" in word:
+        raise Unsupported("a word of etcd's command has several lines, which a unit's file cannot hold")
+    plain = word.replace("%", "%%").replace("$", "$$")
+    if re.fullmatch(r"[^\s\"'\\;]+", word):
+        return plain
+    return '"' + plain.replace("\\", "\\\\").replace('"', '\\"') + '"'
+
+
+def quoted_value(value: str) -> str:
+    """A value as an environment file takes it. Raises Unsupported for one of several lines."""
+    if "\n" in value:
+        raise Unsupported("a variable of etcd's has several lines, which are not written down for a service")
+    return '"' + re.sub(r'([\\"$`])', r"\\\1", value) + '"'

@@ -1,0 +1,1 @@
+"""Read the facts of every host. Nothing in this package changes a host."""

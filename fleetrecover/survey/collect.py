@@ -1,0 +1,627 @@
+"""Every probe on every node, all nodes at once, read only. A node that does not answer is a row, not an error.
+
+Three rounds on each node: who it is and what containers it has; its data directory and what its etcd says; then the WAL
+segments and database pages that are needed to judge its log, and no more.
+"""
+
+from __future__ import annotations
+
+import posixpath
+import queue
+import threading
+import time
+from collections.abc import Callable, Iterable, Mapping, Sequence, Set
+from contextlib import AbstractContextManager, nullcontext
+from dataclasses import replace
+from datetime import UTC, datetime
+from typing import Any
+
+from fleetrecover import limits
+from fleetrecover.cluster.instances import files_on_host, own_of
+from fleetrecover.cluster.members import peer_addresses
+from fleetrecover.cluster.run_ids import as_called_here
+from fleetrecover.cluster.runs import adopted, moved_by
+from fleetrecover.commands import evidence, probes
+from fleetrecover.commands.base import Probe
+from fleetrecover.commands.etcdctl import Etcdctl
+from fleetrecover.commands.paths import DEFAULT_DATA
+from fleetrecover.commands.snapshots import listing
+from fleetrecover.diagnosis.advice import what_to_add
+from fleetrecover.errors import OddAnswer, RemoteError, TooMuch
+from fleetrecover.etcd import stores, wal
+from fleetrecover.etcd.etcdctl import EndpointStatus, tells_alarms
+from fleetrecover.etcd.membership import Member
+from fleetrecover.facts import (
+    FORBIDDEN,
+    IN_CONTAINER,
+    Container,
+    DataDir,
+    EtcdStatus,
+    Keep,
+    LiveMember,
+    NodeFacts,
+    Problem,
+    Survey,
+    settle,
+)
+from fleetrecover.model import Fleet, Host, Result, Telling, Transport
+from fleetrecover.remote import look_at
+from fleetrecover.runtime import Listed, across_hosts, runtime_of, starters, wanted_name
+from fleetrecover.survey.reader import Memory, Reader, database_head, read_remote_db, stamped
+from fleetrecover.survey.wal import first_files, read_remote_log, received
+from fleetrecover.util.clock import now
+from fleetrecover.util.timestamps import seconds
+
+__all__ = ["Memory", "Reader", "read_remote_db", "read_remote_log", "take_survey", "when_it_serves"]
+
+
+REREADS = 4
+"""So often at most logs are read again that were read too early."""
+
+
+def take_survey(
+    fleet: Fleet,
+    transport: Transport,
+    *,
+    logs: bool = True,
+    sleep: Callable[[float], None] = time.sleep,
+    clock: Callable[[], float] = time.monotonic,
+    memory: Memory | None = None,
+) -> Survey:
+    """Look at all nodes at once. Without `logs` the WAL and the database are left out: enough to judge a living cluster.
+
+    Members that may just be electing a leader are asked again for a few election timeouts. What `memory` has of an earlier
+    look, and has not changed, is not read again.
+    """
+    memory = memory or Memory()
+    begun, memory.begun = memory.begun, None
+    if begun is not None:
+        return begun()
+    return _take(fleet, transport, memory, logs=logs, sleep=sleep, clock=clock)
+
+
+def _take(
+    fleet: Fleet,
+    transport: Transport,
+    memory: Memory,
+    *,
+    logs: bool = True,
+    sleep: Callable[[float], None] = time.sleep,
+    clock: Callable[[], float] = time.monotonic,
+) -> Survey:
+    survey = _look(fleet, transport, logs, memory)
+    if not logs:
+        return survey
+    from fleetrecover.survivor.evidence import may_be_electing  # noqa: PLC0415 - imported while the nodes answer
+
+    electing = may_be_electing(survey)
+    young = frozenset() if electing else just_started(survey)
+    if not electing and not young:
+        return survey
+    elections = [c.config.election for n in survey.nodes for c in n.containers if c.config is not None]
+    longest = limits.JUST_STARTED if young else limits.LONGEST_ELECTIONS
+    most = min(longest, limits.ELECTIONS * max(elections, default=1000) / 1000 + 1)
+    deadline = clock() + most
+    given = young or {node.name for node in survey.nodes if running_container(fleet, node)}
+    with _told(transport, sorted(given), most):
+        while clock() < deadline:
+            sleep(limits.ELECTION_PAUSE)
+            survey = _ask_again(survey, transport, young or None)
+            if all(survey.node(name).healthy for name in young) and survey.healthy:
+                break
+        else:
+            return survey
+    return _look(fleet, transport, logs, memory)
+
+
+def _told(transport: Transport, names: Sequence[str], most: float) -> AbstractContextManager[None]:
+    """Whoever waits is told why, where the transport knows somebody to tell."""
+    if isinstance(transport, Telling):
+        return transport.pausing(names, "its etcd has no leader yet: it is given the time of an election", most)
+    return nullcontext()
+
+
+def just_started(survey: Survey) -> frozenset[str]:
+    """The nodes whose etcd does not serve, but others' do, and that began to run a moment ago: they may only need that moment.
+
+    Who ends and is started again and again is not waited for twice: its engine starts it later each time.
+    """
+    if not survey.healthy:
+        return frozenset()
+
+    taken = seconds(survey.taken_at) or 0.0
+
+    def young(node: NodeFacts) -> bool:
+        instance = running_container(survey.fleet, node)
+        began = seconds(instance.started_at) if instance is not None else None
+        return (
+            not node.healthy and began is not None and taken + (node.clock_offset or 0.0) - began < limits.JUST_STARTED
+        )
+
+    return frozenset(node.name for node in survey.nodes if young(node))
+
+
+def begin_survey(fleet: Fleet, transport: Transport, memory: Memory) -> None:
+    """Begin a survey, and return at once: the next one that is taken with that memory is it.
+
+    So the nodes answer while the rest of the program is being imported, which takes as long. They are asked for their snapshots,
+    too: where quorum is lost, somebody will want to know.
+    """
+    memory.along = (listing(fleet.etcd.snapshots),)
+    ended: queue.SimpleQueue[Survey | BaseException] = queue.SimpleQueue()
+
+    def work() -> None:
+        try:
+            found: Survey | BaseException = _take(fleet, transport, memory)
+        except BaseException as error:
+            found = error
+        memory.along = ()
+        ended.put(found)
+
+    def result() -> Survey:
+        found = ended.get()
+        if isinstance(found, BaseException):
+            raise found
+        return found
+
+    memory.begun = result
+    threading.Thread(target=work, name="survey", daemon=True).start()
+
+
+def _ask_again(survey: Survey, transport: Transport, only: Set[str] | None = None) -> Survey:
+    """Ask every running etcd once more, or only some; all else stays as it was seen."""
+    fleet = survey.fleet
+
+    def ask(host: Host) -> NodeFacts:
+        node, reader = survey.node(host.name), Reader(host, transport)
+        asked = _status_probe(fleet, node)
+        return _with_status(fleet, reader, node, asked, reader.batch([asked])[0]) if asked else node
+
+    runs = [
+        node.host for node in survey.nodes if running_container(fleet, node) and (only is None or node.name in only)
+    ]
+    found = look_at(runs, ask)
+    fresh = {name: node for name, node in found.items() if isinstance(node, NodeFacts)}
+    return replace(survey, nodes=tuple(fresh.get(node.name, node) for node in survey.nodes))
+
+
+def _look(fleet: Fleet, transport: Transport, logs: bool, memory: Memory) -> Survey:
+    readers = {host.name: memory.reader(host, transport) for host in fleet.hosts}
+
+    def begin(host: Host) -> NodeFacts:
+        return _first_look(fleet, readers[host.name], memory, logs=logs)
+
+    first = look_at(fleet.hosts, begin)
+    looked = _without_other_clusters(fleet, [node for node in first.values() if isinstance(node, NodeFacts)])
+    default = next(
+        (places for node in looked.values() if (places := _places(fleet, node)) is not None), (DEFAULT_DATA, "")
+    )
+
+    peers = peer_addresses(looked.values())
+
+    def further(host: Host) -> NodeFacts:
+        node = looked[host.name]
+        reader = readers.pop(host.name, None)
+        if reader is None:  # who is looked at again is asked again
+            reader = Reader(host, transport)
+        places = _places(fleet, node) or default
+        if logs:
+            soon = (*memory.probes(node.name), *_outside(fleet, node, peers), *memory.along)
+            reader.foresee([*soon, *_soon(fleet, reader, node, places)])
+            seen = _surroundings(fleet, reader, _second_look(fleet, reader, node, places, memory), peers)
+        else:
+            reader.foresee(_soon(fleet, reader, node, places))
+            seen = _second_look(fleet, reader, node, places, None)
+        memory.note(reader, logs=logs)
+        return seen
+
+    second = look_at([host for host in fleet.hosts if host.name in looked], further)
+    seen = {name: node for name, node in second.items() if isinstance(node, NodeFacts)}
+    if logs:
+        second |= read_again(
+            fleet, seen, lambda early: look_at([host for host in fleet.hosts if host.name in early], further)
+        )
+    nodes = [_row(host, second.get(host.name, first[host.name]), looked.get(host.name)) for host in fleet.hosts]
+    return as_called_here(Survey(fleet=fleet, nodes=tuple(nodes), taken_at=now()))
+
+
+def _without_other_clusters(fleet: Fleet, nodes: Sequence[NodeFacts]) -> dict[str, NodeFacts]:
+    """The nodes by name, each with only the etcd instances that can belong to this cluster."""
+    wanted = {node.name: wanted_name(fleet, node.host) for node in nodes}
+    kept = across_hosts({node.name: node.containers for node in nodes}, wanted)
+    return {node.name: replace(node, containers=kept[node.name]) for node in nodes}
+
+
+def read_again(
+    fleet: Fleet,
+    seen: Mapping[str, NodeFacts],
+    read: Callable[[frozenset[str]], Mapping[str, NodeFacts | RemoteError]],
+) -> dict[str, NodeFacts | RemoteError]:
+    """What was read too early, read again by `read`, until nothing is. `seen` is what was read first, by node.
+
+    What is read again may show that another one was read too early: without a quorum there is a new term every few
+    seconds. So it goes on, REREADS times at most; a log that still lags then is judged as one that has forgotten.
+    """
+    fresh: dict[str, NodeFacts | RemoteError] = {}
+    rounds = dict.fromkeys(seen, 0)
+    for count in range(1, REREADS + 1):
+        known = {**seen, **{name: node for name, node in fresh.items() if isinstance(node, NodeFacts)}}
+        early = read_early(fleet, known.values(), rounds)
+        if not early:
+            break
+        fresh |= read(early)
+        rounds |= dict.fromkeys(early, count)
+    return fresh
+
+
+def read_early(fleet: Fleet, nodes: Iterable[NodeFacts], rounds: Mapping[str, int]) -> frozenset[str]:
+    """The nodes with a living etcd whose log may only seem to lack what a peer's log says that it had, being read first.
+
+    `rounds` says when each was read. A log that was read after its peer's and still lacks it has forgotten it. A cluster
+    that serves is left alone: there the logs are no evidence of anything.
+    """
+    read = [(node, node.log) for node in nodes if node.log is not None]
+    if any(node.healthy for node, _ in read):
+        return frozenset()
+
+    def lags(node: NodeFacts, log: wal.Log) -> bool:
+        later = [other for peer, other in read if peer is not node and rounds[peer.name] >= rounds[node.name]]
+        term = max((other.hard_state.term for other in later), default=0)
+        commit = max((other.commit for other in later), default=0)
+        return log.hard_state.term < term or log.last.index < commit
+
+    return frozenset(node.name for node, log in read if running_container(fleet, node) and lags(node, log))
+
+
+def _row(host: Host, found: NodeFacts | RemoteError, looked: NodeFacts | None) -> NodeFacts:
+    """The node's row. One that answers, but oddly, is reachable: what was known of it before stays, and the rest is missing."""
+    if isinstance(found, NodeFacts):
+        return found
+    problem = Problem(found.kind, found.message, found.hint)
+    if not isinstance(found, OddAnswer | TooMuch):
+        return NodeFacts(host, reachable=False, problem=problem)
+    if looked is None:
+        return NodeFacts(host, reachable=True, problem=problem, cli_problem=problem)
+    return replace(looked, problem=problem, log_problem=problem)
+
+
+def _places(fleet: Fleet, node: NodeFacts) -> tuple[str, str] | None:
+    """Where a node's etcd has its data, and its WAL if that has a directory of its own; None where no container tells."""
+    own = own_of(fleet, node) or next(iter(node.containers), None)
+    return (own.data_path, own.wal_path or "") if own and own.data_path else None
+
+
+# --- first round: who is it, which containers ---
+
+
+def _first_look(fleet: Fleet, reader: Reader, memory: Memory, *, logs: bool) -> NodeFacts:
+    machine, rt = probes.machine(), runtime_of(fleet, reader.host)
+    version = rt.version()
+    listing = rt.listing(wanted_name(fleet, reader.host))
+    before = reader.since or time.time()
+    if reader.since is None:
+        reader.expect(memory.likely(reader.host.name, logs=logs))
+    results = reader.batch([machine, version, listing])
+    after = time.time()
+    who, _ = reader.attempt(machine, results[0])
+    engine, engine_problem = reader.attempt(version, results[1])
+    found, listing_problem = reader.attempt(listing, results[2])
+    listed = found or Listed(())
+    containers, odd = reader.tried("containers", lambda: rt.instances(listed, lambda probe: memory.read(reader, probe)))
+    if found is None or containers is None:
+        # what runs there is not known, so nothing there can be stopped
+        engine, engine_problem = None, engine_problem or listing_problem or odd
+    return NodeFacts(
+        host=reader.host,
+        reachable=True,
+        hostname=who.hostname if who else "",
+        machine=who.machine_id if who else "",
+        boot=who.boot if who else "",
+        through=who.through if who else "",
+        clock_offset=_offset(who.clock, before, after) if who and who.clock else None,
+        cli_version=engine or None,
+        cli_problem=engine_problem,
+        containers=containers or (),
+        images=frozenset(i for c in containers or () for i in (c.image, c.image_id)),
+        helpers=rt.helpers(listed),
+    )
+
+
+def _offset(clock: float, before: float, after: float) -> float:
+    """Seconds by which the node's clock is ahead of ours; 0 where it is within the time the question took."""
+    if before - 0.5 <= clock <= after + 0.5:
+        return 0.0
+    return round(clock - (before + after) / 2, 1)
+
+
+# --- second round: data, status ---
+
+
+def _inside(fleet: Fleet, node: NodeFacts, places: tuple[str, str]) -> tuple[Probe[Any], ...]:
+    """What the second round begins with: what lies in the data directory on the host, and what its etcd says of itself."""
+    asked, own = _status_probe(fleet, node), own_of(fleet, node)
+    listing = () if own is not None and own.inside else (probes.data_listing(*places),)
+    return *listing, *([asked] if asked else ())
+
+
+def _soon(fleet: Fleet, reader: Reader, node: NodeFacts, places: tuple[str, str]) -> tuple[Probe[Any], ...]:
+    """The same, and what is asked of a member with a leader, right after its status: where that is known, it is known, too."""
+    begin = _inside(fleet, node, places)
+    known = not begin or begin[-1].command in reader.ahead
+    return begin if known else (*begin, *_of_the_living(fleet, node))
+
+
+def when_it_serves(survey: Survey, name: str, version: str) -> tuple[Probe[Any], ...]:
+    """What a node and its own etcd will be asked when that runs again, its hash last; nothing where none is known."""
+    node = survey.node(name)
+    own = own_of(survey.fleet, node)
+    if own is None:
+        return ()
+    rt = runtime_of(survey.fleet, node.host)
+    ctl = rt.ctl(own)
+    alarms = () if tells_alarms(version) else (ctl.alarms().after_good(),)
+    return rt.version(), ctl.status(), *_with_a_leader(ctl), *alarms, ctl.hashkv(0).after_good()
+
+
+def _of_the_living(fleet: Fleet, node: NodeFacts) -> tuple[Probe[Any], ...]:
+    """What a member that has a leader is asked: a linearizable read, and if that succeeds who the members are.
+
+    Without a leader no such read can succeed, and etcdctl takes 8 s to find that out: right after its status it is only asked
+    where that names one.
+    """
+    container = running_container(fleet, node)
+    return _with_a_leader(runtime_of(fleet, node.host).ctl(container)) if container is not None else ()
+
+
+def _with_a_leader(ctl: Etcdctl) -> tuple[Probe[Any], ...]:
+    return ctl.health().after_good(), ctl.members().after_good()
+
+
+def _second_look(
+    fleet: Fleet, reader: Reader, node: NodeFacts, places: tuple[str, str], memory: Memory | None
+) -> NodeFacts:
+    """Data and status; the log and the database only with a `memory` for them."""
+    own = own_of(fleet, node)
+    if own is not None and own.inside:
+        # what lies on the host under the path of another node's data is not this one's
+        where = Problem(IN_CONTAINER, f"its data directory {own.inside} is in no mount: it is in the container itself")
+        node = replace(node, log_problem=where, db_problem=where)
+        asked = _status_probe(fleet, node)
+        return _with_status(fleet, reader, node, asked, reader.batch([asked])[0]) if asked else node
+    listing_probe, *more = _inside(fleet, node, places)
+    results = reader.batch([listing_probe, *more])
+    listing, problem = reader.attempt(listing_probe, results[0])
+    live = _live(fleet, reader, node, results[1]) if more else ()
+    seen = node
+    if listing is not None:
+        containers = settle(node.containers, listing.keeps)
+        seen = replace(node, containers=containers, data=listing.data, keeps=listing.keeps, hold=listing.hold)
+    wanted = memory if listing is not None and not listing.data.forbidden else None
+    if wanted is not None and listing is not None:
+        live = (*live, *_ahead(reader, wanted, *_evidence_of(seen, listing)))
+    reader.foresee(live)
+    if more:
+        asked_of = _with_status(fleet, reader, node, more[0], results[1])
+        told = {name: getattr(asked_of, name) for name in ("status", "status_problem", "members", "alarms")}
+        seen = replace(seen, **told)
+    if listing is None:
+        return replace(seen, log_problem=problem)
+    if listing.data.forbidden:
+        return _not_allowed(seen, listing.data)
+    return _third_look(reader, seen, listing, wanted) if wanted is not None else seen
+
+
+def _not_allowed(node: NodeFacts, data: DataDir) -> NodeFacts:
+    problem = Problem(
+        FORBIDDEN,
+        f"the login user {data.who} may not read {data.forbidden}: it is not root there, so nothing is known of the data",
+        what_to_add(data.who, node.name, data.no_engine),
+    )
+    return replace(node, log_problem=problem, db_problem=problem)
+
+
+def running_container(fleet: Fleet, node: NodeFacts) -> Container | None:
+    """The etcd container that runs in the open on a node; the quarantine is not one."""
+    named = own_of(fleet, node)
+    others = [c for c in node.containers if not c.isolated]
+    return next((c for c in [*([named] if named else []), *others] if c.state == "running"), None)
+
+
+def _status_probe(fleet: Fleet, node: NodeFacts) -> Probe[EndpointStatus] | None:
+    container = running_container(fleet, node)
+    return runtime_of(fleet, node.host).ctl(container).status() if container is not None else None
+
+
+def _live(fleet: Fleet, reader: Reader, node: NodeFacts, status: Result) -> tuple[Probe[Any], ...]:
+    """What is asked of a member with that status, if it has a leader."""
+    asked = _status_probe(fleet, node)
+    said = reader.attempt(asked, status)[0] if asked is not None else None
+    container = running_container(fleet, node)
+    if said is None or not said.leader or container is None:
+        return ()
+    ctl = runtime_of(fleet, node.host).ctl(container)
+    return *_with_a_leader(ctl), *(() if said.calm else (ctl.alarms().after_good(),))
+
+
+def _with_status(
+    fleet: Fleet, reader: Reader, node: NodeFacts, asked: Probe[EndpointStatus], result: Result
+) -> NodeFacts:
+    """What the member says of itself; of one that has a leader also what `_live` asks."""
+    said, problem = reader.attempt(asked, result)
+    container = running_container(fleet, node)
+    if said is None or container is None:
+        return replace(node, status_problem=problem)
+    ctl = runtime_of(fleet, node.host).ctl(container)
+    healthy, why = False, "it has no leader"
+    if said.leader:
+        reader.foresee(_live(fleet, reader, node, result))
+        [answer] = reader.batch([ctl.health()])
+        healthy, why = bool(reader.attempt(ctl.health(), answer)[0]), answer.error_text[-200:]
+    status = EtcdStatus(
+        version=said.version,
+        member_id=said.header.member_id,
+        cluster_id=said.header.cluster_id,
+        leader_id=said.leader,
+        raft_term=said.raft_term,
+        commit=said.raft_index,
+        revision=said.header.revision,
+        db_size=said.db_size,
+        is_learner=said.is_learner,
+        healthy=healthy,
+        problem=None if healthy else why or None,
+    )
+    node = replace(node, status=status)
+    if not healthy:
+        return node
+    listed, *alarms = reader.batch([ctl.members(), *([] if said.calm else [ctl.alarms()])])
+    members, _ = reader.attempt(ctl.members(), listed)
+    raised = reader.attempt(ctl.alarms(), alarms[0])[0] if alarms else ()
+    return replace(node, members=live_members(members) if members is not None else None, alarms=raised)
+
+
+def live_members(found: Iterable[Member]) -> tuple[LiveMember, ...]:
+    """Rows of a member list."""
+    return tuple(LiveMember(m.id, m.name, m.peer_urls, m.client_urls, m.learner) for m in found)
+
+
+# --- third round: the log and the database ---
+
+
+def _evidence_of(node: NodeFacts, listing: probes.DataListing) -> tuple[str, Sequence[probes.WalFile]]:
+    """Where the evidence lies, and its files: what a run has moved aside where it has, else what lies in place."""
+    moved = moved_by(node)
+    if moved is not None:
+        return _original_of(moved, listing)
+    return posixpath.join(listing.data.real, "member"), listing.files
+
+
+def _newest(node: NodeFacts) -> list[Keep]:
+    return sorted(node.keeps, key=lambda k: k.run, reverse=True)
+
+
+def _third_look(reader: Reader, node: NodeFacts, listing: probes.DataListing, memory: Memory) -> NodeFacts:
+    """Read the evidence."""
+    root, files = _evidence_of(node, listing)
+    seen = _read_evidence(reader, node, root, files, memory)
+    if moved_by(node) is not None:
+        return seen
+    # in the survivor's place may lie what is not the copy that its run has proven
+    stranger = next(
+        (k for k in _newest(node) if _is_open_original(k, node) and k.proof and not adopted(seen, k.run)), None
+    )
+    return seen if stranger is None else _read_evidence(reader, node, *_original_of(stranger, listing), memory)
+
+
+def _original_of(keep: Keep, listing: probes.DataListing) -> tuple[str, Sequence[probes.WalFile]]:
+    return posixpath.join(keep.path, "original", "member"), listing.kept_files.get(keep.run, ())
+
+
+def _is_open_original(keep: Keep, node: NodeFacts) -> bool:
+    """Whether an open run that has chosen this node keeps its original."""
+    return bool(keep.pin and keep.pin.chose(node.name) and keep.original and not keep.closed)
+
+
+def _apart(root: str, files: Sequence[probes.WalFile]) -> str:
+    """The WAL's own directory; empty where it has none."""
+    segments = {posixpath.dirname(file.path) for file in files if file.path.endswith(".wal")}
+    return next(iter(sorted(segments - {posixpath.join(root, "wal")})), "")
+
+
+def _ahead(reader: Reader, memory: Memory, root: str, files: Sequence[probes.WalFile]) -> tuple[Probe[Any], ...]:
+    """What the reading of the evidence begins with; nothing where that is known. Of the segments one at a time is held."""
+    apart = _apart(root, files)
+    if memory.of(reader, root, apart) is not None:
+        return ()
+    first = first_files(files)
+    if posixpath.join(root, "snap", "db") in {file.path for file in files}:
+        first = (*first, database_head(posixpath.join(root, "snap", "db")))
+    return (*stamped(root, apart), *first)
+
+
+def _read_evidence(
+    reader: Reader, node: NodeFacts, root: str, files: Sequence[probes.WalFile], memory: Memory
+) -> NodeFacts:
+    apart = _apart(root, files)
+    node = replace(node, log_path=root, log_wal=apart or None)
+    known = memory.of(reader, root, apart)
+    if known is not None:
+        parts = ("log", "log_problem", "received", "db", "db_problem")
+        return replace(node, **{part: getattr(known, part) for part in parts})
+    before = reader.read(probes.stamps(root, apart))
+    seen = _read_files(reader, node, root, files)
+    memory.keep(seen, before)
+    return seen
+
+
+def _read_files(reader: Reader, node: NodeFacts, root: str, files: Sequence[probes.WalFile]) -> NodeFacts:
+    log, bad = reader.tried("its log", lambda: read_remote_log(reader, files))
+    if bad is not None:
+        absent = not any(file.path.endswith(".wal") for file in files)
+        bad = Problem("missing", "no WAL there") if absent else Problem("corrupt", bad.message)
+    node = replace(node, log=log, log_problem=bad)
+    node = replace(node, received=received(file.path for file in files))
+    database = next((file for file in files if file.path == posixpath.join(root, "snap", "db")), None)
+    if database is None:
+        return _with_names(reader, replace(node, db_problem=Problem("missing", "no database there")))
+    db, bad = reader.tried("its database", lambda: read_remote_db(reader, database))
+    return _with_names(reader, replace(node, db=db, db_problem=Problem("corrupt", bad.message) if bad else None))
+
+
+def _with_names(reader: Reader, node: NodeFacts) -> NodeFacts:
+    """The node; a log without a .snap file gets its members' names from the database, or is none for its etcd."""
+    log, db = node.log, node.db
+    if log is None or not log.by_record:
+        return node
+    found, bad = reader.tried("its log", lambda: stores.named(log, db))
+    return replace(node, log=found, log_problem=Problem("corrupt", bad.message) if bad else None)
+
+
+# --- what etcd stands on ---
+
+
+def _outside(
+    fleet: Fleet, node: NodeFacts, peers: Mapping[str, tuple[str, int]]
+) -> tuple[Probe[Any], Probe[Any], Probe[Any]]:
+    """Certificates, whether the other nodes' peer ports can be reached, and who else starts etcd there."""
+    targets = [(name, address, port) for name, (address, port) in peers.items() if name != node.name]
+    own = own_of(fleet, node)
+    files = certificate_files(fleet, node.host, own) if own is not None else ()
+    return evidence.certificates(files), evidence.ports(targets), starters()
+
+
+def _surroundings(fleet: Fleet, reader: Reader, node: NodeFacts, peers: Mapping[str, tuple[str, int]]) -> NodeFacts:
+    """Signs of life, and what `_outside` asks."""
+    root = node.log_path or posixpath.join(node.data.real if node.data else DEFAULT_DATA, "member")
+    from fleetrecover.cluster.certificates import read_certificate  # noqa: PLC0415 - imported while the nodes answer
+
+    certificates, ports_probe, others = _outside(fleet, node, peers)
+    wanted = (*stamped(root, node.log_wal or "")[1:], certificates, ports_probe)
+    *results, who = reader.batch([*wanted, others])
+    starting, unknown = reader.attempt(others, who)
+    signs, made, found, ports = (
+        reader.attempt(probe, result)[0] for probe, result in zip(wanted, results, strict=True)
+    )
+    moment = datetime.now(UTC).timestamp() + (node.clock_offset or 0.0)
+    at = datetime.fromtimestamp(moment, UTC)
+    return replace(
+        node,
+        signs=signs or (),
+        certificates=reader.tried("certificates", lambda: tuple(read_certificate(each, at) for each in found or ()))[0]
+        or (),
+        ports=ports or (),
+        made=made,
+        starters=starting or (),
+        starters_problem=unknown,
+    )
+
+
+def certificate_files(fleet: Fleet, host: Host, container: Container) -> tuple[evidence.CertificateFiles, ...]:
+    """The certificates that an etcd's command names, each with its key and CA once, as paths on the host."""
+    config = container.config
+    if container.spec is None or config is None:
+        return ()
+    found = (
+        files_on_host(fleet, host, container, config.cert_file, config.key_file, config.ca_file),
+        files_on_host(fleet, host, container, config.peer_cert_file, config.peer_key_file, config.peer_ca_file),
+    )
+    return tuple(dict.fromkeys(files for files in found if files.cert))

@@ -1,0 +1,147 @@
+"""What the data says that a run keeps on the nodes: read before anything is done that takes it back, or away for ever."""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
+from itertools import cycle
+
+from fleetrecover.cluster.lineage import last_written_term
+from fleetrecover.commands import evidence, probes
+from fleetrecover.commands.paths import DEFAULT_DATA
+from fleetrecover.errors import InputError, RemoteError
+from fleetrecover.facts import RESEED, Keep, KeptData, NodeFacts, Survey
+from fleetrecover.model import Host, Transport
+from fleetrecover.remote import fan_out
+from fleetrecover.survey.reader import Reader, never_written, read_last_writes, read_remote_db
+from fleetrecover.survey.wal import read_remote_log
+
+Writes = Mapping[bytes, bytes]
+"""A digest of what stands at each of the last revisions, by the revision as etcd's key of it."""
+
+
+def look_at_kept(survey: Survey, transport: Transport, run: str) -> Survey:
+    """The survey, with what the run's kept data says on each node that can be reached; a part that cannot be read says so."""
+    wanted = {
+        node.name: node
+        for node in survey.nodes
+        if node.accessible and (keep := node.keep(run)) is not None and keep.kept is None
+    }
+    if not any(_parts(keep) for node in wanted.values() if (keep := node.keep(run))):
+        return _looked(survey, run, dict.fromkeys(wanted, ()))
+    serving = {said.cluster_id for said in survey.serving}
+
+    def one(host: Host) -> list[tuple[KeptData, Writes]]:
+        keep = wanted[host.name].keep(run)
+        reader = Reader(host, transport)
+        return list(_read_all(reader, keep, serving)) if keep is not None else []
+
+    found = fan_out([node.host for node in wanted.values()], one)
+    known = [writes for parts in found.values() if isinstance(parts, list) for _, writes in parts if writes]
+    served = _served(survey, transport, known) if known else {}
+    looked = {
+        name: (KeptData("?", problem=parts.message),)
+        if isinstance(parts, RemoteError)
+        else tuple(replace(data, differs=_first_difference(writes, served)) for data, writes in parts)
+        for name, parts in found.items()
+    }
+    return _looked(survey, run, looked)
+
+
+def _served(survey: Survey, transport: Transport, known: Sequence[Writes]) -> Writes:
+    """What stands in what serves from the first to the last revision of each, unless a compaction has taken it away.
+
+    etcd may write over a page before it is read: then the next member is asked. Raises RemoteError where three did not help.
+    """
+    spans = [(min(writes), max(writes)) for writes in known]
+    for left, node in zip((2, 1, 0), cycle(survey.healthy), strict=False):
+        path = posixpath.join(node.data.real if node.data else DEFAULT_DATA, "member", "snap", "db")
+        try:
+            return read_last_writes(Reader(node.host, transport), path, spans)
+        except RemoteError:
+            if not left:
+                raise
+    return {}
+
+
+def _first_difference(writes: Writes, served: Writes) -> int | None:
+    """The first revision at which another write stands; None where what can be compared is the same."""
+    differing = [revision for revision, digest in writes.items() if served.get(revision, digest) != digest]
+    return int.from_bytes(min(differing)[:8], "big") if differing else None
+
+
+def _looked(survey: Survey, run: str, found: dict[str, tuple[KeptData, ...]]) -> Survey:
+    def one(node: NodeFacts) -> NodeFacts:
+        if node.name not in found:
+            return node
+        keeps = tuple(replace(keep, kept=found[node.name]) if keep.run == run else keep for keep in node.keeps)
+        return replace(node, keeps=keeps)
+
+    return replace(survey, nodes=tuple(one(node) for node in survey.nodes))
+
+
+def _parts(keep: Keep) -> list[str]:
+    """The directories with a `member` that a run may keep, as paths."""
+    # what a reseed has made, and never put in place, may be the last copy of its survivor's data
+    made = ["work"] if keep.work and keep.pin is not None and keep.pin.method == RESEED else []
+    if keep.booted and not (keep.original or made):
+        made = ["booted"]  # an undo had put back what it was made of, and that may be gone since
+    parts = [posixpath.join(keep.path, part) for part in (*keep.discarded, *keep.withdrawn, *made)]
+    if keep.original:
+        parts.insert(0, posixpath.join(keep.path, "original"))
+    if keep.elsewhere is not None:
+        away = posixpath.dirname(keep.elsewhere)
+        parts += [posixpath.join(away, part) for part in ("withdrawn", "superseded")]
+    return parts
+
+
+def _read_all(reader: Reader, keep: Keep, serving: Collection[int]) -> Iterator[tuple[KeptData, Writes]]:
+    """What the run keeps on a node; and of data of a cluster that serves, the last writes."""
+    for path in _parts(keep):
+        member = posixpath.join(path, "member")
+        files = reader.read(
+            evidence.kept_files(member, posixpath.join(keep.path, f"wal-of-{posixpath.basename(path)}"))
+        )
+        if files and not _never_begun(reader, files):  # a directory without a file that etcd would read holds nothing
+            yield _read(reader, path, files, serving)
+
+
+def _database(files: Sequence[probes.WalFile]) -> probes.WalFile | None:
+    return next((file for file in files if file.path.endswith("/snap/db")), None)
+
+
+def _never_begun(reader: Reader, files: Sequence[probes.WalFile]) -> bool:
+    """Whether a member was only about to begin there: an emptied disk whose container was started again."""
+    database = _database(files)
+    begun = any(file.path.endswith((".wal", ".snap")) for file in files)
+    return database is not None and not begun and never_written(reader, database)
+
+
+def _read(
+    reader: Reader, path: str, files: Sequence[probes.WalFile], serving: Collection[int]
+) -> tuple[KeptData, Writes]:
+    found, problems, writes = KeptData(path), [], {}
+    try:
+        log = read_remote_log(reader, files)
+        found = replace(
+            found,
+            index=log.last.index,
+            commit=log.commit,
+            written=log.last_write,
+            term=last_written_term(log),
+            cluster_id=log.cluster_id,
+            member_id=log.node_id,
+            voters=log.configuration_at_end.voters,
+        )
+    except InputError as error:
+        problems.append(error.message)
+    database = _database(files)
+    try:
+        if database is not None:
+            found = replace(found, revision=read_remote_db(reader, database).revision)
+            if found.cluster_id in serving:
+                writes = read_last_writes(reader, database.path)
+    except InputError as error:
+        problems.append(error.message)
+    return replace(found, problem="; ".join(problems) or None), writes

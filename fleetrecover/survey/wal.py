@@ -1,0 +1,84 @@
+"""Read a member's WAL from its host, in bounded memory."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+import threading
+from collections.abc import Generator, Iterable, Mapping, Sequence
+from contextlib import ExitStack, closing
+from typing import Any
+
+from fleetrecover import bounds
+from fleetrecover.commands import probes
+from fleetrecover.commands.base import Probe
+from fleetrecover.errors import FormatError
+from fleetrecover.etcd import wal
+from fleetrecover.survey.reader import Reader
+
+
+def first_files(files: Sequence[probes.WalFile]) -> tuple[Probe[Any], ...]:
+    """What the reading of a log begins with: its first segment, and the snapshot before it."""
+    by_name = {posixpath.basename(file.path): file for file in files}
+    try:
+        needed = wal.needed_files(*_sizes(by_name))
+        check_log_size(needed, _sizes(by_name)[0])
+    except FormatError:
+        return ()
+    return tuple(probes.wal_file(by_name[name].path) for name in (needed.segments[0], needed.snap) if name)
+
+
+def received(paths: Iterable[str]) -> tuple[int, ...]:
+    """The indexes in the names of databases that a leader has sent, and that a crash has left beside the one in use."""
+    found = (re.fullmatch(r"([0-9a-f]{16})\.snap\.db", posixpath.basename(path)) for path in paths)
+    return tuple(int(match[1], 16) for match in found if match)
+
+
+def _sizes(by_name: Mapping[str, probes.WalFile]) -> tuple[dict[str, int], dict[str, int]]:
+    """The sizes in bytes of segments and of snapshots, by name."""
+    segments = {name: file.size for name, file in by_name.items() if name.endswith(".wal")}
+    return segments, {name: file.size for name, file in by_name.items() if name.endswith(".snap")}
+
+
+def read_remote_log(reader: Reader, files: Sequence[probes.WalFile]) -> wal.Log:
+    """Fetch the segments since the newest usable snapshot, and read them. Raises FormatError."""
+    by_name = {posixpath.basename(file.path): file for file in files}
+    segments, snaps = _sizes(by_name)
+    if not segments:
+        raise FormatError("there is no WAL", source="member/wal")
+
+    def content(names: Sequence[str]) -> Generator[tuple[str, bytes], None, None]:
+        """One file at a time is asked for, and held here; while one is read, no other log is."""
+        for name in names:
+            probe = probes.wal_file(by_name[name].path)
+            with _RECEIVING:
+                [result] = reader.batch([probe])
+            with _READING:
+                yield name, reader.parse(probe, result)
+            del result  # before the next one comes
+
+    with ExitStack() as asked:
+
+        def fetch(needed: wal.Needed) -> tuple[Iterable[tuple[str, bytes]], Iterable[tuple[str, bytes]]]:
+            check_log_size(needed, segments)
+            files = content(needed.segments), content([needed.snap] if needed.snap else [])
+            for each in files:
+                asked.enter_context(closing(each))  # whoever reads them may stop in the middle
+            return files
+
+        return wal.load_log(segments, snaps, fetch)
+
+
+_RECEIVING = threading.BoundedSemaphore(bounds.SEGMENTS_AT_ONCE)
+_READING = threading.Lock()
+
+
+def check_log_size(needed: wal.Needed, sizes: Mapping[str, int]) -> None:
+    """Raise FormatError for a log that is not asked for at all, since it is larger than any log of etcd."""
+    if len(needed.segments) > bounds.LOG_SEGMENTS:
+        raise FormatError(f"{len(needed.segments)} segments, more than {bounds.LOG_SEGMENTS}", source="member/wal")
+    if needed.size > bounds.LOG:
+        raise FormatError(f"{needed.size} bytes of WAL, more than {bounds.LOG}", source="member/wal")
+    for name in needed.segments:
+        if sizes[name] > bounds.SEGMENT:
+            raise FormatError(f"{sizes[name]} bytes, more than {bounds.SEGMENT}", source=name)

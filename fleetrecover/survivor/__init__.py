@@ -1,0 +1,1 @@
+"""Which member's data wins, and what that choice proves. Pure."""

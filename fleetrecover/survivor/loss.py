@@ -1,0 +1,135 @@
+"""PURE: with fewer logs than needed, how much may be missing, in words that a person can act on.
+
+Nothing here is proof. Times are those of files and containers, corrected by the clocks' offsets; a file's time says when
+etcd last wrote, which a member without a leader does at every vain election too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from itertools import pairwise
+
+from fleetrecover.cluster.instances import noun_for, own_container
+from fleetrecover.cluster.members import Seat, quorum
+from fleetrecover.etcd.wal import parse_name
+from fleetrecover.facts import Container, NodeFacts, Survey
+from fleetrecover.survivor.choice import Choice, ProofKind
+from fleetrecover.util.text import counted
+from fleetrecover.util.timestamps import iso, seconds
+
+MIN_SPAN = 10
+
+
+def may_miss(choice: Choice, survey: Survey, known: Sequence[Seat]) -> tuple[str, ...]:
+    """One sentence for each member whose log is missing, one for those that left no sign; nothing where the choice is proven."""
+    if choice.proof is ProofKind.COMPLETE or not choice.missing:
+        return ()
+    survivor = survey.node(choice.survivor)
+    ended = last_entry(survivor)
+    rate = entries_per_second(survivor)
+    hosts = {seat.label: seat.host for seat in known}
+    signs = {label: _sign_of(survey, hosts.get(label)) for label in choice.missing}
+    told = [_one(label, sign, choice.survivor, ended, rate) for label, sign in signs.items() if sign is not None]
+    unknown = [label for label, sign in signs.items() if sign is None]
+    told += [_unknown(unknown, choice.survivor, ended, rate)] if unknown else []
+    needed = quorum(choice.voters)
+    if len(choice.missing) >= needed:
+        who = f"{needed} of {', '.join(choice.missing)}"
+        who = " and ".join(choice.missing) if len(choice.missing) == needed == 2 else who
+        told.append(f"only what {who} acknowledged together, without the members whose logs were read, can be missing")
+    if survivor.log is not None and survivor.log.hard_state.term > survivor.log.last.term:
+        vain = survivor.log.hard_state.term - survivor.log.last.term
+        told.append(
+            f"{choice.survivor} was without quorum for a while: after its last write it took part in {counted(vain, 'election')} "
+            "that nobody won, so that write may be older than its files say"
+        )
+    return tuple(told)
+
+
+def _sign_of(survey: Survey, host: str | None) -> tuple[float, str] | None:
+    return last_sign(survey, survey.node(host)) if host is not None else None
+
+
+def _unknown(labels: Sequence[str], survivor: str, ended: float | None, rate: float | None) -> str:
+    """Of members that gave no sign of life at all."""
+    names, were = ", ".join(labels), "it was" if len(labels) == 1 else "they were"
+    more = f"{names} may hold more, and nothing here tells how much"
+    if ended is not None:
+        more += f": the log of {survivor} was last written {iso(ended)}"
+    tail = "" if rate is None else f" (at {rate:.1f} entries a second, as {survivor} wrote before)"
+    return (
+        f"{more}; find out when {were} last seen (monitoring, the hypervisor): what was acknowledged from then on "
+        f"without {survivor} is missing{tail}"
+    )
+
+
+def _one(label: str, sign: tuple[float, str], survivor: str, ended: float | None, rate: float | None) -> str:
+    moment, what = sign
+    if ended is None:
+        return f"{label} may hold more: its last sign of life was {iso(moment)} ({what})"
+    end = f"the log of {survivor} was last written {iso(ended)}"
+    gap = moment - ended
+    if gap <= 0:
+        return (
+            f"{label} seems to have ended before {survivor} did: its last sign of life was {iso(moment)} ({what}), "
+            f"{end}; it is unlikely to hold more than the writes of that moment"
+        )
+    count = "" if rate is None else f" / {gap * rate:,.0f} writes"
+    return f"{label} may hold up to {gap:,.0f} s{count} more: its last sign of life was {iso(moment)} ({what}), {end}"
+
+
+def last_entry(node: NodeFacts) -> float | None:
+    """When the newest entry was written, at the latest, in our time: the older of the WAL's and the database's last write."""
+    wal = max((sign.mtime for sign in node.signs if parse_name(sign.name)), default=None)
+    database = max((sign.mtime for sign in node.signs if sign.name == "db"), default=None)
+    found = [moment for moment in (wal, database) if moment is not None]
+    return min(found) - (node.clock_offset or 0.0) if found else None
+
+
+def last_sign(survey: Survey, node: NodeFacts) -> tuple[float, str] | None:
+    """The last moment at which a node's etcd is known to have lived, and how it is known."""
+    offset = node.clock_offset or 0.0
+    found: list[tuple[float, str]] = []
+    read = node.data is not None and not node.data.forbidden
+    emptied = read and not any(parse_name(sign.name) for sign in node.signs)
+    for container in _own(survey, node):
+        if container.running and emptied:
+            return None  # it is started again and again on nothing, and writes files anew: no sign of the one that had the data
+        if container.running:
+            found.append((seconds(survey.taken_at) or 0.0, f"its {noun_for(survey, node)} runs"))
+        elif (ended := seconds(container.finished_at)) is not None:
+            found.append((ended - offset, f"its {noun_for(survey, node)} ended"))
+    found += [(sign.mtime - offset, f"its file {sign.name} was written") for sign in node.signs]
+    return max(found, default=None)
+
+
+def _own(survey: Survey, node: NodeFacts) -> Iterable[Container]:
+    found = own_container(survey, node)
+    return [found] if found is not None else []
+
+
+def entries_per_second(node: NodeFacts) -> float | None:
+    """How fast the log grew, by the indexes in the names of segments and snapshots and the times of those files.
+
+    A segment is begun when the one before it was last written; a snapshot file is written when its index is reached.
+    """
+    if node.log is None or not node.signs:
+        return None
+    segments = sorted((sign for sign in node.signs if parse_name(sign.name)), key=lambda sign: sign.name)
+    points: list[tuple[float, int]] = []
+    for before, after in pairwise(segments):
+        parsed = parse_name(after.name)
+        if parsed is not None:
+            points.append((before.mtime, parsed[1]))
+    for sign in node.signs:
+        stem, _, suffix = sign.name.partition(".")
+        place = stem.partition("-")[2]
+        if suffix == "snap" and len(place) == 16:
+            points.append((sign.mtime, int(place, 16)))
+    end = last_entry(node)
+    if end is None or not points:
+        return None
+    begin, index = min(points)
+    span = end + (node.clock_offset or 0.0) - begin
+    grown = node.log.last.index - index
+    return grown / span if span >= MIN_SPAN and grown > 0 else None

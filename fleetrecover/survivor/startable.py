@@ -1,0 +1,79 @@
+"""PURE: the members that could simply be started, and what they wait for."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from fleetrecover.cluster.certificates import files_missing
+from fleetrecover.cluster.instances import own_container
+from fleetrecover.cluster.members import Seat, quorum, voting
+from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.replica import lacks, without_database
+from fleetrecover.etcd.log import Log
+from fleetrecover.facts import Survey
+
+
+def startable(
+    survey: Survey, wish: Wish, known: Sequence[Seat], aside: frozenset[str] = frozenset(), *, files: bool = True
+) -> tuple[str, ...]:
+    """The voters that could be started as they are: container there, own sound data in its place, with `files` those of TLS.
+
+    Not those `aside`, whose logs are no evidence: members that have forgotten what they acknowledged could, with each
+    other, elect one of them. Where they are a quorum of the voters, only those of them are named that could elect by what
+    their own logs say, at the commit and at the end: etcd goes by the one, and then by the other.
+    """
+    ready: dict[int, tuple[str, Log]] = {}
+    for seat in known:
+        if seat.learner or seat.host is None or seat.host in aside or seat.among(wish.dead):
+            continue
+        node = survey.node(seat.host)
+        found, log = own_container(survey, node), node.log
+        if not node.accessible or found is None or found.forced or (files and files_missing(node)):
+            continue
+        if not node.has_member or log is None or log.node_id != seat.id or without_database(node):
+            continue
+        if node.db is None or node.db.consistent_index <= log.last.index:
+            ready[seat.id] = (seat.host, log)
+    ready = _able_to_follow(survey, ready)
+    voters = voting(known)
+    if len(ready) >= quorum(len(voters)):
+        ready = _electable(ready)
+    return tuple(host for host, _ in ready.values())
+
+
+def _able_to_follow(survey: Survey, ready: dict[int, tuple[str, Log]]) -> dict[int, tuple[str, Log]]:
+    """Without those whose database has applied another entry than the one that would lead has there: they never follow it."""
+    if not ready:
+        return ready
+    best = max((log for _, log in ready.values()), key=lambda log: log.last)
+    return {
+        member_id: (host, log)
+        for member_id, (host, log) in ready.items()
+        if (db := survey.node(host).db) is None or not lacks(best, log, db.consistent_index)
+    }
+
+
+def _electable(ready: dict[int, tuple[str, Log]]) -> dict[int, tuple[str, Log]]:
+    """Those of the members that vote, and have a quorum among each other, by their own configuration, now and at its end.
+
+    And that cannot elect apart: no configuration may differ from the best log's by more than one member, for the quorums of
+    two that do need not meet.
+    """
+    if not ready:
+        return ready
+    _, best = max(ready.values(), key=lambda found: found[1].last)
+    left = {
+        member_id: found
+        for member_id, found in ready.items()
+        if all(
+            member_id in voters
+            and len(voters & ready.keys()) >= quorum(len(voters))
+            and min(len(voters ^ other) for other in _own(best)) <= 1
+            for voters in _own(found[1])
+        )
+    }
+    return left if len(left) == len(ready) else _electable(left)
+
+
+def _own(log: Log) -> tuple[frozenset[int], frozenset[int]]:
+    return log.configuration.voters, log.configuration_at_end.voters

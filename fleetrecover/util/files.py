@@ -1,0 +1,74 @@
+"""Read files on the bastion up to a size limit, and write files that only their owner can read."""
+
+from __future__ import annotations
+
+import codecs
+import errno
+import os
+import tempfile
+from pathlib import Path
+
+from fleetrecover import bounds
+from fleetrecover.errors import InputError
+
+# Read a file on the bastion, up to a size limit from `bounds`. `documents` parses the text.
+
+
+def read_bytes(path: Path, limit: int) -> bytes:
+    """Return the content of a file or a pipe. Raises OSError, with EFBIG if it has more than `limit` bytes."""
+    with path.open("rb") as file:
+        if os.fstat(file.fileno()).st_size <= limit:
+            data = bytearray()
+            while len(data) <= limit and (part := file.read(bounds.MIB)):  # a pipe has no size
+                data += part
+            if len(data) <= limit:
+                return bytes(data)
+    shown = f"{limit // bounds.MIB} MiB" if limit % bounds.MIB == 0 else f"{limit:,} bytes"
+    raise OSError(errno.EFBIG, f"larger than the limit of {shown}", str(path))
+
+
+def read_text(path: Path, limit: int, *, hint: str | None = None) -> str:
+    """Return a UTF-8 file's text without a byte order mark. Raises InputError; `hint` is for a file that cannot be read."""
+    try:
+        data = read_bytes(path, limit)
+    except OSError as error:
+        raise unreadable(path, error, hint) from error
+    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        raise InputError(f"{path}, line 1: it is UTF-16, by its byte order mark", hint="save the file in UTF-8")
+    data = data.removeprefix(codecs.BOM_UTF8)
+    try:
+        return data.decode("utf-8")
+    except UnicodeDecodeError as error:
+        line = data[: error.start].count(b"\n") + 1
+        raise InputError(f"{path}, line {line}: it is not UTF-8", hint="save the file in UTF-8") from error
+
+
+def unreadable(path: Path | str, error: OSError, hint: str | None = None) -> InputError:
+    """Return the error for a path that cannot be read."""
+    return InputError(f"{path}: cannot be read: {error.strerror}", hint=hint)
+
+
+def write_private(path: Path, text: str, mode: int = 0o600) -> None:
+    """Write a file, 0600; one that is there is replaced only when all of it is on the disk. Raises InputError.
+
+    `mode` is another one, for what holds no secret and is read by another user.
+    """
+    write_private_bytes(path, text.encode("utf-8"), mode)
+
+
+def write_private_bytes(path: Path, data: bytes, mode: int = 0o600) -> None:
+    """The same, of bytes."""
+    try:
+        handle, name = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
+        try:
+            with os.fdopen(handle, "wb") as file:
+                file.write(data)
+                os.fchmod(file.fileno(), mode)
+                file.flush()
+                os.fsync(file.fileno())
+            Path(name).replace(path)
+        except BaseException:
+            Path(name).unlink(missing_ok=True)
+            raise
+    except OSError as error:
+        raise InputError(f"{path} cannot be written: {error.strerror}") from error
