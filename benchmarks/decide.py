@@ -29,7 +29,7 @@ from fleetrecover.etcd.wal import needed_files
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab
 from fleetrecover.remote import SshTransport
-from fleetrecover.survey.reader import Reader, read_remote_db
+from fleetrecover.survey.reader import NodeReader, read_remote_db
 from fleetrecover.survey.wal import read_remote_log
 
 VERSION = "3.5.16"
@@ -88,7 +88,7 @@ def measure(lab: Lab) -> str:
     """Both ways on the data that lies on the host, as a table."""
     fleet = load_fleet(lab.inventory)
     transport = SshTransport(fleet)
-    reader = Reader(fleet.host(HOST), transport)
+    reader = NodeReader(fleet.host(HOST), transport)
     try:
         listing = reader.read(probes.data_listing("/var/lib/etcd"))
         database = next(file for file in listing.files if file.path.endswith("/snap/db"))

@@ -28,7 +28,7 @@ from fleetrecover.commands.base import LOST_HOLD
 from fleetrecover.errors import RemoteError
 from fleetrecover.lab import Lab
 from fleetrecover.model import Command, Host, Result
-from fleetrecover.records.results import Outcome
+from fleetrecover.records.results import StepResult
 from fleetrecover.remote.connection import SshTransport
 
 SURVIVOR = "etcd1"
@@ -232,7 +232,7 @@ def wrap(fault: Fault) -> None:
     _put(remote, "open_transport", lambda fleet, _=(): FaultyTransport(fleet))
     do_step = apply.Applier.step
 
-    def step(self: apply.Applier, one: Any) -> Outcome:
+    def step(self: apply.Applier, one: Any) -> StepResult:
         _here.step, _here.seen = one, False
         try:
             return do_step(self, one)
@@ -241,7 +241,7 @@ def wrap(fault: Fault) -> None:
 
     do_together = lane.together
 
-    def together(driver: Any, several: Sequence[Any]) -> list[Outcome]:
+    def together(driver: Any, several: Sequence[Any]) -> list[StepResult]:
         _here.several = {act.command.name: one for one in several for act in one.actions(driver.rt(one.node))}
         try:
             return do_together(driver, several)

@@ -57,13 +57,13 @@ from benchmarks.reseed_world import (
     stop_all,
     wait_until,
 )
-from fleetrecover.cluster.members import Seat, logs_needed
+from fleetrecover.cluster.members import ClusterMember, logs_needed
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.local import inspect
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.etcd.stores import Differences, differences
 from fleetrecover.lab.rke import version_tuple
-from fleetrecover.planning.methods.reseed_preflight import Heir, Reseeding
+from fleetrecover.planning.methods.reseed_preflight import ReseedSpec, SeedTarget
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, ProofKind, choose_survivor
 from tests.etcd import binaries
@@ -142,18 +142,20 @@ def names_of(world: World) -> dict[int, str]:
     return {number: name for name, number in world.ids.items()}
 
 
-def plan(world: World, choice: Choice, logs: Mapping[str, Any], readable: Sequence[Member]) -> Reseeding:
+def plan(world: World, choice: Choice, logs: Mapping[str, Any], readable: Sequence[Member]) -> ReseedSpec:
     """Who gets it: whose log was read, and some of those whose disks are lost; of the members after the log's end."""
     log = logs[choice.survivor]
     at_hand = [m for m in world.members if m in readable or world.dice.random() < 0.5]
     hosts = {world.ids[member.name]: member.name for member in at_hand}
-    seats = [Seat(m.id, m.name, m.peer_urls, m.learner, hosts.get(m.id)) for m in log.configuration_at_end.members]
-    heirs = tuple(Heir(seat.host, seat) for seat in seats if seat.host is not None)
+    seats = [
+        ClusterMember(m.id, m.name, m.peer_urls, m.learner, hosts.get(m.id)) for m in log.configuration_at_end.members
+    ]
+    heirs = tuple(SeedTarget(seat.host, seat) for seat in seats if seat.host is not None)
     term = max(max(each.hard_state.term, each.last.term) for each in logs.values()) + MARGIN
-    return Reseeding(choice.survivor, log, term, heirs, tuple(seat for seat in seats if seat.host is None))
+    return ReseedSpec(choice.survivor, log, term, heirs, tuple(seat for seat in seats if seat.host is None))
 
 
-def prove(world: World, made: Reseeding, source: Path) -> tuple[int, int, frozenset[str]]:
+def prove(world: World, made: ReseedSpec, source: Path) -> tuple[int, int, frozenset[str]]:
     """Boot a copy that is alone in its log: its revision, its hash there, its keys."""
     name = made.survivor
     client, peer = ports(2)
@@ -172,7 +174,7 @@ def prove(world: World, made: Reseeding, source: Path) -> tuple[int, int, frozen
         shutil.rmtree(copy.data.parent)
 
 
-def live_on(world: World, made: Reseeding, kept: set[str], proof: tuple[int, int]) -> None:
+def live_on(world: World, made: ReseedSpec, kept: set[str], proof: tuple[int, int]) -> None:
     """Start all, judge; a power cut, judge; end gently, and look at what the databases say of the members."""
     heirs = [world.member(heir.host) for heir in made.heirs]
     for member in world.dice.sample(heirs, len(heirs)):
@@ -195,7 +197,7 @@ def live_on(world: World, made: Reseeding, kept: set[str], proof: tuple[int, int
     judge(world, made, heirs, kept, proof)
 
 
-def judge(world: World, made: Reseeding, heirs: Sequence[Member], kept: set[str], proof: tuple[int, int]) -> None:
+def judge(world: World, made: ReseedSpec, heirs: Sequence[Member], kept: set[str], proof: tuple[int, int]) -> None:
     """Each member has all, and says the same of who is one; each voter takes a write; their contents are the proof's."""
     voting = [member for member in heirs if world.ids[member.name] in made.voters]
     ids = {heir.member.id: heir.member.learner for heir in made.heirs}
@@ -223,7 +225,7 @@ def judge(world: World, made: Reseeding, heirs: Sequence[Member], kept: set[str]
             wait_until(partial(same, world, member, revision), world, member)
 
 
-def stored(world: World, made: Reseeding, member: Member) -> None:
+def stored(world: World, made: ReseedSpec, member: Member) -> None:
     """What the database says of the members, which from 3.6 on is what counts at the next start."""
     db = inspect(member.data).db
     assert isinstance(db, DbFacts)
@@ -240,7 +242,7 @@ def stored(world: World, made: Reseeding, member: Member) -> None:
         assert set(db.conf_state.voters) == made.voters, (db.conf_state, made.voters)
 
 
-def come_back(world: World, made: Reseeding, disks: Mapping[str, Path]) -> None:
+def come_back(world: World, made: ReseedSpec, disks: Mapping[str, Path]) -> None:
     """Those who were not at hand start on the disks that they have, one at a time: each is refused, and nothing changes."""
     chief = world.member(made.survivor)
     for name in disks:

@@ -185,7 +185,7 @@ def set_aside_by(name: str) -> str | None:
     return run.rstrip("-") if found else None
 
 
-def settle(containers: Iterable[Container], keeps: Iterable[Keep]) -> tuple[Container, ...]:
+def settle(containers: Iterable[Container], keeps: Iterable[RunDir]) -> tuple[Container, ...]:
     """The containers; those that a closed run has made to stay (or one that was cleaned away) are the node's own.
 
     A joiner is made for a while. It is the node's own only where the node has no other one that could be started.
@@ -274,7 +274,7 @@ class Restored:
 
 
 @frozen
-class Pin:
+class RunManifest:
     """`run.json`: what a run has written on a node, so that any bastion can finish it.
 
     `survivor` is a host's name; `kind` the remedy; `mode` names what the node is in it. `meant`: words that were typed for the
@@ -331,12 +331,12 @@ class KeptData:
 
 
 @frozen
-class Keep:
+class RunDir:
     """One run's directory on a node: which of its parts are there. See docs/ON-NODE-STATE.md."""
 
     run: str
     path: str
-    pin: Pin | None
+    pin: RunManifest | None
     containers: bool = False
     original: bool = False
     partial: bool = False
@@ -437,7 +437,7 @@ class WorkDir:
 
 
 @frozen
-class Hold:
+class Lease:
     """Who holds a node for a run. `beat` changes every few seconds while the holder lives."""
 
     token: str
@@ -482,7 +482,7 @@ class Certificate:
 
 
 @frozen
-class Sign:
+class LastWrite:
     """A sign of life: a file of the data directory, and when it was last written, in seconds by the node's clock."""
 
     name: str
@@ -499,7 +499,7 @@ class PeerPort:
     answer: str
 
 
-class StarterKind(StrEnum):
+class SupervisorKind(StrEnum):
     """What may start a container, or an etcd, without being asked."""
 
     UNIT = "unit"
@@ -508,7 +508,7 @@ class StarterKind(StrEnum):
 
 
 @frozen
-class Starter:
+class Supervisor:
     """One of them: a systemd unit by its name, or a file of cron's by its path; `commands`: what it runs, a line each.
 
     `active`: it runs now; `enabled`: it runs at boot; `restarts`: it starts again what has ended. Of a unit, `service` is its
@@ -516,7 +516,7 @@ class Starter:
     systemd's. `held_by`: the run of ours whose drop-in keeps it from starting; `was_active`: whether it ran before that.
     """
 
-    kind: StarterKind
+    kind: SupervisorKind
     name: str
     commands: str
     active: bool = False
@@ -552,8 +552,8 @@ class NodeFacts:
     helpers: tuple[tuple[str, str], ...] = ()  # other containers that matter: (name, state)
     images: frozenset[str] = frozenset()
     data: DataDir | None = None
-    keeps: tuple[Keep, ...] = ()
-    hold: Hold | None = None
+    keeps: tuple[RunDir, ...] = ()
+    hold: Lease | None = None
     log: Log | None = None
     log_problem: Problem | None = None
     log_path: str | None = None
@@ -566,12 +566,12 @@ class NodeFacts:
     members: tuple[LiveMember, ...] | None = None
     alarms: tuple[str, ...] | None = None
     certificates: tuple[Certificate, ...] = ()
-    signs: tuple[Sign, ...] = ()
+    signs: tuple[LastWrite, ...] = ()
     made: float | None = (
         None  # when the WAL's directory was made, by the node's clock; None where its filesystem does not tell
     )
     ports: tuple[PeerPort, ...] = ()
-    starters: tuple[Starter, ...] = ()
+    starters: tuple[Supervisor, ...] = ()
     starters_problem: Problem | None = None  # why it is not known who else starts etcd
     moved: bool = False  # the log moved while we looked: etcd is running and writing
     raw_inspect: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
@@ -616,11 +616,11 @@ class NodeFacts:
         """Whether we can stop etcd there: logged in, and the container command line answers."""
         return self.reachable and self.cli_version is not None
 
-    def keep(self, run: str) -> Keep | None:
+    def keep(self, run: str) -> RunDir | None:
         """The directory of that run, if the node has one."""
         return next((keep for keep in self.keeps if keep.run == run), None)
 
-    def open_keeps(self) -> Iterator[Keep]:
+    def open_keeps(self) -> Iterator[RunDir]:
         """Runs that have begun on this node and are neither finished nor undone."""
         return (keep for keep in self.keeps if keep.pin and not keep.closed)
 

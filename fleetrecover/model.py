@@ -197,7 +197,7 @@ class Transport(Protocol):
 
 
 @runtime_checkable
-class Telling(Protocol):
+class ReportingTransport(Protocol):
     """A transport that tells a person when something takes its time."""
 
     def pausing(self, nodes: Sequence[str], text: str, limit: float) -> AbstractContextManager[None]:

@@ -22,7 +22,7 @@ sys.path.insert(0, str(ROOT))
 
 from fleetrecover import errors  # noqa: E402
 from fleetrecover.cli.group import EXAMPLES  # noqa: E402
-from fleetrecover.cli.manpage import Entry, all_entries  # noqa: E402
+from fleetrecover.cli.manpage import ManualEntry, all_entries  # noqa: E402
 from fleetrecover.language.reader import chinese  # noqa: E402
 from fleetrecover.language.template import parse  # noqa: E402
 from tests.language.extract import Text, of_expression  # noqa: E402
@@ -293,7 +293,7 @@ def items(texts: dict[Text, None], say: Callable[[str], str]) -> list[str]:
     return [f"- {line}" for line in dict.fromkeys(shown(text, say) for text in texts)]
 
 
-def command_page(entry: Entry, ending: str, say: Callable[[str], str]) -> str:
+def command_page(entry: ManualEntry, ending: str, say: Callable[[str], str]) -> str:
     """What `--help` says of a command."""
     words = WORDS[ending]
     name = f"fleetrecover {entry.path}".strip()

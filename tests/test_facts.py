@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Keep, Pin, Role, settle
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role, RunDir, RunManifest, settle
 from tests.fakes.surveys import container, node
 
 RUN = "r20260101T000000Z-abcd"
 OURS = container(labels={RUN_LABEL: RUN, ROLE_LABEL: Role.JOINING.value})
 
 
-def keep(**more: object) -> Keep:
+def keep(**more: object) -> RunDir:
     """A run that has begun on the node."""
-    pin = Pin(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", (), "")
-    return replace(Keep(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", pin), **more)  # type: ignore[arg-type]
+    pin = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", (), "")
+    return replace(RunDir(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", pin), **more)  # type: ignore[arg-type]
 
 
 def test_what_a_run_has_made_is_the_nodes_own_once_the_run_is_closed() -> None:

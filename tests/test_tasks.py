@@ -16,11 +16,11 @@ import pytest
 
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.flows import single_step
 from fleetrecover.planning.planner import make_plan
-from fleetrecover.records.results import Outcome
+from fleetrecover.records.results import StepResult
 from fleetrecover.steps import AddMember
 from tests.fakes.nodes import FakeFleet
 from tests.golden.fleets import lost
@@ -55,17 +55,17 @@ def test_a_task_shows_only_what_it_does_and_ends_with_the_next(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     survey = FakeFleet.broken(3, wiped=2).survey()
-    judged = diagnose(survey, Wish())
-    plan = make_plan(survey, judged, Wish(), run="r1", started="", tool="")
+    judged = diagnose(survey, RecoverOptions())
+    plan = make_plan(survey, judged, RecoverOptions(), run="r1", started="", tool="")
 
     @contextmanager
     def reached(only: str | None = None) -> Iterator[tuple[Any, Any]]:
         yield survey.fleet, None
 
-    def do_next(means: Any, wish: Wish, task: str, host: str | None) -> tuple[Outcome, ...]:
+    def do_next(means: Any, wish: RecoverOptions, task: str, host: str | None) -> tuple[StepResult, ...]:
         means.confirm(survey, judged, plan)
         chosen, _ = single_step.ready(plan, task, host)
-        return tuple(Outcome(type(step).__name__, step.node, 0.1) for step in chosen)
+        return tuple(StepResult(type(step).__name__, step.node, 0.1) for step in chosen)
 
     monkeypatch.setattr(root, "reached", reached)
     monkeypatch.setattr(single_step, "do_next", do_next)
@@ -86,8 +86,8 @@ def test_the_runbook_is_gone_through_by_typing_what_comes_next() -> None:
     task = "fence"
     for _ in range(20):
         survey = fleet.survey()
-        judged = diagnose(survey, Wish())
-        plan = make_plan(survey, judged, Wish(), run="r1", started="", tool="")
+        judged = diagnose(survey, RecoverOptions())
+        plan = make_plan(survey, judged, RecoverOptions(), run="r1", started="", tool="")
         chosen, first = single_step.ready(plan, task, None)
         assert chosen, f"after {typed}: {task} can do nothing, first comes {first}"
         fleet.do(chosen)
@@ -106,7 +106,7 @@ def test_what_another_node_still_needs_for_itself_holds_up_no_step_of_this_one(t
     alone = [(name, None) for name in ("fence", "keep-data", "reset", "start")]
     for name, host in (*alone, *((name, "n2") for name in ("member-add", "join", "start", "promote"))):
         survey = fleet.survey()
-        plan = make_plan(survey, diagnose(survey, Wish()), Wish(), run="r1", started="", tool="")
+        plan = make_plan(survey, diagnose(survey, RecoverOptions()), RecoverOptions(), run="r1", started="", tool="")
         if name == task and host is not None:
             early, first = single_step.ready(plan, name, "n3")
             assert not early
@@ -121,10 +121,10 @@ def test_a_nodes_own_affair_stands_before_its_own_next_step() -> None:
     fleet = FakeFleet.broken(3, wiped=2)
     for name in ("fence", "keep-data", "reset", "start"):
         survey = fleet.survey()
-        plan = make_plan(survey, diagnose(survey, Wish()), Wish(), run="r1", started="", tool="")
+        plan = make_plan(survey, diagnose(survey, RecoverOptions()), RecoverOptions(), run="r1", started="", tool="")
         fleet.do(single_step.ready(plan, name, None)[0])
     survey = fleet.survey()
-    plan = make_plan(survey, diagnose(survey, Wish()), Wish(), run="r1", started="", tool="")
+    plan = make_plan(survey, diagnose(survey, RecoverOptions()), RecoverOptions(), run="r1", started="", tool="")
     assert [
         type(step).__name__
         for step in single_step.unhindered(plan, lambda step: isinstance(step, AddMember) and step.node == "n2")[0]

@@ -9,7 +9,7 @@ from fleetrecover import limits
 from fleetrecover import steps as s
 from fleetrecover.apply import reseed
 from fleetrecover.apply.membership import Membership
-from fleetrecover.apply.seed_source import Booted
+from fleetrecover.apply.seed_source import BootResult
 from fleetrecover.cluster.members import quorum
 from fleetrecover.commands import actions, probes, units
 from fleetrecover.commands.etcdctl import Etcdctl
@@ -36,7 +36,7 @@ class Applier(Membership):
         return done
 
     @do.register
-    def _(self, step: s.Deeds) -> str:
+    def _(self, step: s.ActionStep) -> str:
         self.act_all(step, step.actions(self.rt(step.node)), passing=step.passing)
         return step.told()
 
@@ -75,7 +75,7 @@ class Applier(Membership):
         self.act_all(step, [*end, actions.rename_part(step.paths, "booted", "reset"), remove])
         return f"revision {proof.revision}, hash {proof.hash}, etcd {proof.version}"
 
-    def interrogate(self, step: s.Quarantine | s.ProveSeed, copy: Booted | None = None) -> Proof:
+    def interrogate(self, step: s.Quarantine | s.ProveSeed, copy: BootResult | None = None) -> Proof:
         """Wait until the quarantined etcd answers, and check that it is what it must be."""
         ctl = Etcdctl(self.rt(step.node), step.container, LOOPBACK)
 

@@ -19,7 +19,7 @@ from typing import IO, Any, TypeVar
 from fleetrecover import limits
 from fleetrecover import steps as s
 from fleetrecover.apply.events import Events
-from fleetrecover.apply.seed_source import Heritage
+from fleetrecover.apply.seed_source import SeedSource
 from fleetrecover.cluster.instances import own_name
 from fleetrecover.commands import actions, units
 from fleetrecover.commands.base import LOST_HOLD, MAY_RUN_STILL, TIMED_OUT, Action, Probe, busy_with
@@ -36,10 +36,10 @@ from fleetrecover.errors import (
 from fleetrecover.facts import Survey
 from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.records.journal import Journal
-from fleetrecover.records.results import Outcome
+from fleetrecover.records.results import StepResult
 from fleetrecover.remote import FENCE_POLICY, RECONNECT_POLICY, fan_out
 from fleetrecover.runtime import Runtime, runtime_of
-from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.reader import NodeReader
 
 T = TypeVar("T")
 
@@ -57,9 +57,9 @@ class Driver:
     events: Events
     sleep: Callable[[float], None] = time.sleep
     clock: Callable[[], float] = time.monotonic
-    outcomes: list[Outcome] = field(default_factory=list)
+    outcomes: list[StepResult] = field(default_factory=list)
     moments: dict[str, float] = field(default_factory=dict)
-    heritage: Heritage = field(default_factory=Heritage)
+    heritage: SeedSource = field(default_factory=SeedSource)
     _ctl: dict[str, Etcdctl] = field(default_factory=dict)
     _lock: threading.Lock = field(default_factory=threading.Lock)
     undoable: bool = field(default=True, init=False)  # whether an error may offer `undo`
@@ -94,7 +94,7 @@ class Driver:
                 raise stopped(stage, error, undoable=self.undoable)
         return failures
 
-    def step(self, step: s.Step) -> Outcome:
+    def step(self, step: s.Step) -> StepResult:
         """Do one step; its failure is a value."""
         self.begin(step)
         return self.conclude(step, self.clock(), lambda: self.do(step))
@@ -104,7 +104,7 @@ class Driver:
         self.events.step_begins(step)
         self.journal.write("intent", step=type(step).__name__, node=step.node)
 
-    def conclude(self, step: s.Step, begun: float, work: Callable[[], str | None]) -> Outcome:
+    def conclude(self, step: s.Step, begun: float, work: Callable[[], str | None]) -> StepResult:
         """Do a step that was begun then, and say and write down what has come of it."""
         name = type(step).__name__
         error: FleetRecoverError | None = None
@@ -113,13 +113,13 @@ class Driver:
             detail = work() or ""
         except FleetRecoverError as problem:
             error = self.taken_over(step) or problem
-        outcome = Outcome(name, step.node, round(self.clock() - begun, 3), detail, error)
+        outcome = StepResult(name, step.node, round(self.clock() - begun, 3), detail, error)
         with self._lock:
             self.outcomes.append(outcome)
         self.ends(step, outcome)
         return outcome
 
-    def ends(self, step: s.Step, outcome: Outcome) -> None:
+    def ends(self, step: s.Step, outcome: StepResult) -> None:
         """Write down, and say, what has come of a step."""
         told = {"seconds": outcome.seconds, "detail": outcome.detail, "error": outcome.error and outcome.error.message}
         self.journal.write("result", step=outcome.step, node=outcome.node, **told)
@@ -155,9 +155,9 @@ class Driver:
         """The host of that name."""
         return self.survey.fleet.host(name)
 
-    def reader(self, name: str) -> Reader:
+    def reader(self, name: str) -> NodeReader:
         """What reads that node."""
-        return Reader(self.host(name), self.transport)
+        return NodeReader(self.host(name), self.transport)
 
     def read(self, node: str, probe: Probe[T]) -> T:
         """Run one probe, repeated where the connection fails."""
@@ -198,7 +198,7 @@ class Driver:
 
     def act_all(
         self, step: s.Step, acts: Sequence[Action], then: Sequence[Probe[Any]] = (), *, passing: bool = True
-    ) -> Reader:
+    ) -> NodeReader:
         """Run actions in one go, each only after a good one. Raises what `act` does. The reader has the answers to `then`.
 
         What has not ended well, or may not have, is done by itself again, and so is the rest: each looks before it acts.
@@ -219,7 +219,7 @@ class Driver:
         step: s.Step,
         acts: Sequence[Action],
         then: Sequence[Probe[Any]] = (),
-        reader: Reader | None = None,
+        reader: NodeReader | None = None,
         of: Sequence[s.Step] = (),
     ) -> int:
         """Run actions in one go, each only after a good one; how many have surely ended well. `reader` is given the answers.
@@ -376,11 +376,11 @@ def stopped(stage: s.Stage, error: FleetRecoverError, *, undoable: bool = True) 
 NOT_BEGUN = "not begun, since the step before it failed"
 
 
-def in_one_go(lane: Sequence[s.Step]) -> list[s.Deeds]:
+def in_one_go(lane: Sequence[s.Step]) -> list[s.ActionStep]:
     """The steps at the beginning of a lane that need no answer in between; none where that is no more than one."""
     first = lane[0].node
-    found = takewhile(lambda step: isinstance(step, s.Deeds) and not step.alone and step.node == first, lane)
-    several = [step for step in found if isinstance(step, s.Deeds)]
+    found = takewhile(lambda step: isinstance(step, s.ActionStep) and not step.alone and step.node == first, lane)
+    several = [step for step in found if isinstance(step, s.ActionStep)]
     return several if len(several) > 1 else []
 
 
@@ -396,7 +396,7 @@ def walk(driver: Driver, lane: Sequence[s.Step]) -> tuple[str, FleetRecoverError
     return None
 
 
-def together(driver: Driver, several: Sequence[s.Deeds]) -> list[Outcome]:
+def together(driver: Driver, several: Sequence[s.ActionStep]) -> list[StepResult]:
     """Do steps that only act. What has not surely ended well is done again by itself, as that step does it alone."""
     begun = driver.clock()
     for step in several:
@@ -404,10 +404,10 @@ def together(driver: Driver, several: Sequence[s.Deeds]) -> list[Outcome]:
     acts = [step.actions(driver.rt(step.node)) for step in several]
     flat = [(step, action) for step, each in zip(several, acts, strict=True) for action in each]
     good = driver.tried_all(several[0], [action for _, action in flat], of=[step for step, _ in flat])
-    outcomes: list[Outcome] = []
+    outcomes: list[StepResult] = []
     for step, each in zip(several, acts, strict=True):
         if outcomes and not outcomes[-1].ok:
-            not_begun = Outcome(type(step).__name__, step.node, 0.0, "", FleetRecoverError(NOT_BEGUN))
+            not_begun = StepResult(type(step).__name__, step.node, 0.0, "", FleetRecoverError(NOT_BEGUN))
             driver.ends(step, not_begun)
             continue
         rest, good = each[good:], max(0, good - len(each))
@@ -416,7 +416,7 @@ def together(driver: Driver, several: Sequence[s.Deeds]) -> list[Outcome]:
     return outcomes
 
 
-def finish(driver: Driver, step: s.Deeds, rest: Sequence[Action]) -> str:
+def finish(driver: Driver, step: s.ActionStep, rest: Sequence[Action]) -> str:
     """Do what is left of a step that was partly done; what is worth telling of it."""
     if rest:
         driver.act_all(step, rest, passing=step.passing)

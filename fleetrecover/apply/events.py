@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Protocol
 
 from fleetrecover import steps as s
-from fleetrecover.records.results import Outcome
+from fleetrecover.records.results import StepResult
 
 
 class Events(Protocol):
@@ -17,7 +17,7 @@ class Events(Protocol):
     def step_begins(self, step: s.Step) -> None:
         """A step begins; from any thread."""
 
-    def step_ends(self, step: s.Step, outcome: Outcome) -> None:
+    def step_ends(self, step: s.Step, outcome: StepResult) -> None:
         """A step has ended, well or not; from any thread."""
 
     def note(self, message: str) -> None:

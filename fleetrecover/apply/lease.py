@@ -34,17 +34,17 @@ from fleetrecover.errors import (
     StoppedPartWay,
     Undetermined,
 )
-from fleetrecover.facts import Hold as HoldFacts
+from fleetrecover.facts import Lease as HoldFacts
 from fleetrecover.facts import NodeFacts
 from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.remote import READ_POLICY, fan_out, look_at
-from fleetrecover.survey.reader import Memory, Reader, run
+from fleetrecover.survey.reader import NodeReader, ReadCache, run
 from fleetrecover.util.clock import now
 
 
 @frozen
-class Holder:
+class LeaseHolder:
     """Who we are, as the other one will read it."""
 
     token: str
@@ -64,10 +64,10 @@ def born(pid: int) -> str:
         return ""
 
 
-def make_holder(run: str) -> Holder:
+def make_holder(run: str) -> LeaseHolder:
     """This process as a holder."""
     pid = os.getpid()
-    return Holder(secrets.token_hex(16), run, getpass.getuser(), this_machine(), pid, born(pid), now())
+    return LeaseHolder(secrets.token_hex(16), run, getpass.getuser(), this_machine(), pid, born(pid), now())
 
 
 def this_machine() -> str:
@@ -105,7 +105,7 @@ def not_taken(node: NodeFacts, keep_root: str, result: Result) -> FleetRecoverEr
     )
 
 
-class NodeHold:
+class NodeLease:
     """Hold the nodes for as long as the context lasts. Raises Held."""
 
     def __init__(
@@ -113,11 +113,11 @@ class NodeHold:
         transport: Transport,
         nodes: Sequence[NodeFacts],
         paths: Callable[[NodeFacts], RunPaths],
-        holder: Holder,
+        holder: LeaseHolder,
         *,
         sleep: Callable[[float], None] = time.sleep,
         note: Callable[[str], None] = lambda _: None,
-        memory: Memory | None = None,
+        memory: ReadCache | None = None,
     ) -> None:
         self.transport = transport
         self.nodes = [node for node in nodes if node.accessible]
@@ -135,7 +135,7 @@ class NodeHold:
         self._stop = threading.Event()
         self._threads: list[threading.Thread] = []
 
-    def __enter__(self) -> NodeHold:
+    def __enter__(self) -> NodeLease:
         try:
             # the first one alone: of two runs that begin at the same time one has it, and the other has none
             self._take_all(self.nodes[:1])
@@ -264,7 +264,7 @@ class NodeHold:
 
     def _look(self, node: NodeFacts) -> HoldFacts | None:
         probe = probes.data_listing(self.data[node.name])
-        return READ_POLICY.run(lambda: Reader(node.host, self.transport).read(probe)).hold
+        return READ_POLICY.run(lambda: NodeReader(node.host, self.transport).read(probe)).hold
 
     def _beats(self, token: str) -> Mapping[str, str]:
         by_name = {node.name: node for node in self.nodes}

@@ -13,21 +13,21 @@ from io import BytesIO
 from typing import TYPE_CHECKING, Any
 
 from fleetrecover import steps as s
-from fleetrecover.apply.seed_source import WORTH_TRYING, WRITTEN, Booted, Heritage, Legacy, first_of
+from fleetrecover.apply.seed_source import WORTH_TRYING, WRITTEN, BootResult, SeedPayload, SeedSource, first_of
 from fleetrecover.commands import actions, probes
 from fleetrecover.commands import seed as commands
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.errors import CommandFailed, FormatError
 from fleetrecover.etcd.log import HardState, Log, Position, compare_logs
 from fleetrecover.etcd.seed import Piece
-from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
 
 if TYPE_CHECKING:
     from fleetrecover.apply import Applier
 
 
-__all__ = ["Booted", "Heritage", "adopt", "boot", "make", "prove"]
+__all__ = ["BootResult", "SeedSource", "adopt", "boot", "make", "prove"]
 
 
 def make(applier: Applier, step: s.SeedData) -> str:
@@ -74,7 +74,9 @@ def _cleared(applier: Applier, step: s.SeedData | s.BootSeed | s.AdoptSeed) -> t
     return tuple(s.quarantine_removed(step, applier.rt(step.node), step.quarantine))
 
 
-def _copied(step: s.SeedData | s.BootSeed, legacy: Legacy, pieces: Sequence[Piece], part: str) -> tuple[Action, Action]:
+def _copied(
+    step: s.SeedData | s.BootSeed, legacy: SeedPayload, pieces: Sequence[Piece], part: str
+) -> tuple[Action, Action]:
     """What makes new data on the survivor's own host."""
     return (
         commands.copy_database(step.paths, posixpath.join(legacy.place, commands.DATABASE), part, legacy.size),
@@ -82,7 +84,7 @@ def _copied(step: s.SeedData | s.BootSeed, legacy: Legacy, pieces: Sequence[Piec
     )
 
 
-def _bring(applier: Applier, step: s.SeedData, legacy: Legacy, pieces: Sequence[Piece]) -> None:
+def _bring(applier: Applier, step: s.SeedData, legacy: SeedPayload, pieces: Sequence[Piece]) -> None:
     """What all have in common, from the survivor's host to this one."""
     ranges = commands.common(legacy.sent, pieces)
     size = sum(most for _, _, most in ranges)
@@ -97,7 +99,7 @@ def _bring(applier: Applier, step: s.SeedData, legacy: Legacy, pieces: Sequence[
 
 
 def _to_read(
-    step: s.SeedData, legacy: Legacy, pieces: Sequence[Piece], part: str
+    step: s.SeedData, legacy: SeedPayload, pieces: Sequence[Piece], part: str
 ) -> tuple[Probe[Any], Probe[Any], *tuple[Probe[Any], ...]]:
     """What tells what lies on a node: which files, and what they hold. The survivor's own log is read as a whole, too."""
     root, edges, same = step.paths.at(part), list[commands.Range](), [(commands.DATABASE, 0, legacy.size)]
@@ -109,7 +111,7 @@ def _to_read(
     return probes.member_files(member), commands.contents(root, edges, same), *log
 
 
-def _flaw(reader: Reader, step: s.SeedData, legacy: Legacy, pieces: Sequence[Piece], part: str) -> str:
+def _flaw(reader: NodeReader, step: s.SeedData, legacy: SeedPayload, pieces: Sequence[Piece], part: str) -> str:
     """What of a host's new data is not as it must be, as it lies on the node; empty where all is."""
     listing, contents, *log = _to_read(step, legacy, pieces, part)
     reader.foresee([listing, contents, *log])
@@ -132,7 +134,7 @@ def _flaw(reader: Reader, step: s.SeedData, legacy: Legacy, pieces: Sequence[Pie
         return error.reason
 
 
-def _wrong_log(step: s.SeedData, legacy: Legacy, log: Log) -> str:
+def _wrong_log(step: s.SeedData, legacy: SeedPayload, log: Log) -> str:
     """What is wrong with the survivor's new log, as the reader sees it; empty where nothing is."""
     last = Position(step.seed.term, step.seed.end) if step.seed.removed else legacy.log.last
     wanted = (step.seed.node_id, step.seed.cluster_id, last, HardState(step.seed.term, 0, step.seed.end))
@@ -167,7 +169,7 @@ def boot(applier: Applier, step: s.BootSeed) -> str:
     before = [*_cleared(applier, step), begin, *_copied(step, legacy, pieces, "booted")]
     applier.launch(step, step.container, step.spec, before=before)
     segment = posixpath.join(step.paths.at("booted"), last.path)
-    applier.heritage.booted = Booted(step.seed.end, probes.ranges(segment, [(last.filled, WRITTEN)]))
+    applier.heritage.booted = BootResult(step.seed.end, probes.ranges(segment, [(last.filled, WRITTEN)]))
     return step.container
 
 

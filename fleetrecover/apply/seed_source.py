@@ -19,7 +19,7 @@ from fleetrecover.etcd.etcdctl import EndpointStatus
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.seed import HEAD, Piece, Seed, leases_ended, segments
 from fleetrecover.frozen import frozen
-from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
 
 if TYPE_CHECKING:
@@ -41,7 +41,7 @@ SAVING = 0.7
 
 
 @frozen
-class Legacy:
+class SeedPayload:
     """What everybody gets: the survivor's data, which lies at `place`.
 
     `sizes` are those of its files, bytes, by their paths there; `begins` has the first bytes of each segment of the log;
@@ -79,26 +79,26 @@ class Legacy:
 
 
 @frozen
-class Booted:
+class BootResult:
     """A copy that is thrown away: the `index` at which its log ended, and what reads what it has `written` since."""
 
     index: int
     written: Probe[list[bytes]]
 
-    def revision(self, reader: Reader, status: EndpointStatus) -> int:
+    def revision(self, reader: NodeReader, status: EndpointStatus) -> int:
         """One that the new data has, too. Leases end in the copy while the data is sent, and each may make one of its own."""
         [written] = reader.read(self.written)
         return status.header.revision - leases_ended(written, status.raft_index - self.index)
 
 
 @dataclass
-class Heritage:
+class SeedSource:
     """Reads what everybody gets, once. `whole` are the hosts whose new data was compared and lies ready."""
 
-    found: dict[str, Legacy] = field(default_factory=dict)
+    found: dict[str, SeedPayload] = field(default_factory=dict)
     whole: dict[str, Seed] = field(default_factory=dict)
     lock: threading.Lock = field(default_factory=threading.Lock)
-    booted: Booted | None = None
+    booted: BootResult | None = None
     packed: bool | None = None
     trying: threading.Lock = field(default_factory=threading.Lock)
 
@@ -117,7 +117,7 @@ class Heritage:
                 )
             return self.packed
 
-    def of(self, applier: Applier, step: s.SeedData | s.BootSeed, source: str) -> Legacy:
+    def of(self, applier: Applier, step: s.SeedData | s.BootSeed, source: str) -> SeedPayload:
         """What was moved aside on the survivor. Raises CommandFailed, RemoteError."""
         with self.lock:
             if source not in self.found:
@@ -125,7 +125,7 @@ class Heritage:
             return self.found[source]
 
 
-def _read(applier: Applier, step: s.SeedData | s.BootSeed, source: str) -> Legacy:
+def _read(applier: Applier, step: s.SeedData | s.BootSeed, source: str) -> SeedPayload:
     place = step.kept.at("original")
     member, reader, log = posixpath.join(place, "member"), applier.reader(source), applier.survey.node(source).log
     if log is None or log.last != step.end or log.hard_state.term >= step.seed.term:  # that is of what lies in place
@@ -134,7 +134,7 @@ def _read(applier: Applier, step: s.SeedData | s.BootSeed, source: str) -> Legac
     sizes = {posixpath.relpath(file.path, place): file.size for file in reader.read(probes.member_files(member))}
     if commands.DATABASE not in sizes:
         raise CommandFailed(source, f"there is no database at {posixpath.join(place, commands.DATABASE)}", exit_code=0)
-    found = Legacy(place, log, sizes, dict(zip(log.segments, reader.read(_begins(place, log)), strict=True)), {})
+    found = SeedPayload(place, log, sizes, dict(zip(log.segments, reader.read(_begins(place, log)), strict=True)), {})
     pieces = found.pieces(step.seed)
     same = commands.common(found.size, pieces)
     db = applier.survey.node(source).db

@@ -13,7 +13,7 @@ from fleetrecover.apply.driver import Driver, scrubbed
 from fleetrecover.cluster.instances import own_of
 from fleetrecover.commands import election, probes
 from fleetrecover.commands.base import Action, Probe
-from fleetrecover.commands.election import Candidate
+from fleetrecover.commands.election import ElectionCandidate
 from fleetrecover.commands.etcdctl import REFUSED, Etcdctl
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.diagnosis.advice import on_host
@@ -35,8 +35,8 @@ from fleetrecover.remote import (
     look_at,
     wait_until,
 )
-from fleetrecover.runtime import State
-from fleetrecover.survey.reader import Reader
+from fleetrecover.runtime import InstanceState
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
 
 T = TypeVar("T")
@@ -64,13 +64,13 @@ class Asking(Driver):
 
     def answers_alone(
         self, node: str, name: str, ctl: Etcdctl, ended: str, more: Sequence[Probe[Any]] = ()
-    ) -> Callable[[], Reader | None]:
+    ) -> Callable[[], NodeReader | None]:
         """Whether a copy in quarantine answers now, to be asked again and again; CommandFailed with `ended` once it has ended.
 
         The reader that is returned has the answers to `more`, too.
         """
 
-        def answers() -> Reader | None:
+        def answers() -> NodeReader | None:
             reader, stands, healthy = self.reader(node), self.rt(node).state(name), ctl.health(insist=True)
             try:
                 reader.foresee([stands, healthy, *(probe.after_good() for probe in more)])
@@ -83,7 +83,7 @@ class Asking(Driver):
 
         return answers
 
-    def proof(self, reader: Reader, ctl: Etcdctl, status: EndpointStatus, revision: int) -> Proof:
+    def proof(self, reader: NodeReader, ctl: Etcdctl, status: EndpointStatus, revision: int) -> Proof:
         """What a copy in quarantine answers, and its content's hash at that revision. Raises FormatError, RemoteError.
 
         It is mostly the present one, which alone can be hashed when it was compacted; a lease may have ended since.
@@ -151,7 +151,7 @@ class Asking(Driver):
 
         return first
 
-    def call_election(self, step: s.Step, candidate: Candidate) -> bool:
+    def call_election(self, step: s.Step, candidate: ElectionCandidate) -> bool:
         """Have a member that was just started stand for election now; whether it heard. Else its timer does it."""
         try:
             said = self.act(step, election.call(candidate)).text.strip()
@@ -217,7 +217,7 @@ class Asking(Driver):
 
         return check
 
-    def state(self, node: str, name: str) -> State | None:
+    def state(self, node: str, name: str) -> InstanceState | None:
         """An instance as it is now; None where there is none of that name, or it cannot be told now."""
         return self.try_read(node, self.rt(node).state(name))
 

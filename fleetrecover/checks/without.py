@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from fleetrecover.cluster.members import Seat, logs_needed, quorum
+from fleetrecover.cluster.members import ClusterMember, logs_needed, quorum
 from fleetrecover.errors import InputError
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.frozen import frozen
@@ -74,11 +74,13 @@ def without(survey: Survey, conclusion: Conclusion, host: str) -> Without:
     )
 
 
-def _sound(node: NodeFacts, seat: Seat) -> bool:
+def _sound(node: NodeFacts, seat: ClusterMember) -> bool:
     return node.accessible and node.log is not None and node.log.node_id == seat.id
 
 
-def _reasons(survey: Survey, host: str, voters: tuple[Seat, ...], healthy: list[Seat]) -> tuple[str, ...]:
+def _reasons(
+    survey: Survey, host: str, voters: tuple[ClusterMember, ...], healthy: list[ClusterMember]
+) -> tuple[str, ...]:
     """Why it must not be; none where it may."""
     if not voters or not survey.healthy:
         return ("the cluster has no quorum now",)

@@ -24,10 +24,10 @@ if TYPE_CHECKING:
     from fleetrecover.apply import Events
     from fleetrecover.diagnosis.result import Diagnosis
     from fleetrecover.facts import Survey
-    from fleetrecover.flows.observe import Recovery
+    from fleetrecover.flows.observe import RecoverEnvironment
     from fleetrecover.model import Fleet, Transport
     from fleetrecover.planning.plan import Plan
-    from fleetrecover.survey.reader import Memory
+    from fleetrecover.survey.reader import ReadCache
 
 
 def say(text: str) -> None:
@@ -44,7 +44,7 @@ def say_wait(text: str) -> None:
 
 
 @dataclass
-class Settings:
+class GlobalOptions:
     """The options that stand before or after any command."""
 
     inventory: Path | None = None
@@ -101,7 +101,7 @@ class Settings:
         return shown(self.waits, hosts)
 
 
-settings = Settings()
+settings = GlobalOptions()
 
 
 def show_odd_answers() -> None:
@@ -120,7 +120,7 @@ def show_odd_answers() -> None:
 
 
 @contextmanager
-def reached(only: str | None = None) -> Iterator[tuple[Fleet, Transport]]:
+def open_fleet(only: str | None = None) -> Iterator[tuple[Fleet, Transport]]:
     """The fleet of the inventory, and what reaches it; says at once who is asked (`only`: one host)."""
     from fleetrecover.inventory.loader import load_fleet
 
@@ -153,20 +153,20 @@ def print_json(document: dict[str, Any]) -> None:
     sys.stdout.write(dumps(document, indent=2) + "\n")
 
 
-def means(
-    fleet: Fleet, transport: Transport, yes: str | None, command: str = "recover", memory: Memory | None = None
-) -> Recovery:
+def environment(
+    fleet: Fleet, transport: Transport, yes: str | None, command: str = "recover", memory: ReadCache | None = None
+) -> RecoverEnvironment:
     """What a recovery needs from outside."""
-    from fleetrecover.flows.observe import Recovery
-    from fleetrecover.survey.reader import Memory
+    from fleetrecover.flows.observe import RecoverEnvironment
+    from fleetrecover.survey.reader import ReadCache
 
-    return Recovery(
+    return RecoverEnvironment(
         fleet,
         transport,
         settings.events(fleet),
         confirmer(fleet, yes),
         command=command,
-        memory=memory or Memory(),
+        memory=memory or ReadCache(),
         unasked=yes is not None,
     )
 

@@ -12,7 +12,7 @@ from typer.core import TyperGroup
 from fleetrecover.errors import Interrupted
 
 
-class Group(TyperGroup):
+class CommandGroup(TyperGroup):
     """A group whose list of commands has whole sentences, and which turns Ctrl-C into an error of ours.
 
     Typer makes an exit code of a KeyboardInterrupt, and no word is said; so it is caught below it.
@@ -88,7 +88,7 @@ def part(module: str, told: str) -> typer.Typer:
     The lab alone took longer to import than all else that `--help` needs.
     """
 
-    class Part(Group):
+    class Part(CommandGroup):
         @cached_property
         def whole(self) -> Any:
             return typer.main.get_group(import_module(module).app)

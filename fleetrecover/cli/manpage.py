@@ -15,7 +15,7 @@ SHELLS = ("bash", "zsh", "fish")
 
 
 @frozen
-class Entry:
+class ManualEntry:
     """A command by its words ("snapshot restore"; empty for the program), and each of its options as written, with its help."""
 
     path: str
@@ -26,13 +26,13 @@ class Entry:
     parts: tuple[str, ...]
 
 
-def entries(command: Any, ctx: Any) -> Iterator[Entry]:
+def entries(command: Any, ctx: Any) -> Iterator[ManualEntry]:
     """The program and every command of it that is not hidden, each before its parts."""
     records = [(param, param.get_help_record(ctx)) for param in command.get_params(ctx)]
     names = command.list_commands(ctx) if hasattr(command, "list_commands") else []
     inner = {name: command.get_command(ctx, name) for name in names}
     shown = {name: each for name, each in inner.items() if not each.hidden}
-    yield Entry(
+    yield ManualEntry(
         ctx.command_path.partition(" ")[2],
         " ".join(command.collect_usage_pieces(ctx)),
         command.help or "",
@@ -44,7 +44,7 @@ def entries(command: Any, ctx: Any) -> Iterator[Entry]:
         yield from entries(each, type(ctx)(each, info_name=name, parent=ctx))
 
 
-def all_entries() -> list[Entry]:
+def all_entries() -> list[ManualEntry]:
     """All of them, in the order of the help."""
     from fleetrecover.cli.root import add_parts, app
 
@@ -71,7 +71,7 @@ def page() -> str:
     return "\n".join(lines) + "\n"
 
 
-def _options(entry: Entry) -> list[str]:
+def _options(entry: ManualEntry) -> list[str]:
     return [line for written, told in entry.options for line in (".TP", f".B {_roff(written)}", _roff(told) or "\\&")]
 
 
@@ -93,7 +93,7 @@ def completion(shell: str) -> str:
     return {"bash": _bash, "zsh": _zsh, "fish": _fish}[shell](all_entries())
 
 
-def _cases(found: list[Entry]) -> str:
+def _cases(found: list[ManualEntry]) -> str:
     program, *_ = found
     common = " ".join(program.flags)
     rows = []
@@ -103,7 +103,7 @@ def _cases(found: list[Entry]) -> str:
     return "\n".join(rows)
 
 
-def _bash(found: list[Entry]) -> str:
+def _bash(found: list[ManualEntry]) -> str:
     groups = "|".join(each.path for each in found if each.path and each.parts)
     return f"""_fleetrecover() {{
   local cur="${{COMP_WORDS[COMP_CWORD]}}" path='' word words='' skip=''
@@ -124,11 +124,11 @@ complete -o default -F _fleetrecover fleetrecover
 """
 
 
-def _zsh(found: list[Entry]) -> str:
+def _zsh(found: list[ManualEntry]) -> str:
     return f"#compdef fleetrecover\nautoload -U +X bashcompinit && bashcompinit\n{_bash(found)}"
 
 
-def _fish(found: list[Entry]) -> str:
+def _fish(found: list[ManualEntry]) -> str:
     lines = ["complete -c fleetrecover -f"]
     for each in found:
         seen = " ".join(each.path.split())

@@ -14,7 +14,7 @@ from fleetrecover.flows.session import new_run
 from fleetrecover.util.clock import now
 
 if TYPE_CHECKING:
-    from fleetrecover.cluster.options import Wish
+    from fleetrecover.cluster.options import RecoverOptions
     from fleetrecover.diagnosis.result import Diagnosis
     from fleetrecover.facts import Survey
     from fleetrecover.model import Fleet, Transport
@@ -37,7 +37,7 @@ def save(fleet: Fleet, transport: Transport, target: Path, *, redact: bool) -> S
     return found.survey
 
 
-def diagnose_file(origin: Path, wish: Wish) -> int:
+def diagnose_file(origin: Path, wish: RecoverOptions) -> int:
     """Print the diagnosis of a saved survey; returns the exit code."""
     from fleetrecover.records.documents import diagnosis_document
     from fleetrecover.report.diagnosis import print_diagnosis
@@ -52,7 +52,7 @@ def diagnose_file(origin: Path, wish: Wish) -> int:
     return told.exit_code
 
 
-def plan_file(origin: Path, wish: Wish) -> tuple[Survey, Diagnosis, Plan | None]:
+def plan_file(origin: Path, wish: RecoverOptions) -> tuple[Survey, Diagnosis, Plan | None]:
     """The plan for a saved survey. Raises UsageError for a work directory, which nobody has looked at."""
     if wish.work_dir is not None:
         raise UsageError("--work-dir is looked at on its node, and --from asks no node", hint="leave one of them out")

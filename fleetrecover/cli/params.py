@@ -11,7 +11,7 @@ import typer
 from fleetrecover.errors import UsageError
 
 if TYPE_CHECKING:
-    from fleetrecover.cluster.options import Wish
+    from fleetrecover.cluster.options import RecoverOptions
 
 
 Dead = Annotated[
@@ -60,16 +60,16 @@ From = Annotated[
 Yes = Annotated[str | None, typer.Option("--yes", metavar="CLUSTER", help="Confirm with the cluster's name.")]
 
 
-def wish_of(
+def recover_options(
     dead: Sequence[str] | None,
     survivor: str | None,
     work_dir: str | None = None,
     method: str = "auto",
     *,
     writable_first: bool = False,
-) -> Wish:
+) -> RecoverOptions:
     """The options as a wish."""
-    from fleetrecover.cluster.options import Wish
+    from fleetrecover.cluster.options import RecoverOptions
     from fleetrecover.facts import RESET
     from fleetrecover.planning.methods.registry import METHODS
 
@@ -80,4 +80,4 @@ def wish_of(
     if writable_first and (method == RESET or work_dir is not None):
         other = "--work-dir" if work_dir is not None else f"--method {method}"
         raise UsageError(f"--writable-first is of a reseed, and {other} of a reset, whose survivor serves first anyway")
-    return Wish(frozenset(dead or ()), survivor, work_dir, method=method, writable_first=writable_first)
+    return RecoverOptions(frozenset(dead or ()), survivor, work_dir, method=method, writable_first=writable_first)

@@ -19,7 +19,7 @@ import typer
 
 from fleetrecover import __version__, escape_unencodable
 from fleetrecover.cli.context import print_json, settings, show_odd_answers
-from fleetrecover.cli.group import Group, part
+from fleetrecover.cli.group import CommandGroup, part
 from fleetrecover.cli.interrupt import Interruption, listening
 from fleetrecover.errors import FleetRecoverError, InputError, Interrupted, UsageError
 from fleetrecover.language import LANGUAGES, of_words, speak
@@ -27,7 +27,7 @@ from fleetrecover.util.signals import Terminated, heed_signals
 
 app = typer.Typer(
     name="fleetrecover",
-    cls=Group,
+    cls=CommandGroup,
     help="Bring an etcd cluster back from permanent quorum loss, and prove that nothing was lost.",
     no_args_is_help=True,
     add_completion=False,

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from fleetrecover.cluster.members import Seat, seats_of, seats_of_list
-from fleetrecover.cluster.options import Wish
-from fleetrecover.cluster.replica import begun_anew
+from fleetrecover.cluster.members import ClusterMember, seats_of, seats_of_list
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.replica import rebootstrapped
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import NodeFacts, Survey
 
@@ -19,7 +19,7 @@ ANSWERED = frozenset({"host-key", "login", "sudo"})
 """Kinds of problems that only a host which is switched on can give: an SSH server spoke."""
 
 
-def resolved(survey: Survey, wish: Wish) -> Wish:
+def resolved(survey: Survey, wish: RecoverOptions) -> RecoverOptions:
     """The wish with its words for the dead made into names of hosts, and ids (hexadecimal) of members that are no hosts.
 
     A word is a host's name, else a member's name, else a member's id. What is none of them stays, for `check_wish` to
@@ -41,7 +41,7 @@ def resolved(survey: Survey, wish: Wish) -> Wish:
     return replace(wish, dead=dead, meant=wish.meant | members, spelt=wish.spelt | spelt)
 
 
-def _one(survey: Survey, word: str, known: Iterable[Seat]) -> str | None:
+def _one(survey: Survey, word: str, known: Iterable[ClusterMember]) -> str | None:
     """The host or the id that a word stands for; None where it is nobody's."""
     under_way = dict(_meant(survey, over=False))
     if word in under_way:
@@ -56,7 +56,7 @@ def _one(survey: Survey, word: str, known: Iterable[Seat]) -> str | None:
     return seat.host or hex_id(seat.id)
 
 
-def _named(survey: Survey, name: str) -> Seat | None:
+def _named(survey: Survey, name: str) -> ClusterMember | None:
     """The member of that name, by who is to be believed first; of two the one that no host at hand has.
 
     A copy of a member's disk on another host gives that member the host's name.
@@ -68,7 +68,7 @@ def _named(survey: Survey, name: str) -> Seat | None:
     return None
 
 
-def word_for(survey: Survey, seat: Seat) -> str:
+def word_for(survey: Survey, seat: ClusterMember) -> str:
     """What to type for a member: its host's name, else its own, else its id: where the name is a host's, or another's, too."""
     if seat.host is not None:
         return seat.host
@@ -95,17 +95,17 @@ def _id(word: str) -> int | None:
         return None
 
 
-def _known(survey: Survey) -> Iterator[Seat]:
+def _known(survey: Survey) -> Iterator[ClusterMember]:
     """Every member that is told of."""
     return (seat for row in _rosters(survey) for seat in row)
 
 
-def _rosters(survey: Survey) -> Iterator[tuple[Seat, ...]]:
+def _rosters(survey: Survey) -> Iterator[tuple[ClusterMember, ...]]:
     """Who the members are, as each tells it, whom to believe first: what serves, the logs that go furthest, the others.
 
     Nothing is believed of what was begun anew and is empty: its members have the old names and other places.
     """
-    anew = begun_anew(survey)
+    anew = rebootstrapped(survey)
     for node in sorted(survey.nodes, key=lambda node: not node.healthy):
         if node.members:
             yield seats_of_list(survey, node.members)
@@ -120,7 +120,7 @@ def answers(node: NodeFacts) -> bool:
     return node.reachable or (node.problem is not None and node.problem.kind in ANSWERED)
 
 
-def living_dead(survey: Survey, wish: Wish) -> tuple[NodeFacts, ...]:
+def living_dead(survey: Survey, wish: RecoverOptions) -> tuple[NodeFacts, ...]:
     """The hosts that were declared dead and answer."""
     dead = resolved(survey, wish).dead
     return tuple(node for node in survey.nodes if node.name in dead and answers(node))

@@ -7,8 +7,8 @@ from dataclasses import replace
 
 from fleetrecover.cluster.lineage import had_more, had_no_more
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.replica import cluster_of, committed_index, exclude, never_written, revision_of, surely_empty
-from fleetrecover.cluster.runs import OpenRun, lies_aside
+from fleetrecover.cluster.replica import cluster_of, committed_index, diverged, is_empty, revision_of, surely_empty
+from fleetrecover.cluster.runs import ActiveRun, lies_aside
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.frozen import frozen
@@ -16,19 +16,19 @@ from fleetrecover.util.timestamps import iso
 
 
 @frozen
-class Seen:
+class SeenRevision:
     """A revision, and the host on which it was seen."""
 
     revision: int
     host: str
 
 
-def best_at_rest(survey: Survey) -> Seen | None:
+def best_at_rest(survey: Survey) -> SeenRevision | None:
     """The same of what does not run: a member that runs may have moved on since the others were asked."""
     return greatest_seen([n for n in survey.nodes if not n.living])
 
 
-def given_up(survey: Survey, run: OpenRun | None) -> frozenset[str]:
+def given_up(survey: Survey, run: ActiveRun | None) -> frozenset[str]:
     """The hosts whose data the run under way has set aside: whose data it goes on with was settled when it began."""
     if run is None or run.kind != Remedy.RESET:
         return frozenset()
@@ -38,10 +38,10 @@ def given_up(survey: Survey, run: OpenRun | None) -> frozenset[str]:
     return frozenset(kept - {run.survivor})
 
 
-def greatest_seen(nodes: list[NodeFacts]) -> Seen | None:
+def greatest_seen(nodes: list[NodeFacts]) -> SeenRevision | None:
     found = [(revision, node.name) for node in nodes if (revision := revision_of(node)) is not None]
     best = max(found, key=lambda pair: pair[0], default=None)
-    return Seen(*best) if best is not None else None
+    return SeenRevision(*best) if best is not None else None
 
 
 # Histories of a cluster that exclude each other: whose data is ahead, which is empty, and what leads out of it.
@@ -57,7 +57,7 @@ MOVING = 5000
 
 
 @frozen
-class Side:
+class History:
     """Nodes whose data is of one history."""
 
     nodes: tuple[NodeFacts, ...]
@@ -107,7 +107,7 @@ class Side:
     @property
     def empty(self) -> bool:
         """Whether nothing was ever written there, as far as every one of them tells."""
-        return all(never_written(node) for node in self.nodes)
+        return all(is_empty(node) for node in self.nodes)
 
     @property
     def writes(self) -> int | None:
@@ -174,7 +174,7 @@ def empty_and_apart(survey: Survey, node: NodeFacts) -> bool:
     live = as_they_serve(survey)
     if not live or not surely_empty(node):
         return False
-    return committed_index(node) > Side(live).index or any(exclude(node, other) for other in live)
+    return committed_index(node) > History(live).index or any(diverged(node, other) for other in live)
 
 
 def as_they_serve(survey: Survey) -> tuple[NodeFacts, ...]:
@@ -183,12 +183,10 @@ def as_they_serve(survey: Survey) -> tuple[NodeFacts, ...]:
 
 
 def _more(survey: Survey, node: NodeFacts, live: Sequence[NodeFacts]) -> bool:
-    serving = Side(tuple(live))
+    serving = History(tuple(live))
     # an empty cluster has not moved on: whoever has writes had them before it began
     slack = (
-        MOVING
-        if _follows(node, live) and not lies_aside(node) and not (serving.empty and not never_written(node))
-        else 0
+        MOVING if _follows(node, live) and not lies_aside(node) and not (serving.empty and not is_empty(node)) else 0
     )
     decided = node.log.commit if node.log is not None else 0
     revision = node.db.revision if node.db is not None else 0
@@ -197,13 +195,13 @@ def _more(survey: Survey, node: NodeFacts, live: Sequence[NodeFacts]) -> bool:
     seated = frozenset(member.id for each in live for member in each.members or ())
     if seated and had_more(survey, node, seated) is not None:
         return True
-    return any(exclude(node, other) for other in live)
+    return any(diverged(node, other) for other in live)
 
 
 def _still_behind(survey: Survey, node: NodeFacts, live: Sequence[NodeFacts]) -> bool:
     """Whether what serves now lacks what the node knew to be decided a moment before: then that was no race between two looks."""
     commit, revision = survey.decided.get(node.name, (0, 0))
-    serving = Side(tuple(live))
+    serving = History(tuple(live))
     return commit > serving.index or revision > (serving.revision or 0)
 
 
@@ -213,7 +211,7 @@ def ahead(survey: Survey) -> dict[str, tuple[int, int]]:
     One that follows may have moved on while we looked.
     """
     live = survey.healthy
-    serving, clusters = Side(tuple(live)), {cluster_of(node) for node in live}
+    serving, clusters = History(tuple(live)), {cluster_of(node) for node in live}
     found = {}
     for node in survey.nodes if live else ():
         runs = bool(node.up)
@@ -235,12 +233,12 @@ def _follows(node: NodeFacts, live: Sequence[NodeFacts]) -> bool:
 # --- sides that exclude each other ---
 
 
-def by_cluster(survey: Survey, clusters: Iterable[Iterable[str]]) -> tuple[Side, ...]:
+def by_cluster(survey: Survey, clusters: Iterable[Iterable[str]]) -> tuple[History, ...]:
     """One side for each cluster, given its hosts."""
-    return tuple(Side(tuple(survey.node(name) for name in names)) for names in clusters)
+    return tuple(History(tuple(survey.node(name) for name in names)) for names in clusters)
 
 
-def histories(survey: Survey) -> tuple[Side, ...]:
+def histories(survey: Survey) -> tuple[History, ...]:
     """The nodes with a log, in groups in which no two exclude each other; empty ones apart from those with data."""
     groups: list[list[NodeFacts]] = []
     for node in survey.nodes:
@@ -251,11 +249,11 @@ def histories(survey: Survey) -> tuple[Side, ...]:
             groups.append([node])
         else:
             home.append(node)
-    return tuple(Side(tuple(group)) for group in groups)
+    return tuple(History(tuple(group)) for group in groups)
 
 
 def _fit(one: NodeFacts, other: NodeFacts) -> bool:
-    return never_written(one) == never_written(other) and not exclude(one, other)
+    return is_empty(one) == is_empty(other) and not diverged(one, other)
 
 
 def given_up_for(survey: Survey, survivor: str | None) -> frozenset[str]:
@@ -273,11 +271,11 @@ def given_up_for(survey: Survey, survivor: str | None) -> frozenset[str]:
     )
 
 
-def best_side(sides: Sequence[Side]) -> Side | None:
+def best_side(sides: Sequence[History]) -> History | None:
     """The side that is ahead, by revision where all tell theirs, else by what is decided; None where two are level."""
     told = all(side.revision is not None for side in sides)
 
-    def rank(side: Side) -> tuple[bool, int, int, int]:
+    def rank(side: History) -> tuple[bool, int, int, int]:
         return (not side.empty, (side.revision or 0) if told else 0, side.commit, side.index)
 
     order = sorted(sides, key=rank, reverse=True)

@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 
 from fleetrecover import runtime
-from fleetrecover.cluster.members import Seat, member_name, own_id, peer_address, seats_of
+from fleetrecover.cluster.members import ClusterMember, member_name, own_id, peer_address, seats_of
 from fleetrecover.commands.evidence import CertificateFiles
 from fleetrecover.facts import KEPT_INFIX, Container, Definition, NodeFacts, Role, Survey, set_aside_by
 from fleetrecover.model import Fleet, Host
@@ -88,7 +88,7 @@ def called(survey: Survey, node: NodeFacts, container: Container) -> str:
 
 
 def derived(
-    survey: Survey, seats: Sequence[Seat], node: NodeFacts, model: Definition, hostname: str
+    survey: Survey, seats: Sequence[ClusterMember], node: NodeFacts, model: Definition, hostname: str
 ) -> tuple[Definition, tuple[str, ...]]:
     """A definition for a node that has none, built from `model` of the host `hostname`; and the values that were replaced."""
 

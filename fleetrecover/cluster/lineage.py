@@ -13,13 +13,13 @@ from dataclasses import replace
 from fleetrecover.cluster.runs import adopted, moves
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.seed import MARGIN
-from fleetrecover.facts import RESET, Keep, KeptData, NodeFacts, Restored, Survey
+from fleetrecover.facts import RESET, KeptData, NodeFacts, Restored, RunDir, Survey
 from fleetrecover.frozen import frozen
 from fleetrecover.util.timestamps import seconds
 
 
 @frozen
-class Ahead:
+class BackupLead:
     """By how much a run's kept data is ahead of what serves. `where` names the part that is furthest ahead.
 
     `unknown` says of which parts it cannot be told, and why.
@@ -42,9 +42,9 @@ class Ahead:
         return f"{number} {what}" if number == 1 else f"{number} {'revisions' if self.revisions else 'log entries'}"
 
 
-def ahead_of_serving(survey: Survey, run: str, *, originals_only: bool = False) -> Ahead:
+def ahead_of_serving(survey: Survey, run: str, *, originals_only: bool = False) -> BackupLead:
     """Compare everything that the run keeps (or its originals) with what serves now."""
-    best = Ahead()
+    best = BackupLead()
     unknown: list[str] = []
     for node, data in kept_parts(survey, run):
         if originals_only and not is_original(data):
@@ -53,7 +53,7 @@ def ahead_of_serving(survey: Survey, run: str, *, originals_only: bool = False) 
         if isinstance(beyond, str):
             unknown.append(f"{node.name}: {data.part}: {beyond}")
         elif beyond > (best.revisions, best.entries):
-            best = Ahead(*beyond, f"{data.part} on {node.name}")
+            best = BackupLead(*beyond, f"{data.part} on {node.name}")
     return replace(best, unknown=tuple(unknown))
 
 
@@ -145,7 +145,7 @@ def is_original(data: KeptData) -> bool:
 
 
 @frozen
-class Parting:
+class ForkPoint:
     """A reset of that cluster by a run: what it went on from had that `revision`, and `index` where that was noted, else 0.
 
     `ended` is the term in which its log had ended, and `term` that in which the new one begins; each 0 where it was not noted.
@@ -166,16 +166,16 @@ class Parting:
         return bool(self.ended) and term is not None and term > self.ended
 
 
-def partings(survey: Survey, cluster: int | None) -> tuple[Parting, ...]:
+def partings(survey: Survey, cluster: int | None) -> tuple[ForkPoint, ...]:
     """Those of a cluster that are known, one for each run, the oldest first."""
-    found: dict[str, Parting] = {}
+    found: dict[str, ForkPoint] = {}
     for keep in _of_resets(survey):
         proof = keep.reset_at
         if proof is not None and proof.cluster_id == cluster:
             stands = not (keep.undone or keep.undoing)
             began = seconds(keep.pin.started) if keep.pin is not None else None
             where = (proof.revision, proof.index, proof.ended, proof.term)
-            found[keep.run] = Parting(keep.run, proof.cluster_id, *where, stands, began)
+            found[keep.run] = ForkPoint(keep.run, proof.cluster_id, *where, stands, began)
     return tuple(found[run] for run in sorted(found))
 
 
@@ -192,12 +192,12 @@ def is_reset(survey: Survey, run: str) -> bool:
     return any(keep.run == run for keep in _of_resets(survey))
 
 
-def _of_resets(survey: Survey) -> Iterator[Keep]:
+def _of_resets(survey: Survey) -> Iterator[RunDir]:
     for node in survey.nodes:
         yield from (keep for keep in node.keeps if keep.pin is not None and keep.pin.kind == RESET)
 
 
-def had_more(survey: Survey, node: NodeFacts, seated: frozenset[int]) -> Parting | None:
+def had_more(survey: Survey, node: NodeFacts, seated: frozenset[int]) -> ForkPoint | None:
     """The reset that went on without a member which had more; None where there is none. `seated` are the members now."""
     if node.log is None or node.db is None or node.log.node_id in seated:
         return None
@@ -216,7 +216,7 @@ def had_no_more(survey: Survey, node: NodeFacts) -> bool:
     return not first.lacks(term) and db.revision <= first.revision
 
 
-def _without(survey: Survey, node: NodeFacts) -> Parting | None:
+def _without(survey: Survey, node: NodeFacts) -> ForkPoint | None:
     """The first reset that has gone on while a member was away: what came after it says nothing of that member's data.
 
     Who was at hand then has that run's directory. Who came in afterwards has a log that began later, or that tells of the reset.
@@ -318,7 +318,7 @@ def _served_of(survey: Survey) -> dict[frozenset[int], Reach]:
 
 
 @frozen
-class Change:
+class UndoChange:
     """What an undo changes. `revisions` and `entries` of the log are lost by it; None where that cannot be known.
 
     `gains`: by how many revisions what is put back is ahead of what serves or lies in place now.
@@ -329,47 +329,47 @@ class Change:
     gains: int = 0
 
 
-def change_by(survey: Survey, run: str, kind: str, todo: Sequence[NodeFacts]) -> Change:
+def change_by(survey: Survey, run: str, kind: str, todo: Sequence[NodeFacts]) -> UndoChange:
     """What the undo of a run that is no restore takes out and brings back. `todo` are the nodes that it acts on."""
     moving = [node for node in todo if (keep := node.keep(run)) is not None and moves(node, keep)]
     if not moving:
-        return Change(0)
+        return UndoChange(0)
     after = _best_after(survey, run, moving)
     if kind == "reset":
         return _since_the_proof(survey, run, moving, after)
     stays = [node for node in survey.healthy if node not in moving]
     if not stays and not any(node.data is None or node.data.has_member for node in moving):
-        return Change(0)  # the run had moved the data aside, and nothing has come in its place
+        return UndoChange(0)  # the run had moved the data aside, and nothing has come in its place
     now = _in_place(stays or moving)
     if stays:
-        return Change(0, 0, _more(after, now))
+        return UndoChange(0, 0, _more(after, now))
     lost = None if now is None or after is None else max(0, now - after)
-    return Change(lost, None, _more(after, now))
+    return UndoChange(lost, None, _more(after, now))
 
 
-def _since_the_proof(survey: Survey, run: str, moving: Sequence[NodeFacts], after: int | None) -> Change:
+def _since_the_proof(survey: Survey, run: str, moving: Sequence[NodeFacts], after: int | None) -> UndoChange:
     """Since the reset's proof, on the survivor: 0 where it never got so far as to serve."""
     pins = [keep.pin for node in survey.nodes if (keep := node.keep(run)) is not None and keep.pin]
     name = next((pin.survivor for pin in pins if pin.kind == "reset"), "")
     chief = survey.at_hand(name)
     keep = chief.keep(run) if chief is not None else None
     if chief is None or keep is None:
-        return Change(None)
+        return UndoChange(None)
     if keep.proof is None:
         # an undo sets the proof aside once the copy is out; then others may still have what was written to it
-        return Change(None if keep.undoing or keep.undone else 0)
+        return UndoChange(None if keep.undoing or keep.undone else 0)
     if any(said.cluster_id != keep.proof.cluster_id for said in survey.serving) or begun_anew_since(survey):
-        return Change(None)  # another one was begun since, by a restore
+        return UndoChange(None)  # another one was begun since, by a restore
     members = _recovered(survey, chief, run)
     if not members:
         others = [node for node in moving if node is not chief and node.has_member]
         in_place = chief.has_member and adopted(chief, run)
-        return Change(None if in_place or (others and _joined_by(others, run)) else 0)
+        return UndoChange(None if in_place or (others and _joined_by(others, run)) else 0)
     now = _in_place(members)
     original = next((data for data in keep.kept or () if is_original(data)), None)
     ends = [n.serves.commit if n.serves else n.log.last.index if n.log else 0 for n in members]
     entries = max(0, max(ends) - original.index) if original is not None and original.index is not None else None
-    return Change(None if now is None else max(0, now - keep.proof.revision), entries, _more(after, now))
+    return UndoChange(None if now is None else max(0, now - keep.proof.revision), entries, _more(after, now))
 
 
 def _joined_by(nodes: Iterable[NodeFacts], run: str) -> bool:

@@ -83,7 +83,7 @@ def logs_needed(voters: int) -> int:
 
 
 @frozen
-class Seat:
+class ClusterMember:
     """A member of the cluster's configuration, and the inventory's host that it is, if any."""
 
     id: int
@@ -116,7 +116,7 @@ class Seat:
         return bool(names & {*own, hex_id(self.id)})
 
 
-def following(node: NodeFacts, seat: Seat) -> bool:
+def following(node: NodeFacts, seat: ClusterMember) -> bool:
     """Whether a node's etcd says that it is this member, a learner, and has a leader: it answers no linearizable read then."""
     said = node.status
     return seat.learner and said is not None and said.is_learner and said.member_id == seat.id and said.leader_id != 0
@@ -174,21 +174,21 @@ def own_id(node: NodeFacts) -> int | None:
     return node.log.node_id if node.log is not None else None
 
 
-def seats(survey: Survey, members: tuple[Member, ...], learners: frozenset[int]) -> tuple[Seat, ...]:
+def seats(survey: Survey, members: tuple[Member, ...], learners: frozenset[int]) -> tuple[ClusterMember, ...]:
     """Find each member's host: by the id in its data, else by an address in its peer URL, else by its etcd name."""
     asked = ("seats", members, learners)
     if asked not in survey.answers:
         survey.answers[asked] = _seats(survey, members, learners)
-    return cast("tuple[Seat, ...]", survey.answers[asked])
+    return cast("tuple[ClusterMember, ...]", survey.answers[asked])
 
 
-def seats_of_list(survey: Survey, listed: Iterable[LiveMember]) -> tuple[Seat, ...]:
+def seats_of_list(survey: Survey, listed: Iterable[LiveMember]) -> tuple[ClusterMember, ...]:
     """The seats of the member list that a running etcd gives."""
     members = tuple(Member(m.id, m.name, m.peer_urls, m.client_urls, m.is_learner) for m in listed)
     return seats(survey, members, frozenset(m.id for m in members if m.learner))
 
 
-def member_name(seats: Iterable[Seat], node: NodeFacts, old: str, hostname: str) -> str:
+def member_name(seats: Iterable[ClusterMember], node: NodeFacts, old: str, hostname: str) -> str:
     """What the member of a host is called: as its seat is, else like `old`, that of the host `hostname`, else as the host."""
     for seat in seats:
         if seat.host == node.name and seat.name:
@@ -198,7 +198,7 @@ def member_name(seats: Iterable[Seat], node: NodeFacts, old: str, hostname: str)
     return node.name
 
 
-def peer_address(survey: Survey, seats: Iterable[Seat], node: NodeFacts) -> str:
+def peer_address(survey: Survey, seats: Iterable[ClusterMember], node: NodeFacts) -> str:
     """The address in a host's etcd URLs: the inventory's `etcd_address`, else its member's peer address, else its SSH address.
 
     A peer address that belongs to another host is skipped: that happens when disks were swapped.
@@ -213,19 +213,19 @@ def peer_address(survey: Survey, seats: Iterable[Seat], node: NodeFacts) -> str:
     return node.host.address
 
 
-def voting(seats: Iterable[Seat]) -> list[Seat]:
+def voting(seats: Iterable[ClusterMember]) -> list[ClusterMember]:
     """Those that vote."""
     return [seat for seat in seats if not seat.learner]
 
 
-def _seats(survey: Survey, members: tuple[Member, ...], learners: frozenset[int]) -> tuple[Seat, ...]:
+def _seats(survey: Survey, members: tuple[Member, ...], learners: frozenset[int]) -> tuple[ClusterMember, ...]:
     # of two hosts with one member's id, it is the one whose etcd runs
     running_last = sorted(survey.nodes, key=lambda node: node.status is not None)
     held = {own: node for node in running_last if (own := own_id(node)) is not None}
     addresses = [(node, addresses_of(node)) for node in survey.nodes]
     by_id = {m.id: held[m.id] for m in members if m.id in held and not _away(survey, m, held[m.id], addresses)}
     taken: dict[str, int] = {}
-    found: list[Seat] = []
+    found: list[ClusterMember] = []
     for member in sorted(members, key=lambda m: m.id not in by_id):
         # where disks were exchanged, the host at a member's address is another member's by its data
         likely = (by_id.get(member.id), _by_address(addresses, member), _by_name(survey, member))
@@ -233,7 +233,7 @@ def _seats(survey: Survey, members: tuple[Member, ...], learners: frozenset[int]
         if node is not None:
             taken[node.name] = member.id
         found.append(
-            Seat(
+            ClusterMember(
                 id=member.id,
                 name=member.name,
                 peer_urls=member.peer_urls,
@@ -258,7 +258,7 @@ def _away(
     return home is not None and not home.reachable and bool(survey.healthy)
 
 
-def seats_of(survey: Survey, configuration: Configuration) -> tuple[Seat, ...]:
+def seats_of(survey: Survey, configuration: Configuration) -> tuple[ClusterMember, ...]:
     """The seats of a configuration that a log tells of. A voter whose addresses are not known still has its seat."""
     known = {member.id: member for member in configuration.members}
     ids = configuration.voters | configuration.learners
@@ -314,7 +314,7 @@ def _by_name(survey: Survey, member: Member) -> NodeFacts | None:
 
 
 @frozen
-class Returned:
+class ReturnedMember:
     """A host whose data is that of a member that is no more. `armed`: its etcd runs, or would start by itself."""
 
     node: str
@@ -323,7 +323,7 @@ class Returned:
     armed: bool
 
 
-def returned_members(survey: Survey, members: frozenset[int], dead: frozenset[str]) -> tuple[Returned, ...]:
+def returned_members(survey: Survey, members: frozenset[int], dead: frozenset[str]) -> tuple[ReturnedMember, ...]:
     """The hosts with data of this cluster under an id that is not in its member list."""
     clusters = {said.cluster_id for said in survey.serving}
     found = []
@@ -333,7 +333,7 @@ def returned_members(survey: Survey, members: frozenset[int], dead: frozenset[st
             continue
         if not node.has_member:
             continue
-        found.append(Returned(node.name, log.node_id, log.configuration_at_end.voters, armed(survey, node)))
+        found.append(ReturnedMember(node.name, log.node_id, log.configuration_at_end.voters, armed(survey, node)))
     return tuple(found)
 
 
@@ -342,7 +342,7 @@ def armed(survey: Survey, node: NodeFacts) -> bool:
     return any(not c.isolated and c.armed for c in node.theirs)
 
 
-def old_quorum(returned: Sequence[Returned]) -> tuple[str, ...]:
+def old_quorum(returned: Sequence[ReturnedMember]) -> tuple[str, ...]:
     """Those armed members that could form a quorum of their own old configuration, if there are enough of them."""
     for one in returned:
         mine = [other for other in returned if other.armed and other.member_id in one.electorate]
@@ -363,7 +363,7 @@ def split(survey: Survey) -> tuple[tuple[str, ...], ...]:
     return tuple(tuple(names) for names in groups.values()) if len(groups) > 1 and disjoint else ()
 
 
-def live_seats(survey: Survey, live: Sequence[NodeFacts]) -> tuple[Seat, ...]:
+def live_seats(survey: Survey, live: Sequence[NodeFacts]) -> tuple[ClusterMember, ...]:
     """The seats by the member list of a healthy member; empty where none could be had."""
     listed = next((node.members for node in live if node.members is not None), None)
     return seats_of_list(survey, listed or ())

@@ -23,7 +23,7 @@ class Remedy(StrEnum):
 
 
 @frozen
-class Wish:
+class RecoverOptions:
     """What the operator has said. `survivor` is a host; `dead` are words for hosts or members, as they were typed.
 
     `decide.dead.resolved` makes of those words hosts, and ids of members that are no hosts, once, for all that follows.

@@ -11,38 +11,38 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from fleetrecover.cluster.instances import own_container
-from fleetrecover.cluster.members import Seat, addresses_of, host_of_url, own_id, port_of_url, quorum, voting
+from fleetrecover.cluster.members import ClusterMember, addresses_of, host_of_url, own_id, port_of_url, quorum, voting
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.frozen import frozen
 
 
 @frozen
-class Misplaced:
+class MisplacedMember:
     """A member whose data lies on `host` while its peer URL names another one.
 
     `named` are the hosts (of the inventory, else addresses) that the URL names. `wanted` are the peer URLs that the host's own
     container gives itself; empty where they are not known.
     """
 
-    seat: Seat
+    seat: ClusterMember
     host: str
     named: tuple[str, ...]
     wanted: tuple[str, ...]
 
 
 @frozen
-class Change:
+class PeerUrlChange:
     """The peer URLs that a member is to get. `detour`: only for a moment, to free the URL for another one."""
 
-    seat: Seat
+    seat: ClusterMember
     host: str
     peer_urls: tuple[str, ...]
     detour: bool = False
 
 
 def misplaced(
-    survey: Survey, seats: Sequence[Seat], sole: Collection[str] = (), *, sure: bool = False
-) -> tuple[Misplaced, ...]:
+    survey: Survey, seats: Sequence[ClusterMember], sole: Collection[str] = (), *, sure: bool = False
+) -> tuple[MisplacedMember, ...]:
     """The members that do not run where their peer URL points.
 
     An address that no host of the inventory has may be another network card of the right one, or one that the host had before.
@@ -64,11 +64,13 @@ def misplaced(
         )
         elsewhere = not named & addresses_of(node) and (bool(others) or moved)
         if elsewhere or on_a_detour(seat.peer_urls):
-            found.append(Misplaced(seat, node.name, tuple(others) or tuple(sorted(named)), wanted))
+            found.append(MisplacedMember(seat, node.name, tuple(others) or tuple(sorted(named)), wanted))
     return tuple(found)
 
 
-def displaced(survey: Survey, seats: Sequence[Seat], dead: frozenset[str] = frozenset()) -> tuple[Seat, ...]:
+def displaced(
+    survey: Survey, seats: Sequence[ClusterMember], dead: frozenset[str] = frozenset()
+) -> tuple[ClusterMember, ...]:
     """The members that run nowhere: at their peer URL another one serves, and no host of the inventory has their data.
 
     Only where every host's disk is known, or the host in `dead`: one that cannot be looked at may be where the data is. Those
@@ -78,7 +80,7 @@ def displaced(survey: Survey, seats: Sequence[Seat], dead: frozenset[str] = froz
         return ()
     ids = {seat.id for seat in seats}
 
-    def taken(seat: Seat) -> bool:
+    def taken(seat: ClusterMember) -> bool:
         named = {host_of_url(url) for url in seat.peer_urls} - {""}
         there = [node for node in survey.nodes if named & addresses_of(node)]
         return bool(there) and all(node.healthy and own_id(node) in ids - {seat.id} for node in there)
@@ -118,8 +120,8 @@ def detour(url: str) -> str:
 
 
 def changes(
-    wrong: Sequence[Misplaced], seats: Sequence[Seat], removed: Collection[int] = ()
-) -> tuple[tuple[Change, ...], tuple[tuple[Misplaced, Seat], ...]]:
+    wrong: Sequence[MisplacedMember], seats: Sequence[ClusterMember], removed: Collection[int] = ()
+) -> tuple[tuple[PeerUrlChange, ...], tuple[tuple[MisplacedMember, ClusterMember], ...]]:
     """The changes in an order that etcd takes, which refuses a peer URL that another member has; and those that are blocked.
 
     Each is one change of the configuration, voted on by a quorum that none of them makes smaller: a member that was not
@@ -128,16 +130,16 @@ def changes(
     """
     now = {seat.id: set(seat.peer_urls) for seat in seats if seat.id not in removed}
     todo = [each for each in wrong if each.wanted and each.seat.id in now]
-    made: list[Change] = []
-    blocked: list[tuple[Misplaced, Seat]] = []
+    made: list[PeerUrlChange] = []
+    blocked: list[tuple[MisplacedMember, ClusterMember]] = []
 
-    def holder(one: Misplaced) -> Seat | None:
+    def holder(one: MisplacedMember) -> ClusterMember | None:
         return next((s for s in seats if s.id in now and s.id != one.seat.id and now[s.id] & set(one.wanted)), None)
 
     while todo:
         free = next((each for each in todo if holder(each) is None), None)
         if free is not None:
-            made.append(Change(free.seat, free.host, free.wanted))
+            made.append(PeerUrlChange(free.seat, free.host, free.wanted))
             now[free.seat.id] = set(free.wanted)
             todo.remove(free)
             continue
@@ -149,12 +151,12 @@ def changes(
             todo.remove(first)
             continue
         aside = tuple(detour(url) for url in first.wanted)
-        made.append(Change(first.seat, first.host, aside, detour=True))
+        made.append(PeerUrlChange(first.seat, first.host, aside, detour=True))
         now[first.seat.id] = set(aside)
     return tuple(made), tuple(blocked)
 
 
-def can_elect(survey: Survey, seats: Sequence[Seat], ready: Sequence[str], *, sure: bool = False) -> bool:
+def can_elect(survey: Survey, seats: Sequence[ClusterMember], ready: Sequence[str], *, sure: bool = False) -> bool:
     """Whether the voters on the hosts `ready`, once started, hear enough of each other to elect a leader.
 
     Those that are where they belong hear each other. One that is not is found by nobody, and finds those that are, if it knows

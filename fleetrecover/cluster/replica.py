@@ -71,7 +71,7 @@ def revision_of(node: NodeFacts) -> int | None:
     return max([*found, *([node.db.revision] if node.db else [])], default=None)
 
 
-def never_written(node: NodeFacts) -> bool:
+def is_empty(node: NodeFacts) -> bool:
     """Whether a node's etcd has begun with an empty directory, and no client has written anything since.
 
     The log tells: what was acknowledged is in it, while a database may lag behind, and does after each crash. A snapshot of
@@ -92,20 +92,20 @@ def surely_empty(node: NodeFacts) -> bool:
         quiet = node.status.leader_id == 0
     else:
         quiet = not node.up
-    return quiet and node.log is not None and never_written(node)
+    return quiet and node.log is not None and is_empty(node)
 
 
-def begun_anew(survey: Survey) -> dict[str, str]:
+def rebootstrapped(survey: Survey) -> dict[str, str]:
     """The hosts whose data is surely empty and of another history than data that another host has, and why, by host.
 
     They are no evidence and no member of anything that is to come back; what lies there is kept aside all the same.
     """
-    full = [node for node in survey.nodes if node.log is not None and not never_written(node)]
+    full = [node for node in survey.nodes if node.log is not None and not is_empty(node)]
     found: dict[str, str] = {}
     for node in survey.nodes:
         if node.log is None or not surely_empty(node):
             continue
-        other = next((each for each in full if exclude(node, each)), None)
+        other = next((each for each in full if diverged(node, each)), None)
         if other is not None:
             found[node.name] = (
                 f"{node.name}'s data was begun anew and is empty, beside that of {other.name}: its disk was emptied, and its "
@@ -119,7 +119,7 @@ def contradict(one: Log, other: Log) -> bool:
     return compare_logs(one, other).fork is not None
 
 
-def exclude(one: NodeFacts, other: NodeFacts) -> bool:
+def diverged(one: NodeFacts, other: NodeFacts) -> bool:
     """Whether two nodes' logs cannot be of one history, with what their running etcds know to be decided of them."""
     if one.log is None or other.log is None:
         return False
@@ -136,7 +136,7 @@ def revisions_fall(one: NodeFacts, other: NodeFacts) -> bool:
     """Whether of two databases at rest the one that has applied less has more revisions: no history goes so."""
     if one.db is None or other.db is None or one.living or other.living or not (one.db.stable and other.db.stable):
         return False
-    if never_written(one) or never_written(other):
+    if is_empty(one) or is_empty(other):
         return False  # which is told elsewhere
     less, more = sorted((one.db, other.db), key=lambda db: db.consistent_index)
     return less.consistent_index < more.consistent_index and less.revision > more.revision

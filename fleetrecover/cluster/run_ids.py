@@ -12,7 +12,7 @@ from hashlib import blake2b
 
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import InputError
-from fleetrecover.facts import Keep, NodeFacts, Survey
+from fleetrecover.facts import NodeFacts, RunDir, Survey
 from fleetrecover.model import Fleet
 
 _Names = Mapping[tuple[str, str, str], str]
@@ -53,7 +53,7 @@ def _survivors(survey: Survey) -> dict[tuple[str, str, str], str]:
     }
 
 
-def _called(node: NodeFacts, keep: Keep, now: _Names) -> Keep:
+def _called(node: NodeFacts, keep: RunDir, now: _Names) -> RunDir:
     if keep.pin is None:
         return keep
     pin = keep.pin

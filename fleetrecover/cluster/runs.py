@@ -6,12 +6,12 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from fleetrecover.cluster.declared_dead import resolved
-from fleetrecover.cluster.members import Seat, quorum, seats_of, voting
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.members import ClusterMember, quorum, seats_of, voting
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.run_ids import LAST, match_run
 from fleetrecover.errors import Undetermined
 from fleetrecover.etcd.seed import MARGIN
-from fleetrecover.facts import RESEED, RESET, RESTORE, Keep, NodeFacts, Pin, Survey, settle
+from fleetrecover.facts import RESEED, RESET, RESTORE, NodeFacts, RunDir, RunManifest, Survey, settle
 from fleetrecover.frozen import frozen
 
 
@@ -31,7 +31,7 @@ def adopted(node: NodeFacts, run: str) -> bool:
     )
 
 
-def evidence_moved(node: NodeFacts, keep: Keep) -> bool:
+def evidence_moved(node: NodeFacts, keep: RunDir) -> bool:
     """Whether an open run's original/ is the evidence, and not what lies in place.
 
     On the survivor it is until the proven copy has been adopted, whatever somebody else may have put in place meanwhile;
@@ -45,7 +45,7 @@ def evidence_moved(node: NodeFacts, keep: Keep) -> bool:
     return not in_place
 
 
-def moved_by(node: NodeFacts) -> Keep | None:
+def moved_by(node: NodeFacts) -> RunDir | None:
     """What the open run keeps that has moved a node's evidence, the youngest if several have; None where it lies in place."""
     return max((keep for keep in node.keeps if evidence_moved(node, keep)), key=lambda keep: keep.run, default=None)
 
@@ -61,7 +61,7 @@ def can_undo(survey: Survey, run: str) -> bool:
 # The run that has begun and is not closed: which one it is, and which ones are over though a node does not show it.
 
 
-def find_open_run(survey: Survey) -> OpenRun | None:
+def find_open_run(survey: Survey) -> ActiveRun | None:
     """The run that has begun and is not closed; the youngest of those that moved data, else the youngest.
 
     A run that is finished on any node is finished: the others were away when it ended. One that was only taken back on
@@ -69,7 +69,7 @@ def find_open_run(survey: Survey) -> OpenRun | None:
     bastion that began it may be another: it is the same run all the same.
     """
     closed = _over(survey)
-    found: dict[str, list[tuple[str, Keep]]] = {}
+    found: dict[str, list[tuple[str, RunDir]]] = {}
     for node in survey.nodes:
         for keep in node.open_keeps():
             if keep.undoing or keep.run not in closed:
@@ -83,7 +83,7 @@ def _over(survey: Survey) -> set[str]:
     return {keep.run for node in survey.nodes for keep in node.keeps if keep.finished or (keep.undone and node.healthy)}
 
 
-def close_stale(survey: Survey, wish: Wish) -> Survey:
+def close_stale(survey: Survey, wish: RecoverOptions) -> Survey:
     """The survey in which runs that nothing is to be done for any more are finished, and what they made is the node's own.
 
     Such are: a run that another node has marked as finished, when it was killed in between; one whose reset is done,
@@ -103,7 +103,7 @@ def close_stale(survey: Survey, wish: Wish) -> Survey:
     return replace(survey, nodes=tuple(_closed(node, over) for node in survey.nodes))
 
 
-def _open_pins(survey: Survey) -> Iterator[Pin]:
+def _open_pins(survey: Survey) -> Iterator[RunManifest]:
     return (keep.pin for node in survey.nodes for keep in node.open_keeps() if keep.pin is not None)
 
 
@@ -120,12 +120,12 @@ def _closed(node: NodeFacts, over: Collection[str]) -> NodeFacts:
     return replace(node, keeps=keeps, containers=settle(node.containers, keeps))
 
 
-def _open_run(run: str, keeps: list[tuple[str, Keep]]) -> OpenRun:
+def _open_run(run: str, keeps: list[tuple[str, RunDir]]) -> ActiveRun:
     moved = [(name, k) for name, k in keeps if k.moved]
     pins = [keep.pin for _, keep in moved or keeps if keep.pin]
     # a run that began to start members, and then had to reset one, is of the kind that it has become
     newest = max(pins, key=lambda pin: (pin.kind == Remedy.RESET, pin.started))
-    return OpenRun(
+    return ActiveRun(
         run=run,
         survivor=newest.survivor,
         kind=newest.kind,
@@ -147,15 +147,15 @@ def _open_run(run: str, keeps: list[tuple[str, Keep]]) -> OpenRun:
 
 
 @frozen
-class Regrown:
+class PostResetMembership:
     """How many vote; beside the survivor, those that can be brought in (`at_hand`, by host), and those that are `away`.
 
     Who was declared dead is in neither.
     """
 
     voters: int
-    at_hand: Mapping[str, Seat]
-    away: tuple[Seat, ...]
+    at_hand: Mapping[str, ClusterMember]
+    away: tuple[ClusterMember, ...]
 
     @property
     def enough(self) -> bool:
@@ -168,13 +168,13 @@ class Regrown:
         return not self.enough and not self.away
 
 
-def _withdrawn(survey: Survey, seat: Seat, run: str) -> bool:
+def _withdrawn(survey: Survey, seat: ClusterMember, run: str) -> bool:
     """Whether an undo of the run has taken this voter's data out again: it is no more, though its host answers."""
     keep = survey.node(seat.host).keep(run) if seat.host is not None else None
     return keep is not None and keep.undone
 
 
-def regrown(survey: Survey, dead: frozenset[str], run: str, survivor: str) -> Regrown | None:
+def regrown(survey: Survey, dead: frozenset[str], run: str, survivor: str) -> PostResetMembership | None:
     """Who votes beside the survivor by its own log, after its reset; None while it is alone, serves, or is not reset.
 
     `dead` are host names, member names or ids in hex that the operator has declared dead.
@@ -195,7 +195,7 @@ def regrown(survey: Survey, dead: frozenset[str], run: str, survivor: str) -> Re
     hosts = {seat.host: seat for seat in wanted if seat.host is not None and survey.node(seat.host).accessible}
     # whoever was given the data, and has it no more, has lost what it may have promised: it can be no voter again
     at_hand = {host: seat for host, seat in hosts.items() if not given or _has_data(survey.node(host), run)}
-    return Regrown(len(known), at_hand, tuple(seat for seat in wanted if seat.host not in hosts))
+    return PostResetMembership(len(known), at_hand, tuple(seat for seat in wanted if seat.host not in hosts))
 
 
 def _has_data(node: NodeFacts, run: str) -> bool:
@@ -219,7 +219,7 @@ def _in_place(node: NodeFacts, run: str) -> bool:
     return moved and node.has_member and log is not None and log.hard_state.term >= MARGIN
 
 
-def replaced(survey: Survey, run: OpenRun) -> bool:
+def replaced(survey: Survey, run: ActiveRun) -> bool:
     """Whether another machine, or another disk, stands under the name of a run's survivor: the run has no data there now.
 
     Its etcd may have begun anew there. What others were given was made of what lay aside by then.
@@ -238,14 +238,14 @@ def replaced(survey: Survey, run: OpenRun) -> bool:
     return not chief.has_member or bool(given)
 
 
-def undone_and_lost(survey: Survey, run: OpenRun) -> bool:
+def undone_and_lost(survey: Survey, run: ActiveRun) -> bool:
     """Whether an undo has reached a run's survivor, and not all others, and the data that it put back is gone since."""
     chief = survey.at_hand(run.survivor)
     keep = chief.keep(run.run) if chief is not None else None
     return chief is not None and keep is not None and keep.undone and not keep.original and not chief.has_member
 
 
-def inherited(survey: Survey, dead: frozenset[str], run: OpenRun) -> bool:
+def inherited(survey: Survey, dead: frozenset[str], run: ActiveRun) -> bool:
     """Whether the survivor of a reseed is gone, and lives on in what it gave to others, in place there.
 
     The run is over then, and they are judged like any members: they may be a quorum, or one of them the next survivor.
@@ -260,7 +260,7 @@ def lies_aside(node: NodeFacts) -> bool:
     return moved_by(node) is not None
 
 
-def goes_on_with(node: NodeFacts) -> Keep | None:
+def goes_on_with(node: NodeFacts) -> RunDir | None:
     """What a run keeps that is not over there, and has the node's data, or goes on from it: moved away, it would come again."""
     in_place = node.has_member
     return next(
@@ -275,13 +275,13 @@ def goes_on_with(node: NodeFacts) -> Keep | None:
     )
 
 
-def moved(keep: Keep) -> bool:
+def moved(keep: RunDir) -> bool:
     """Whether a run that resets has moved data on a node: its survivor is settled then."""
     resets = keep.pin is not None and keep.pin.kind == Remedy.RESET
     return resets and keep.moved
 
 
-def moves(node: NodeFacts, keep: Keep) -> bool:
+def moves(node: NodeFacts, keep: RunDir) -> bool:
     """Whether data is still to be moved on the node."""
     has_member = node.has_member
     return keep.original or keep.parted or (keep.no_data and has_member)
@@ -313,7 +313,7 @@ def closed_runs(survey: Survey) -> tuple[str, ...]:
 NODES = "on any node that can be reached"
 
 
-def kind_of(keeps: Iterable[Keep]) -> str:
+def kind_of(keeps: Iterable[RunDir]) -> str:
     """What a run is: a restore, or a reset, if it has become one on any node; else it started members, or exchanged them.
 
     One that was to reset, and had moved nothing yet when a quorum was there again, has repaired.
@@ -325,7 +325,7 @@ def kind_of(keeps: Iterable[Keep]) -> str:
     return next((kind for kind in (RESTORE, Remedy.RESET.value) if kind in kinds), next(iter(sorted(kinds)), ""))
 
 
-def _has_reset(keep: Keep) -> bool:
+def _has_reset(keep: RunDir) -> bool:
     return keep.moved or keep.undone or keep.undoing or bool(keep.withdrawn or keep.discarded or keep.reset_at)
 
 
@@ -336,7 +336,7 @@ def only_names(survey: Survey, run: str) -> bool:
 
 
 @frozen
-class OpenRun:
+class ActiveRun:
     """A run that has begun and is not closed. `pinned` once data was moved: the survivor never changes after that."""
 
     run: str

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from fleetrecover.cluster.instances import own_name
 from fleetrecover.commands.units import SETTINGS, can_be_named
-from fleetrecover.facts import Container, NodeFacts, Starter, StarterKind, Survey
+from fleetrecover.facts import Container, NodeFacts, Supervisor, SupervisorKind, Survey
 from fleetrecover.runtime import Manager, lines_about, managers_of, remakes, starts_a_program
 
 
@@ -15,7 +15,7 @@ def manager_of(node: NodeFacts, container: Container) -> Manager | None:
     return next(managers_of(container, node.starters), None)
 
 
-def cannot_hold(node: NodeFacts, starter: Starter) -> str:
+def cannot_hold(node: NodeFacts, starter: Supervisor) -> str:
     """Why a unit cannot be kept from starting by us; empty where it can. See commands/units.py."""
     root = node.data.keep_root if node.data is not None else ""
     forced = [c.name for c in node.theirs if c.forced and remakes(starter, c.given_name)]
@@ -32,9 +32,9 @@ def cannot_hold(node: NodeFacts, starter: Starter) -> str:
     return ""
 
 
-def makers_of(node: NodeFacts, name: str) -> Iterator[Starter]:
+def makers_of(node: NodeFacts, name: str) -> Iterator[Supervisor]:
     """The units that make the container of that name anew at each start."""
-    return (unit for unit in node.starters if unit.kind is StarterKind.UNIT and remakes(unit, name))
+    return (unit for unit in node.starters if unit.kind is SupervisorKind.UNIT and remakes(unit, name))
 
 
 def made_anew(node: NodeFacts, container: Container) -> bool:
@@ -42,12 +42,12 @@ def made_anew(node: NodeFacts, container: Container) -> bool:
     return any(not cannot_hold(node, unit) for unit in makers_of(node, container.given_name))
 
 
-def own_units(node: NodeFacts) -> Iterator[Starter]:
+def own_units(node: NodeFacts) -> Iterator[Supervisor]:
     """The units that run an etcd of the host's own, without a container; none where services are what the node's etcds are."""
     if any(container.id.partition("+")[0].endswith(".service") for container in node.containers):
         return
     for starter in node.starters:
-        if starter.kind is StarterKind.UNIT and (starter.active or starter.enabled) and starts_a_program(starter):
+        if starter.kind is SupervisorKind.UNIT and (starter.active or starter.enabled) and starts_a_program(starter):
             yield starter
 
 
@@ -63,12 +63,12 @@ def names_of(survey: Survey, node: NodeFacts) -> tuple[str, ...]:
     return tuple(dict.fromkeys((own_name(survey, node), *theirs)))
 
 
-def units_of(survey: Survey, node: NodeFacts) -> dict[str, tuple[Starter, str]]:
+def units_of(survey: Survey, node: NodeFacts) -> dict[str, tuple[Supervisor, str]]:
     """The units that start the node's etcd, by name: each with the name of the container that it is about."""
-    found: dict[str, tuple[Starter, str]] = {}
+    found: dict[str, tuple[Supervisor, str]] = {}
     for starter in node.starters:
         about = next((name for name in names_of(survey, node) if lines_about(starter, name)), None)
-        if starter.kind is StarterKind.UNIT and about is not None:
+        if starter.kind is SupervisorKind.UNIT and about is not None:
             found.setdefault(starter.name, (starter, about))
     return found
 

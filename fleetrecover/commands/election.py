@@ -23,7 +23,7 @@ CALLED = "called"
 
 
 @frozen
-class Candidate:
+class ElectionCandidate:
     """A member that is to stand for election. `url` is where it hears the others, who listen on `ports`.
 
     It needs so many `votes` beside its own; where it needs none, it is enough that it listens on one of the `ports` itself.
@@ -40,7 +40,7 @@ class Candidate:
     files: CertificateFiles
 
 
-def request(candidate: Candidate) -> bytes:
+def request(candidate: ElectionCandidate) -> bytes:
     """What is sent to the member's own peer port (etcd's server/etcdserver/api/rafthttp/http.go)."""
     body = timeout_now(candidate.member_id, candidate.sender, candidate.term)
     lines = [
@@ -57,7 +57,7 @@ def request(candidate: Candidate) -> bytes:
     return "\r\n".join([*lines, "", ""]).encode() + body
 
 
-def call(candidate: Candidate) -> Action:
+def call(candidate: ElectionCandidate) -> Action:
     """Wait until the member is connected to as many others as it needs, and have it stand for election."""
     ports = "|".join(f"{port:04X}" for port in sorted(candidate.ports))
     # a line for each socket: its own end in the second column, the other in the third, then 01 for established, 0A for listening

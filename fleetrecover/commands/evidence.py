@@ -10,7 +10,7 @@ from fleetrecover import limits
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.probes import WalFile, files_of_member
 from fleetrecover.commands.shell import quote
-from fleetrecover.facts import PeerPort, Sign
+from fleetrecover.facts import LastWrite, PeerPort
 from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Result
 from fleetrecover.util.parsing import moment, whole
@@ -18,7 +18,7 @@ from fleetrecover.util.parsing import moment, whole
 MAX_CERTIFICATE = 65536
 
 
-def signs(member: str, wal: str = "") -> Probe[tuple[Sign, ...]]:
+def signs(member: str, wal: str = "") -> Probe[tuple[LastWrite, ...]]:
     """When the files below a `member` directory were last written; `wal` is the WAL's own directory, if it has one."""
     segments = f"{quote(wal)}/*.wal" if wal else "wal/*.wal"
     script = (
@@ -28,9 +28,11 @@ def signs(member: str, wal: str = "") -> Probe[tuple[Sign, ...]]:
         "done\n"
     )
 
-    def parse(result: Result) -> tuple[Sign, ...]:
+    def parse(result: Result) -> tuple[LastWrite, ...]:
         rows = (line.partition(" ") for line in result.text.splitlines())
-        return tuple(Sign(name, int(moment(float(when)))) for when, found, name in rows if found and when.isdecimal())
+        return tuple(
+            LastWrite(name, int(moment(float(when)))) for when, found, name in rows if found and when.isdecimal()
+        )
 
     return Probe(Command("signs", script, timeout=limits.PEEK), parse)
 

@@ -61,7 +61,7 @@ SUDO = LoginShell(("sudo", "-n", "sh"), "sudo")
 
 
 @frozen
-class Offer:
+class RootAccess:
     """What a host has to become root with through its engine: `problem` says in words what is missing, else ""."""
 
     root: bool = False
@@ -91,7 +91,7 @@ _INNER = (
 )
 
 
-def through_engine(cli: str, offer: Offer) -> LoginShell:
+def through_engine(cli: str, offer: RootAccess) -> LoginShell:
     """Root's `sh` in a container of the engine that `cli` talks to, with what the host has offered."""
     words = ("sh", "-c", quote(_OUTER), "sh", *map(quote, (cli, offer.nsenter, offer.image, _INNER)))
     return LoginShell(words, cli, limits.ENGINE_SHELL)
@@ -141,25 +141,25 @@ _PROBLEMS = {
 }
 
 
-def engine_offer(cli: str) -> Probe[Offer]:
+def engine_offer(cli: str) -> Probe[RootAccess]:
     """Whether the login is root already, and else what there is to become root with through the engine.
 
     Containers of ours that never started, since their client was killed at that moment, are removed after an hour.
     """
     script = _OFFER.replace("@CLI@", quote(cli)).replace("@LABEL@", HELPER_LABEL)
 
-    def parse(result: Result) -> Offer:
+    def parse(result: Result) -> RootAccess:
         values = dict(line.split("=", 1) for line in result.text.splitlines() if "=" in line)
         if values.get("root") == "1":
-            return Offer(root=True)
+            return RootAccess(root=True)
         problem = values.get("problem", "")
         if problem in _PROBLEMS:
-            return Offer(problem=_PROBLEMS[problem].format(cli=cli), passing=problem == "engine")
+            return RootAccess(problem=_PROBLEMS[problem].format(cli=cli), passing=problem == "engine")
         image, nsenter = values.get("image", ""), values.get("nsenter", "")
         if not re.fullmatch(r"(sha256:)?[0-9a-f]{12,64}", image):
             raise FormatError(f"{image[:80]!r} is not the id of an image", source="engine-offer")
         if not re.fullmatch(r"/(usr|bin|sbin)/[A-Za-z0-9._/-]+", nsenter):
             raise FormatError(f"{nsenter[:80]!r} is not where nsenter is", source="engine-offer")
-        return Offer(image=image, nsenter=nsenter)
+        return RootAccess(image=image, nsenter=nsenter)
 
     return Probe(Command("engine-offer", script, timeout=limits.ENGINE), parse)

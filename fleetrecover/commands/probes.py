@@ -18,7 +18,7 @@ from fleetrecover.commands.inspect import inspected, is_up, restart_policy
 from fleetrecover.commands.shell import quote
 from fleetrecover.commands.space import free_kib
 from fleetrecover.errors import FormatError
-from fleetrecover.facts import RESEED, RESET, DataDir, Hold, Keep, Pin, Proof, Restored, WorkDir
+from fleetrecover.facts import RESEED, RESET, DataDir, Lease, Proof, Restored, RunDir, RunManifest, WorkDir
 from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Result
 from fleetrecover.util.parsing import LARGEST, json_object, moment, understood, unzipped
@@ -89,9 +89,9 @@ class DataListing:
 
     data: DataDir
     files: tuple[WalFile, ...]
-    keeps: tuple[Keep, ...]
+    keeps: tuple[RunDir, ...]
     kept_files: Mapping[str, tuple[WalFile, ...]]  # by run: the files of original/
-    hold: Hold | None
+    hold: Lease | None
 
 
 _LISTING = r"""
@@ -428,12 +428,12 @@ def _with_wal(files: Sequence[WalFile], apart: Sequence[WalFile]) -> tuple[WalFi
     return (*(file for file in files if not file.path.endswith(".wal")), *apart)
 
 
-def _keep(found: Mapping[str, Any]) -> Keep:
+def _keep(found: Mapping[str, Any]) -> RunDir:
     parts: set[str] = found["parts"]
     path = str(found["path"])
     problem = None
     before: Sequence[Mapping[str, Any]] = []
-    pin: Pin | None = None
+    pin: RunManifest | None = None
     proofs: dict[str, Proof] = {}
     try:
         pin = parse_pin(found["pin"]) if "pin" in found else None
@@ -441,7 +441,7 @@ def _keep(found: Mapping[str, Any]) -> Keep:
         before = _before(found["before"]) if "before" in found else []
     except FormatError as error:
         problem = error.message
-    return Keep(
+    return RunDir(
         run=posixpath.basename(path),
         path=path,
         pin=pin,
@@ -484,12 +484,12 @@ def _elsewhere(link: str | None, run: str) -> str | None:
     return link if link and link.startswith("/") and link.endswith(f"/{run}/original") else None
 
 
-def parse_pin(text: str) -> Pin:
+def parse_pin(text: str) -> RunManifest:
     """`run.json` of a run's directory. Raises FormatError."""
     value = json_object(text, "run.json")
     return understood(
         "run.json",
-        lambda: Pin(
+        lambda: RunManifest(
             run=str(value["run"]),
             cluster=str(value["cluster"]),
             survivor=str(value["survivor"]),
@@ -539,14 +539,14 @@ def parse_proof(text: str) -> Proof:
     )
 
 
-def _hold(single: Mapping[str, str]) -> Hold | None:
+def _hold(single: Mapping[str, str]) -> Lease | None:
     if "hold" not in single:
         return None
     try:
         value = json_object(single["hold"], "holder.json")
         return understood(
             "holder.json",
-            lambda: Hold(
+            lambda: Lease(
                 token=str(value["token"]),
                 run=str(value["run"]),
                 who=str(value["who"]),
@@ -558,7 +558,7 @@ def _hold(single: Mapping[str, str]) -> Hold | None:
             ),
         )
     except FormatError:
-        return Hold("", "?", "somebody whose record cannot be read", "?", 0, "", "?", single.get("beat", ""))
+        return Lease("", "?", "somebody whose record cannot be read", "?", 0, "", "?", single.get("beat", ""))
 
 
 def _wal_file(value: str) -> WalFile:

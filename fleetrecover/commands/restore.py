@@ -23,7 +23,7 @@ from fleetrecover.util.parsing import load_json
 
 
 @frozen
-class Tool:
+class RestoreTool:
     """What an image restores with: `etcdutl` or `etcdctl`, and whether it can raise the revision. `version` is etcd's."""
 
     name: str
@@ -44,7 +44,7 @@ def _tool_run(cli: str, image: str, *words: str, options: Sequence[str] = ()) ->
     return join((cli, *fixed, *options, *entry))
 
 
-def restore_tool(cli: str, image: str) -> Probe[Tool]:
+def restore_tool(cli: str, image: str) -> Probe[RestoreTool]:
     """Ask the image what it restores with and which etcd it is, in containers without network that are gone afterwards.
 
     `etcdutl` from 3.5 on, and only that from 3.6; `--bump-revision` from 3.4.27 and 3.5.10.
@@ -60,17 +60,17 @@ def restore_tool(cli: str, image: str) -> Probe[Tool]:
     )
     script = "\n".join([version, *lines, 'echo "$text" >&2; exit 1', ""])
 
-    def parse(result: Result) -> Tool:
+    def parse(result: Result) -> RestoreTool:
         found = dict(line.partition("=")[::2] for line in result.text.splitlines())
         if found.get("tool") not in ("etcdutl", "etcdctl"):
             raise FormatError("the image has neither etcdutl nor etcdctl that can restore", source=image)
-        return Tool(found["tool"], "bumps" in found, found.get("version", "").strip())
+        return RestoreTool(found["tool"], "bumps" in found, found.get("version", "").strip())
 
     return Probe(Command("restore-tool", script, timeout=limits.TOOL), parse)
 
 
 @frozen
-class Identity:
+class RestoredIdentity:
     """What a restored member is told of itself and the others. `cluster` is name → peer URLs."""
 
     name: str
@@ -92,10 +92,10 @@ class Identity:
 def restore_into(
     cli: str,
     image: str,
-    tool: Tool,
+    tool: RestoreTool,
     paths: RunPaths,
     part: str,
-    identity: Identity,
+    identity: RestoredIdentity,
     *,
     size: int,
     bump: int,
@@ -281,7 +281,7 @@ def adopt_restored(paths: RunPaths, data: str) -> Action:
 
 
 @frozen
-class Neighbour:
+class Dependent:
     """A container that is not etcd's but lives by it. `started` in ISO 8601; `restarts` counts its restarts."""
 
     name: str
@@ -296,12 +296,12 @@ class Neighbour:
         """Whether it runs, or would by itself in a moment."""
         return self.state in ("running", "restarting", "paused")
 
-    def stayed_since(self, before: Neighbour | None) -> bool:
+    def stayed_since(self, before: Dependent | None) -> bool:
         """Whether it runs, and has not been started anew since that earlier look."""
         return self.state == "running" and (before is None or before.started == self.started)
 
 
-def neighbours(cli: str, names: Sequence[str]) -> Probe[tuple[Neighbour, ...]]:
+def neighbours(cli: str, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
     """Those of the named containers that exist, in the order of the names."""
     template = (
         "{{.Name}} {{.Id}} {{.State.Status}} {{.HostConfig.RestartPolicy.Name}} {{.State.StartedAt}} {{.RestartCount}}"
@@ -311,13 +311,13 @@ def neighbours(cli: str, names: Sequence[str]) -> Probe[tuple[Neighbour, ...]]:
         for name in names
     )
 
-    def parse(result: Result) -> tuple[Neighbour, ...]:
+    def parse(result: Result) -> tuple[Dependent, ...]:
         found = []
         for line in result.text.splitlines():
             words = line.strip().split()
             if len(words) >= 5:
                 policy = words[3] if len(words) == 6 else "no"
-                found.append(Neighbour(words[0].lstrip("/"), words[1], words[2], policy, words[-2], int(words[-1])))
+                found.append(Dependent(words[0].lstrip("/"), words[1], words[2], policy, words[-2], int(words[-1])))
         return tuple(found)
 
     return Probe(Command("neighbours", script or "true\n", timeout=limits.LISTING), parse)

@@ -26,7 +26,7 @@ from fleetrecover.commands import wal_dir
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import Neighbour
+from fleetrecover.commands.restore import Dependent
 from fleetrecover.commands.shell import quote, synced
 from fleetrecover.commands.units import DOES_NOT_START, RUNS_ON, SETTINGS
 from fleetrecover.model import Command, Result
@@ -370,7 +370,7 @@ def quiet(data: str, wal: str) -> list[str]:
 # --- what lives by etcd ---
 
 
-def neighbours(names: Sequence[str]) -> Probe[tuple[Neighbour, ...]]:
+def neighbours(names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
     """Those of them that are services of the host, and how they are."""
     listed = " ".join(map(quote, names))
     script = f"""{LIBRARY}
@@ -384,9 +384,9 @@ done
 true
 """
 
-    def parse(result: Result) -> tuple[Neighbour, ...]:
+    def parse(result: Result) -> tuple[Dependent, ...]:
         rows = [line.split() for line in result.text.splitlines()]
-        return tuple(Neighbour(row[0], row[1], row[2], row[3], row[4], 0) for row in rows if len(row) == 6)
+        return tuple(Dependent(row[0], row[1], row[2], row[3], row[4], 0) for row in rows if len(row) == 6)
 
     return Probe(Command("neighbours", script if names else "true\n", timeout=limits.LISTING), parse)
 

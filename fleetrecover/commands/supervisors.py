@@ -9,7 +9,7 @@ from dataclasses import replace
 from fleetrecover import limits
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.units import ACTIVE, DROP_IN, SETTINGS
-from fleetrecover.facts import Starter, StarterKind
+from fleetrecover.facts import Supervisor, SupervisorKind
 from fleetrecover.model import Command, Result
 
 ENGINES = "docker|podman|nerdctl|crictl|ctr"
@@ -101,7 +101,7 @@ true
 """
 
 
-def starters() -> Probe[tuple[Starter, ...]]:
+def starters() -> Probe[tuple[Supervisor, ...]]:
     """What on the node starts containers, or etcd, by itself."""
     script = (
         _SCRIPT.replace("@PLACES@", PLACES)
@@ -115,22 +115,22 @@ def starters() -> Probe[tuple[Starter, ...]]:
     return Probe(Command("starters", script, timeout=limits.PEEK), _parse)
 
 
-def _parse(result: Result) -> tuple[Starter, ...]:
+def _parse(result: Result) -> tuple[Supervisor, ...]:
     scripts: dict[str, list[str]] = {}
     units: list[dict[str, str]] = []
     held: dict[str, tuple[str, str]] = {}
-    found: list[Starter] = []
+    found: list[Supervisor] = []
     settings = False
     for line in result.text.splitlines()[:MOST_LINES]:
         word, _, rest = line.partition(" ")
         if word == "cron":
             path, _, what = rest.partition(" ")
-            found.append(Starter(StarterKind.CRON, path, what))
+            found.append(Supervisor(SupervisorKind.CRON, path, what))
         elif word == "off":
             path, _, what = rest.partition(" ")
-            found.append(Starter(StarterKind.CRON, path, what, enabled=False))
+            found.append(Supervisor(SupervisorKind.CRON, path, what, enabled=False))
         elif word == "runs":
-            found.append(Starter(StarterKind.ENGINE, rest, "", active=True))
+            found.append(Supervisor(SupervisorKind.ENGINE, rest, "", active=True))
         elif word == "script":
             path, _, what = rest.partition(" ")
             scripts.setdefault(path, []).append(what)
@@ -153,7 +153,7 @@ def _parse(result: Result) -> tuple[Starter, ...]:
     return (*named.values(), *found)
 
 
-def _units(units: Iterable[dict[str, str]], scripts: dict[str, list[str]]) -> Iterable[Starter]:
+def _units(units: Iterable[dict[str, str]], scripts: dict[str, list[str]]) -> Iterable[Supervisor]:
     for unit in units:
         name = unit.get("Id", "")
         if not name or unit.get("LoadState") in ("not-found", "masked", "error"):
@@ -165,8 +165,8 @@ def _units(units: Iterable[dict[str, str]], scripts: dict[str, list[str]]) -> It
         ]
         if any("compose" in line for line in lines) and unit.get("WorkingDirectory"):
             lines.append(f"WorkingDirectory={unit['WorkingDirectory'].lstrip('!')}")  # which project compose means
-        yield Starter(
-            StarterKind.UNIT,
+        yield Supervisor(
+            SupervisorKind.UNIT,
             name,
             "\n".join(lines),
             active=unit.get("ActiveState") in ("active", "activating", "reloading"),

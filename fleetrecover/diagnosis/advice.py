@@ -14,7 +14,7 @@ from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.shell import join, quote
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.membership import hex_id
-from fleetrecover.facts import DataDir, NodeFacts, Starter, Survey
+from fleetrecover.facts import DataDir, NodeFacts, Supervisor, Survey
 from fleetrecover.model import Fleet, Host
 from fleetrecover.runtime import kind_of, named_by_unit, runtime_of
 
@@ -257,6 +257,6 @@ def engine_advice(survey: Survey, node: NodeFacts) -> str:
     return f"{node.name}: {hand.when_mute(said, lambda command: on_host(survey.fleet, node.host, command))}"
 
 
-def by_unit(node: NodeFacts, starter: Starter) -> str:
+def by_unit(node: NodeFacts, starter: Supervisor) -> str:
     """What to write in the inventory for a host whose etcd a unit runs."""
     return f'runtime = "systemd", unit = "{starter.name}" in the [[hosts]] table of {node.name} in hosts.toml'

@@ -6,11 +6,11 @@ import posixpath
 from collections.abc import Collection, Iterable, Sequence
 from shlex import quote
 
-from fleetrecover.cluster.histories import Side, best_side
+from fleetrecover.cluster.histories import History, best_side
 from fleetrecover.cluster.instances import noun_for, own_container
-from fleetrecover.cluster.lineage import Ahead, is_original, kept_parts
+from fleetrecover.cluster.lineage import BackupLead, is_original, kept_parts
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.runs import OpenRun, adopted, goes_on_with, heirs, moved, ready, replaced, undone_and_lost
+from fleetrecover.cluster.runs import ActiveRun, adopted, goes_on_with, heirs, moved, ready, replaced, undone_and_lost
 from fleetrecover.commands.shell import join
 from fleetrecover.diagnosis.advice import no_container, on_host, on_hosts, put_back, set_aside, to_restore
 from fleetrecover.facts import RESEED, NodeFacts, Survey
@@ -39,7 +39,7 @@ def left_by_runs(survey: Survey, wanted: Collection[str] | None = None) -> str:
     return ""
 
 
-def way_back(survey: Survey, run: str, found: Ahead) -> str:
+def way_back(survey: Survey, run: str, found: BackupLead) -> str:
     """The command that brings kept data back into service. `undo` restores only the original data, and only once."""
     node, data = next((n, d) for n, d in kept_parts(survey, run) if f"{d.part} on {n.name}" == found.where)
     if is_original(data):
@@ -47,7 +47,7 @@ def way_back(survey: Survey, run: str, found: Ahead) -> str:
     return f"{to_restore(survey, node, '--replace-living', where=data.part)} replaces the cluster's data with it"
 
 
-def without_survivor(survey: Survey, dead: frozenset[str], run: OpenRun) -> str:
+def without_survivor(survey: Survey, dead: frozenset[str], run: ActiveRun) -> str:
     """What to do where a run has moved data, and its survivor is away: an undo would leave behind what others were given."""
     given, undone = heirs(survey, run.run) if run.method == RESEED else (), undone_and_lost(survey, run)
     gone = undone or replaced(survey, run)
@@ -91,7 +91,7 @@ def restored(survey: Survey, node: NodeFacts) -> str:
     return f"{node.name}'s data can only be restored, from its database: {to_restore(survey, node)}"
 
 
-def go_on_serving(survey: Survey, serving: Side, sides: Sequence[Side]) -> str:
+def go_on_serving(survey: Survey, serving: History, sides: Sequence[History]) -> str:
     """What leads on beside a cluster that serves: a word keeps it, and gives the others up; theirs takes moving it away."""
     first = min(node.name for node in serving.nodes if node.healthy)
     keeps = f"to go on from {serving.names}: `fleetrecover recover --survivor {first}`"
@@ -104,7 +104,7 @@ def go_on_serving(survey: Survey, serving: Side, sides: Sequence[Side]) -> str:
     return f"decide which stays; the other is kept aside: {keeps}; {back}, then `fleetrecover recover`"
 
 
-def way_out(survey: Survey, sides: Sequence[Side]) -> str:
+def way_out(survey: Survey, sides: Sequence[History]) -> str:
     """What to type. An empty side is only stopped; of sides with data one is moved away by hand, and nothing is deleted."""
     full = [side for side in sides if not side.empty]
     empty = [side for side in sides if side.empty]
@@ -114,7 +114,7 @@ def way_out(survey: Survey, sides: Sequence[Side]) -> str:
     return go_on_from(survey, sides, sides)
 
 
-def go_on_from(survey: Survey, sides: Sequence[Side], able: Sequence[Side]) -> str:
+def go_on_from(survey: Survey, sides: Sequence[History], able: Sequence[History]) -> str:
     """What leads on from each of the sides that are `able`, the one that is ahead first: on all others the data is moved away."""
     keeps = [keep for side in sides for node in side.nodes if (keep := goes_on_with(node)) is not None]
     chiefs = {keep.pin.survivor: keep.run for keep in keeps if keep.pin is not None and keep.pin.kind != Remedy.REPAIR}
@@ -135,7 +135,7 @@ def go_on_from(survey: Survey, sides: Sequence[Side], able: Sequence[Side]) -> s
     return f"{decide}{'; '.join(ways)}; then `fleetrecover recover`"
 
 
-def _first_made(survey: Survey, side: Side) -> str:
+def _first_made(survey: Survey, side: History) -> str:
     """What else is to be done where nobody of a side has an etcd container to go on with; empty where one has."""
     if not side.nodes or any(own_container(survey, node) is not None for node in side.nodes):
         return ""
@@ -143,14 +143,14 @@ def _first_made(survey: Survey, side: Side) -> str:
     return f"; {first.name} has no etcd {noun_for(survey, first)}: {no_container(survey, first)}"
 
 
-def from_database(survey: Survey, side: Side) -> str | None:
+def from_database(survey: Survey, side: History) -> str | None:
     """What brings a side back whose logs cannot be read: nobody can be reset there. None where one can be read."""
     if any(node.log is not None for node in side.nodes):
         return None
     return to_restore(survey, side.richest, "--replace-living")
 
 
-def _leaves(survey: Survey, others: Sequence[Side]) -> str:
+def _leaves(survey: Survey, others: Sequence[History]) -> str:
     """What is to be typed so that these sides are out of the way."""
     for keep in (goes_on_with(node) for side in others for node in side.nodes):
         if keep is not None and keep.pin is not None and keep.pin.kind != Remedy.REPAIR and not keep.stale:
@@ -158,7 +158,7 @@ def _leaves(survey: Survey, others: Sequence[Side]) -> str:
     return _each(survey, others, "given-up")
 
 
-def _then(survey: Survey, full: Side) -> str:
+def _then(survey: Survey, full: History) -> str:
     """What comes after the empty side was stopped: what is said of the side with data must be what is done."""
     pinned = next((keep for n in survey.nodes for keep in n.open_keeps() if keep.pin and moved(keep)), None)
     names = {node.name for node in full.nodes}
@@ -173,7 +173,7 @@ def _then(survey: Survey, full: Side) -> str:
     )
 
 
-def _each(survey: Survey, sides: Iterable[Side], suffix: str) -> str:
+def _each(survey: Survey, sides: Iterable[History], suffix: str) -> str:
     """The command for each host, as it is typed on the bastion."""
     told = [(node.host, move_away(survey, node, suffix)) for side in sides for node in side.nodes]
     return ", ".join(f"`{line}`" for line in on_hosts(survey.fleet, told))

@@ -14,8 +14,8 @@ from shlex import quote
 
 from fleetrecover.cluster.declared_dead import resolved
 from fleetrecover.cluster.histories import by_cluster, given_up_for
-from fleetrecover.cluster.options import Wish
-from fleetrecover.cluster.replica import begun_anew, cluster_of
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.replica import cluster_of, rebootstrapped
 from fleetrecover.cluster.runs import can_undo, find_open_run
 from fleetrecover.diagnosis.finding import OTHER_NAME, Finding, Severity, said_again
 from fleetrecover.diagnosis.quorum_held import with_quorum
@@ -37,7 +37,7 @@ from fleetrecover.diagnosis.rules.versions import upgrade_findings, version_barr
 from fleetrecover.facts import Survey
 
 
-def diagnose(survey: Survey, wish: Wish) -> Diagnosis:
+def diagnose(survey: Survey, wish: RecoverOptions) -> Diagnosis:
     """Judge the survey. Raises InputError where the wish names somebody who is not there."""
     wish = resolved(survey, wish)
     found = _judge(survey, wish)
@@ -47,14 +47,14 @@ def diagnose(survey: Survey, wish: Wish) -> Diagnosis:
     return replace(found, findings=findings, cause=cause, options=_options(wish))
 
 
-def _options(wish: Wish) -> str:
+def _options(wish: RecoverOptions) -> str:
     """What is typed again with every command that is to do what was judged: in the words that it was said in."""
     spelt = {to: word for word, to in sorted(wish.spelt, reverse=True)}
     words = [f" --dead {quote(word)}" for word in sorted(spelt.get(word, word) for word in wish.dead)]
     return "".join([*words, *([f" --survivor {quote(wish.survivor)}"] if wish.survivor else [])])
 
 
-def _judge(survey: Survey, wish: Wish) -> Diagnosis:
+def _judge(survey: Survey, wish: RecoverOptions) -> Diagnosis:
     run = find_open_run(survey)
     found = [
         *node_findings(survey, wish),
@@ -84,7 +84,7 @@ def _judge(survey: Survey, wish: Wish) -> Diagnosis:
     return without_quorum(survey, wish, found, run)
 
 
-def _not_seen(survey: Survey, wish: Wish) -> Finding | None:
+def _not_seen(survey: Survey, wish: RecoverOptions) -> Finding | None:
     """That we only may not look, or do not know where: told before anything is concluded from logs that were not read."""
     if survey.healthy:
         return None
@@ -93,13 +93,13 @@ def _not_seen(survey: Survey, wish: Wish) -> Finding | None:
     return next(iter(found), None)
 
 
-def cluster_ids(survey: Survey, wish: Wish) -> dict[int, tuple[str, ...]]:
+def cluster_ids(survey: Survey, wish: RecoverOptions) -> dict[int, tuple[str, ...]]:
     """Which cluster ids the nodes' etcd or data name, with the nodes of each.
 
     What is begun anew and empty does not count; nor what is at rest beside the cluster that serves and was named as survivor.
     """
     found: dict[int, list[str]] = {}
-    out = {*begun_anew(survey), *given_up_for(survey, wish.survivor)}
+    out = {*rebootstrapped(survey), *given_up_for(survey, wish.survivor)}
     dead = resolved(survey, wish).dead
     for node in survey.nodes:
         if node.name in dead or node.name in out:

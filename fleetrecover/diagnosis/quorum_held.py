@@ -7,9 +7,9 @@ from dataclasses import replace
 
 from fleetrecover.cluster.histories import beyond, given_up
 from fleetrecover.cluster.instances import in_place, renamed
-from fleetrecover.cluster.members import Seat, live_seats, split
-from fleetrecover.cluster.options import Remedy, Wish
-from fleetrecover.cluster.runs import OpenRun, can_undo
+from fleetrecover.cluster.members import ClusterMember, live_seats, split
+from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.cluster.runs import ActiveRun, can_undo
 from fleetrecover.diagnosis.advice import to_stop
 from fleetrecover.diagnosis.finding import Finding, Severity, ranked
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
@@ -22,7 +22,7 @@ from fleetrecover.facts import NodeFacts, Survey
 
 
 def with_quorum(
-    survey: Survey, wish: Wish, live: Sequence[NodeFacts], found: list[Finding], run: OpenRun | None
+    survey: Survey, wish: RecoverOptions, live: Sequence[NodeFacts], found: list[Finding], run: ActiveRun | None
 ) -> Diagnosis:
     """The judgement; `live` are the healthy nodes, `found` is what was found before, and `run` the one that is open."""
     known = live_seats(survey, live)
@@ -69,13 +69,13 @@ def with_quorum(
     return Diagnosis(Verdict.DEGRADED, remedy, known, ranked(found), open_run=run, why=why)
 
 
-def _healthy(known: Sequence[Seat]) -> str:
+def _healthy(known: Sequence[ClusterMember]) -> str:
     return (
         f"all {len(known)} members are voters, healthy and agree" if len(known) != 1 else "its only member is healthy"
     )
 
 
-def _named_in_vain(survey: Survey, wish: Wish) -> Finding | None:
+def _named_in_vain(survey: Survey, wish: RecoverOptions) -> Finding | None:
     """That the operator has named a survivor who cannot be one; said though nobody has to survive yet.
 
     A repair that stops the only one that serves, and is interrupted then, would refuse the same command when it is given again.
@@ -87,7 +87,7 @@ def _named_in_vain(survey: Survey, wish: Wish) -> Finding | None:
     return Finding(Severity.ERROR, wish.survivor, "no-survivor", message, advice)
 
 
-def _forced(survey: Survey, known: Sequence[Seat]) -> bool:
+def _forced(survey: Survey, known: Sequence[ClusterMember]) -> bool:
     """Whether a healthy member runs in a container that carries --force-new-cluster: it is rebuilt without."""
     own = [in_place(survey, survey.node(seat.host)) for seat in known if seat.host is not None]
     return any(each is not None and each.forced and each.role is None and each.running for each in own)
@@ -117,7 +117,11 @@ _COSMETIC = frozenset(
 
 
 def _split_brain(
-    survey: Survey, sides: Sequence[Sequence[str]], known: tuple[Seat, ...], found: list[Finding], run: OpenRun | None
+    survey: Survey,
+    sides: Sequence[Sequence[str]],
+    known: tuple[ClusterMember, ...],
+    found: list[Finding],
+    run: ActiveRun | None,
 ) -> Diagnosis:
     told = " against ".join(", ".join(side) for side in sides)
     message = f"SPLIT BRAIN: healthy members disagree on who the members are ({told}); clients of both sides are served"

@@ -7,11 +7,11 @@ from dataclasses import replace
 from itertools import combinations
 
 from fleetrecover.cluster.histories import histories
-from fleetrecover.cluster.members import Seat, quorum, voting
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.members import ClusterMember, quorum, voting
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.placement import can_elect, misplaced
-from fleetrecover.cluster.replica import begun_anew, never_written, revisions_fall
-from fleetrecover.cluster.runs import OpenRun, adopted, regrown, replaced, undone_and_lost
+from fleetrecover.cluster.replica import is_empty, rebootstrapped, revisions_fall
+from fleetrecover.cluster.runs import ActiveRun, adopted, regrown, replaced, undone_and_lost
 from fleetrecover.diagnosis.data_advice import left_by_runs, made_anew, restored, without_survivor
 from fleetrecover.diagnosis.finding import Finding, Severity, ranked
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
@@ -38,10 +38,10 @@ from fleetrecover.survivor.startable import startable
 from fleetrecover.util.text import counted
 
 
-def without_quorum(survey: Survey, wish: Wish, found: list[Finding], run: OpenRun | None) -> Diagnosis:
+def without_quorum(survey: Survey, wish: RecoverOptions, found: list[Finding], run: ActiveRun | None) -> Diagnosis:
     """The judgement; `found` is what was found before, and `run` the one that is open."""
     candidates = candidates_of(survey, wish)
-    anew = begun_anew(survey)
+    anew = rebootstrapped(survey)
     candidates = tuple(candidate for candidate in candidates if candidate.host not in anew)
     known = known_seats(survey, candidates)
     check_wish(survey, wish, accountable(survey, wish, known))
@@ -86,12 +86,12 @@ def without_quorum(survey: Survey, wish: Wish, found: list[Finding], run: OpenRu
 
 def _with_nobody(
     survey: Survey,
-    wish: Wish,
-    known: tuple[Seat, ...],
+    wish: RecoverOptions,
+    known: tuple[ClusterMember, ...],
     choice: NoChoice,
     other: Choice | NoChoice | None,
     found: list[Finding],
-    run: OpenRun | None,
+    run: ActiveRun | None,
 ) -> Diagnosis:
     """Nobody can survive, or not who was wished for; `other` is who could without that wish."""
     cause = _nobody_finding(choice, other, _left_by_hand(survey, wish, choice))
@@ -106,7 +106,12 @@ def _with_nobody(
 
 
 def _with_choice(
-    survey: Survey, wish: Wish, known: tuple[Seat, ...], choice: Choice, found: list[Finding], run: OpenRun | None
+    survey: Survey,
+    wish: RecoverOptions,
+    known: tuple[ClusterMember, ...],
+    choice: Choice,
+    found: list[Finding],
+    run: ActiveRun | None,
 ) -> Diagnosis:
     """Somebody can survive: whether a start is enough, a reset is needed, or something stands before both."""
     richer = beyond_choice(survey, wish, choice)
@@ -154,7 +159,7 @@ def _kept_by_another(node: NodeFacts) -> Finding | None:
     return Finding(Severity.ERROR, node.name, "set-aside", message, advice)
 
 
-def _left_by_hand(survey: Survey, wish: Wish, choice: NoChoice) -> str:
+def _left_by_hand(survey: Survey, wish: RecoverOptions, choice: NoChoice) -> str:
     """How data is brought back that is left though nobody can survive: a whole log first, else the best database."""
     whole = next((told for aside in choice.aside if (told := made_anew(survey, survey.node(aside.host)))), "")
     left = best_database(survey, wish)
@@ -183,7 +188,7 @@ def _nobody_finding(choice: NoChoice, other: Choice | NoChoice | None, by_hand: 
 def _histories_finding(survey: Survey, choice: Choice | NoChoice, mute: Sequence[str]) -> Finding | None:
     """That the logs at hand are of histories that exclude each other, or empty ones run beside data; None where not."""
     contradiction = isinstance(choice, NoChoice) and choice.contradiction
-    empty = any(never_written(survey.node(name)) for name in mute)
+    empty = any(is_empty(survey.node(name)) for name in mute)
     falls = any(revisions_fall(one, other) for one, other in combinations(survey.nodes, 2) if one.log and other.log)
     sides = histories(survey) if contradiction or empty or falls else ()
     if len(sides) < 2:
@@ -196,11 +201,11 @@ def _histories_finding(survey: Survey, choice: Choice | NoChoice, mute: Sequence
 
 def resume(
     survey: Survey,
-    wish: Wish,
-    known: tuple[Seat, ...],
+    wish: RecoverOptions,
+    known: tuple[ClusterMember, ...],
     candidates: Sequence[Candidate],
     found: list[Finding],
-    run: OpenRun,
+    run: ActiveRun,
 ) -> Diagnosis:
     """Quorum is not back yet, but a run has moved data: its survivor stays."""
     problem = _pin_problem(survey, wish, run)
@@ -236,7 +241,7 @@ def resume(
     )
 
 
-def _pin_problem(survey: Survey, wish: Wish, run: OpenRun) -> str:
+def _pin_problem(survey: Survey, wish: RecoverOptions, run: ActiveRun) -> str:
     """Why a run cannot go on from the survivor that it has chosen; empty where it can."""
     if all(node.name != run.survivor for node in survey.nodes):
         return f"run {run.run} has chosen {run.survivor}, which is not in this inventory"
@@ -255,11 +260,11 @@ def _pin_problem(survey: Survey, wish: Wish, run: OpenRun) -> str:
 
 def _blocked_by_voters(
     survey: Survey,
-    away: Sequence[Seat],
-    known: tuple[Seat, ...],
+    away: Sequence[ClusterMember],
+    known: tuple[ClusterMember, ...],
     choice: Choice | None,
     found: list[Finding],
-    run: OpenRun,
+    run: ActiveRun,
 ) -> Diagnosis:
     """Voters that were added since the reset are away: the survivor has no quorum without them."""
     # a host at hand may have the name of one, and is not the one that is away
@@ -273,7 +278,7 @@ def _blocked_by_voters(
     return blocked(replace(cause, node=None, advice=kept), known, choice, found, run)
 
 
-def _pinned_choice(run: OpenRun) -> Choice:
+def _pinned_choice(run: ActiveRun) -> Choice:
     return Choice(
         survivor=run.survivor,
         why=f"chosen by run {run.run}, which has already moved data",
@@ -288,12 +293,12 @@ def _pinned_choice(run: OpenRun) -> Choice:
 
 def waits_for_files(
     survey: Survey,
-    wish: Wish,
-    known: tuple[Seat, ...],
+    wish: RecoverOptions,
+    known: tuple[ClusterMember, ...],
     aside: frozenset[str],
     choice: Choice,
     found: list[Finding],
-    run: OpenRun | None,
+    run: ActiveRun | None,
 ) -> Diagnosis | None:
     """Where a start (or else the survivor's) only wants files that are missing: to put them there comes before all else."""
     enough = quorum(len(voting(known)))
@@ -307,10 +312,10 @@ def waits_for_files(
 def blocked_by_files(
     survey: Survey,
     hosts: Sequence[str],
-    known: tuple[Seat, ...],
+    known: tuple[ClusterMember, ...],
     choice: Choice | None,
     found: list[Finding],
-    run: OpenRun | None,
+    run: ActiveRun | None,
 ) -> Diagnosis | None:
     """Nothing is begun while the etcd of one of these hosts cannot start for want of a file; None where all have theirs."""
     cause = start_blocked_by_files(survey, tuple(hosts))

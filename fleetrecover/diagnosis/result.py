@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import field
 from enum import StrEnum
 
-from fleetrecover.cluster.members import Seat, quorum, voting
+from fleetrecover.cluster.members import ClusterMember, quorum, voting
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.runs import OpenRun
+from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.finding import Finding, forbidding, ranked
 from fleetrecover.frozen import frozen
 from fleetrecover.survivor.choice import Choice
@@ -33,10 +33,10 @@ class Diagnosis:
 
     verdict: Verdict
     remedy: Remedy
-    seats: tuple[Seat, ...]
+    seats: tuple[ClusterMember, ...]
     findings: tuple[Finding, ...]
     choice: Choice | None = None
-    open_run: OpenRun | None = None
+    open_run: ActiveRun | None = None
     why: str = ""
     startable: tuple[str, ...] = ()
     cause: Finding | None = None  # of a verdict that blocks: the finding that says so
@@ -44,7 +44,7 @@ class Diagnosis:
     method: str = field(default="", compare=False)  # the method that `recover` will use, once its plan has been made
 
     @property
-    def voters(self) -> tuple[Seat, ...]:
+    def voters(self) -> tuple[ClusterMember, ...]:
         """The members that vote."""
         return tuple(voting(self.seats))
 
@@ -60,7 +60,7 @@ class Diagnosis:
 
 
 def blocked(
-    cause: Finding, known: tuple[Seat, ...], choice: Choice | None, found: list[Finding], run: OpenRun | None
+    cause: Finding, known: tuple[ClusterMember, ...], choice: Choice | None, found: list[Finding], run: ActiveRun | None
 ) -> Diagnosis:
     """Nothing can be done safely, and this is why."""
     return Diagnosis(

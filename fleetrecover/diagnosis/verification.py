@@ -6,10 +6,10 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from fleetrecover.cluster.histories import Seen, best_at_rest, given_up, given_up_for, greatest_seen
+from fleetrecover.cluster.histories import SeenRevision, best_at_rest, given_up, given_up_for, greatest_seen
 from fleetrecover.cluster.instances import noun_for, own_container, own_name, standing_container, true_policy
 from fleetrecover.cluster.members import armed, live_seats, quorum, split, voting
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.placement import misplaced
 from fleetrecover.cluster.supervisors import made_anew
 from fleetrecover.diagnosis.advice import alarm_advice, lacking, on_host, on_hosts
@@ -37,7 +37,7 @@ class Expectation:
     left_out: Mapping[str, str]
     proof: Proof | None = None
     policies: Mapping[str, str] | None = None
-    before: Seen | None = None
+    before: SeenRevision | None = None
     dead: frozenset[str] | None = None
 
 
@@ -56,7 +56,7 @@ class Hashes:
 
 
 @frozen
-class Check:
+class CheckResult:
     """One check and what was found; `cure` is what to type where it is known.
 
     `unknown`: it could not be made on every host. Such a check is `ok` if that does not fail the command.
@@ -75,10 +75,10 @@ class Check:
 
 
 @frozen
-class Judgement:
+class Verification:
     """All checks. `hash_equal` is None where there was nothing to compare."""
 
-    checks: tuple[Check, ...]
+    checks: tuple[CheckResult, ...]
     members: tuple[str, ...]
     revision: int
     hash_equal: bool | None
@@ -89,7 +89,7 @@ class Judgement:
         return all(check.ok for check in self.checks)
 
 
-def judge(survey: Survey, hashes: Hashes | None, expected: Expectation) -> Judgement:
+def judge(survey: Survey, hashes: Hashes | None, expected: Expectation) -> Verification:
     """Judge a fresh survey."""
     checks = [
         _members(survey, expected),
@@ -106,7 +106,7 @@ def judge(survey: Survey, hashes: Hashes | None, expected: Expectation) -> Judge
         *_not_looked_at(survey),
     ]
     members = tuple(seat.label for seat in voting(live_seats(survey, survey.healthy)))
-    return Judgement(tuple(checks), members, _revision(survey), _equal(hashes))
+    return Verification(tuple(checks), members, _revision(survey), _equal(hashes))
 
 
 def _revision(survey: Survey) -> int:
@@ -114,15 +114,15 @@ def _revision(survey: Survey) -> int:
     return max((said.revision for said in survey.serving), default=0)
 
 
-def _not_looked_at(survey: Survey) -> list[Check]:
+def _not_looked_at(survey: Survey) -> list[CheckResult]:
     """That a login may not look at data, nor at what runs have kept: no fault of the cluster's, and not to be overlooked."""
     told = [
         f"{node.name}: {why}" for node in survey.nodes if node.reachable and (why := lacking(node.data, write=False))
     ]
-    return [Check("kept by runs", True, f"not looked at: {'; '.join(told)}", unknown=True)] if told else []
+    return [CheckResult("kept by runs", True, f"not looked at: {'; '.join(told)}", unknown=True)] if told else []
 
 
-def _members(survey: Survey, expected: Expectation) -> Check:
+def _members(survey: Survey, expected: Expectation) -> CheckResult:
     known = live_seats(survey, survey.healthy)
     voters = {seat.host for seat in known if not seat.learner and seat.name}
     missing = [name for name in expected.hosts if name not in voters]
@@ -130,19 +130,19 @@ def _members(survey: Survey, expected: Expectation) -> Check:
     odd = [s.label for s in known if s.learner or not s.name or (s.host is None and s not in elsewhere)]
     odd += [str(seat.host) for seat in known if seat.host in expected.left_out]
     if not known:
-        return Check("members", False, "no healthy member gives a member list")
+        return CheckResult("members", False, "no healthy member gives a member list")
     if missing or odd:
         told = [f"not voting: {', '.join(missing)}"] if missing else []
         told += [f"neither voter nor expected: {', '.join(odd)}"] if odd else []
-        return Check("members", False, "; ".join(told))
-    return Check(
+        return CheckResult("members", False, "; ".join(told))
+    return CheckResult(
         "members",
         True,
         f"{len(known)} members, all started, all voters" if len(known) != 1 else "1 member, started, a voter",
     )
 
 
-def _in_place(survey: Survey) -> Check:
+def _in_place(survey: Survey) -> CheckResult:
     """Each member runs on the host that its peer URL names, so that the others find it."""
     known = live_seats(survey, survey.healthy)
     told = [
@@ -150,26 +150,26 @@ def _in_place(survey: Survey) -> Check:
         for one in misplaced(survey, known)
     ]
     if not known:
-        return Check("members in place", True, "no member list is available", unknown=True)
-    return Check("members in place", not told, "; ".join(told) or "each runs where its peer URL points")
+        return CheckResult("members in place", True, "no member list is available", unknown=True)
+    return CheckResult("members in place", not told, "; ".join(told) or "each runs where its peer URL points")
 
 
-def _healthy(survey: Survey, expected: Expectation) -> Check:
+def _healthy(survey: Survey, expected: Expectation) -> CheckResult:
     ill = [name for name in expected.hosts if not survey.node(name).healthy]
     if ill:
         away = [name for name in ill if not survey.node(name).accessible]
         told = f" ({_not_reached(away)})" if away else ""
-        return Check("healthy", False, f"no linearizable read on {', '.join(ill)}{told}")
-    return Check("healthy", True, f"a linearizable read on each of {len(expected.hosts)}")
+        return CheckResult("healthy", False, f"no linearizable read on {', '.join(ill)}{told}")
+    return CheckResult("healthy", True, f"a linearizable read on each of {len(expected.hosts)}")
 
 
-def _one_cluster(survey: Survey, expected: Expectation) -> Check:
+def _one_cluster(survey: Survey, expected: Expectation) -> CheckResult:
     found = {node.status.cluster_id for node in survey.nodes if node.status and node.name in expected.hosts}
     leaders = {node.status.leader_id for node in survey.nodes if node.status and node.name in expected.hosts} - {0}
     if len(found) != 1 or len(leaders) != 1:
         ids = ", ".join(f"{cluster:x}" for cluster in sorted(found)) or "none"
-        return Check("one cluster", False, f"cluster ids {ids}; {counted(len(leaders), 'leader')} named")
-    return Check("one cluster", True, f"cluster id {next(iter(found)):x}, one leader")
+        return CheckResult("one cluster", False, f"cluster ids {ids}; {counted(len(leaders), 'leader')} named")
+    return CheckResult("one cluster", True, f"cluster id {next(iter(found)):x}, one leader")
 
 
 def _equal(hashes: Hashes | None) -> bool | None:
@@ -180,23 +180,25 @@ def _equal(hashes: Hashes | None) -> bool | None:
     return len({value for value in hashes.found.values() if value is not None}) == 1
 
 
-def _hash(survey: Survey, hashes: Hashes | None) -> Check:
+def _hash(survey: Survey, hashes: Hashes | None) -> CheckResult:
     equal = _equal(hashes)
     if hashes is not None and hashes.behind:
         others = [name for name in hashes.found if name not in hashes.behind]
         verb, has = ("lacks" if len(hashes.behind) == 1 else "lack"), ("has" if len(others) == 1 else "have")
         lacking = f"{', '.join(hashes.behind)} {verb} revision {hashes.revision}, which {', '.join(others)} {has}"
         cure = everybody_from_it(serves=True)
-        return Check("same content", False, f"{lacking}, and will not get it from the log", cure)
+        return CheckResult("same content", False, f"{lacking}, and will not get it from the log", cure)
     if hashes is None or equal is None:
         missing = ", ".join(name for name, value in (hashes.found if hashes else {}).items() if value is None)
-        return Check("same content", False, f"no hash could be had{' of ' + missing if missing else ''}", unknown=True)
+        return CheckResult(
+            "same content", False, f"no hash could be had{' of ' + missing if missing else ''}", unknown=True
+        )
     values = {value for value in hashes.found.values() if value is not None}
     if not equal:
         told = ", ".join(f"{name}: {value}" for name, value in hashes.found.items())
         cure = f"`fleetrecover verify` looks once more; if it stays so, {_made_equal(survey, hashes)}"
-        return Check("same content", False, f"the hashes at revision {hashes.revision} differ: {told}", cure)
-    return Check(
+        return CheckResult("same content", False, f"the hashes at revision {hashes.revision} differ: {told}", cure)
+    return CheckResult(
         "same content",
         True,
         f"hash {next(iter(values))[0]} at revision {hashes.revision} on {counted(len(hashes.found), 'member')}",
@@ -213,74 +215,74 @@ def _made_equal(survey: Survey, hashes: Hashes) -> str:
     return f"`{line}`, and `fleetrecover recover` brings {node.name} in anew"
 
 
-def _not_behind(survey: Survey, hashes: Hashes | None, expected: Expectation) -> Check:
+def _not_behind(survey: Survey, hashes: Hashes | None, expected: Expectation) -> CheckResult:
     revision = _revision(survey)
     proof, before = expected.proof, expected.before
     if revision == 0:
-        return Check("revision", False, "no healthy member tells one", unknown=True)
+        return CheckResult("revision", False, "no healthy member tells one", unknown=True)
     if before is not None and revision < before.revision:
-        return Check("revision", False, f"revision {revision}; {before.host} had {before.revision}")
+        return CheckResult("revision", False, f"revision {revision}; {before.host} had {before.revision}")
     if proof is not None and revision < proof.revision:
-        return Check("revision", False, f"revision {revision}; the survivor had {proof.revision}")
+        return CheckResult("revision", False, f"revision {revision}; the survivor had {proof.revision}")
     if proof is not None:
         return _as_proven(revision, proof, hashes.then if hashes else None)
     told = f", not behind the {before.revision} that {before.host} had" if before is not None else ""
-    return Check("revision", True, f"revision {revision}{told}")
+    return CheckResult("revision", True, f"revision {revision}{told}")
 
 
-def _as_proven(revision: int, proof: Proof, then: tuple[int, int] | None) -> Check:
+def _as_proven(revision: int, proof: Proof, then: tuple[int, int] | None) -> CheckResult:
     """Members may all agree on other content than the survivor's. After a compaction nobody can tell, and it is not said."""
     if then is None or then[1] != proof.compact_revision or not proof.hash:
-        return Check("revision", True, f"revision {revision}, not behind the survivor's {proof.revision}")
+        return CheckResult("revision", True, f"revision {revision}, not behind the survivor's {proof.revision}")
     if then[0] != proof.hash:
-        return Check(
+        return CheckResult(
             "revision", False, f"the hash at revision {proof.revision} is {then[0]}; the survivor's was {proof.hash}"
         )
-    return Check("revision", True, f"revision {revision}; up to {proof.revision} it has the survivor's hash")
+    return CheckResult("revision", True, f"revision {revision}; up to {proof.revision} it has the survivor's hash")
 
 
-def _returned(survey: Survey, expected: Expectation) -> Check:
+def _returned(survey: Survey, expected: Expectation) -> CheckResult:
     """No old member is there that could start, and nobody serves beside the cluster."""
     name = "no returned member"
     sides = split(survey)
     if sides:
         told = " against ".join(", ".join(side) for side in sides)
-        return Check(name, False, f"SPLIT BRAIN: healthy members disagree on who the members are: {told}")
+        return CheckResult(name, False, f"SPLIT BRAIN: healthy members disagree on who the members are: {told}")
     seated = {seat.host for seat in live_seats(survey, survey.healthy)}
     back = [node.name for node in survey.nodes if node.name not in seated and node.has_member and armed(survey, node)]
     if seated and back:
         loud = "; together they may form the OLD quorum" if len(back) >= quorum(len(survey.nodes)) else ""
-        return Check(name, False, f"old data and a {noun_for(survey)} that starts on it: {', '.join(back)}{loud}")
+        return CheckResult(name, False, f"old data and a {noun_for(survey)} that starts on it: {', '.join(back)}{loud}")
     if not seated:
         return replace(_none_found(survey, name, "no member list is available"), unknown=True)
     return _none_found(survey, name, "none that could start on old data")
 
 
-def _alarms(survey: Survey) -> Check:
+def _alarms(survey: Survey) -> CheckResult:
     raised = sorted({alarm for node in survey.nodes for alarm in node.alarms or ()})
     alarmed = next((node for node in survey.nodes if node.alarms), None)
     cure = alarm_advice(survey, alarmed, [alarm.partition(" ")[0] for alarm in raised]) if alarmed is not None else ""
     if raised:
-        return Check("no alarm", False, ", ".join(raised), cure)
+        return CheckResult("no alarm", False, ", ".join(raised), cure)
     if all(node.alarms is None for node in survey.nodes):
         return replace(_none_found(survey, "no alarm", "no member could be queried"), unknown=True)
     return _none_found(survey, "no alarm", "none raised")
 
 
-def _none_found(survey: Survey, name: str, detail: str) -> Check:
+def _none_found(survey: Survey, name: str, detail: str) -> CheckResult:
     """A check that found no fault. It is unknown if a host or its container runtime was unreachable."""
     away = [node.name for node in survey.nodes if not node.accessible]
-    return Check(name, True, f"{detail}; not known: {_not_reached(away)}" if away else detail, unknown=bool(away))
+    return CheckResult(name, True, f"{detail}; not known: {_not_reached(away)}" if away else detail, unknown=bool(away))
 
 
 def _not_reached(names: Sequence[str]) -> str:
     return f"{', '.join(names)} {'was' if len(names) == 1 else 'were'} not reached"
 
 
-def _no_force(survey: Survey) -> Check:
+def _no_force(survey: Survey) -> CheckResult:
     forced = [f"{c.name} on {node.name}" for node in survey.nodes for c in node.containers if _can_force(c)]
     if forced:
-        return Check("no force flag", False, ", ".join(forced))
+        return CheckResult("no force flag", False, ", ".join(forced))
     return _none_found(survey, "no force flag", f"on no {noun_for(survey)} that could start")
 
 
@@ -288,7 +290,7 @@ def _can_force(container: Container) -> bool:
     return container.forced and not container.lies_aside
 
 
-def _policies(survey: Survey, expected: Expectation) -> Check:
+def _policies(survey: Survey, expected: Expectation) -> CheckResult:
     wrong, none, away = list[str](), list[str](), list[str]()
     for host in expected.hosts:
         node = survey.node(host)
@@ -321,7 +323,7 @@ def _policies(survey: Survey, expected: Expectation) -> Check:
     unknown = bool(away) and not wrong
     cure = "`fleetrecover diagnose` says why it was not reached" if unknown else ""
     wrong += [f"not known: {_not_reached(away)}"] if away else []
-    return Check("restart policies", not wrong, "; ".join(wrong) or told, cure, unknown)
+    return CheckResult("restart policies", not wrong, "; ".join(wrong) or told, cure, unknown)
 
 
 def _policies_told(found: Mapping[str, Container | None], none: str) -> str:
@@ -333,7 +335,7 @@ def _policies_told(found: Mapping[str, Container | None], none: str) -> str:
     return "; ".join(f"{policy} on {', '.join(names)}" for policy, names in hosts.items()) or none
 
 
-def _containers(survey: Survey, expected: Expectation) -> Check:
+def _containers(survey: Survey, expected: Expectation) -> CheckResult:
     odd, acts = [], []
     for node in survey.nodes:
         hand = runtime_of(survey.fleet, node.host).hand
@@ -352,7 +354,7 @@ def _containers(survey: Survey, expected: Expectation) -> Check:
     if not odd:
         return _none_found(survey, "no second container", "nothing that would start beside etcd")
     typed = ", ".join(f"`{act}`" for act in acts)
-    return Check("no second container", False, "; ".join(odd), f"after a look at it, {typed}" if acts else "")
+    return CheckResult("no second container", False, "; ".join(odd), f"after a look at it, {typed}" if acts else "")
 
 
 def whole_fleet(survey: Survey) -> Expectation:
@@ -373,7 +375,7 @@ def expectation(survey: Survey, hosts: tuple[str, ...], left_out: dict[str, str]
     return Expectation(hosts=hosts, left_out=left_out, proof=proof, policies=policies)
 
 
-def best_seen(survey: Survey, diagnosis: Diagnosis, wish: Wish | None = None) -> Seen | None:
+def best_seen(survey: Survey, diagnosis: Diagnosis, wish: RecoverOptions | None = None) -> SeenRevision | None:
     """The greatest revision that a disk or an etcd tells of; None where none does.
 
     What was given up with open eyes does not count: by `--survivor`, or by a run that has set the other data aside. That a

@@ -27,7 +27,7 @@ from fleetrecover.frozen import frozen
 
 
 @frozen
-class Kind:
+class FieldKind:
     """How a field travels: inspect's JSON → value → option texts → value. A text of None is a bare flag."""
 
     default: Any
@@ -44,8 +44,8 @@ def _integer(text: str) -> int:
         raise UsageError(f"not a whole number: {text!r}") from error
 
 
-def _number(show: Callable[[int], str], parse: Callable[[str], int], default: int | None = 0) -> Kind:
-    return Kind(
+def _number(show: Callable[[int], str], parse: Callable[[str], int], default: int | None = 0) -> FieldKind:
+    return FieldKind(
         default,
         lambda value: default if value is None else int(value),
         lambda value: [] if value == default else [show(value)],
@@ -53,8 +53,8 @@ def _number(show: Callable[[int], str], parse: Callable[[str], int], default: in
     )
 
 
-def _items(read: Callable[[Any], Any], show: Callable[[Any], str], parse: Callable[[str], Any]) -> Kind:
-    return Kind(
+def _items(read: Callable[[Any], Any], show: Callable[[Any], str], parse: Callable[[str], Any]) -> FieldKind:
+    return FieldKind(
         (),
         lambda value: tuple(read(item) for item in value or ()),
         lambda value: [show(item) for item in value],
@@ -62,8 +62,8 @@ def _items(read: Callable[[Any], Any], show: Callable[[Any], str], parse: Callab
     )
 
 
-def _table(show: Callable[[tuple[str, str]], str], parse: Callable[[str], tuple[str, str]]) -> Kind:
-    return Kind(
+def _table(show: Callable[[tuple[str, str]], str], parse: Callable[[str], tuple[str, str]]) -> FieldKind:
+    return FieldKind(
         (),
         lambda value: tuple(sorted((str(key), str(text)) for key, text in (value or {}).items())),
         lambda value: [show(pair) for pair in value],
@@ -150,19 +150,19 @@ def _read_restart(document: Mapping[str, Any] | None) -> str:
     return f"{name}:{count}" if count else name
 
 
-TEXT = Kind("", lambda value: str(value or ""), lambda value: [value] if value else [], lambda texts: texts[-1])
+TEXT = FieldKind("", lambda value: str(value or ""), lambda value: [value] if value else [], lambda texts: texts[-1])
 INTEGER = _number(str, _integer)
 MAYBE_INTEGER = _number(str, _integer, default=None)
 SIZE = _number(show_size, parse_size)
 CPUS = _number(show_cpus, parse_cpus)
-FLAG = Kind(
+FLAG = FieldKind(
     False,
     bool,
     lambda value: [None] if value else [],
     lambda texts: parse_bool(texts[-1]),
     boolean=True,
 )
-MAYBE_FLAG = Kind(
+MAYBE_FLAG = FieldKind(
     None,
     lambda value: None if value is None else bool(value),
     lambda value: [] if value is None else [None] if value else ["false"],
@@ -180,19 +180,19 @@ ULIMITS = _items(
     lambda item: str(item.text),
     Ulimit.parse,
 )
-RESTART = Kind(
+RESTART = FieldKind(
     "",
     _read_restart,
     lambda value: [value] if value else [],
     lambda texts: "" if texts[-1] == "no" else texts[-1].removesuffix(":0"),
 )
-SWAPPINESS = Kind(
+SWAPPINESS = FieldKind(
     None,
     lambda value: None if value in (None, -1) else int(value),
     lambda value: [] if value is None else [str(value)],
     lambda texts: None if texts[-1] == "-1" else _integer(texts[-1]),
 )
-PIDS = Kind(
+PIDS = FieldKind(
     None,
     lambda value: None if not value else int(value),
     lambda value: [] if value is None else [str(value)],
@@ -214,17 +214,17 @@ class Option:
 
     attr: str
     flag: str
-    kind: Kind
+    kind: FieldKind
     section: str
     key: str
     api: str = ""
 
 
-def _config(attr: str, flag: str, kind: Kind, key: str, api: str = "") -> Option:
+def _config(attr: str, flag: str, kind: FieldKind, key: str, api: str = "") -> Option:
     return Option(attr, flag, kind, "Config", key, api)
 
 
-def _host(attr: str, flag: str, kind: Kind, key: str, api: str = "") -> Option:
+def _host(attr: str, flag: str, kind: FieldKind, key: str, api: str = "") -> Option:
     return Option(attr, flag, kind, "HostConfig", key, api)
 
 

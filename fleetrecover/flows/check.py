@@ -14,7 +14,7 @@ from fleetrecover.checks.base import Observed, SnapshotSeen
 from fleetrecover.checks.image import wanted_images
 from fleetrecover.checks.table import CheckReport, check_all
 from fleetrecover.checks.without import without as judge_without
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import FleetRecoverError, InputError, RemoteError
 from fleetrecover.facts import Survey
@@ -27,9 +27,9 @@ from fleetrecover.remote import look_at
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots import schedule
 from fleetrecover.snapshots.advice import reachable
-from fleetrecover.snapshots.catalogue import Catalogue, State
+from fleetrecover.snapshots.catalogue import Catalogue, SnapshotState
 from fleetrecover.snapshots.listing import list_snapshots
-from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.reader import NodeReader
 
 AT_ONCE = 8
 """So many clusters are looked at at the same time: each asks its own hosts at once."""
@@ -42,7 +42,7 @@ def check(fleet: Fleet, transport: Transport, without: str | None = None) -> Che
     if without is not None and without not in {host.name for host in fleet.hosts}:
         names = ", ".join(host.name for host in fleet.hosts)
         raise InputError(f"--without {without}: there is no such host in the inventory", hint=f"hosts: {names}")
-    survey, wish = survey_for(fleet, transport, Wish())
+    survey, wish = survey_for(fleet, transport, RecoverOptions())
     conclusion = concluded(survey, diagnose(survey, wish), transport, wish)
     observed = observe(fleet, transport, survey, conclusion)
     return check_all(observed, judge_without(survey, conclusion, without) if without is not None else None)
@@ -63,7 +63,7 @@ def _images(
     """For each host with an engine that answers the id of each wanted image, or None; a host that fails is left out."""
 
     def one(host: Host) -> dict[str, str | None]:
-        reader, rt = Reader(host, transport), runtime_of(fleet, host)
+        reader, rt = NodeReader(host, transport), runtime_of(fleet, host)
         asked = [rt.has_image(image) for image in wanted]
         results = reader.batch(asked)
         return {image: reader.parse(probe, result) for image, probe, result in zip(wanted, asked, results, strict=True)}
@@ -90,12 +90,12 @@ def _newest(catalogue: Catalogue) -> dict[str, SnapshotSeen]:
     """The newest of each host."""
     files = [file for row in catalogue.rows for file in row.files if file.node is not None]
     files.sort(key=lambda file: file.time)
-    whole = State.WHOLE
+    whole = SnapshotState.WHOLE
     return {f.node or "": SnapshotSeen(f.node or "", f.name, f.time.timestamp(), f.state is whole) for f in files}
 
 
 @frozen
-class Cluster:
+class ClusterRow:
     """One inventory's row of `--all`: what is kept of it. `verdict` is "" and `error` says why where it could not be judged."""
 
     inventory: str
@@ -115,7 +115,7 @@ def check_many(
     keep: Callable[[CheckReport], None] = lambda _: None,
     *,
     at_once: int = AT_ONCE,
-) -> list[Cluster]:
+) -> list[ClusterRow]:
     """A row for each inventory (`*.toml`) of a directory, in their order; `keep` is called with each report, one at a time.
 
     Of a cluster nothing is held but its row once it has been judged, so memory is that of `at_once` of them. An inventory
@@ -127,7 +127,7 @@ def check_many(
     if not paths:
         raise InputError(f"--all {directory}: there is no inventory (*.toml) in it")
     todo: queue.SimpleQueue[Path] = queue.SimpleQueue()
-    done: queue.SimpleQueue[tuple[Path, Cluster | BaseException]] = queue.SimpleQueue()
+    done: queue.SimpleQueue[tuple[Path, ClusterRow | BaseException]] = queue.SimpleQueue()
     twice = _named_twice(paths)
     for path in paths:
         if path in twice:
@@ -152,10 +152,10 @@ def check_many(
     return _in_order(paths, done)
 
 
-def _named_twice(paths: Sequence[Path]) -> dict[Path, Cluster]:
+def _named_twice(paths: Sequence[Path]) -> dict[Path, ClusterRow]:
     """The row of each inventory whose cluster is called as another one's before it: in a table they would be one."""
     names: dict[str, Path] = {}
-    found: dict[Path, Cluster] = {}
+    found: dict[Path, ClusterRow] = {}
     for path in paths:
         try:
             fleet = load_fleet(path)
@@ -164,12 +164,14 @@ def _named_twice(paths: Sequence[Path]) -> dict[Path, Cluster]:
         first = names.setdefault(fleet.cluster, path)
         if first != path:
             error = f"{path}: its cluster is called {fleet.cluster!r} like that of {first}: give each its own `cluster`"
-            found[path] = Cluster(str(path), path.stem, len(fleet.hosts), InputError.code, error=error)
+            found[path] = ClusterRow(str(path), path.stem, len(fleet.hosts), InputError.code, error=error)
     return found
 
 
-def _in_order(paths: Sequence[Path], done: queue.SimpleQueue[tuple[Path, Cluster | BaseException]]) -> list[Cluster]:
-    rows: dict[Path, Cluster] = {}
+def _in_order(
+    paths: Sequence[Path], done: queue.SimpleQueue[tuple[Path, ClusterRow | BaseException]]
+) -> list[ClusterRow]:
+    rows: dict[Path, ClusterRow] = {}
     while len(rows) < len(paths):
         try:
             path, found = done.get(timeout=limits.WAKE)
@@ -186,7 +188,7 @@ def _one(
     reach: Callable[[Fleet], Transport],
     keep: Callable[[CheckReport], None],
     lock: threading.Lock,
-) -> Cluster:
+) -> ClusterRow:
     cluster, hosts = path.stem, 0
     try:
         fleet = load_fleet(path)
@@ -194,20 +196,20 @@ def _one(
         with closing(reach(fleet)) as transport:
             report = check(fleet, transport)
     except FleetRecoverError as error:
-        return Cluster(str(path), cluster, hosts, error.code, error=error.message)
+        return ClusterRow(str(path), cluster, hosts, error.code, error=error.message)
     except Exception as error:  # a fault of ours must not take the other clusters' rows along
         told = f"a fault of the program itself: {type(error).__name__}: {error}"
-        return Cluster(str(path), cluster, hosts, FleetRecoverError.code, error=told)
+        return ClusterRow(str(path), cluster, hosts, FleetRecoverError.code, error=told)
     with lock:
         keep(report)
     return row_of(str(path), report)
 
 
-def row_of(inventory: str, report: CheckReport) -> Cluster:
+def row_of(inventory: str, report: CheckReport) -> ClusterRow:
     """What is kept of a report."""
     found = report.findings
     first = next((each.message for each in found if each.severity.value != "info"), "")
-    return Cluster(
+    return ClusterRow(
         inventory=inventory,
         cluster=report.observed.survey.fleet.cluster,
         hosts=len(report.observed.survey.nodes),
@@ -222,10 +224,10 @@ def row_of(inventory: str, report: CheckReport) -> Cluster:
 _WORST = (11, 12, 10, 0)
 
 
-def worst(rows: Sequence[Cluster]) -> int:
+def worst(rows: Sequence[ClusterRow]) -> int:
     """The exit code for many: lost before undetermined before degraded; 3 where only inventories are wrong besides.
 
-    >>> worst([Cluster("a", "a", 3, 0), Cluster("b", "b", 3, 12), Cluster("c", "c", 3, 10)])
+    >>> worst([Cluster("a", "a", 3, 0), Cluster("b", "b", 3, 12), ClusterRow("c", "c", 3, 10)])
     12
     """
     codes = {row.exit_code for row in rows}

@@ -7,13 +7,13 @@ from pathlib import Path
 from typing import Any
 
 from fleetrecover.model import Fleet, Host
-from fleetrecover.remote.config.settings import Settings, Target
+from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.fanout import fan_out
 
 
-def targets(fleet: Fleet, settings: Settings | None = None) -> list[tuple[Host, Target]]:
+def targets(fleet: Fleet, settings: TargetResolver | None = None) -> list[tuple[Host, Target]]:
     """Resolve all hosts, several at a time, in the inventory's order. InputError where the ssh configuration is wrong."""
-    resolver = settings or Settings(fleet)
+    resolver = settings or TargetResolver(fleet)
     found = fan_out(fleet.hosts, resolver.target)
     return [(host, target) for host in fleet.hosts if isinstance(target := found[host.name], Target)]
 

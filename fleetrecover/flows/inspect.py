@@ -37,7 +37,7 @@ def _bare(path: Path, full: bool) -> Inspection:
         raise
 
 
-def _packing(path: Path) -> archive.Kind | None:
+def _packing(path: Path) -> archive.ArchiveKind | None:
     """In what a file is packed; None for what is no archive. The first bytes tell, not the name."""
     if not path.is_file():
         return None
@@ -48,7 +48,7 @@ def _packing(path: Path) -> archive.Kind | None:
     return archive.recognise(head, path.stat().st_size, path.name)
 
 
-def _unpacked(path: Path, kind: archive.Kind, full: bool) -> Inspection:
+def _unpacked(path: Path, kind: archive.ArchiveKind, full: bool) -> Inspection:
     with scratch() as directory:
         plain = directory / "db"
         room = shutil.disk_usage(directory).free - SPARE

@@ -11,7 +11,7 @@ from fleetrecover.apply import Events
 from fleetrecover.cluster.declared_dead import answers, resolved
 from fleetrecover.cluster.histories import ahead
 from fleetrecover.cluster.members import election_timeout, followers, has_just_gone
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import close_stale, find_open_run
 from fleetrecover.commands import probes
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -27,7 +27,7 @@ from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.snapshots import advice
 from fleetrecover.survey.collect import take_survey
-from fleetrecover.survey.reader import Memory, Reader
+from fleetrecover.survey.reader import NodeReader, ReadCache
 from fleetrecover.survey.verify import take_hashes
 from fleetrecover.util.clock import now
 
@@ -35,7 +35,7 @@ Confirm = Callable[[Survey, Diagnosis, Plan], None]
 
 
 @frozen
-class Recovery:
+class RecoverEnvironment:
     """What a recovery needs from outside. `confirm` raises if the operator does not say yes; `unasked`: it asks nobody.
 
     `memory`: what was read so far.
@@ -48,11 +48,13 @@ class Recovery:
     sleep: Callable[[float], None] = time.sleep
     clock: Callable[[], float] = time.monotonic
     command: str = "recover"
-    memory: Memory = field(default_factory=Memory)
+    memory: ReadCache = field(default_factory=ReadCache)
     unasked: bool = False
 
 
-def look(means: Recovery, wish: Wish, run: str | None = None) -> tuple[Survey, Diagnosis, Plan | None]:
+def look(
+    means: RecoverEnvironment, wish: RecoverOptions, run: str | None = None
+) -> tuple[Survey, Diagnosis, Plan | None]:
     """Survey, judge, and plan; the plan is None where there is nothing to do. Raises Undetermined, Refused."""
     survey, wish = survey_for(means.fleet, means.transport, wish, means.sleep, means.memory)
     with unless_held(means, survey):
@@ -65,7 +67,13 @@ def look(means: Recovery, wish: Wish, run: str | None = None) -> tuple[Survey, D
 
 
 def planned(
-    survey: Survey, diagnosis: Diagnosis, wish: Wish, run: str, *, started: str = "", work: WorkDir | None = None
+    survey: Survey,
+    diagnosis: Diagnosis,
+    wish: RecoverOptions,
+    run: str,
+    *,
+    started: str = "",
+    work: WorkDir | None = None,
 ) -> tuple[Survey, Diagnosis, Plan | None]:
     """The plan of a judgement, None where there is nothing to do; asks no node. Raises Undetermined, Refused."""
     refuse(diagnosis)
@@ -79,10 +87,10 @@ def planned(
 def survey_for(
     fleet: Fleet,
     transport: Transport,
-    wish: Wish,
+    wish: RecoverOptions,
     sleep: Callable[[float], None] = time.sleep,
-    memory: Memory | None = None,
-) -> tuple[Survey, Wish]:
+    memory: ReadCache | None = None,
+) -> tuple[Survey, RecoverOptions]:
     """A fresh survey, in which no run is open that nothing is to be done for, and the wish with what the open one was told.
 
     Of the wish, the dead are hosts and ids from here on. Raises Refused where a host that was declared dead answers.
@@ -90,7 +98,7 @@ def survey_for(
     return with_runs(settled_survey(fleet, transport, sleep, memory), wish)
 
 
-def with_runs(survey: Survey, wish: Wish) -> tuple[Survey, Wish]:
+def with_runs(survey: Survey, wish: RecoverOptions) -> tuple[Survey, RecoverOptions]:
     """The same of a survey that was taken: as it is judged, and the wish with what an open run was told. Raises Refused."""
     refuse_living_dead(survey, wish)
     survey = close_stale(survey, effective(wish, survey))
@@ -98,7 +106,7 @@ def with_runs(survey: Survey, wish: Wish) -> tuple[Survey, Wish]:
 
 
 def settled_survey(
-    fleet: Fleet, transport: Transport, sleep: Callable[[float], None] = time.sleep, memory: Memory | None = None
+    fleet: Fleet, transport: Transport, sleep: Callable[[float], None] = time.sleep, memory: ReadCache | None = None
 ) -> Survey:
     """A survey; where a leader is named though nothing is decided, one from after the time in which a dead one is dropped.
 
@@ -116,28 +124,30 @@ def settled_survey(
     return survey
 
 
-def look_at_work_dir(means: Recovery, wish: Wish, survey: Survey, diagnosis: Diagnosis) -> WorkDir | None:
+def look_at_work_dir(
+    means: RecoverEnvironment, wish: RecoverOptions, survey: Survey, diagnosis: Diagnosis
+) -> WorkDir | None:
     """The directory of `--work-dir` as it is on the survivor's node; None where none was named or nothing is reset."""
     if wish.work_dir is None or diagnosis.remedy is not Remedy.RESET or diagnosis.choice is None:
         return None
     run = diagnosis.open_run
     chosen = run is not None and run.pinned and run.kind == Remedy.RESET
     survivor = run.survivor if run is not None and chosen else diagnosis.choice.survivor
-    reader = Reader(survey.node(survivor).host, means.transport)
+    reader = NodeReader(survey.node(survivor).host, means.transport)
     return reader.read(probes.work_dir(wish.work_dir))
 
 
-def with_snapshots(means: Recovery, survey: Survey, diagnosis: Diagnosis) -> Diagnosis:
+def with_snapshots(means: RecoverEnvironment, survey: Survey, diagnosis: Diagnosis) -> Diagnosis:
     """The diagnosis, and what it should say of snapshots; nothing is ever restored by itself."""
     return advice.advised(means.fleet, means.transport, survey, diagnosis, means.memory)
 
 
-def effective(wish: Wish, survey: Survey) -> Wish:
+def effective(wish: RecoverOptions, survey: Survey) -> RecoverOptions:
     """The wish, and what the run that is under way was told: whoever was dead then is not waited for now."""
     wish, run = resolved(survey, wish), find_open_run(survey)
     if run is None or not run.pinned:
         return wish
-    told = resolved(survey, Wish(frozenset(run.dead))).dead
+    told = resolved(survey, RecoverOptions(frozenset(run.dead))).dead
     remembered = told & {node.name for node in survey.nodes if not answers(node)}
     return replace(wish, dead=wish.dead | remembered)
 
@@ -155,7 +165,9 @@ def refuse(diagnosis: Diagnosis) -> None:
     raise Refused(f"{diagnosis.why}; nothing was changed", hint=hint)
 
 
-def concluded(survey: Survey, diagnosis: Diagnosis, transport: Transport, wish: Wish | None = None) -> Conclusion:
+def concluded(
+    survey: Survey, diagnosis: Diagnosis, transport: Transport, wish: RecoverOptions | None = None
+) -> Conclusion:
     """What is to be said of a diagnosis: only a cluster that seems healthy is asked for its members' content hashes, too.
 
     With the wish it is seen whether `recover` would do what the diagnosis promises.

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from fleetrecover import __version__, bounds
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.verification import Hashes
@@ -64,13 +64,13 @@ def take(fleet: Fleet, transport: Transport) -> SavedSurvey:
     return SavedSurvey(survey, hashes, found)
 
 
-def judged(saved: SavedSurvey, wish: Wish) -> tuple[Survey, Wish, Diagnosis]:
+def judged(saved: SavedSurvey, wish: RecoverOptions) -> tuple[Survey, RecoverOptions, Diagnosis]:
     """The survey as it is judged, the wish with what an open run was told, and the judgement, as from the nodes themselves."""
     survey, wish = with_runs(saved.survey, wish)
     return survey, wish, diagnose(survey, wish)
 
 
-def concluded(saved: SavedSurvey, wish: Wish) -> tuple[Survey, Conclusion]:
+def concluded(saved: SavedSurvey, wish: RecoverOptions) -> tuple[Survey, Conclusion]:
     """What `diagnose` says of it."""
     survey, wish, diagnosis = judged(saved, wish)
     hashes = saved.hashes if diagnosis.verdict is Verdict.HEALTHY else None
@@ -198,7 +198,7 @@ def redacted(saved: SavedSurvey) -> tuple[SavedSurvey, Mapping[str, str]]:
 
 def outline(saved: SavedSurvey) -> tuple[Any, ...]:
     """What is to come out alike of two surveys: verdict, remedy, survivor, findings, and the steps of the plan."""
-    wish = Wish()
+    wish = RecoverOptions()
     try:
         survey, told = concluded(saved, wish)
         found = tuple((each.severity.value, each.node, each.code) for each in told.diagnosis.findings)
@@ -210,7 +210,9 @@ def outline(saved: SavedSurvey) -> tuple[Any, ...]:
     return (*head, tuple((type(step).__name__, step.node) for step in plan.steps) if plan else ())
 
 
-def plan_of(saved: SavedSurvey, wish: Wish, *, run: str, started: str) -> tuple[Survey, Diagnosis, Plan | None]:
+def plan_of(
+    saved: SavedSurvey, wish: RecoverOptions, *, run: str, started: str
+) -> tuple[Survey, Diagnosis, Plan | None]:
     """What `plan` says of it: the plan is None where there is nothing to do. Raises Undetermined, Refused."""
     survey, wish, diagnosis = judged(saved, wish)
     diagnosis = advised_by(lambda: catalogue_of(saved), survey, diagnosis)

@@ -12,33 +12,33 @@ from typing import Any
 from fleetrecover import limits
 from fleetrecover.apply import Applier, let_go
 from fleetrecover.cluster.declared_dead import answers
-from fleetrecover.cluster.histories import Seen
-from fleetrecover.cluster.members import Seat, leading
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.histories import SeenRevision
+from fleetrecover.cluster.members import ClusterMember, leading
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import close_stale
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.reachability import Again
-from fleetrecover.diagnosis.verification import Expectation, Judgement, best_seen, expectation
+from fleetrecover.diagnosis.verification import Expectation, Verification, best_seen, expectation
 from fleetrecover.errors import CheckFailed, Degraded, FleetRecoverError, Held, Refused, StoppedPartWay, Undetermined
 from fleetrecover.facts import RESEED, NodeFacts, Proof, Survey, settle
-from fleetrecover.flows.observe import Recovery, concluded, look
-from fleetrecover.flows.session import Flow, Grip, Look, Settled, carry_out, hold_nodes
+from fleetrecover.flows.observe import RecoverEnvironment, concluded, look
+from fleetrecover.flows.session import Flow, NothingToDo, Observation, RunHandle, carry_out, hold_nodes
 from fleetrecover.planning.conclusion import LEFT_OUT, Conclusion, Excluded, by_hand, conclude, excluded, fewer
 from fleetrecover.planning.fingerprint import basis, check_agreement, differences, fingerprint, first_fingerprint
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.units import HOLD
 from fleetrecover.records.documents import diagnosis_document, plan_document, report_document
-from fleetrecover.records.results import Outcome, Report
-from fleetrecover.records.saved_plan import Saved
+from fleetrecover.records.results import RecoveryReport, StepResult
+from fleetrecover.records.saved_plan import SavedPlan
 from fleetrecover.steps import FinishRun, Stage
 from fleetrecover.survey.collect import take_survey
-from fleetrecover.survey.reader import Memory
+from fleetrecover.survey.reader import ReadCache
 from fleetrecover.survey.verify import foretell, reads_all, verify
 from fleetrecover.survivor.choice import Choice, ProofKind
 from fleetrecover.util.text import by_host, counted
 
 
-def recover(means: Recovery, wish: Wish, *, agreed: Saved | None = None) -> Report:
+def recover(means: RecoverEnvironment, wish: RecoverOptions, *, agreed: SavedPlan | None = None) -> RecoveryReport:
     """Bring the cluster back. `agreed` is a saved plan: if what would be done is not that, nothing is done.
 
     Raises Undetermined or Refused before anything was changed; StoppedPartWay, Held, CheckFailed after. Degraded where
@@ -51,24 +51,24 @@ Planned = tuple[Diagnosis, Plan]
 
 
 @dataclass
-class _Recover(Flow[Planned, Report]):
-    means: Recovery
-    wish: Wish
-    saved: Saved | None
+class _Recover(Flow[Planned, RecoveryReport]):
+    means: RecoverEnvironment
+    wish: RecoverOptions
+    saved: SavedPlan | None
 
     @property
     def command(self) -> str:  # type: ignore[override]
         return self.means.command
 
     @property
-    def memory(self) -> Memory:  # type: ignore[override]
+    def memory(self) -> ReadCache:  # type: ignore[override]
         return self.means.memory
 
     @property
     def unasked(self) -> bool:  # type: ignore[override]
         return self.means.unasked
 
-    def look(self, agreed: Look[Planned] | None) -> Look[Planned] | Settled[Report]:
+    def look(self, agreed: Observation[Planned] | None) -> Observation[Planned] | NothingToDo[RecoveryReport]:
         known = agreed or self.saved
         survey, diagnosis, plan = look(self.means, self.wish, run=known.run if known else None)
         if plan is None:
@@ -76,18 +76,18 @@ class _Recover(Flow[Planned, Report]):
                 drop_dead_holds(self.means, survey)
             else:  # whoever was away for a moment is there again
                 refuse_behind(agreed.survey, survey)
-            return Settled(nothing_to_do(self.means, survey, diagnosis))
+            return NothingToDo(nothing_to_do(self.means, survey, diagnosis))
         if agreed is None and self.saved is not None:
             refuse_other(survey, plan, self.saved)
-        return Look(survey, plan.run, (diagnosis, plan))
+        return Observation(survey, plan.run, (diagnosis, plan))
 
-    def confirm(self, seen: Look[Planned]) -> None:
+    def confirm(self, seen: Observation[Planned]) -> None:
         self.means.confirm(seen.survey, *seen.plan)
 
-    def compare(self, agreed: Look[Planned], fresh: Look[Planned]) -> None:
+    def compare(self, agreed: Observation[Planned], fresh: Observation[Planned]) -> None:
         refuse_changed(agreed.survey, agreed.plan[1], fresh.survey, fresh.plan[1])
 
-    def begun(self, seen: Look[Planned]) -> Mapping[str, Any]:
+    def begun(self, seen: Observation[Planned]) -> Mapping[str, Any]:
         diagnosis, plan = seen.plan
         return {
             "remedy": plan.remedy.value,
@@ -99,18 +99,18 @@ class _Recover(Flow[Planned, Report]):
             "plan": plan_document(seen.survey, diagnosis, plan),
         }
 
-    def work(self, seen: Look[Planned], grip: Grip) -> Report:
+    def work(self, seen: Observation[Planned], grip: RunHandle) -> RecoveryReport:
         return _Run(self.means, self.wish, grip).go(seen.survey, *seen.plan)
 
-    def ended(self, result: Report) -> Mapping[str, Any]:
+    def ended(self, result: RecoveryReport) -> Mapping[str, Any]:
         return {"outcome": result.outcome, "report": report_document(result)}
 
-    def judged(self, result: Report) -> Report:
+    def judged(self, result: RecoveryReport) -> RecoveryReport:
         """Return a good report; raise for one that is not, with what stands and what to do next."""
         return judged(result)
 
 
-def refuse_other(survey: Survey, plan: Plan, agreed: Saved) -> None:
+def refuse_other(survey: Survey, plan: Plan, agreed: SavedPlan) -> None:
     """Raise Refused unless what would be done is what the saved plan says."""
     done = [node.name for node in survey.nodes for keep in node.keeps if keep.run == agreed.run and not keep.stale]
     if plan.run != agreed.run or (done and not plan.resumed):
@@ -152,17 +152,17 @@ def refuse_changed(survey: Survey, plan: Plan, again: Survey, fresh: Plan) -> No
         )
 
 
-def nothing_to_do(means: Recovery, survey: Survey, diagnosis: Diagnosis) -> Report:
+def nothing_to_do(means: RecoverEnvironment, survey: Survey, diagnosis: Diagnosis) -> RecoveryReport:
     """The report of a cluster that needs nothing. Raises Degraded where it is not whole, and nothing is ours to do."""
     found = concluded(survey, diagnosis, means.transport)
     if found.verdict is not Verdict.HEALTHY:
         away = [finding.message for finding in found.diagnosis.findings if finding.code == LEFT_OUT]
         raise Degraded("; ".join([found.diagnosis.why, *away, "nothing was done"]), hint=by_hand(found))
     revision = max((node.status.revision for node in survey.nodes if node.status), default=0)
-    return Report("", "healthy", diagnosis.remedy, None, revision, revision, None, None, None)
+    return RecoveryReport("", "healthy", diagnosis.remedy, None, revision, revision, None, None, None)
 
 
-def drop_dead_holds(means: Recovery, survey: Survey) -> None:
+def drop_dead_holds(means: RecoverEnvironment, survey: Survey) -> None:
     """A run that was killed in its very last moment leaves its hold and nothing to do: take it away, if it is dead."""
     left = [node for node in survey.nodes if node.hold is not None]
     if not left:
@@ -180,17 +180,17 @@ def drop_dead_holds(means: Recovery, survey: Survey) -> None:
 class _Run:
     """One run under way: applies plans until the cluster is whole or nothing more can be done."""
 
-    means: Recovery
-    wish: Wish
-    grip: Grip
-    outcomes: list[Outcome] = field(default_factory=list)
+    means: RecoverEnvironment
+    wish: RecoverOptions
+    grip: RunHandle
+    outcomes: list[StepResult] = field(default_factory=list)
     failures: dict[str, FleetRecoverError] = field(default_factory=dict)
     writable: float | None = None
-    seen: Seen | None = None  # the best revision that was there before anything was changed
+    seen: SeenRevision | None = None  # the best revision that was there before anything was changed
     method: str | None = None
     excluded: tuple[Excluded, ...] = ()
 
-    def go(self, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> Report:
+    def go(self, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> RecoveryReport:
         begun = self.means.clock()
         self.seen = best_seen(survey, diagnosis, self.wish)
         choice = diagnosis.choice
@@ -279,13 +279,15 @@ class _Run:
                 applier.take_back_join(stage)
             self.writable = self.writable or applier.moments.get("writable")
 
-    def unfinished(self, plan: Plan, judgement: Judgement, lost: bool) -> bool:
+    def unfinished(self, plan: Plan, judgement: Verification, lost: bool) -> bool:
         """Whether what is not right may be a node that failed or was `lost`: never what differs between members."""
         behind = self.seen is not None and 0 < judgement.revision < self.seen.revision
         open_ends = bool(self.failures) or lost or bool(self.still_missing(plan))
         return open_ends and judgement.hash_equal is not False and not behind
 
-    def finish(self, survey: Survey, plan: Plan, choice: Choice | None, applier: Applier, begun: float) -> Report:
+    def finish(
+        self, survey: Survey, plan: Plan, choice: Choice | None, applier: Applier, begun: float
+    ) -> RecoveryReport:
         hosts = tuple(
             host.name
             for host in self.means.fleet.hosts
@@ -313,7 +315,7 @@ class _Run:
         told = as_diagnosed(seen, self.wish.dead)
         proof = proof_of(seen, plan)
         revisions = [*([proof.revision] if proof else []), *([self.seen.revision] if self.seen else [])]
-        return Report(
+        return RecoveryReport(
             run=plan.run,
             outcome="recovered" if closed else "partial" if judgement.ok or unfinished else "check-failed",
             remedy=plan.remedy,
@@ -335,7 +337,7 @@ class _Run:
             again=once_more(seen, told.diagnosis.seats, self.wish.dead),
         )
 
-    def verify(self, wanted: Callable[[Survey], Expectation], *, logs: bool) -> tuple[Survey, Judgement]:
+    def verify(self, wanted: Callable[[Survey], Expectation], *, logs: bool) -> tuple[Survey, Verification]:
         """Verify; what is only not yet so (a member still publishing itself) is looked at again for a while."""
         for attempt in range(limits.VERIFY_LOOKS):
             fleet, transport, memory = self.means.fleet, self.means.transport, self.means.memory
@@ -353,7 +355,7 @@ class _Run:
 
 def as_diagnosed(survey: Survey, dead: frozenset[str]) -> Conclusion:
     """What `diagnose` will say after the run. A member that was removed by its name or id is nobody's name any more."""
-    left = Wish(dead & {node.name for node in survey.nodes})
+    left = RecoverOptions(dead & {node.name for node in survey.nodes})
     return conclude(close_stale(survey, left), left)
 
 
@@ -367,7 +369,7 @@ def as_closed(survey: Survey, run: str) -> Survey:
     return replace(survey, nodes=tuple(closed(node) for node in survey.nodes))
 
 
-def judged(report: Report) -> Report:
+def judged(report: RecoveryReport) -> RecoveryReport:
     """Return a good report; raise for one that is not, with what stands and what to do next."""
     judgement = report.judgement
     bad = "; ".join(f"{c.name}: {c.detail}" for c in (judgement.checks if judgement else ()) if not c.ok)
@@ -415,7 +417,7 @@ def since(told: Conclusion) -> int:
     return told.exit_code if serves else StoppedPartWay.code
 
 
-def once_more(seen: Survey, members: Sequence[Seat], dead: frozenset[str]) -> str:
+def once_more(seen: Survey, members: Sequence[ClusterMember], dead: frozenset[str]) -> str:
     """What to type after a run that ended part way; `dead` were declared so already.
 
     Where nobody serves, it is not known here whether the others have what could be gone on with.
@@ -425,7 +427,7 @@ def once_more(seen: Survey, members: Sequence[Seat], dead: frozenset[str]) -> st
     silent = [node.name for node in seen.nodes if not answers(node) and node.name not in kept]
     left = any(answers(node) for node in seen.nodes)
     then = Again("recover" if seen.healthy else "diagnose", dead)
-    return f"{Report.again}{then.if_gone(silent) if left else ''}"
+    return f"{RecoveryReport.again}{then.if_gone(silent) if left else ''}"
 
 
 def rest_to_do(told: Conclusion) -> str:

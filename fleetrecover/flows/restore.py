@@ -20,17 +20,17 @@ from fleetrecover import steps as s
 from fleetrecover.apply import Applier, Events, let_go
 from fleetrecover.cluster.declared_dead import resolved
 from fleetrecover.cluster.instances import noun_for, own_of
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.commands import probes
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.etcdctl import Etcdctl
-from fleetrecover.commands.restore import RestoreState, Tool, remove_part, restore_state, write_note
+from fleetrecover.commands.restore import RestoreState, RestoreTool, remove_part, restore_state, write_note
 from fleetrecover.diagnosis.advice import on_host, refuse_without_rights
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
-from fleetrecover.diagnosis.verification import Expectation, Judgement, expectation
+from fleetrecover.diagnosis.verification import Expectation, Verification, expectation
 from fleetrecover.errors import (
     CheckFailed,
     CommandFailed,
@@ -43,21 +43,22 @@ from fleetrecover.errors import (
     Undetermined,
 )
 from fleetrecover.facts import Definition, NodeFacts, Proof, Survey
-from fleetrecover.flows.session import CHANGED, Flow, Grip, Look, carry_out, new_run, unless_held
+from fleetrecover.flows.session import CHANGED, Flow, Observation, RunHandle, carry_out, new_run, unless_held
 from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Fleet, Result, Transport
 from fleetrecover.planning import restore as r
+from fleetrecover.planning.restore_inputs import ChosenSnapshot, RestoreInputs
 from fleetrecover.planning.units import HOLD, TOUCHING
 from fleetrecover.records.documents import stages_document
-from fleetrecover.records.results import Outcome
+from fleetrecover.records.results import StepResult
 from fleetrecover.remote import look_at, wait_until
 from fleetrecover.runtime import LOOPBACK, Runtime, runtime_of
 from fleetrecover.snapshots.catalogue import select
-from fleetrecover.snapshots.from_member import OfMembers, named_member
+from fleetrecover.snapshots.from_member import MemberFetcher, named_member
 from fleetrecover.snapshots.listing import hosts_by_name, list_snapshots, local_file, named_by_path
 from fleetrecover.snapshots.transfer import Obtained, Progress, obtain, obtain_local, silent
 from fleetrecover.survey.collect import take_survey
-from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.verify import verify
 from fleetrecover.util.clock import now
 from fleetrecover.util.files import read_bytes
@@ -67,7 +68,7 @@ from fleetrecover.util.text import by_host, counted
 
 
 @frozen
-class Means:
+class RestoreEnvironment:
     """What a restore needs from outside. `confirm` raises if the operator does not say yes."""
 
     fleet: Fleet
@@ -80,7 +81,7 @@ class Means:
 
 
 @frozen
-class Wanted:
+class RestoreOptions:
     """What the operator asked for: a snapshot's name or file, who is dead, and the options of the command."""
 
     snapshot: str
@@ -92,45 +93,45 @@ class Wanted:
 
 
 @frozen
-class Report:
+class RestoreReport:
     """What a restore did. Seconds count from the confirmation; `trial` is what the trial boot answered."""
 
     run: str
     outcome: str
     plan: r.RestorePlan
     trial: Proof | None
-    judgement: Judgement
+    judgement: Verification
     seconds_to_writable: float | None
     seconds_to_whole: float
-    outcomes: tuple[Outcome, ...] = ()
+    outcomes: tuple[StepResult, ...] = ()
     failures: Mapping[str, FleetRecoverError] = field(default_factory=dict)
 
 
-def restore(means: Means, wanted: Wanted) -> Report:
+def restore(means: RestoreEnvironment, wanted: RestoreOptions) -> RestoreReport:
     """Restore. Raises InputError, Refused, Undetermined before anything was changed; StoppedPartWay, CheckFailed after."""
     with scratch() as directory:
         return carry_out(_Restore(means, _Looker(means, wanted, directory)), means)
 
 
 @frozen
-class _Restore(Flow[r.RestorePlan, Report]):
-    means: Means
+class _Restore(Flow[r.RestorePlan, RestoreReport]):
+    means: RestoreEnvironment
     looker: _Looker
     command = "snapshot restore"
 
-    def look(self, agreed: Look[r.RestorePlan] | None) -> Look[r.RestorePlan]:
+    def look(self, agreed: Observation[r.RestorePlan] | None) -> Observation[r.RestorePlan]:
         run, token = (agreed.run, agreed.plan.token) if agreed else ("", secrets.token_hex(8))
         survey, plan = self.looker.look(run, token)
-        return Look(survey, plan.run, plan)
+        return Observation(survey, plan.run, plan)
 
-    def confirm(self, seen: Look[r.RestorePlan]) -> None:
+    def confirm(self, seen: Observation[r.RestorePlan]) -> None:
         self.means.confirm(seen.survey, seen.plan)
 
-    def compare(self, agreed: Look[r.RestorePlan], fresh: Look[r.RestorePlan]) -> None:
+    def compare(self, agreed: Observation[r.RestorePlan], fresh: Observation[r.RestorePlan]) -> None:
         if r.fingerprint(fresh.survey, fresh.plan) != r.fingerprint(agreed.survey, agreed.plan):
             raise Refused(CHANGED, hint="run the same command again")
 
-    def begun(self, seen: Look[r.RestorePlan]) -> Mapping[str, Any]:
+    def begun(self, seen: Observation[r.RestorePlan]) -> Mapping[str, Any]:
         plan = seen.plan
         return {
             "survivor": plan.chosen.name,
@@ -143,10 +144,10 @@ class _Restore(Flow[r.RestorePlan, Report]):
             "plan": stages_document(seen.survey, [*plan.stages, *([plan.closing] if plan.closing else [])]),
         }
 
-    def work(self, seen: Look[r.RestorePlan], grip: Grip) -> Report:
+    def work(self, seen: Observation[r.RestorePlan], grip: RunHandle) -> RestoreReport:
         return _Run(self.means, self.looker, grip).work(seen.survey, seen.plan)
 
-    def ended(self, result: Report) -> Mapping[str, Any]:
+    def ended(self, result: RestoreReport) -> Mapping[str, Any]:
         return {
             "outcome": result.outcome,
             "seconds_to_writable": result.seconds_to_writable,
@@ -154,7 +155,7 @@ class _Restore(Flow[r.RestorePlan, Report]):
             "revision_after": result.judgement.revision,
         }
 
-    def judged(self, result: Report) -> Report:
+    def judged(self, result: RestoreReport) -> RestoreReport:
         """Return a good report; raise for one that is not, with what stands and what to do next."""
         if not result.judgement.ok:
             bad = "; ".join(f"{check.name}: {check.detail}" for check in result.judgement.checks if not check.ok)
@@ -181,12 +182,12 @@ class _Looker:
     An image is asked once what it can do: `known` holds the answers by the image's id.
     """
 
-    means: Means
-    wanted: Wanted
+    means: RestoreEnvironment
+    wanted: RestoreOptions
     directory: Path
     file: Obtained | None = None
-    chosen: r.Chosen | None = None
-    known: dict[str, Tool] = field(default_factory=dict)
+    chosen: ChosenSnapshot | None = None
+    known: dict[str, RestoreTool] = field(default_factory=dict)
     recorded: _Like | None = None
 
     def look(self, run: str, token: str) -> tuple[Survey, r.RestorePlan]:
@@ -200,13 +201,13 @@ class _Looker:
         under_way = find_open_run(survey)
         mine = under_way if under_way is not None and under_way.kind == r.KIND else None
         states = self.states(survey, mine.run) if mine else {}
-        refuse_living_dead(survey, Wish(self.wanted.dead))
+        refuse_living_dead(survey, RecoverOptions(self.wanted.dead))
         told = self.wanted.dead | self.remembered(survey, states, mine.dead if mine else ())
-        dead = resolved(survey, Wish(told)).dead
+        dead = resolved(survey, RecoverOptions(told)).dead
         note = next((state.note for state in states.values() if state.note), None)
         chosen = self.choose(survey, note, states, mine.run if mine else run)
-        diagnosis = diagnose(survey, Wish(dead))
-        situation = r.Situation(
+        diagnosis = diagnose(survey, RecoverOptions(dead))
+        situation = RestoreInputs(
             chosen=chosen,
             dead=dead,
             states=states,
@@ -230,7 +231,7 @@ class _Looker:
 
         def one(host: Any) -> RestoreState:
             node = by_name[host.name]
-            return Reader(host, self.means.transport).read(restore_state(run_paths(node, run)))
+            return NodeReader(host, self.means.transport).read(restore_state(run_paths(node, run)))
 
         return _good(look_at([node.host for node in nodes], one))
 
@@ -242,13 +243,13 @@ class _Looker:
 
     def choose(
         self, survey: Survey, note: Mapping[str, Any] | None, states: Mapping[str, RestoreState], run: str
-    ) -> r.Chosen:
+    ) -> ChosenSnapshot:
         """Find the snapshot, fetch it, check it. A restore that is under way goes on with the snapshot that it noted."""
         if self.chosen is not None:
             return self.chosen
         path, member = local_file(self.wanted.snapshot), named_member(survey, self.wanted.snapshot)
         name = self.wanted.snapshot
-        members = OfMembers(survey, self.means.transport, self.directory, self.means.progress)
+        members = MemberFetcher(survey, self.means.transport, self.directory, self.means.progress)
         sent = None
         if path is None and note is not None and note.get("snapshot") == name:
             # whoever has brought it to the nodes may be gone, with the bastion or the host on which it lay
@@ -270,7 +271,7 @@ class _Looker:
             hosts = hosts_by_name(self.means.fleet.hosts)
             self.file = obtain(row, hosts, self.means.transport, self.directory, self.means.progress)
         content = self.file.content
-        self.chosen = r.Chosen(
+        self.chosen = ChosenSnapshot(
             name,
             content.identity,
             self.file.sha256,
@@ -289,12 +290,14 @@ class _Looker:
         hosts = [node.host for node in survey.nodes if node.accessible]
 
         def look(host: Any) -> Any:
-            return Reader(host, self.means.transport).read(runtime_of(survey.fleet, host).neighbours(names))
+            return NodeReader(host, self.means.transport).read(runtime_of(survey.fleet, host).neighbours(names))
 
         found = _good(look_at(hosts, look))
         return {name: tuple(each.name for each in there) for name, there in found.items()}
 
-    def tools(self, survey: Survey, situation: r.Situation) -> tuple[dict[str, Tool], dict[str, tuple[str, str]]]:
+    def tools(
+        self, survey: Survey, situation: RestoreInputs
+    ) -> tuple[dict[str, RestoreTool], dict[str, tuple[str, str]]]:
         """What every target's image restores with, and who gives the image to those that lack it: host and image id.
 
         Raises Refused where no node has the image, or it cannot restore.
@@ -303,7 +306,7 @@ class _Looker:
         wanted = {node.name: self.image(survey, situation, node) for node in targets}
 
         def look(host: Any) -> dict[str, str]:
-            reader = Reader(host, self.means.transport)
+            reader = NodeReader(host, self.means.transport)
             rt = runtime_of(survey.fleet, host)
             found = {image: reader.read(rt.has_image(image)) for image in sorted(set(wanted.values()))}
             return {image: identity for image, identity in found.items() if identity is not None}
@@ -324,9 +327,9 @@ class _Looker:
 
         asked = {name: (givers[name][0] if name in givers else name, image) for name, image in wanted.items()}
 
-        def ask(host: Any) -> dict[str, Tool | str]:
-            reader = Reader(host, self.means.transport)
-            found: dict[str, Tool | str] = {}
+        def ask(host: Any) -> dict[str, RestoreTool | str]:
+            reader = NodeReader(host, self.means.transport)
+            found: dict[str, RestoreTool | str] = {}
             for image in sorted({image for giver, image in asked.values() if giver == host.name}):
                 identity = there[host.name][image]
                 try:
@@ -339,13 +342,13 @@ class _Looker:
 
         answers = _good(look_at([node.host for node in survey.nodes if node.accessible], ask))
         tools = {name: answers[giver][image] for name, (giver, image) in asked.items()}
-        bad = {name: tool for name, tool in tools.items() if not isinstance(tool, Tool)}
+        bad = {name: tool for name, tool in tools.items() if not isinstance(tool, RestoreTool)}
         if bad:
             told = "; ".join(f"{name}: {why}" for name, why in bad.items())
             raise Refused(f"the snapshot cannot be restored there: {told}; nothing was changed")
-        return {name: tool for name, tool in tools.items() if isinstance(tool, Tool)}, givers
+        return {name: tool for name, tool in tools.items() if isinstance(tool, RestoreTool)}, givers
 
-    def image(self, survey: Survey, situation: r.Situation, node: NodeFacts) -> str:
+    def image(self, survey: Survey, situation: RestoreInputs, node: NodeFacts) -> str:
         own = own_of(survey.fleet, node)
         if own is not None:
             return own.image
@@ -390,7 +393,7 @@ class _Looker:
             path = posixpath.join(keep.path, "containers.json")
             probe = probes.file_bytes(path, bounds.JSON)
             try:
-                value = load_json(Reader(node.host, self.means.transport).read(probe), path)
+                value = load_json(NodeReader(node.host, self.means.transport).read(probe), path)
                 found = _like(runtime_of(self.means.fleet, node.host), value, path)
             except (FormatError, Refused) as error:
                 bad.append(f"{node.name}:{path}: {error.message}")
@@ -524,10 +527,10 @@ class RestoreApplier(Applier):
 
 @dataclass
 class _Run:
-    means: Means
+    means: RestoreEnvironment
     looker: _Looker
-    grip: Grip
-    outcomes: list[Outcome] = field(default_factory=list)
+    grip: RunHandle
+    outcomes: list[StepResult] = field(default_factory=list)
     failures: dict[str, FleetRecoverError] = field(default_factory=dict)
 
     def applier(self, survey: Survey) -> RestoreApplier:
@@ -544,7 +547,7 @@ class _Run:
         applier.looker, applier.progress = self.looker, self.means.progress
         return applier
 
-    def work(self, survey: Survey, plan: r.RestorePlan) -> Report:
+    def work(self, survey: Survey, plan: r.RestorePlan) -> RestoreReport:
         begun = self.means.clock()
         held = plan.stage(HOLD)
         if held is not None:
@@ -559,7 +562,7 @@ class _Run:
         if closed and plan.closing is not None:
             applier.stage(plan.closing)
         writable = applier.moments.get("writable")
-        return Report(
+        return RestoreReport(
             run=plan.run,
             outcome="restored" if closed else "partial" if judgement.ok else "check-failed",
             plan=plan,
@@ -603,7 +606,7 @@ class _Run:
         for node in survey.nodes:
             if not node.accessible:
                 continue
-            reader = Reader(node.host, self.means.transport)
+            reader = NodeReader(node.host, self.means.transport)
             try:
                 state = reader.read(restore_state(run_paths(node, plan.run)))
             except (FormatError, RemoteError):
@@ -612,7 +615,7 @@ class _Run:
                 return probes.parse_proof(json.dumps(state.trial))
         return None
 
-    def verify(self, plan: r.RestorePlan, trial: Proof | None) -> Judgement:
+    def verify(self, plan: r.RestorePlan, trial: Proof | None) -> Verification:
         """Verify; what is only not yet so is looked at again for a while."""
 
         def wanted(seen: Survey) -> Expectation:
@@ -626,4 +629,4 @@ class _Run:
         raise AssertionError("unreachable")
 
 
-__all__ = ["Means", "Report", "RestoreApplier", "Wanted", "restore"]
+__all__ = ["RestoreApplier", "RestoreEnvironment", "RestoreOptions", "RestoreReport", "restore"]

@@ -17,11 +17,11 @@ from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.planner import made_like
 from fleetrecover.runtime import Defined, runtime_of, wanted_name
 from fleetrecover.survey.collect import take_survey
-from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.reader import NodeReader
 
 
 @frozen
-class Found:
+class RunConfig:
     """A container of a host: the command that makes it anew, ready to paste, and its definition as JSON.
 
     `like`: the host after whose it is made, where this one has none.
@@ -35,7 +35,7 @@ class Found:
     like: str = ""
 
 
-def read_config(fleet: Fleet, transport: Transport, host: str, container: str | None = None) -> Found:
+def read_config(fleet: Fleet, transport: Transport, host: str, container: str | None = None) -> RunConfig:
     """A container's definition: the one named, else the node's etcd, also where a run has set it aside, else one like another's.
 
     Raises InputError for a host or container that is not there, Unsupported or Refused for one that cannot be
@@ -46,19 +46,19 @@ def read_config(fleet: Fleet, transport: Transport, host: str, container: str | 
     except KeyError:
         known = ", ".join(each.name for each in fleet.hosts)
         raise InputError(f"there is no host {host} in the inventory", hint=f"hosts: {known}") from None
-    reader, rt = Reader(target, transport), runtime_of(fleet, target)
+    reader, rt = NodeReader(target, transport), runtime_of(fleet, target)
     try:
         found = _defined(fleet, reader, container)
     except _Bare as bare:
         return _like_another(fleet, transport, target, bare)
-    return Found(target, found.name, found.status, rt.pasted(found.definition), rt.document(found.definition))
+    return RunConfig(target, found.name, found.status, rt.pasted(found.definition), rt.document(found.definition))
 
 
 class _Bare(InputError):
     """The host has no etcd, and nothing that may be one under another name."""
 
 
-def _like_another(fleet: Fleet, transport: Transport, host: Host, bare: _Bare) -> Found:
+def _like_another(fleet: Fleet, transport: Transport, host: Host, bare: _Bare) -> RunConfig:
     """A definition for a host without one: another's, with this host's own name and addresses. Not started, where that can be.
 
     Beside a member whose disk was emptied, one that starts on old data would be a quorum, and that data is chosen by nobody.
@@ -71,10 +71,10 @@ def _like_another(fleet: Fleet, transport: Transport, host: Host, bare: _Bare) -
     definition = made_like(survey, node, model)
     rt = runtime_of(fleet, host)
     command = rt.created(definition) or rt.pasted(definition)
-    return Found(host, wanted_name(fleet, host), "missing", command, rt.document(definition), model.name)
+    return RunConfig(host, wanted_name(fleet, host), "missing", command, rt.document(definition), model.name)
 
 
-def _defined(fleet: Fleet, reader: Reader, container: str | None) -> Defined:
+def _defined(fleet: Fleet, reader: NodeReader, container: str | None) -> Defined:
     rt, wanted = runtime_of(fleet, reader.host), wanted_name(fleet, reader.host)
     found = rt.defined(container or wanted, reader.read)
     if found is not None:
@@ -95,7 +95,7 @@ def _defined(fleet: Fleet, reader: Reader, container: str | None) -> Defined:
     return found
 
 
-def _others(fleet: Fleet, reader: Reader) -> tuple[str, ...] | None:
+def _others(fleet: Fleet, reader: NodeReader) -> tuple[str, ...] | None:
     """The names of what may be an etcd there; None where that cannot be told."""
     rt = runtime_of(fleet, reader.host)
     try:

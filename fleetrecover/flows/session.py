@@ -21,14 +21,14 @@ from typing import Any, Generic, Protocol, TypeVar
 
 from fleetrecover import limits
 from fleetrecover.apply import Events
-from fleetrecover.apply.lease import NodeHold, make_holder
+from fleetrecover.apply.lease import NodeLease, make_holder
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.errors import Refused, Undetermined, changing
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.frozen import frozen
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.records.journal import Journal
-from fleetrecover.survey.reader import Memory
+from fleetrecover.survey.reader import ReadCache
 
 P = TypeVar("P")
 R = TypeVar("R")
@@ -36,7 +36,7 @@ CHANGED = "the fleet changed while the plan was being read; nothing was changed"
 """What is said where the second look shows something else than the first."""
 
 
-class Means(Protocol):
+class Environment(Protocol):
     """What every flow needs from outside."""
 
     @property
@@ -61,7 +61,7 @@ class Means(Protocol):
 
 
 @frozen
-class Look(Generic[P]):
+class Observation(Generic[P]):
     """What a look has found: the nodes, the run that it is about, and what is to be done."""
 
     survey: Survey
@@ -70,14 +70,14 @@ class Look(Generic[P]):
 
 
 @frozen
-class Settled(Generic[R]):
+class NothingToDo(Generic[R]):
     """A look after which there is nothing to do; `result` is what is to be said of that."""
 
     result: R
 
 
 @frozen
-class Grip:
+class RunHandle:
     """What acting takes: where it is written down, and the token without which no change is made on a held node."""
 
     journal: Journal
@@ -89,7 +89,7 @@ class Flow(ABC, Generic[P, R]):
 
     command: str
     """How the journal calls it."""
-    memory: Memory | None = None
+    memory: ReadCache | None = None
     """What its looks remember, if they do."""
     stopped = "stopped"
     """The outcome in the journal where it was not brought to its end."""
@@ -97,23 +97,23 @@ class Flow(ABC, Generic[P, R]):
     """Whether nobody is asked: then one look is enough, if the nodes are held a moment after it."""
 
     @abstractmethod
-    def look(self, agreed: Look[P] | None) -> Look[P] | Settled[R]:
+    def look(self, agreed: Observation[P] | None) -> Observation[P] | NothingToDo[R]:
         """Look at the nodes and plan; the second time with what was agreed to. Raises Refused, Undetermined."""
 
     @abstractmethod
-    def confirm(self, seen: Look[P]) -> None:
+    def confirm(self, seen: Observation[P]) -> None:
         """Ask the operator. Raises Refused if he does not say yes."""
 
     @abstractmethod
-    def compare(self, agreed: Look[P], fresh: Look[P]) -> None:
+    def compare(self, agreed: Observation[P], fresh: Observation[P]) -> None:
         """Raise Refused where what would be done now is not what was agreed to."""
 
     @abstractmethod
-    def begun(self, seen: Look[P]) -> Mapping[str, Any]:
+    def begun(self, seen: Observation[P]) -> Mapping[str, Any]:
         """What the journal is told at the beginning."""
 
     @abstractmethod
-    def work(self, seen: Look[P], grip: Grip) -> R:
+    def work(self, seen: Observation[P], grip: RunHandle) -> R:
         """Do it. From here on things may have been changed."""
 
     @abstractmethod
@@ -125,14 +125,14 @@ class Flow(ABC, Generic[P, R]):
         return result
 
 
-def carry_out(flow: Flow[P, R], means: Means) -> R:
+def carry_out(flow: Flow[P, R], means: Environment) -> R:
     """Run a flow from its first look to its end.
 
     Raises Refused, Undetermined, Held, InputError before anything was changed; StoppedPartWay, CheckFailed after.
     """
     begun = time.monotonic()
     agreed = flow.look(None)
-    if isinstance(agreed, Settled):
+    if isinstance(agreed, NothingToDo):
         return agreed.result
     flow.confirm(agreed)
 
@@ -140,16 +140,16 @@ def carry_out(flow: Flow[P, R], means: Means) -> R:
         return flow.unasked and time.monotonic() - begun < limits.JUST_SEEN
 
     with hold_nodes(means, agreed.survey.nodes, agreed.run, None if just_seen() else flow.memory) as held:
-        fresh: Look[P] | Settled[R] = agreed
+        fresh: Observation[P] | NothingToDo[R] = agreed
         if not (just_seen() and held.at_once):
             means.events.note("looking again, right before the first change")
             fresh = flow.look(agreed)
-        if isinstance(fresh, Settled):
+        if isinstance(fresh, NothingToDo):
             return fresh.result
         flow.compare(agreed, fresh)
         with recorded(means.fleet.cluster, fresh.run, flow.command, flow.begun(fresh), flow.stopped) as journal:
             with changing():
-                result = flow.work(fresh, Grip(journal, held.token))
+                result = flow.work(fresh, RunHandle(journal, held.token))
             journal.write("end", **flow.ended(result))
         with changing():
             return flow.judged(result)
@@ -172,9 +172,9 @@ def recorded(
         journal.close()
 
 
-def hold_nodes(means: Means, nodes: Sequence[NodeFacts], run: str, memory: Memory | None = None) -> NodeHold:
+def hold_nodes(means: Environment, nodes: Sequence[NodeFacts], run: str, memory: ReadCache | None = None) -> NodeLease:
     """What holds these nodes for a run; those that cannot be reached are left out. `memory`: of the look that follows."""
-    return NodeHold(
+    return NodeLease(
         means.transport,
         nodes,
         lambda node: run_paths(node, run),
@@ -186,7 +186,7 @@ def hold_nodes(means: Means, nodes: Sequence[NodeFacts], run: str, memory: Memor
 
 
 @contextmanager
-def unless_held(means: Means, survey: Survey) -> Iterator[None]:
+def unless_held(means: Environment, survey: Survey) -> Iterator[None]:
     """Around what is concluded from a survey: amid another's run nodes look like anything. Raises Held then, no refusal."""
     try:
         yield

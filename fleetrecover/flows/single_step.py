@@ -11,23 +11,25 @@ from typing import Any
 
 from fleetrecover import steps as s
 from fleetrecover.apply import Applier
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import FleetRecoverError, Refused, StoppedPartWay, UsageError
 from fleetrecover.facts import RESEED
-from fleetrecover.flows.observe import Recovery, look
-from fleetrecover.flows.session import CHANGED, Flow, Grip, Look, carry_out
+from fleetrecover.flows.observe import RecoverEnvironment, look
+from fleetrecover.flows.session import CHANGED, Flow, Observation, RunHandle, carry_out
 from fleetrecover.frozen import frozen
 from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.documents import diagnosis_document, plan_document
-from fleetrecover.records.results import Outcome
+from fleetrecover.records.results import StepResult
 
 TASKS = ("fence", "keep-data", "reset", "start", "member-add", "join", "promote")
 """What can be done by itself, in the order of the runbook; each step says which of them does it."""
 
 
-def do_next(means: Recovery, wish: Wish, task: str, host: str | None = None) -> tuple[Outcome, ...]:
+def do_next(
+    means: RecoverEnvironment, wish: RecoverOptions, task: str, host: str | None = None
+) -> tuple[StepResult, ...]:
     """Do the steps of one task that can be done now, on one host or on all.
 
     Returns what came of them. Raises UsageError for a task or host that is not there, Refused where something else must
@@ -41,9 +43,9 @@ def do_next(means: Recovery, wish: Wish, task: str, host: str | None = None) -> 
 
 
 @frozen
-class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[Outcome, ...]]):
-    means: Recovery
-    wish: Wish
+class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
+    means: RecoverEnvironment
+    wish: RecoverOptions
     task: str
     host: str | None
 
@@ -51,7 +53,7 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[Outcome, ...]]):
     def command(self) -> str:  # type: ignore[override]
         return f"fab {self.task}"
 
-    def look(self, agreed: Look[tuple[Diagnosis, Plan]] | None) -> Look[tuple[Diagnosis, Plan]]:
+    def look(self, agreed: Observation[tuple[Diagnosis, Plan]] | None) -> Observation[tuple[Diagnosis, Plan]]:
         survey, diagnosis, plan = look(self.means, self.wish, run=agreed.run if agreed else None)
         if plan is None:
             if agreed is not None:
@@ -69,16 +71,16 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[Outcome, ...]]):
                 f"{self.task}{f' on {self.host}' if self.host else ''}: nothing of it is to be done now",
                 hint=f"first comes {first}" if first else "the plan has no such step left: see `fab plan`",
             )
-        return Look(survey, plan.run, (diagnosis, plan))
+        return Observation(survey, plan.run, (diagnosis, plan))
 
-    def confirm(self, seen: Look[tuple[Diagnosis, Plan]]) -> None:
+    def confirm(self, seen: Observation[tuple[Diagnosis, Plan]]) -> None:
         self.means.confirm(seen.survey, *seen.plan)
 
-    def compare(self, agreed: Look[tuple[Diagnosis, Plan]], fresh: Look[tuple[Diagnosis, Plan]]) -> None:
+    def compare(self, agreed: Observation[tuple[Diagnosis, Plan]], fresh: Observation[tuple[Diagnosis, Plan]]) -> None:
         if fingerprint(fresh.survey, fresh.plan[1]) != fingerprint(agreed.survey, agreed.plan[1]):
             raise Refused(CHANGED, hint="run the same command again")
 
-    def begun(self, seen: Look[tuple[Diagnosis, Plan]]) -> Mapping[str, Any]:
+    def begun(self, seen: Observation[tuple[Diagnosis, Plan]]) -> Mapping[str, Any]:
         diagnosis, plan = seen.plan
         return {
             "survivor": plan.survivor,
@@ -86,7 +88,7 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[Outcome, ...]]):
             "plan": plan_document(seen.survey, diagnosis, plan),
         }
 
-    def work(self, seen: Look[tuple[Diagnosis, Plan]], grip: Grip) -> tuple[Outcome, ...]:
+    def work(self, seen: Observation[tuple[Diagnosis, Plan]], grip: RunHandle) -> tuple[StepResult, ...]:
         chosen, _ = ready(seen.plan[1], self.task, self.host)
         # when the units are held, no container is made behind our back any more: then it is looked at again
         chosen = tuple(step for step in chosen if isinstance(step, s.HoldUnit)) or chosen
@@ -96,10 +98,10 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[Outcome, ...]]):
         )
         return tuple(applier.step(step) for step in chosen)
 
-    def ended(self, result: tuple[Outcome, ...]) -> Mapping[str, Any]:
+    def ended(self, result: tuple[StepResult, ...]) -> Mapping[str, Any]:
         return {"outcome": "stopped" if any(outcome.error for outcome in result) else "step done"}
 
-    def judged(self, result: tuple[Outcome, ...]) -> tuple[Outcome, ...]:
+    def judged(self, result: tuple[StepResult, ...]) -> tuple[StepResult, ...]:
         for outcome in result:
             if outcome.error is not None:
                 raise stopped(self.task, outcome.node, outcome.error)

@@ -29,24 +29,24 @@ from fleetrecover.errors import (
     Undetermined,
 )
 from fleetrecover.facts import RESTORE, Survey
-from fleetrecover.flows.session import Flow, Grip, Look, Settled, carry_out, unless_held
+from fleetrecover.flows.session import Flow, NothingToDo, Observation, RunHandle, carry_out, unless_held
 from fleetrecover.frozen import frozen
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning import undo as u
-from fleetrecover.planning.clean import CleanPlan, Loss, check_kept, make_clean
+from fleetrecover.planning.clean import AcceptedLoss, CleanPlan, check_kept, make_clean
 from fleetrecover.records.documents import stages_document
 from fleetrecover.records.journal import Journal
-from fleetrecover.records.results import Outcome
+from fleetrecover.records.results import StepResult
 from fleetrecover.remote import look_at
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kept_data import look_at_kept
-from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.verify import verify
 from fleetrecover.util.text import by_host
 
 
 @frozen
-class Means:
+class UndoEnvironment:
     """What undo and clean need from outside. `confirm` is shown what would be done; it raises if the answer is not yes."""
 
     fleet: Fleet
@@ -58,7 +58,7 @@ class Means:
 
 
 @frozen
-class Undone:
+class UndoReport:
     """What came of it. `outcome`: undone, cleaned, or nothing (it had been done before)."""
 
     run: str
@@ -66,7 +66,7 @@ class Undone:
     nodes: tuple[str, ...]
     bytes: int = 0
     written_since: int | None = 0
-    outcomes: tuple[Outcome, ...] = ()
+    outcomes: tuple[StepResult, ...] = ()
     notes: tuple[str, ...] = ()
 
 
@@ -124,23 +124,23 @@ class Undoer(Applier):
                 self.failed.update(self.stage(rest))
 
 
-def undo(means: Means, wanted: str, accepted: Loss | None = None) -> Undone:
+def undo(means: UndoEnvironment, wanted: str, accepted: AcceptedLoss | None = None) -> UndoReport:
     """Put back what was before the run. `accepted` is what the operator has said may be lost by it, beside his yes.
 
     Raises InputError, Refused, Held before anything was changed; else StoppedPartWay.
     """
-    return carry_out(_Undo(means, wanted, accepted or Loss()), means)
+    return carry_out(_Undo(means, wanted, accepted or AcceptedLoss()), means)
 
 
 @frozen
-class _Undo(Flow[u.UndoPlan, Undone]):
-    means: Means
+class _Undo(Flow[u.UndoPlan, UndoReport]):
+    means: UndoEnvironment
     wanted: str
-    accepted: Loss
+    accepted: AcceptedLoss
     command = "undo"
     stopped = "undo-stopped"
 
-    def look(self, agreed: Look[u.UndoPlan] | None) -> Look[u.UndoPlan] | Settled[Undone]:
+    def look(self, agreed: Observation[u.UndoPlan] | None) -> Observation[u.UndoPlan] | NothingToDo[UndoReport]:
         survey = take_survey(self.means.fleet, self.means.transport)
         refuse_without_rights(survey.nodes)
         with unless_held(self.means, survey):
@@ -148,28 +148,28 @@ class _Undo(Flow[u.UndoPlan, Undone]):
             survey = look_at_kept(survey, self.means.transport, run)
             plan = _plan(self.means, survey, run)
             if not plan.stages and agreed is None:
-                return Settled(_nothing_left(plan))
+                return NothingToDo(_nothing_left(plan))
             _refuse_blind(plan, self.accepted)
-            return Look(survey, run, plan)
+            return Observation(survey, run, plan)
 
-    def confirm(self, seen: Look[u.UndoPlan]) -> None:
+    def confirm(self, seen: Observation[u.UndoPlan]) -> None:
         self.means.confirm(seen.survey, seen.plan)
 
-    def compare(self, agreed: Look[u.UndoPlan], fresh: Look[u.UndoPlan]) -> None:
+    def compare(self, agreed: Observation[u.UndoPlan], fresh: Observation[u.UndoPlan]) -> None:
         if not _same(agreed.plan, fresh.plan):
             raise Refused(
                 "the fleet changed while that was being read; nothing was changed", hint="give the command again"
             )
 
-    def begun(self, seen: Look[u.UndoPlan]) -> Mapping[str, Any]:
+    def begun(self, seen: Observation[u.UndoPlan]) -> Mapping[str, Any]:
         return {"survivor": seen.plan.survivor, "plan": stages_document(seen.survey, seen.plan.stages)}
 
-    def work(self, seen: Look[u.UndoPlan], grip: Grip) -> Undone:
+    def work(self, seen: Observation[u.UndoPlan], grip: RunHandle) -> UndoReport:
         worker = _worker(self.means, seen.survey, grip.token, grip.journal)
         worker.all_of(seen.plan.stages)
         return _judge_undo(self.means, seen.plan, worker)
 
-    def ended(self, result: Undone) -> Mapping[str, Any]:
+    def ended(self, result: UndoReport) -> Mapping[str, Any]:
         return {"outcome": result.outcome, "written_since": result.written_since}
 
 
@@ -188,7 +188,7 @@ def _run_meant(survey: Survey, wanted: str) -> str:
         ) from error
 
 
-def _plan(means: Means, survey: Survey, run: str) -> u.UndoPlan:
+def _plan(means: UndoEnvironment, survey: Survey, run: str) -> u.UndoPlan:
     """Plan the undo; how far a restore has come is read from the nodes."""
     nodes = {node.name: node for node in survey.nodes if node.accessible and node.keep(run) is not None}
     states: dict[str, RestoreState] = {}
@@ -196,7 +196,7 @@ def _plan(means: Means, survey: Survey, run: str) -> u.UndoPlan:
 
         def one(host: Host) -> RestoreState:
             probe = restore_state(run_paths(nodes[host.name], run))
-            return Reader(host, means.transport).read(probe)
+            return NodeReader(host, means.transport).read(probe)
 
         for name, found in look_at([node.host for node in nodes.values()], one).items():
             if isinstance(found, RemoteError):
@@ -205,7 +205,7 @@ def _plan(means: Means, survey: Survey, run: str) -> u.UndoPlan:
     return u.make_undo(survey, run, states)
 
 
-def _refuse_blind(plan: u.UndoPlan, accepted: Loss) -> None:
+def _refuse_blind(plan: u.UndoPlan, accepted: AcceptedLoss) -> None:
     """Nobody takes data out of service of which it is not known what clients wrote to it, unless that was said, too."""
     if plan.hides and not accepted.unknown:
         raise Refused(
@@ -239,16 +239,16 @@ def _rest(plan: u.UndoPlan) -> str:
     return again + Again("recover", frozenset()).if_gone(plan.silent)
 
 
-def _nothing_left(plan: u.UndoPlan) -> Undone:
+def _nothing_left(plan: u.UndoPlan) -> UndoReport:
     if plan.away:
         raise StoppedPartWay(
             f"run {plan.run} is undone on every node that can be reached; what remains: " + by_host(plan.away),
             hint=_rest(plan),
         )
-    return Undone(plan.run, "nothing", ())
+    return UndoReport(plan.run, "nothing", ())
 
 
-def _judge_undo(means: Means, plan: u.UndoPlan, worker: Undoer) -> Undone:
+def _judge_undo(means: UndoEnvironment, plan: u.UndoPlan, worker: Undoer) -> UndoReport:
     away = dict(plan.away) | {name: error.message for name, error in worker.failed.items()}
     if away:
         raise StoppedPartWay(
@@ -263,43 +263,43 @@ def _judge_undo(means: Means, plan: u.UndoPlan, worker: Undoer) -> Undone:
         )
     told = tuple(f"{node}: {name} is not started: {why}" for (node, name), why in plan.held_back.items())
     told += plan.losses
-    return Undone(plan.run, "undone", plan.nodes, 0, plan.written_since, tuple(worker.outcomes), told)
+    return UndoReport(plan.run, "undone", plan.nodes, 0, plan.written_since, tuple(worker.outcomes), told)
 
 
-def clean(means: Means, wanted: str, accepted: Loss | None = None) -> Undone:
+def clean(means: UndoEnvironment, wanted: str, accepted: AcceptedLoss | None = None) -> UndoReport:
     """Remove what a run kept. `accepted` is what the operator has said may be lost by it, beside his yes.
 
     Raises Refused unless the run is closed, the cluster is whole and healthy, and nothing that is kept is ahead of it: before
     the question, and after it.
     """
-    return carry_out(_Clean(means, wanted, accepted or Loss()), means)
+    return carry_out(_Clean(means, wanted, accepted or AcceptedLoss()), means)
 
 
 @frozen
-class _Clean(Flow[CleanPlan, Undone]):
-    means: Means
+class _Clean(Flow[CleanPlan, UndoReport]):
+    means: UndoEnvironment
     wanted: str
-    accepted: Loss
+    accepted: AcceptedLoss
     command = "clean"
 
-    def look(self, agreed: Look[CleanPlan] | None) -> Look[CleanPlan]:
+    def look(self, agreed: Observation[CleanPlan] | None) -> Observation[CleanPlan]:
         """What was well when the question was put may have burned down before it was answered: it is all looked at again."""
         survey, run, plan = _look_to_clean(self.means, agreed.run if agreed else self.wanted, self.accepted)
-        return Look(survey, run, plan)
+        return Observation(survey, run, plan)
 
-    def confirm(self, seen: Look[CleanPlan]) -> None:
+    def confirm(self, seen: Observation[CleanPlan]) -> None:
         self.means.confirm(seen.survey, seen.plan)
 
-    def compare(self, agreed: Look[CleanPlan], fresh: Look[CleanPlan]) -> None:
+    def compare(self, agreed: Observation[CleanPlan], fresh: Observation[CleanPlan]) -> None:
         if set(fresh.plan.frees) != set(agreed.plan.frees):
             raise Refused(
                 "the fleet changed while that was being read; nothing was removed", hint="give the command again"
             )
 
-    def begun(self, seen: Look[CleanPlan]) -> Mapping[str, Any]:
+    def begun(self, seen: Observation[CleanPlan]) -> Mapping[str, Any]:
         return {"plan": stages_document(seen.survey, seen.plan.stages)}
 
-    def work(self, seen: Look[CleanPlan], grip: Grip) -> Undone:
+    def work(self, seen: Observation[CleanPlan], grip: RunHandle) -> UndoReport:
         worker = _worker(self.means, seen.survey, grip.token, grip.journal)
         worker.all_of(seen.plan.stages)
         if worker.failed:
@@ -307,13 +307,13 @@ class _Clean(Flow[CleanPlan, Undone]):
                 "not everything was removed: " + "; ".join(error.message for error in worker.failed.values()),
                 hint=f"when that is mended, give the same command again: fleetrecover clean {seen.run}",
             )
-        return Undone(seen.run, "cleaned", tuple(seen.plan.frees), seen.plan.bytes, None, tuple(worker.outcomes))
+        return UndoReport(seen.run, "cleaned", tuple(seen.plan.frees), seen.plan.bytes, None, tuple(worker.outcomes))
 
-    def ended(self, result: Undone) -> Mapping[str, Any]:
+    def ended(self, result: UndoReport) -> Mapping[str, Any]:
         return {"outcome": result.outcome, "bytes": result.bytes}
 
 
-def _look_to_clean(means: Means, wanted: str, accepted: Loss) -> tuple[Survey, str, CleanPlan]:
+def _look_to_clean(means: UndoEnvironment, wanted: str, accepted: AcceptedLoss) -> tuple[Survey, str, CleanPlan]:
     """A fresh look at the cluster and at what the run keeps. Raises Refused where it may still be needed."""
     survey, judgement = verify(means.fleet, means.transport, None, take_survey(means.fleet, means.transport))
     refuse_without_rights(survey.nodes, "nothing was removed")
@@ -331,5 +331,5 @@ def _look_to_clean(means: Means, wanted: str, accepted: Loss) -> tuple[Survey, s
         return survey, run, plan
 
 
-def _worker(means: Means, survey: Survey, token: str, journal: Journal) -> Undoer:
+def _worker(means: UndoEnvironment, survey: Survey, token: str, journal: Journal) -> Undoer:
     return Undoer(survey, means.transport, token, journal, means.events, means.sleep, means.clock)

@@ -17,7 +17,7 @@ from fleetrecover.util.text import invisible, visible
 
 
 @frozen
-class Row:
+class HostRow:
     """One `[[hosts]]` table. None: the default applies. `sudo` is for the whole fleet: see `shared`."""
 
     name: str
@@ -36,7 +36,7 @@ class Draft:
     """An inventory to be. `notes` are for the person who is going to look it over."""
 
     cluster: str
-    rows: tuple[Row, ...]
+    rows: tuple[HostRow, ...]
     ssh: Mapping[str, Any] = field(default_factory=dict)
     etcd: Mapping[str, Any] = field(default_factory=dict)
     notes: tuple[str, ...] = ()
@@ -55,7 +55,7 @@ def shared(draft: Draft) -> Draft:
     return replace(draft, ssh=ssh, rows=rows, notes=(*draft.notes, *_login_notes(rows, ssh)))
 
 
-def _login_notes(rows: tuple[Row, ...], ssh: Mapping[str, Any]) -> list[str]:
+def _login_notes(rows: tuple[HostRow, ...], ssh: Mapping[str, Any]) -> list[str]:
     others = sorted(
         {row.user for row in rows if row.user not in (None, "root")} | {ssh.get("user") or "root"} - {"root"}
     )
@@ -77,7 +77,7 @@ def render(draft: Draft, source: Path) -> str:
             lines += [f"[{title}]", *(f"{key} = {_value(value)}" for key, value in table.items()), ""]
     for row in draft.rows:
         lines.append("[[hosts]]")
-        for key in Row.__dataclass_fields__:
+        for key in HostRow.__dataclass_fields__:
             value = getattr(row, key)
             if value is not None:
                 lines.append(f"{key} = {_value(value)}")

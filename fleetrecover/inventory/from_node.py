@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from fleetrecover.cluster.members import host_of_url
 from fleetrecover.errors import InputError
 from fleetrecover.facts import NodeFacts
-from fleetrecover.inventory.draft import Draft, Row, unique_name
+from fleetrecover.inventory.draft import Draft, HostRow, unique_name
 
 
 def from_node(node: NodeFacts, cluster: str) -> Draft:
@@ -25,12 +25,12 @@ def from_node(node: NodeFacts, cluster: str) -> Draft:
             f"{node.host.address} knows of no etcd members: {why}",
             hint="name another etcd node, or copy hosts.example.toml and fill it in",
         )
-    rows: list[Row] = []
+    rows: list[HostRow] = []
     names: set[str] = set()
     for name, address in found:
         own = _same(node, address)
         rows.append(
-            Row(
+            HostRow(
                 name=unique_name(name.removeprefix("etcd-") or address, names),
                 address=node.host.address if own else address,
                 etcd_address=address if own and address != node.host.address else None,

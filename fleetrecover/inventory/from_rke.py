@@ -13,7 +13,16 @@ from pathlib import Path
 from typing import Any
 
 from fleetrecover.errors import InputError
-from fleetrecover.inventory.draft import Draft, Row, cluster_name, gateway_of, port_of, renamed, text_of, unique_name
+from fleetrecover.inventory.draft import (
+    Draft,
+    HostRow,
+    cluster_name,
+    gateway_of,
+    port_of,
+    renamed,
+    text_of,
+    unique_name,
+)
 from fleetrecover.inventory.spelling import near_words, unknown_words
 
 RKE_CONFIG = ("rancher_kubernetes_engine_config", "rancherKubernetesEngineConfig", "rkeConfig")
@@ -113,7 +122,7 @@ def refuse_rancher(data: Table, source: Path) -> None:
 
 def from_rke(data: Table, source: Path, cluster: str | None) -> Draft:
     """The inventory of the nodes with the role etcd. Raises InputError that names the node and what is wrong with it."""
-    rows: list[Row] = []
+    rows: list[HostRow] = []
     notes = [f"from RKE's {source.name}", *near_words(map(str, data), _spelt(TOP), TOP_OTHERS, "no word of RKE's")]
     taken: set[str] = set()
     agent = _yes(get(data, "ssh_agent_auth"))
@@ -155,10 +164,10 @@ def _hint(node: Any) -> str:
     return "; ".join(told)
 
 
-def _row(node: Table, source: Path, taken: set[str], agent: bool) -> Row:
+def _row(node: Table, source: Path, taken: set[str], agent: bool) -> HostRow:
     address = str(node["address"]).strip("[]")
     internal = str(get(node, "internal_address") or address).strip("[]")
-    return Row(
+    return HostRow(
         name=unique_name(str(get(node, "hostname_override") or address), taken),
         address=address,
         etcd_address=internal if internal != address else None,

@@ -33,7 +33,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from fleetrecover.lab.client import Client, EtcdFailed, Verdict, Writer
+    from fleetrecover.lab.client import Client, EtcdFailed, WriteAudit, Writer
     from fleetrecover.lab.fleet import HostStatus, Lab, LabStatus
     from fleetrecover.lab.host import LabHost
     from fleetrecover.lab.system import LabError, MissingTools
@@ -47,7 +47,7 @@ __all__ = [
     "LabHost",
     "LabStatus",
     "MissingTools",
-    "Verdict",
+    "WriteAudit",
     "Writer",
 ]
 

@@ -42,7 +42,7 @@ class Tls:
 
 
 @frozen
-class Verdict:
+class WriteAudit:
     """What became of acknowledged writes: `missing` and `wrong` name keys, `extra` counts unacknowledged survivors."""
 
     expected: int
@@ -154,11 +154,11 @@ class Client:
             connection.close()
         return written
 
-    def verify(self, expected: Mapping[str, str], host: str | None = None, *, serializable: bool = False) -> Verdict:
+    def verify(self, expected: Mapping[str, str], host: str | None = None, *, serializable: bool = False) -> WriteAudit:
         """Compare acknowledged keys and values with what a member now has below their common prefix."""
         prefix = common_prefix(expected)
         present = self.read(prefix, host, serializable=serializable)
-        return Verdict(
+        return WriteAudit(
             expected=len(expected),
             missing=tuple(sorted(key for key in expected if key not in present)),
             wrong=tuple(sorted(key for key, value in expected.items() if key in present and present[key] != value)),

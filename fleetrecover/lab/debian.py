@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from fleetrecover.lab import kubespray, systemd
 from fleetrecover.lab.layout import HostSpec
 from fleetrecover.lab.packages import DEFAULT_VERSION, etcd_programs
-from fleetrecover.lab.services import Systemd
+from fleetrecover.lab.services import SystemdHost
 
 if TYPE_CHECKING:
     from fleetrecover.lab.hosts import Hosts
@@ -45,7 +45,7 @@ def shipped(version: str) -> tuple[bytes, bytes]:
     return units[0].read_bytes(), defaults.read_bytes() if defaults.exists() else b""
 
 
-class Debian(Systemd):
+class Debian(SystemdHost):
     """The package's files, with the cluster's settings appended to the defaults file."""
 
     def make(self, lab: Hosts, spec: HostSpec, version: str, *, start: bool = True) -> None:

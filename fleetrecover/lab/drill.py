@@ -17,14 +17,14 @@ from fleetrecover.errors import CheckFailed, FleetRecoverError, UsageError
 from fleetrecover.frozen import frozen
 from fleetrecover.lab import Lab
 from fleetrecover.lab.layout import PODS
-from fleetrecover.records.results import Report
+from fleetrecover.records.results import RecoveryReport
 
 Say = Callable[[str], None]
-Recover = Callable[[Path, str], Report]
+Recover = Callable[[Path, str], RecoveryReport]
 
 
 @frozen
-class Proof:
+class DrillResult:
     """What a drill shows: `found` and `wrong` count acknowledged keys on the member that has the fewest."""
 
     nodes: int
@@ -34,7 +34,7 @@ class Proof:
     found: int
     wrong: int
     new_writes: bool
-    report: Report
+    report: RecoveryReport
 
     @property
     def ok(self) -> bool:
@@ -92,7 +92,7 @@ def drill(
     keys: int = 2000,
     name: str = "drill",
     runtime: str = "docker",
-) -> Proof:
+) -> DrillResult:
     """Run one drill. `recover` brings the cluster of an inventory back. Raises CheckFailed if anything is missing."""
     lose = nodes // 2 + 1 if lose is None else lose
     if not 1 <= lose < nodes:
@@ -122,7 +122,7 @@ def drill(
     return proof
 
 
-def _rehearse(lab: Lab, recover: Recover, say: Say, lose: int, keys: int) -> Proof:
+def _rehearse(lab: Lab, recover: Recover, say: Say, lose: int, keys: int) -> DrillResult:
     client = lab.client()
     leader = leader_of(lab)
     lost = tuple(host.name for host in lab.hosts if host.name != leader)[-lose:]
@@ -147,7 +147,7 @@ def _rehearse(lab: Lab, recover: Recover, say: Say, lose: int, keys: int) -> Pro
     verdicts = [client.verify(acknowledged, host.name) for host in lab.hosts]
     client.put("/drill-after", "written after the recovery")
     new = all(client.get("/drill-after", host.name) == "written after the recovery" for host in lab.hosts)
-    return Proof(
+    return DrillResult(
         nodes=len(lab.hosts),
         version=lab.version,
         lost=lost,

@@ -13,7 +13,7 @@ from fleetrecover.frozen import frozen
 from fleetrecover.lab import files, host, image, kinds, layout, packages, pki, rke, system
 from fleetrecover.lab.breakable import Breakable
 from fleetrecover.lab.client import Client
-from fleetrecover.lab.host import Identity
+from fleetrecover.lab.host import HostIdentity
 from fleetrecover.lab.hosts import Progress, lock_path, silent
 from fleetrecover.lab.kinds import KINDS, kind_of
 from fleetrecover.lab.layout import HostSpec, LabState
@@ -155,7 +155,7 @@ class Lab(Breakable):
         partial.write_text(self._state.dumps())
         partial.replace(target)
 
-    def _make_identities(self) -> dict[str, Identity]:
+    def _make_identities(self) -> dict[str, HostIdentity]:
         """All keys and certificates of the lab; the private ones stay in its directory, which only root can read."""
         state, path = self._state, self._state.path
         authority = pki.Authority()
@@ -178,9 +178,11 @@ class Lab(Breakable):
         host.write_private(path / "known_hosts", known.encode())
         text = files.inventory(state, path / "id_ed25519", path / "known_hosts")
         host.write_private(self.inventory, text.encode())
-        return {spec.name: Identity(host_keys[spec.name].private, login.public, certificates) for spec in state.hosts}
+        return {
+            spec.name: HostIdentity(host_keys[spec.name].private, login.public, certificates) for spec in state.hosts
+        }
 
-    def _make_host(self, spec: HostSpec, identity: Identity) -> None:
+    def _make_host(self, spec: HostSpec, identity: HostIdentity) -> None:
         host.make_disk(self._state.host_directory(spec))
         host.write_files(self._state, spec, identity)
         host.boot(self._state, spec)

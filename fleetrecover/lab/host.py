@@ -86,7 +86,7 @@ def mount_disk(directory: Path) -> None:
 
 
 @frozen
-class Identity:
+class HostIdentity:
     """What makes a host itself: its SSH host key, who may log in, and its files of certificates (name → PEM)."""
 
     host_key: bytes
@@ -94,7 +94,7 @@ class Identity:
     certificates: dict[str, bytes]
 
 
-def write_files(state: LabState, spec: HostSpec, identity: Identity) -> None:
+def write_files(state: LabState, spec: HostSpec, identity: HostIdentity) -> None:
     """Everything on the host's disk before its first boot."""
     directory = state.host_directory(spec)
     disk = directory / "disk"
@@ -127,7 +127,7 @@ def write_certificates(directory: Path, certificates: dict[str, bytes]) -> None:
         write_private(ssl / name, body)
 
 
-def _write_etc(state: LabState, spec: HostSpec, identity: Identity, etc: Path) -> None:
+def _write_etc(state: LabState, spec: HostSpec, identity: HostIdentity, etc: Path) -> None:
     for name in ("ssh", "sudoers.d", "docker"):
         (etc / name).mkdir(parents=True, exist_ok=True)
     for folder in (etc, etc / "ssh"):
@@ -160,7 +160,7 @@ def sshd_extras(root: Path) -> list[str]:
     return [] if b"Bad configuration option" in said or b"Unsupported" in said else [option]
 
 
-def _write_homes(identity: Identity, disk: Path) -> None:
+def _write_homes(identity: HostIdentity, disk: Path) -> None:
     homes = [("root", 0), *((f"home/{user}", number) for user, number in files.USERS)]
     for home, number in homes:
         ssh = disk / home / ".ssh"

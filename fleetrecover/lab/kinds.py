@@ -21,14 +21,14 @@ from fleetrecover.lab.packages import Progress
 from fleetrecover.lab.podman import Podman
 from fleetrecover.lab.pods import StaticPod
 from fleetrecover.lab.rancher import Distribution
-from fleetrecover.lab.services import Systemd
+from fleetrecover.lab.services import SystemdHost
 from fleetrecover.lab.system import wait_until
 
 if TYPE_CHECKING:
     from fleetrecover.lab.hosts import Hosts
 
 
-class Kind(Protocol):
+class HostKind(Protocol):
     """What runs a host's etcd, seen from the machine below the lab."""
 
     @property
@@ -164,9 +164,9 @@ class Docker:
         return ["docker", "exec", "etcd", "etcdctl", *words]
 
 
-KINDS: dict[str, Kind] = {
+KINDS: dict[str, HostKind] = {
     "docker": Docker(),
-    "systemd": Systemd(),
+    "systemd": SystemdHost(),
     "debian": Debian(),
     "static-pod": StaticPod(),
     "cri-o": Crio(),
@@ -176,7 +176,7 @@ KINDS: dict[str, Kind] = {
 """By their names on the lab; in the inventory k3s and RKE2 are services, and CRI-O's a static pod like containerd's."""
 
 
-def kind_of(spec: HostSpec) -> Kind:
+def kind_of(spec: HostSpec) -> HostKind:
     """What runs that host's etcd."""
     return KINDS[spec.runtime]
 

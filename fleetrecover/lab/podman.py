@@ -17,7 +17,7 @@ from fleetrecover.errors import InputError
 from fleetrecover.lab import apt, image, rke, systemd
 from fleetrecover.lab.layout import HostSpec, LabState
 from fleetrecover.lab.packages import Progress, cache_directory
-from fleetrecover.lab.services import Systemd
+from fleetrecover.lab.services import SystemdHost
 from fleetrecover.lab.system import find_tool, run
 
 if TYPE_CHECKING:
@@ -41,7 +41,7 @@ def root_directory() -> Path:
     return cache_directory() / f"debian-{SUITE}-podman-{apt.architecture()}"
 
 
-class Podman(Systemd):
+class Podman(SystemdHost):
     """podman, and what starts its containers at boot."""
 
     @property

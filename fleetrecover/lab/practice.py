@@ -22,7 +22,7 @@ from fleetrecover.errors import CheckFailed, Refused, UsageError
 from fleetrecover.frozen import frozen
 from fleetrecover.lab import Lab
 from fleetrecover.lab.breaks import cert, exchange, manager, newborn, older, put_back
-from fleetrecover.lab.client import Client, EtcdFailed, Verdict
+from fleetrecover.lab.client import Client, EtcdFailed, WriteAudit
 from fleetrecover.lab.drill import leader_of
 
 Say = Callable[[str], None]
@@ -353,7 +353,7 @@ def broken(lab: Lab, scene: Scene, keys: int) -> dict[str, str]:
     return acknowledged
 
 
-def _verdict(client: Client, acknowledged: Mapping[str, str], host: str) -> Verdict | None:
+def _verdict(client: Client, acknowledged: Mapping[str, str], host: str) -> WriteAudit | None:
     """What of the writes a member has by itself; None where it does not answer."""
     try:
         return client.verify(acknowledged, host, serializable=True)

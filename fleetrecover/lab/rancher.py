@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from fleetrecover.lab import kubespray, systemd
 from fleetrecover.lab.layout import HostSpec
-from fleetrecover.lab.services import Systemd
+from fleetrecover.lab.services import SystemdHost
 
 if TYPE_CHECKING:
     from fleetrecover.lab.hosts import Hosts
@@ -140,7 +140,7 @@ WantedBy=lab.target
 """
 
 
-class Distribution(Systemd):
+class Distribution(SystemdHost):
     """k3s, or RKE2: `own` is its program, `unit` its service."""
 
     def __init__(self, own: str, unit: str) -> None:

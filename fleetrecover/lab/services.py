@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from fleetrecover.lab.hosts import Hosts
 
 
-class Systemd:
+class SystemdHost:
     """The machine's own systemd as the host's first process, and Kubespray's unit."""
 
     tools = ("systemctl",)

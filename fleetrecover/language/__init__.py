@@ -12,19 +12,19 @@ from typing import TYPE_CHECKING
 from fleetrecover import of_locale
 
 if TYPE_CHECKING:
-    from fleetrecover.language.reader import Reader
+    from fleetrecover.language.reader import Translator
 
 LANGUAGES = ("en", "zh")
 
 
-class Told(str):
+class Translated(str):
     """Text that is in the reader's language already."""
 
     __slots__ = ()
 
 
 class _Spoken:
-    reader: Reader | None = None
+    reader: Translator | None = None
 
 
 def of_words(words: Sequence[str], environment: Mapping[str, str]) -> str:
@@ -53,7 +53,7 @@ def speak(language: str) -> None:
     help_is_told()
 
 
-def spoken() -> Reader | None:
+def spoken() -> Translator | None:
     """What translates; None in English."""
     return _Spoken.reader
 
@@ -61,4 +61,4 @@ def spoken() -> Reader | None:
 def told(text: str) -> str:
     """A finished text in the reader's language. What no template is known for stays English."""
     reader = _Spoken.reader
-    return text if reader is None or isinstance(text, Told) else reader.told(text)
+    return text if reader is None or isinstance(text, Translated) else reader.told(text)

@@ -14,7 +14,7 @@ KEYWORDS = ("msgctxt", "msgid", "msgstr")
 
 
 @frozen
-class Entry:
+class Translation:
     """One text and its translation. `context` is empty, or `word` for what is no sentence."""
 
     text: str
@@ -22,7 +22,7 @@ class Entry:
     context: str = ""
 
 
-def read(text: str) -> Iterator[Entry]:
+def read(text: str) -> Iterator[Translation]:
     r"""Every entry but the head's.
 
     >>> list(read('msgid ""\nmsgstr "x"\n\nmsgctxt "word"\nmsgid "no"\nmsgstr "无"\n'))
@@ -35,7 +35,7 @@ def read(text: str) -> Iterator[Entry]:
             continue
         if not line.strip():
             if found.get("msgid"):
-                yield Entry(found["msgid"], found.get("msgstr", ""), found.get("msgctxt", ""))
+                yield Translation(found["msgid"], found.get("msgstr", ""), found.get("msgctxt", ""))
             found = {}
             continue
         first, _, rest = line.partition(" ")
@@ -46,6 +46,6 @@ def read(text: str) -> Iterator[Entry]:
         found[word] = found.get(word, "") + str(ast.literal_eval(rest))
 
 
-def catalogue(language: str) -> Iterator[Entry]:
+def catalogue(language: str) -> Iterator[Translation]:
     """The entries of a language's catalogue."""
     return read(files(__package__).joinpath(f"{language}.po").read_text(encoding="utf-8"))  # also out of an archive

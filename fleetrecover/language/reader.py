@@ -13,7 +13,7 @@ from functools import cache, lru_cache
 
 from rich.cells import cell_len
 
-from fleetrecover.language.catalogue import Entry, catalogue
+from fleetrecover.language.catalogue import Translation, catalogue
 from fleetrecover.language.template import ANY, KEPT, MARKUP, NUMBER, PLACE, WORD, Place, Template, core, parse, unfit
 
 LONGEST = 4000
@@ -71,19 +71,19 @@ Reading = tuple[int, str]
 """What a reading costs, and the text."""
 
 
-def _as_typed(entry: Entry) -> Entry:
+def _as_typed(entry: Translation) -> Translation:
     """The entry with a place for what was said with `recover` before, and is to be said again."""
     place = 1 + max((int(each[1]) for each in PLACE.finditer(entry.text)), default=-1)
     if entry.text.count(RECOVER) != 1 or entry.translation.count(RECOVER) != 1:
         return entry
     more = f"{RECOVER[:-1]}{{{place}}}`"
-    return Entry(entry.text.replace(RECOVER, more), entry.translation.replace(RECOVER, more), entry.context)
+    return Translation(entry.text.replace(RECOVER, more), entry.translation.replace(RECOVER, more), entry.context)
 
 
-class Reader:
+class Translator:
     """Says texts in one language. Thread-safe, as its caches are."""
 
-    def __init__(self, entries: Iterable[Entry]) -> None:
+    def __init__(self, entries: Iterable[Translation]) -> None:
         self._words: dict[str, str] = {}
         self._phrases: dict[str, str] = {}
         self._templates: list[tuple[Template, str]] = []
@@ -331,6 +331,6 @@ def _same_facts(text: str, said: str) -> bool:
 
 
 @cache
-def chinese() -> Reader:
+def chinese() -> Translator:
     """What says it in Chinese."""
-    return Reader(catalogue("zh"))
+    return Translator(catalogue("zh"))

@@ -16,14 +16,14 @@ from fleetrecover.steps import RemoveKept, RemoveRun, Stage, Step, stage
 
 
 @frozen
-class Loss:
+class AcceptedLoss:
     """What the operator has said may be lost, in words of his own: so many revisions or entries, or whatever it is."""
 
     most: int = 0
     unknown: bool = False
 
 
-def check_kept(survey: Survey, run: str, accepted: Loss) -> None:
+def check_kept(survey: Survey, run: str, accepted: AcceptedLoss) -> None:
     """Raise Refused where what is kept is ahead of what serves, or it cannot be told, unless that was said to be accepted."""
     found = ahead_of_serving(survey, run)
     if found.count > accepted.most:

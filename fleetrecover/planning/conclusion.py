@@ -10,11 +10,11 @@ import re
 from dataclasses import replace
 
 from fleetrecover.cluster.members import live_seats
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity, ranked
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.verification import Check, Hashes, Judgement, judge, whole_fleet
+from fleetrecover.diagnosis.verification import CheckResult, Hashes, Verification, judge, whole_fleet
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, RESET, NodeFacts, Survey
 from fleetrecover.frozen import frozen
@@ -29,7 +29,7 @@ class Conclusion:
     """What is to be said of a survey. `missing` are the hosts of the inventory that are no voters; `next` is what to type."""
 
     diagnosis: Diagnosis
-    judgement: Judgement
+    judgement: Verification
     missing: tuple[str, ...]
     next: str
 
@@ -44,12 +44,14 @@ class Conclusion:
         return self.diagnosis.verdict.exit_code
 
 
-def conclude(survey: Survey, wish: Wish, hashes: Hashes | None = None) -> Conclusion:
+def conclude(survey: Survey, wish: RecoverOptions, hashes: Hashes | None = None) -> Conclusion:
     """Judge a survey. Without `hashes` nothing is said of the members' content. Raises InputError as `diagnose` does."""
     return combine(survey, diagnose(survey, wish), hashes)
 
 
-def combine(survey: Survey, diagnosis: Diagnosis, hashes: Hashes | None = None, wish: Wish | None = None) -> Conclusion:
+def combine(
+    survey: Survey, diagnosis: Diagnosis, hashes: Hashes | None = None, wish: RecoverOptions | None = None
+) -> Conclusion:
     """The conclusion from a diagnosis that was made already. With the wish, what `recover` would refuse is not promised."""
     diagnosis = sober(diagnosis if wish is None else feasible(survey, diagnosis, wish))
     judgement = judge(survey, hashes, whole_fleet(survey))
@@ -64,7 +66,7 @@ def combine(survey: Survey, diagnosis: Diagnosis, hashes: Hashes | None = None, 
             diagnosis, verdict=Verdict.DEGRADED, why=why, findings=ranked([*found, *diagnosis.findings])
         )
     elif diagnosis.verdict is not Verdict.HEALTHY and not bad:
-        checks += (Check("nothing found", False, diagnosis.why),)
+        checks += (CheckResult("nothing found", False, diagnosis.why),)
     missing = absent(survey)
     told = what_next(diagnosis, missing, len(survey.nodes))
     return Conclusion(diagnosis, replace(judgement, checks=checks), missing, told)
@@ -206,7 +208,7 @@ _OURS = frozenset(
 """Findings whose advice is what `recover` does about them by the way."""
 
 
-def feasible(survey: Survey, diagnosis: Diagnosis, wish: Wish) -> Diagnosis:
+def feasible(survey: Survey, diagnosis: Diagnosis, wish: RecoverOptions) -> Diagnosis:
     """The diagnosis; its remedy is BLOCKED where the plan would be refused, and NONE where nothing would be done."""
     if diagnosis.remedy in (Remedy.BLOCKED, Remedy.NONE) or diagnosis.refusal is not None or wish.work_dir is not None:
         return diagnosis

@@ -15,18 +15,18 @@ from fleetrecover.cluster.instances import (
     standing_container,
     true_policy,
 )
-from fleetrecover.cluster.members import Seat
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.members import ClusterMember
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.run_ids import naming_of
-from fleetrecover.cluster.runs import OpenRun as UnderWay
+from fleetrecover.cluster.runs import ActiveRun as UnderWay
 from fleetrecover.cluster.runs import adopted
 from fleetrecover.cluster.supervisors import made_anew
-from fleetrecover.commands.election import Candidate
+from fleetrecover.commands.election import ElectionCandidate
 from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.diagnosis.advice import no_container
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import Refused, Unsupported
-from fleetrecover.facts import RESET, Container, Definition, Keep, NodeFacts, Pin, Role, Survey, WorkDir
+from fleetrecover.facts import RESET, Container, Definition, NodeFacts, Role, RunDir, RunManifest, Survey, WorkDir
 from fleetrecover.planning.plan import Method
 from fleetrecover.planning.units import Units, aside_targets
 from fleetrecover.runtime import Runtime, runtime_of
@@ -86,7 +86,7 @@ class Site:
         """What every step begins with: the node, the run's paths on it, its data directory."""
         return node.name, self.paths(node), self.data(node)
 
-    def keep(self, node: NodeFacts) -> Keep | None:
+    def keep(self, node: NodeFacts) -> RunDir | None:
         """What the run has on the node already."""
         return node.keep(self.run)
 
@@ -107,7 +107,7 @@ class Recovering(Site):
     """A site that is diagnosed, and what was asked for. `work` is the work directory as it is on the survivor's node."""
 
     diagnosis: Diagnosis
-    wish: Wish
+    wish: RecoverOptions
     work: WorkDir | None = None
     names_only: bool = False  # known once the steps are
     method: Method | None = None
@@ -141,12 +141,12 @@ class Recovering(Site):
             return not keep.finished
         return any(isinstance(step, OpenRun) and step.node == node.name for s in stages if s for step in s.steps)
 
-    def pin(self, survivor: str | None) -> Pin:
+    def pin(self, survivor: str | None) -> RunManifest:
         """What is written down of the run."""
         # one that has moved nothing is whatever is to be done now: it has no survivor yet
         was_reset = self.open_run is not None and self.open_run.pinned and self.open_run.kind == Remedy.RESET
         kind = Remedy.RESET if self.diagnosis.remedy is Remedy.RESET or was_reset else Remedy.REPAIR
-        return Pin(
+        return RunManifest(
             run=self.run,
             cluster=self.survey.fleet.cluster,
             survivor=survivor or "",
@@ -270,7 +270,12 @@ class Recovering(Site):
         return own.spec
 
     def start_own(
-        self, node: NodeFacts, *, waits_for: str = "health", afresh: bool = False, called: Candidate | None = None
+        self,
+        node: NodeFacts,
+        *,
+        waits_for: str = "health",
+        afresh: bool = False,
+        called: ElectionCandidate | None = None,
     ) -> list[Step]:
         """Bring the node's own container back, if it does not stand already; rebuilt where it carries the force flag.
 
@@ -323,7 +328,7 @@ class Recovering(Site):
             part = f"discarded-{own}-{count}"
         return part
 
-    def update(self, chief: NodeFacts, seat: Seat, urls: tuple[str, ...], *, detour: bool) -> UpdateMember:
+    def update(self, chief: NodeFacts, seat: ClusterMember, urls: tuple[str, ...], *, detour: bool) -> UpdateMember:
         """A change of a member's peer URLs, asked of the node that has quorum behind it."""
         paths, data = self.paths(chief), self.data(chief)
         return UpdateMember(chief.name, paths, data, chief.name, seat.id, seat.label, urls, detour)

@@ -7,7 +7,7 @@ from urllib.parse import urlsplit
 
 from fleetrecover.cluster.instances import files_on_host, own_of
 from fleetrecover.cluster.members import quorum, seats_of, voting
-from fleetrecover.commands.election import Candidate
+from fleetrecover.commands.election import ElectionCandidate
 from fleetrecover.etcd.log import Position
 from fleetrecover.etcd.messages import ANY_TERM
 from fleetrecover.facts import NodeFacts, Survey
@@ -16,7 +16,7 @@ SHARED = ("", "host")
 """Networks in which the host sees the connections of its etcd."""
 
 
-def candidate(survey: Survey, node: NodeFacts, term: int, hosts: Collection[str]) -> Candidate | None:
+def candidate(survey: Survey, node: NodeFacts, term: int, hosts: Collection[str]) -> ElectionCandidate | None:
     """The member of that node, which starts in that term together with those of the other `hosts`; None where it must wait for
     its own timer: without others, or where its peer port or the files for it are not known, or are not the host's.
     """
@@ -34,10 +34,10 @@ def candidate(survey: Survey, node: NodeFacts, term: int, hosts: Collection[str]
         return None
     votes = min(len(others), quorum(len(voting(known))) - 1)  # beside its own; whoever is late follows
     sender = min(seat.id for seat in others)
-    return Candidate(url, mine.id, sender, log.cluster_id, term, votes, tuple(sorted(ports)), itself.files)
+    return ElectionCandidate(url, mine.id, sender, log.cluster_id, term, votes, tuple(sorted(ports)), itself.files)
 
 
-def alone(survey: Survey, node: NodeFacts) -> Candidate | None:
+def alone(survey: Survey, node: NodeFacts) -> ElectionCandidate | None:
     """The member of that node as the only voter, in whatever term its quarantine has left it; None where it cannot be told.
 
     It is told where its own etcd listens: the peer URL in its log may be another host's.
@@ -51,7 +51,7 @@ def alone(survey: Survey, node: NodeFacts) -> Candidate | None:
     url = next(iter(config.advertise_peer_urls), "")
     if not (files.cert and files.key and files.ca and _tls_port(url)):
         return None
-    return Candidate(url, log.node_id, log.node_id, log.cluster_id, ANY_TERM, 0, (_tls_port(url),), files)
+    return ElectionCandidate(url, log.node_id, log.node_id, log.cluster_id, ANY_TERM, 0, (_tls_port(url),), files)
 
 
 def electable(survey: Survey, hosts: Collection[str]) -> NodeFacts:

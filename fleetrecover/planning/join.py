@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from fleetrecover.cluster.instances import derived, own_container, standing_container, true_policy
-from fleetrecover.cluster.members import Seat, peer_address
+from fleetrecover.cluster.members import ClusterMember, peer_address
 from fleetrecover.cluster.versions import OLDEST, image_version, survivor_version, version_of
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.facts import (
@@ -116,7 +116,7 @@ class Joining(Room):
         running = [said, *(version_of(self.survey, node) for node in self.survey.nodes)]
         return version >= LEARNERS and not any(LEARNERS <= version_numbers(each) < PROMOTES for each in running)
 
-    def grow(self, node: NodeFacts, chief: NodeFacts, seat: Seat | None = None) -> Stage | None:
+    def grow(self, node: NodeFacts, chief: NodeFacts, seat: ClusterMember | None = None) -> Stage | None:
         """Add, start and promote one member; of one that has a seat only what is missing."""
         spec, replaced = self.join_spec(node, chief)
         name, urls = self.member_of(node, spec)

@@ -16,7 +16,7 @@ from dataclasses import dataclass, replace
 
 from fleetrecover.cluster.declared_dead import resolved
 from fleetrecover.cluster.instances import own_container, true_policy
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import superseded
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis
@@ -25,9 +25,9 @@ from fleetrecover.facts import RESEED, Definition, NodeFacts, Survey, WorkDir
 from fleetrecover.planning.election import candidate, electable
 from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.planning.guards import check_plan, refusal
-from fleetrecover.planning.methods.registry import Ways, method_of
+from fleetrecover.planning.methods.registry import TimeEstimates, method_of
 from fleetrecover.planning.methods.reseed import ReseedStages
-from fleetrecover.planning.methods.reseed_preflight import Reseeding, reseeding, size_of
+from fleetrecover.planning.methods.reseed_preflight import ReseedSpec, reseeding, size_of
 from fleetrecover.planning.methods.reset import Resetting
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.repair import Repairing
@@ -38,7 +38,7 @@ from fleetrecover.steps import AwaitQuorum, FinishRun, Stage, Step, stage
 def make_plan(
     survey: Survey,
     diagnosis: Diagnosis,
-    wish: Wish,
+    wish: RecoverOptions,
     *,
     run: str,
     started: str,
@@ -85,7 +85,9 @@ def make_plan(
 
 def made_like(survey: Survey, node: NodeFacts, model: NodeFacts) -> Definition:
     """A definition for a host that has no etcd, after another's. Raises Unsupported for one that cannot be reproduced."""
-    maker = Maker(survey=survey, run="", started="", tool="", diagnosis=diagnose(survey, Wish()), wish=Wish())
+    maker = Maker(
+        survey=survey, run="", started="", tool="", diagnosis=diagnose(survey, RecoverOptions()), wish=RecoverOptions()
+    )
     return maker.join_spec(node, model)[0]
 
 
@@ -111,8 +113,10 @@ class Maker(Resetting, Repairing):
             survivor = open_run.survivor if open_run is not None and pinned else choice.survivor
             found = reseeding(self.survey, self.wish, survivor)
             chief = self.survey.node(survivor)
-            heirs = len(found.heirs) if isinstance(found, Reseeding) else 1
-            ways = Ways(chief.db.size if chief.db is not None else 0, heirs, size_of(chief.log) if chief.log else 0)
+            heirs = len(found.heirs) if isinstance(found, ReseedSpec) else 1
+            ways = TimeEstimates(
+                chief.db.size if chief.db is not None else 0, heirs, size_of(chief.log) if chief.log else 0
+            )
             self.method = method_of(self.wish, open_run, found, ways, self.within(survivor))
             if ways.large and not pinned:
                 self.notes.append(ways.told())

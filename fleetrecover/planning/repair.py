@@ -13,10 +13,10 @@ from fleetrecover.cluster.instances import (
     standing_container,
     true_policy,
 )
-from fleetrecover.cluster.members import Seat, following, leading, own_id, quorum, voting
+from fleetrecover.cluster.members import ClusterMember, following, leading, own_id, quorum, voting
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.placement import changes, displaced, misplaced
-from fleetrecover.cluster.replica import begun_anew, behind_its_database
+from fleetrecover.cluster.replica import behind_its_database, rebootstrapped
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import (
@@ -91,7 +91,7 @@ class Repairing(Joining):
         healthy = self.survey.healthy
         return next((node for node in healthy if node.status and node.status.leader), healthy[0])
 
-    def remove_dead(self, seat: Seat, chief: NodeFacts) -> RemoveMember:
+    def remove_dead(self, seat: ClusterMember, chief: NodeFacts) -> RemoveMember:
         """The removal of one that was declared dead. Raises Refused for one that answers."""
         if seat.host is not None and self.survey.node(seat.host).healthy:
             raise Refused(
@@ -100,11 +100,11 @@ class Repairing(Joining):
             )
         return self.remove(seat, chief, "declared dead")
 
-    def spelt(self, seat: Seat) -> str:
+    def spelt(self, seat: ClusterMember) -> str:
         """The word by which the operator has declared a member dead."""
         return next((word for word, to in sorted(self.wish.spelt) if to in (seat.host, hex_id(seat.id))), seat.label)
 
-    def remove(self, seat: Seat, chief: NodeFacts, why: str) -> RemoveMember:
+    def remove(self, seat: ClusterMember, chief: NodeFacts, why: str) -> RemoveMember:
         """The removal of a member, for that reason. Raises Refused for the one that leads: it lives, whatever is said of it."""
         if seat.id in leading(self.survey):
             raise Refused(
@@ -158,11 +158,11 @@ class Repairing(Joining):
             work.preparing.pop(node.name, None)
             work.removing[:] = [step for step in work.removing if work.of.get(step.member_id) != node.name]
 
-    def healthy(self, seat: Seat) -> bool:
+    def healthy(self, seat: ClusterMember) -> bool:
         """Whether that seat's etcd answers a linearizable read."""
         return seat.host is not None and self.survey.node(seat.host).healthy
 
-    def mend(self, node: NodeFacts, seat: Seat | None, chief: NodeFacts, work: _Work) -> bool:
+    def mend(self, node: NodeFacts, seat: ClusterMember | None, chief: NodeFacts, work: _Work) -> bool:
         """What one host needs while quorum stands: nothing, a start, or to be replaced. Whether it joins."""
         own = own_container(self.survey, node)
         if self.dead(node):
@@ -178,7 +178,7 @@ class Repairing(Joining):
             work.starting.append(self.promotion(node, seat, chief))
             return False
         usable = seat is not None and own_id(node) == seat.id and node.has_member
-        usable = usable and node.name not in begun_anew(self.survey) and not behind_its_database(node)
+        usable = usable and node.name not in rebootstrapped(self.survey) and not behind_its_database(node)
         usable = usable and not empty_and_apart(self.survey, node)
         there = standing_container(self.survey, node)
         if usable and there is not None and there.role is Role.JOINING and there.made_by == self.run:
@@ -209,12 +209,12 @@ class Repairing(Joining):
         began = keep is not None and keep.containers and not keep.closed and not keep.original
         return bool(began) and own.state in ("exited", "dead", "restarting") and own.exit_code != 0
 
-    def follows(self, node: NodeFacts, seat: Seat) -> bool:
+    def follows(self, node: NodeFacts, seat: ClusterMember) -> bool:
         """Whether a learner runs in its own container, and has a leader: a linearizable read is refused to it, and no more."""
         there = standing_container(self.survey, node)
         return following(node, seat) and there is not None and there.role is None
 
-    def needed(self, node: NodeFacts, seat: Seat | None) -> str | None:
+    def needed(self, node: NodeFacts, seat: ClusterMember | None) -> str | None:
         """Why a member must not be stopped to be replaced: quorum may rest on it. None where it surely does not."""
         voters = voting(self.diagnosis.seats)
         healthy = sum(1 for each in voters if self.healthy(each))
@@ -225,7 +225,7 @@ class Repairing(Joining):
             "when the others answer, run the same command again"
         )
 
-    def promotion(self, node: NodeFacts, seat: Seat, chief: NodeFacts) -> Stage | None:
+    def promotion(self, node: NodeFacts, seat: ClusterMember, chief: NodeFacts) -> Stage | None:
         """A learner that runs gets a vote, in its own container, and that its restart policy."""
         own, where = own_container(self.survey, node), (node.name, self.paths(node), self.data(node))
         lane: list[Step] = []
@@ -237,7 +237,9 @@ class Repairing(Joining):
         lane.append(Promote(*where, chief.name, seat.peer_urls, self.name(node) if first is not None else ""))
         return stage(f"promote-{node.name}", f"Make {node.name} a voter", [lane])
 
-    def mend_healthy(self, node: NodeFacts, seat: Seat, chief: NodeFacts, own: Container | None) -> list[Stage | None]:
+    def mend_healthy(
+        self, node: NodeFacts, seat: ClusterMember, chief: NodeFacts, own: Container | None
+    ) -> list[Stage | None]:
         """What a member that answers needs all the same: a vote, another container, its policy, leftovers gone."""
         if seat.learner:
             return [self.promotion(node, seat, chief)]
@@ -257,7 +259,7 @@ class Repairing(Joining):
             return [stage(f"own-{node.name}", f"Take away what an earlier run left on {node.name}", [lane])]
         return []
 
-    def replace(self, node: NodeFacts, seat: Seat | None, chief: NodeFacts, work: _Work) -> None:
+    def replace(self, node: NodeFacts, seat: ClusterMember | None, chief: NodeFacts, work: _Work) -> None:
         """Its data is gone or not its own: out with the old member, in with a new one."""
         ours = self.replaced_by(node)  # a joiner of this run, on data that it cannot go on with
         failed = [RemoveLeftover(*self.where(node), ours, self.run)] if ours is not None else []
@@ -272,7 +274,7 @@ class Repairing(Joining):
                 why = "its etcd does not run on its data"
             if behind_its_database(node):
                 why = "its log ends before what its database has applied"
-            why = "its data was begun anew, and is empty" if node.name in begun_anew(self.survey) else why
+            why = "its data was begun anew, and is empty" if node.name in rebootstrapped(self.survey) else why
             work.removing.append(self.remove(seat, chief, why))
             work.of[seat.id] = node.name
         if begun:
@@ -288,7 +290,7 @@ class _Work:
     removing: list[RemoveMember]
     preparing: dict[str, list[Step]] = field(default_factory=dict)
     starting: list[Stage | None] = field(default_factory=list)
-    growing: list[tuple[NodeFacts, Seat | None]] = field(default_factory=list)
+    growing: list[tuple[NodeFacts, ClusterMember | None]] = field(default_factory=list)
     of: dict[int, str] = field(default_factory=dict)
 
     def begun(self) -> int:

@@ -22,28 +22,28 @@ from typing import Any
 
 from fleetrecover.cluster.histories import beyond
 from fleetrecover.cluster.instances import noun_for, own_container, standing_container, true_policy
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.run_ids import naming_of
 from fleetrecover.cluster.runs import can_undo
 from fleetrecover.cluster.supervisors import made_by_unit
 from fleetrecover.cluster.versions import is_supported
-from fleetrecover.commands.restore import Identity
+from fleetrecover.commands.restore import RestoredIdentity
 from fleetrecover.diagnosis.rules.histories import beyond_finding
 from fleetrecover.diagnosis.rules.members import led_finding
 from fleetrecover.diagnosis.rules.reachability import away_finding, mute_finding
 from fleetrecover.diagnosis.rules.versions import BY_HAND, SUPPORTED
 from fleetrecover.errors import FleetRecoverError, Refused, Undetermined
-from fleetrecover.facts import Definition, NodeFacts, Pin, Role, Survey
+from fleetrecover.facts import Definition, NodeFacts, Role, RunManifest, Survey
 from fleetrecover.model import Fleet
 from fleetrecover.planning.guards import refusal
 from fleetrecover.planning.ownership import data_owner
 from fleetrecover.planning.restore_inputs import (
     BUMP,
     KIND,
-    Chosen,
+    ChosenSnapshot,
     RestoredMembers,
+    RestoreInputs,
     RestorePlan,
-    Situation,
     is_of_another,
 )
 from fleetrecover.planning.space import SPACE_MARGIN
@@ -76,9 +76,9 @@ from fleetrecover.util.text import version_numbers
 __all__ = [
     "BUMP",
     "KIND",
-    "Chosen",
+    "ChosenSnapshot",
+    "RestoreInputs",
     "RestorePlan",
-    "Situation",
     "check_restore",
     "fingerprint",
     "is_of_another",
@@ -87,11 +87,11 @@ __all__ = [
 ]
 
 
-def check_accounted(survey: Survey, situation: Situation) -> None:
+def check_accounted(survey: Survey, situation: RestoreInputs) -> None:
     """Raise Undetermined for a voter that may be serving elsewhere, Refused for a cluster that serves."""
     if under_way(situation):
         return
-    away = unaccounted(survey, Wish(situation.dead), situation.seats)
+    away = unaccounted(survey, RecoverOptions(situation.dead), situation.seats)
     hosts = {node.name for node in survey.nodes if not node.accessible} - situation.dead
     missing = tuple(dict.fromkeys([*away, *sorted(hosts)]))
     if missing:
@@ -124,7 +124,7 @@ def check_accounted(survey: Survey, situation: Situation) -> None:
         )
 
 
-def check_matches(survey: Survey, situation: Situation) -> None:
+def check_matches(survey: Survey, situation: RestoreInputs) -> None:
     """Raise Refused for a snapshot that does not belong here: of another cluster, or too new for an image.
 
     Of another cluster: none of its members has the id, or a peer address, of a member or host of this one. Names do not
@@ -156,7 +156,7 @@ def check_matches(survey: Survey, situation: Situation) -> None:
         )
 
 
-def under_way(situation: Situation) -> bool:
+def under_way(situation: RestoreInputs) -> bool:
     """Whether a restore has begun to change nodes: from then on it is only ever finished, or undone."""
     run = situation.open_run
     return (
@@ -170,7 +170,7 @@ def under_way(situation: Situation) -> bool:
 
 
 def make_restore_plan(
-    survey: Survey, situation: Situation, *, run: str, token: str, started: str, tool: str
+    survey: Survey, situation: RestoreInputs, *, run: str, token: str, started: str, tool: str
 ) -> RestorePlan:
     """Order the steps that remain. `run` and `token` are used unless a restore is under way. Raises Refused, Unsupported."""
     known = situation.open_run
@@ -309,7 +309,7 @@ class RestoreMaker(RestoredMembers):
         return [] if keep is not None and keep.pin is not None and keep.containers else [self.pinned(node, note)]
 
     def pinned(self, node: NodeFacts, note: Mapping[str, Any]) -> OpenRun:
-        pin = Pin(
+        pin = RunManifest(
             run=self.run,
             cluster=self.survey.fleet.cluster,
             survivor=str(note["hosts"][0]),
@@ -355,7 +355,7 @@ class RestoreMaker(RestoredMembers):
             return []
         self.check_space(node)
         config = self.rt(node).config(spec)
-        identity = Identity(config.name, config.advertise_peer_urls, cluster, self.token)
+        identity = RestoredIdentity(config.name, config.advertise_peer_urls, cluster, self.token)
         steps: list[Step] = []
         if own_container(self.survey, node) is None:
             files = tuple(sorted(set(self.rt(node).files(spec)) - {self.data(node), self.paths(node).wal}))

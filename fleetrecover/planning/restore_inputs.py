@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from fleetrecover.cluster.instances import called, derived, noun_for, own_container
-from fleetrecover.cluster.members import Seat, host_of_url, quorum
-from fleetrecover.cluster.runs import OpenRun as RunUnderWay
-from fleetrecover.commands.restore import RestoreState, Tool
+from fleetrecover.cluster.members import ClusterMember, host_of_url, quorum
+from fleetrecover.cluster.runs import ActiveRun as RunUnderWay
+from fleetrecover.commands.restore import RestoreState, RestoreTool
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.membership import Member, cluster_id, member_id
 from fleetrecover.facts import RESTORE, Container, Definition, NodeFacts, Restored, Survey
@@ -23,7 +23,7 @@ from fleetrecover.steps import SendSnapshot, Stage, Step
 class RestoredMembers(Site):
     """A site on which a snapshot is to be restored. `note` is what an open run has written down of it."""
 
-    situation: Situation
+    situation: RestoreInputs
     token: str
     note: Mapping[str, Any] | None
 
@@ -186,7 +186,7 @@ BUMP = 1_000_000_000
 
 
 @frozen
-class Chosen:
+class ChosenSnapshot:
     """The snapshot. `sha256` is of the plain file that is sent, `identity` of the database in it; sizes in bytes.
 
     `members` are the members of the cluster that it was taken from, `cluster_version` is that cluster's ("3.5.0"), and `index`
@@ -206,7 +206,7 @@ class Chosen:
 
 
 @frozen
-class Situation:
+class RestoreInputs:
     """All that a plan of a restore is a function of, beside the survey.
 
     `states` and `tools` are by host; `neighbours` names the containers beside etcd that exist on each. `givers` says for a
@@ -214,12 +214,12 @@ class Situation:
     with its host's name. `other_cluster`: the operator knows that the snapshot is of another cluster.
     """
 
-    chosen: Chosen
+    chosen: ChosenSnapshot
     dead: frozenset[str]
     states: Mapping[str, RestoreState]
-    tools: Mapping[str, Tool]
+    tools: Mapping[str, RestoreTool]
     neighbours: Mapping[str, tuple[str, ...]]
-    seats: tuple[Seat, ...] = ()
+    seats: tuple[ClusterMember, ...] = ()
     open_run: RunUnderWay | None = None
     replace_living: bool = False
     like: Definition | None = None
@@ -234,7 +234,7 @@ class RestorePlan:
 
     run: str
     cluster: str
-    chosen: Chosen
+    chosen: ChosenSnapshot
     token: str
     bump: int
     targets: tuple[str, ...]
@@ -260,7 +260,7 @@ class RestorePlan:
         return any(isinstance(step, SendSnapshot) for step in self.steps)
 
 
-def is_of_another(survey: Survey, situation: Situation) -> bool:
+def is_of_another(survey: Survey, situation: RestoreInputs) -> bool:
     """Whether nothing in the snapshot's membership is known here; False where one of the two is not known at all."""
     ids = {seat.id for seat in situation.seats}
     places = {host_of_url(url) for seat in situation.seats for url in seat.peer_urls}

@@ -8,10 +8,7 @@ from fleetrecover.cluster.instances import own_container
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.diagnosis.advice import on_host
 from fleetrecover.errors import Refused
-from fleetrecover.facts import (
-    Keep,
-    NodeFacts,
-)
+from fleetrecover.facts import NodeFacts, RunDir
 from fleetrecover.planning.context import Recovering
 from fleetrecover.steps import (
     KeepElsewhere,
@@ -96,7 +93,7 @@ class Room(Recovering):
         _, reflink = self.need(node)
         return [ProbeReflink(node.name, self.paths(node), self.data(node))] if reflink else []
 
-    def keeps_elsewhere(self, node: NodeFacts, keep: Keep | None) -> bool:
+    def keeps_elsewhere(self, node: NodeFacts, keep: RunDir | None) -> bool:
         """Whether the original is to be kept, or is still being kept, in the work directory."""
         has_member = node.has_member
         if keep is not None and keep.elsewhere is not None:
@@ -104,7 +101,7 @@ class Room(Recovering):
             return has_member and not begun
         return self.work is not None and has_member and not (keep is not None and keep.original)
 
-    def keep_elsewhere(self, node: NodeFacts, keep: Keep | None, paths: RunPaths, data: str) -> KeepElsewhere:
+    def keep_elsewhere(self, node: NodeFacts, keep: RunDir | None, paths: RunPaths, data: str) -> KeepElsewhere:
         """The copy in the work directory. Raises Refused where that will not do."""
         size = node.data.size if node.data else 0
         if keep is not None and keep.elsewhere is not None:

@@ -20,10 +20,10 @@ from fleetrecover.cluster.runs import kind_of, moves, only_names
 from fleetrecover.cluster.supervisors import cannot_hold, made_by_unit, units_of
 from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.commands.restore import RestoreState
-from fleetrecover.facts import RESTORE, Container, Keep, NodeFacts, Survey, set_aside_by
+from fleetrecover.facts import RESTORE, Container, NodeFacts, RunDir, Survey, set_aside_by
 from fleetrecover.frozen import frozen
 from fleetrecover.planning.undo_safety import (
-    Starting,
+    StartOrder,
     left_behind,
     refuse_beside,
     refuse_fleeting,
@@ -137,7 +137,7 @@ class UndoPlan:
         )
 
 
-def _stages(survey: Survey, run: str, kind: str, todo: Sequence[NodeFacts], starting: Starting) -> list[Stage | None]:
+def _stages(survey: Survey, run: str, kind: str, todo: Sequence[NodeFacts], starting: StartOrder) -> list[Stage | None]:
     """What is done on the nodes `todo`, in order; None for a part in which there is nothing to do."""
     first, rest = _containers(survey, todo, run, starting)
     return [
@@ -184,7 +184,7 @@ def make_undo(survey: Survey, run: str, states: Mapping[str, RestoreState] | Non
     ]
     # who runs on meanwhile is neither stopped nor started
     names = only_names(survey, run)
-    starting = Starting() if names else who_starts(survey, run, todo)
+    starting = StartOrder() if names else who_starts(survey, run, todo)
     stages = _stages(survey, run, kind, todo, starting)
     change = restored_change(survey, kept, states or {}) if kind == RESTORE else change_by(survey, run, kind, todo)
     return UndoPlan(
@@ -221,7 +221,7 @@ def _revisions(count: int) -> str:
     return f"{count} revision" if count == 1 else f"{count} revisions"
 
 
-def _gone(survey: Survey, node: NodeFacts, keep: Keep) -> list[str]:
+def _gone(survey: Survey, node: NodeFacts, keep: RunDir) -> list[str]:
     """The containers that are no more; one that a unit makes anew is not lost."""
     there = {container.id for container in node.containers}
     made = {about for unit, about in units_of(survey, node).values() if unit.to_run and remakes(unit, about)}
@@ -232,12 +232,12 @@ def _units(survey: Survey, run: str) -> Units:
     return Units(survey, run, lambda node: where(node, run))
 
 
-def _hold(survey: Survey, node: NodeFacts, run: str, starting: Starting) -> list[Step]:
+def _hold(survey: Survey, node: NodeFacts, run: str, starting: StartOrder) -> list[Step]:
     """Before data is moved, the units that would start etcd on it are held, where the run does not hold them still."""
     return [*_units(survey, run).hold(node)] if _ends_units(node, run, starting) else []
 
 
-def _ends_units(node: NodeFacts, run: str, starting: Starting) -> bool:
+def _ends_units(node: NodeFacts, run: str, starting: StartOrder) -> bool:
     """Whether the node's units are stopped: data is moved, or what runs there is not to, and they would start it again."""
     keep, held = node.keep(run), _held_back(node, run, starting)
     assert keep is not None
@@ -245,7 +245,7 @@ def _ends_units(node: NodeFacts, run: str, starting: Starting) -> bool:
     return moves(node, keep) or left
 
 
-def _release(survey: Survey, run: str, todo: Sequence[NodeFacts], starting: Starting) -> list[Stage | None]:
+def _release(survey: Survey, run: str, todo: Sequence[NodeFacts], starting: StartOrder) -> list[Stage | None]:
     """Give the units back, that of the member with the most data first; who is not to be started stays held.
 
     One that runs all the while, since nothing was moved or held back there, is only let go.
@@ -281,7 +281,7 @@ def _quiet(survey: Survey, node: NodeFacts, run: str, todo: Sequence[NodeFacts],
     return [StopNeighbours(node.name, *where(node, run), (ROLLING, *survey.fleet.kubernetes.restart))]
 
 
-def _stop(survey: Survey, node: NodeFacts, run: str, starting: Starting) -> list[Step]:
+def _stop(survey: Survey, node: NodeFacts, run: str, starting: StartOrder) -> list[Step]:
     """Stop what runs on data that is moved, what did not run before, and what is not to run afterwards."""
     keep, held = node.keep(run), _held_back(node, run, starting)
     assert keep is not None
@@ -306,7 +306,7 @@ def _stop(survey: Survey, node: NodeFacts, run: str, starting: Starting) -> list
     return steps
 
 
-def _newcomers(node: NodeFacts, keep: Keep) -> list[Container]:
+def _newcomers(node: NodeFacts, keep: RunDir) -> list[Container]:
     """What somebody else has made since the run began, and that stays when it is stopped.
 
     What a unit makes anew at each start is none: it stands for the one that the run has seen, and ends with its unit.
@@ -318,12 +318,12 @@ def _newcomers(node: NodeFacts, keep: Keep) -> list[Container]:
     ]
 
 
-def _made_meanwhile(node: NodeFacts, keep: Keep) -> list[Container]:
+def _made_meanwhile(node: NodeFacts, keep: RunDir) -> list[Container]:
     """The newcomers that stand where the node's own containers go, or run on the data."""
     return [c for c in _newcomers(node, keep) if c.name in keep.names.values() or (c.armed and moves(node, keep))]
 
 
-def _stand_ins(node: NodeFacts, keep: Keep) -> dict[str, Container]:
+def _stand_ins(node: NodeFacts, keep: RunDir) -> dict[str, Container]:
     """What was made anew in the place of a container that is gone, by the id of that one: it is the node's own now.
 
     It resets nothing, and has the name; or else it is the youngest that had it until this run, or its undo, set it aside.
@@ -335,14 +335,14 @@ def _stand_ins(node: NodeFacts, keep: Keep) -> dict[str, Container]:
     return {cid: named[name] for name, cid in was.items() if cid not in there and name in named}
 
 
-def started(survey: Survey, node: NodeFacts, keep: Keep, container: Container) -> bool:
+def started(survey: Survey, node: NodeFacts, keep: RunDir, container: Container) -> bool:
     """Whether it runs now and did not when the run began, and no unit that ran then has started it since."""
     names = (container.name, container.kept_name)
     by_unit = any(unit.to_run and about in names for unit, about in units_of(survey, node).values())
     return container.running and container.id not in keep.ran and not by_unit
 
 
-def _aside(keep: Keep, paths: RunPaths, container: Container) -> str:
+def _aside(keep: RunDir, paths: RunPaths, container: Container) -> str:
     """A name under which nothing finds it while its data is moved."""
     return container.name if container.kept_name else paths.kept_name(keep.names[container.id])
 
@@ -354,7 +354,7 @@ def _data(survey: Survey, node: NodeFacts, run: str) -> list[Step]:
 
 
 def _containers(
-    survey: Survey, todo: Sequence[NodeFacts], run: str, starting: Starting
+    survey: Survey, todo: Sequence[NodeFacts], run: str, starting: StartOrder
 ) -> tuple[list[list[Step]], list[list[Step]]]:
     """The lanes of the containers: first who is not started, and the member with the most data; then the others."""
     first: list[list[Step]] = []
@@ -366,7 +366,7 @@ def _containers(
     return first, rest
 
 
-def _put_back(survey: Survey, node: NodeFacts, run: str, starting: Starting) -> list[PutContainerBack]:
+def _put_back(survey: Survey, node: NodeFacts, run: str, starting: StartOrder) -> list[PutContainerBack]:
     keep = node.keep(run)
     assert keep is not None
     paths, data = where(node, run)
@@ -393,7 +393,7 @@ def _put_back(survey: Survey, node: NodeFacts, run: str, starting: Starting) -> 
     return steps
 
 
-def _held_back(node: NodeFacts, run: str, starting: Starting) -> dict[str, str]:
+def _held_back(node: NodeFacts, run: str, starting: StartOrder) -> dict[str, str]:
     """The containers of the node that ran before the run and are not started, by the name they had, and why."""
     keep, why = node.keep(run), starting.not_these.get(node.name)
     if why is None:

@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import field, replace
 
 from fleetrecover.cluster.instances import noun_for
-from fleetrecover.cluster.lineage import Change, ahead_of_serving, is_original
+from fleetrecover.cluster.lineage import UndoChange, ahead_of_serving, is_original
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.runs import find_open_run, heirs, kind_of, moves, only_names
@@ -20,12 +20,12 @@ from fleetrecover.diagnosis.advice import to_restore
 from fleetrecover.diagnosis.data_advice import without_survivor
 from fleetrecover.diagnosis.rules.instances import auto_remove
 from fleetrecover.errors import Refused
-from fleetrecover.facts import RESEED, Keep, KeptData, NodeFacts, Survey
+from fleetrecover.facts import RESEED, KeptData, NodeFacts, RunDir, Survey
 from fleetrecover.frozen import frozen
 
 
 @frozen
-class Starting:
+class StartOrder:
     """Whose container is started first, if that matters; whose is not, and why."""
 
     first: str | None = None
@@ -35,7 +35,7 @@ class Starting:
 # --- who is started ---
 
 
-def who_starts(survey: Survey, run: str, todo: Sequence[NodeFacts]) -> Starting:
+def who_starts(survey: Survey, run: str, todo: Sequence[NodeFacts]) -> StartOrder:
     """Who is started after the undo. Nobody may be able to begin an empty quorum, nor one that has forgotten.
 
     A member without data would begin the cluster anew, or vote as one that has forgotten. Members that are behind what the
@@ -62,7 +62,7 @@ def who_starts(survey: Survey, run: str, todo: Sequence[NodeFacts]) -> Starting:
         if node.name not in not_these and _expels(node, run, disks.get(node.name))
     }
     if best is None:
-        return Starting(None, not_these)
+        return StartOrder(None, not_these)
     decided, voters = known[best].commit or 0, known[best].voters
     anew = _begun_anew(known)
     behind = [name for name, disk in known.items() if name not in anew and (disk.index or 0) < decided]
@@ -73,7 +73,7 @@ def who_starts(survey: Survey, run: str, todo: Sequence[NodeFacts]) -> Starting:
             f"{', '.join(without)} serve without what {best} has, and it would follow them; it has no restart policy now. "
             "`fleetrecover diagnose` shows both sides"
         )
-        return Starting(None, {**{node.name: beside for node in todo}, **not_these})
+        return StartOrder(None, {**{node.name: beside for node in todo}, **not_these})
     bare = f"it has no write, unlike {best}, and would vote for any other; it has no restart policy now. "
     not_these |= {node.name: f"{bare}`fleetrecover recover` brings it in" for node in todo if node.name in anew}
     forgetful = [name for name in disks if disks[name] is None or name in anew]
@@ -83,7 +83,7 @@ def who_starts(survey: Survey, run: str, todo: Sequence[NodeFacts]) -> Starting:
             f"restart policy now. `fleetrecover diagnose` shows both sides"
         )
         not_these |= {node.name: lag for node in todo if node.name in behind}
-    return Starting(best, not_these)
+    return StartOrder(best, not_these)
 
 
 def _begun_anew(known: Mapping[str, KeptData]) -> frozenset[str]:
@@ -188,7 +188,7 @@ def refuse_beside(survey: Survey, run: str, todo: Sequence[NodeFacts]) -> None:
         )
 
 
-def refuse_fleeting(survey: Survey, node: NodeFacts, keep: Keep) -> None:
+def refuse_fleeting(survey: Survey, node: NodeFacts, keep: RunDir) -> None:
     """What a stop would destroy is not stopped; but no data is moved under it, and no other one can have its name."""
     wanted = {keep.names.get(c.id) for c in node.containers}
     new = [c for c in node.containers if c.id not in keep.names and c.made_by != keep.run]
@@ -238,13 +238,13 @@ def refuse_repair(survey: Survey, run: str, kind: str) -> None:
     )
 
 
-def restored_change(survey: Survey, kept: Mapping[str, Keep], states: Mapping[str, RestoreState]) -> Change:
+def restored_change(survey: Survey, kept: Mapping[str, RunDir], states: Mapping[str, RestoreState]) -> UndoChange:
     run = next(iter(kept.values())).run if kept else ""
     gains = ahead_of_serving(survey, run, originals_only=True).revisions if survey.healthy else 0
-    return Change(_restored_since(survey, kept, states), None, gains)
+    return UndoChange(_restored_since(survey, kept, states), None, gains)
 
 
-def _restored_since(survey: Survey, kept: Mapping[str, Keep], states: Mapping[str, RestoreState]) -> int | None:
+def _restored_since(survey: Survey, kept: Mapping[str, RunDir], states: Mapping[str, RestoreState]) -> int | None:
     """How many revisions were made on the restored data; 0 where none is in place."""
     served: list[int] = []
     begun: list[int] = []

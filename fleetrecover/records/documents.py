@@ -9,7 +9,7 @@ from fleetrecover.cluster.instances import own_container, standing_container
 from fleetrecover.cluster.supervisors import manager_of
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.result import Diagnosis
-from fleetrecover.diagnosis.verification import Judgement
+from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Certificate, Container, DataDir, NodeFacts, Survey
@@ -17,7 +17,7 @@ from fleetrecover.planning.conclusion import Excluded, excluded
 from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.planning.methods.reseed import FOLLOW
 from fleetrecover.planning.plan import Plan
-from fleetrecover.records.results import Outcome, Report
+from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps.base import Stage
 from fleetrecover.survivor.choice import Choice
@@ -234,7 +234,7 @@ def excluded_document(found: Excluded) -> dict[str, Any]:
     return {"host": found.host, "code": found.code, "reason": found.reason}
 
 
-def judgement_document(judgement: Judgement) -> dict[str, Any]:
+def judgement_document(judgement: Verification) -> dict[str, Any]:
     """`verify --json`, without the findings."""
     return {
         "schema": SCHEMA,
@@ -246,12 +246,12 @@ def judgement_document(judgement: Judgement) -> dict[str, Any]:
     }
 
 
-def checks_document(judgement: Judgement) -> list[dict[str, Any]]:
+def checks_document(judgement: Verification) -> list[dict[str, Any]]:
     """The checks. `ok` says that a check does not fail the command; `status` also tells whether it could be made."""
     return [{"name": c.name, "ok": c.ok, "status": c.status, "detail": c.detail} for c in judgement.checks]
 
 
-def report_document(report: Report) -> dict[str, Any]:
+def report_document(report: RecoveryReport) -> dict[str, Any]:
     """`recover --json`."""
     judgement = report.judgement
     return {
@@ -276,7 +276,7 @@ def report_document(report: Report) -> dict[str, Any]:
     }
 
 
-def outcome_document(outcome: Outcome) -> dict[str, Any]:
+def outcome_document(outcome: StepResult) -> dict[str, Any]:
     """What came of one step."""
     return {
         "step": outcome.step,
@@ -290,7 +290,7 @@ def outcome_document(outcome: Outcome) -> dict[str, Any]:
 def error_document(error: FleetRecoverError) -> dict[str, Any]:
     """What `--json` prints where the command ends in an error."""
     report = getattr(error, "report", None)
-    base = report_document(report) if isinstance(report, Report) else {"schema": SCHEMA, "outcome": "error"}
+    base = report_document(report) if isinstance(report, RecoveryReport) else {"schema": SCHEMA, "outcome": "error"}
     return base | {"error": error.message, "hint": error.hint, "exit_code": error.code}
 
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import field
 
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.diagnosis.verification import Judgement
+from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.frozen import frozen
 from fleetrecover.planning.conclusion import Excluded
@@ -14,7 +14,7 @@ from fleetrecover.survivor.choice import Choice
 
 
 @frozen
-class Outcome:
+class StepResult:
     """What came of one step. `detail` says what was found; `error` is set where it failed. Seconds are wall time."""
 
     step: str
@@ -30,7 +30,7 @@ class Outcome:
 
 
 @frozen
-class Report:
+class RecoveryReport:
     """What a recovery did. Seconds are counted from the confirmation; None where it never came to that.
 
     `missing` are those of the inventory's `hosts` that are no members at the end; `exit_code` is that of a recovery that ended
@@ -45,10 +45,10 @@ class Report:
     survivor: Choice | None
     revision_before: int | None
     revision_after: int
-    judgement: Judgement | None
+    judgement: Verification | None
     seconds_to_writable: float | None
     seconds_to_whole: float | None
-    outcomes: tuple[Outcome, ...] = ()
+    outcomes: tuple[StepResult, ...] = ()
     left_out: Mapping[str, str] = field(default_factory=dict)
     failures: Mapping[str, FleetRecoverError] = field(default_factory=dict)
     missing: tuple[str, ...] = ()

@@ -17,7 +17,7 @@ from fleetrecover.util.text import dumps
 
 
 @frozen
-class Saved:
+class SavedPlan:
     """A plan that `plan -o` saved: the run that it is of, its fingerprint, and its method, empty where it has none.
 
     `writable_first`: whether a quorum starts before the others have the data. `first_format`: the file has no digest, and its
@@ -48,7 +48,7 @@ def plan_text(document: Mapping[str, Any]) -> str:
     return dumps({**document, "digest": digest(document)}, indent=2) + "\n"
 
 
-def read_plan(path: Path) -> Saved:
+def read_plan(path: Path) -> SavedPlan:
     """A plan that `plan -o` saved. Raises InputError for a file that is none, Refused for one that was edited."""
     again = "make one: fleetrecover plan -o FILE"
     try:
@@ -61,7 +61,7 @@ def read_plan(path: Path) -> Saved:
         raise InputError(f"{path}: not a saved plan: it has no run or no fingerprint", hint=again)
     if values.keys() == FIRST_FORMAT:
         # reset was the only method for a lost quorum
-        return Saved(run, found, "reset" if values["remedy"] == "reset" else "", first_format=True)
+        return SavedPlan(run, found, "reset" if values["remedy"] == "reset" else "", first_format=True)
     if values.get("digest") != digest(values):
         raise Refused(
             f"{path} is not as `fleetrecover plan -o` wrote it; a plan is made from what the nodes show, so an edited one is "
@@ -69,4 +69,4 @@ def read_plan(path: Path) -> Saved:
             hint=f"{again}; --survivor, --dead, --method and --work-dir change it",
         )
     method = values.get("method")
-    return Saved(run, found, method if isinstance(method, str) else "", values.get("writable_first") is True)
+    return SavedPlan(run, found, method if isinstance(method, str) else "", values.get("writable_first") is True)

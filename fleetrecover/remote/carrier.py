@@ -12,7 +12,7 @@ from fleetrecover.commands.login_shell import LoginShell
 from fleetrecover.model import Command, Fleet, Host, Result
 from fleetrecover.remote import failures
 from fleetrecover.remote.bulk import SMALL, RelayPipe
-from fleetrecover.remote.config.settings import Settings
+from fleetrecover.remote.config.settings import TargetResolver
 from fleetrecover.remote.conversation import Progress
 from fleetrecover.remote.login_shell import LoginShells
 
@@ -22,7 +22,7 @@ C = TypeVar("C", bound="Carrier")
 class Carrier(ABC):
     """A `model.Transport`, but for how a conversation is held and ended: `_converse`, `_transfer`, `close`."""
 
-    def __init__(self, fleet: Fleet, settings: Settings) -> None:
+    def __init__(self, fleet: Fleet, settings: TargetResolver) -> None:
         self._settings = settings
         self._shells = LoginShells(
             fleet,

@@ -32,7 +32,7 @@ from fleetrecover.remote import failures, sockets
 from fleetrecover.remote.bulk import BulkUnavailable, ProcessWire, client_argv
 from fleetrecover.remote.carrier import Carrier
 from fleetrecover.remote.config.resolve import find_client
-from fleetrecover.remote.config.settings import Settings, Target
+from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.conversation import Conversation, ShellGone, Wire
 from fleetrecover.remote.fanout import fan_out
 from fleetrecover.remote.known_hosts import KnownHosts, Trust, fingerprint
@@ -63,11 +63,11 @@ class SshTransport(Carrier):
         self,
         fleet: Fleet,
         *,
-        settings: Settings | None = None,
+        settings: TargetResolver | None = None,
         sleep: Callable[[float], None] = time.sleep,
         bulk_client: str | None = None,
     ) -> None:
-        super().__init__(fleet, settings or Settings(fleet))
+        super().__init__(fleet, settings or TargetResolver(fleet))
         self._sleep = sleep
         self._timeout = fleet.ssh.connect_timeout
         self._client = find_client() if bulk_client is None else bulk_client

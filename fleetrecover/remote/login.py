@@ -32,7 +32,7 @@ _CERTIFICATE = "-cert-v01@openssh.com"
 
 
 @frozen
-class Offer:
+class OfferedKey:
     """One key to offer; `name` says which, never what."""
 
     name: str
@@ -56,7 +56,7 @@ class Keys:
         self._loaded: dict[Path, paramiko.PKey | str] = {}
         self._agents: dict[str, list[paramiko.PKey]] = {}
 
-    def offers(self, target: Target) -> Iterator[Offer]:
+    def offers(self, target: Target) -> Iterator[OfferedKey]:
         """Yield the keys for a target, in order. LoginFailed for a key of the inventory that cannot be used."""
         identities = [self._identity(path) for path in target.keys]
         agent = self._agent(target.agent) if target.agent else []
@@ -70,13 +70,13 @@ class Keys:
         for key in agent:
             found = known.get(_blob(key)) or known.get(key.asbytes())
             if found is not None:
-                yield Offer(f"{found.path} (from the agent)", key)
+                yield OfferedKey(f"{found.path} (from the agent)", key)
         for key in () if target.only_keys else agent:
             if _blob(key) not in known and key.asbytes() not in known:
-                yield Offer(f"agent: {key.comment or key.get_name()}", key)
+                yield OfferedKey(f"agent: {key.comment or key.get_name()}", key)
         for identity in identities:
             if not isinstance(identity.private, str) and identity.blob not in held:
-                yield Offer(str(identity.path), identity.private)
+                yield OfferedKey(str(identity.path), identity.private)
 
     def passed_over(self, target: Target) -> list[str]:
         """Return the configured keys that could not be offered, each with the reason."""
@@ -86,7 +86,7 @@ class Keys:
 
     def _certified(
         self, target: Target, identities: list[_Identity], held: dict[bytes, paramiko.PKey]
-    ) -> Iterator[Offer]:
+    ) -> Iterator[OfferedKey]:
         """Yield a signing key for each certificate: the one it was made for, from a file or the agent."""
         beside = (i.path.with_name(f"{i.path.name.removesuffix('.pub')}-cert.pub") for i in identities)
         for path in dict.fromkeys([*target.certificates, *beside]):
@@ -97,7 +97,7 @@ class Keys:
             signer = next((i.private for i in identities if i.blob == inner and not isinstance(i.private, str)), None)
             signer = held.get(inner, signer)
             if signer is not None:
-                yield Offer(str(path), _Certified(signer, certificate))
+                yield OfferedKey(str(path), _Certified(signer, certificate))
 
     def _identity(self, path: Path) -> _Identity:
         private = self._load(path)
@@ -203,7 +203,7 @@ class Login:
         """What was configured and could not be offered, with the reasons."""
         return self._keys.passed_over(self._target)
 
-    def _note(self, offer: Offer, error: Exception, transport: paramiko.Transport) -> None:
+    def _note(self, offer: OfferedKey, error: Exception, transport: paramiko.Transport) -> None:
         """Remember why a key was refused; for an RSA key it may only be that its signature was too new."""
         self.why = "" if str(error).startswith(("Authentication failed", "Unable to agree")) else str(error)
         if "rsa" in offer.key.get_name():

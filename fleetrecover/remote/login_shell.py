@@ -14,7 +14,7 @@ from fleetrecover.commands.login_shell import (
     PLAIN,
     SUDO,
     LoginShell,
-    Offer,
+    RootAccess,
     engine_offer,
     is_root,
     not_enough,
@@ -80,11 +80,13 @@ class LoginShells:
         _LOG.info("%s: no root through the container engine: %s", host.name, problem)
         return without_root(not_enough(cli, problem)), False
 
-    def _offer(self, host: Host, cli: str) -> Offer:
+    def _offer(self, host: Host, cli: str) -> RootAccess:
         probe = engine_offer(cli)
         result = self._ask(host, probe.command, PLAIN)
         if result.exit_code != 0:
-            return Offer(problem=not_enough(cli, f"it could not be asked: {result.error_text[-200:]}"), passing=True)
+            return RootAccess(
+                problem=not_enough(cli, f"it could not be asked: {result.error_text[-200:]}"), passing=True
+            )
         try:
             return probe.parse(result)
         except FormatError as error:

@@ -31,7 +31,7 @@ from fleetrecover.remote import failures, openssh_errors
 from fleetrecover.remote.bulk import BulkUnavailable, ProcessWire
 from fleetrecover.remote.carrier import Carrier
 from fleetrecover.remote.config.resolve import find_client
-from fleetrecover.remote.config.settings import Settings, Target
+from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.conversation import Conversation, ShellGone, no_start, slow_start
 from fleetrecover.remote.known_hosts import KnownHosts
 
@@ -129,10 +129,10 @@ class OpenSshTransport(Carrier):
         self,
         fleet: Fleet,
         *,
-        settings: Settings | None = None,
+        settings: TargetResolver | None = None,
         sleep: Callable[[float], None] = time.sleep,
     ) -> None:
-        super().__init__(fleet, settings or Settings(fleet))
+        super().__init__(fleet, settings or TargetResolver(fleet))
         self._client = self._settings.client or find_client()
         if not self._client:
             raise InputError(

@@ -11,7 +11,7 @@ from rich.console import Console
 
 from fleetrecover.checks.table import Checked, CheckReport
 from fleetrecover.diagnosis.finding import Severity
-from fleetrecover.flows.check import Cluster
+from fleetrecover.flows.check import ClusterRow
 from fleetrecover.records.documents import finding_document
 from fleetrecover.report.diagnosis import joined
 from fleetrecover.report.fit import Cut, fitting
@@ -96,7 +96,7 @@ def check_document(report: CheckReport) -> dict[str, Any]:
     }
 
 
-def print_clusters(out: Console, rows: Sequence[Cluster]) -> None:
+def print_clusters(out: Console, rows: Sequence[ClusterRow]) -> None:
     """One row a cluster, and how many are well."""
     columns = (Column("cluster"), Column("verdict"), Column("errors", 1), Column("warnings", 1), Column("first", 2))
     table = [
@@ -111,6 +111,6 @@ def print_clusters(out: Console, rows: Sequence[Cluster]) -> None:
     prose(out, f"{well} of {counted(len(rows), 'cluster')}: nothing would stop a recovery")
 
 
-def clusters_document(rows: Sequence[Cluster]) -> dict[str, Any]:
+def clusters_document(rows: Sequence[ClusterRow]) -> dict[str, Any]:
     """`check --all --json`."""
     return {"schema": 1, "clusters": [asdict(row) for row in rows]}

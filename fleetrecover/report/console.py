@@ -15,17 +15,17 @@ from fleetrecover.cluster.supervisors import held_by_others
 from fleetrecover.diagnosis.advice import lacking, what_to_add
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.supervisors import unit_findings
-from fleetrecover.diagnosis.verification import Judgement
+from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.facts import Certificate, NodeFacts, Survey
 from fleetrecover.model import Fleet
 from fleetrecover.planning.conclusion import Conclusion, absent, what_next
 from fleetrecover.planning.plan import Plan
-from fleetrecover.records.results import Outcome, Report
+from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.report.advice import advice_for, without_recover
 from fleetrecover.report.fit import Cut, fitting
 from fleetrecover.report.outcomes import MARKS, check_mark, outcome_name, shortfall
 from fleetrecover.report.tables import Column, Row, print_table, prose
-from fleetrecover.report.timeline import Story
+from fleetrecover.report.timeline import Timeline
 from fleetrecover.report.waits import Waits
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import Stage, Step
@@ -251,7 +251,7 @@ def print_stage(out: Console, part: Stage, first: str) -> None:
     prose(out, f"{part.title}: {told}", first=first, then=" " * (len(first) + 2))
 
 
-def print_judgement(out: Console, judgement: Judgement, *, brief: bool = False, recovers: bool = True) -> None:
+def print_judgement(out: Console, judgement: Verification, *, brief: bool = False, recovers: bool = True) -> None:
     """One row a check; for one that is not good, what to type. `brief`: the passed and the unknown ones in a row each, last.
 
     `recovers`: whether `recover` has anything to do; if not, it is not suggested.
@@ -286,7 +286,7 @@ def _print_check(out: Console, mark: str, name: str, detail: str, cure: str) -> 
         prose(out, cure, first=" " * 25 + "→ ", then=" " * 27)
 
 
-def print_report(out: Console, report: Report) -> None:
+def print_report(out: Console, report: RecoveryReport) -> None:
     """What was done, at the end."""
     if report.outcome == "healthy":
         out.print(f"Nothing to do: the cluster is healthy, at revision {report.revision_after}.")
@@ -353,7 +353,7 @@ class ConsoleEvents:
         if self.verbose:
             self._say(f"   … {escape(step.node)}: {name}, {limit}")
 
-    def step_ends(self, step: Step, outcome: Outcome) -> None:
+    def step_ends(self, step: Step, outcome: StepResult) -> None:
         """A step has ended."""
         with self._lock:
             key = self._keys.pop(id(step), None)
@@ -378,7 +378,7 @@ class ConsoleEvents:
         """The live view counts what moves by itself."""
 
 
-def print_story(out: Console, story: Story) -> None:
+def print_story(out: Console, story: Timeline) -> None:
     """What one run did, step by step."""
     out.print(
         f"[bold]Run {escape(story.run)}[/] of cluster {escape(story.cluster)}: {escape(outcome_name(story.outcome))}"

@@ -20,7 +20,7 @@ from fleetrecover.util.text import dumps
 
 if TYPE_CHECKING:
     from fleetrecover.apply import Events
-    from fleetrecover.records.results import Outcome
+    from fleetrecover.records.results import StepResult
     from fleetrecover.steps import Stage, Step
 
 SCHEMA = 1
@@ -117,7 +117,7 @@ class LinedEvents:
         self._lines.write("step-begin", run=step.paths.run, node=step.node, step=type(step).__name__)
         self._onlooker.step_begins(step)
 
-    def step_ends(self, step: Step, outcome: Outcome) -> None:
+    def step_ends(self, step: Step, outcome: StepResult) -> None:
         """A step has ended."""
         from fleetrecover.records.documents import outcome_document  # noqa: PLC0415 - the same
 

@@ -13,7 +13,7 @@ from fleetrecover.language.pages import told_page
 from fleetrecover.report.outcomes import check_mark, outcome_name
 from fleetrecover.report.summary import kept, summary
 from fleetrecover.report.svg import before_and_after, timeline
-from fleetrecover.report.timeline import Act, Session, Story
+from fleetrecover.report.timeline import Session, StepRecord, Timeline
 from fleetrecover.steps.labels import name_of
 from fleetrecover.util.text import counted, visible
 
@@ -51,7 +51,7 @@ svg text { fill: var(--ink); } svg .name { font-weight: 600; } .grid { stroke: v
 GOOD = ("recovered", "healthy", "undone", "cleaned", "restored", "tried", "step done")
 
 
-def render(story: Story) -> str:
+def render(story: Timeline) -> str:
     """The whole file, as text."""
     page = Element("html", lang="en")
     head = SubElement(page, "head")
@@ -71,7 +71,7 @@ def render(story: Story) -> str:
     return "<!doctype html>\n" + visible(tostring(told_page(page), encoding="unicode", method="html")) + "\n"
 
 
-def _summary(body: Element, story: Story) -> None:
+def _summary(body: Element, story: Timeline) -> None:
     """What a reader wants first: in words, and as pictures."""
     _facts(body, [(title, text) for title, text in summary(story) if title != "outcome"])
     before_and_after(body, story)
@@ -175,7 +175,7 @@ def _node(node: Mapping[str, Any]) -> tuple[str, ...]:
     )
 
 
-def _acts(body: Element, acts: Sequence[Act]) -> None:
+def _acts(body: Element, acts: Sequence[StepRecord]) -> None:
     table = _head(body, ("begun", "stage", "node", "step", "seconds", "what came of it"))
     stage = None
     for act in acts:

@@ -170,7 +170,7 @@ def _cut(text: str, width: int) -> str:
 class Above:
     """A stream whose text goes above the view; in all else it is that stream."""
 
-    def __init__(self, stream: IO[str], view: View) -> None:
+    def __init__(self, stream: IO[str], view: LiveView) -> None:
         self.below = stream
         self._view = view
 
@@ -192,7 +192,7 @@ def shown(waits: Waits, hosts: Sequence[str]) -> Iterator[None]:
     if not wanted(os.environ) or waits.view is not None:
         yield
         return
-    view = View(waits, hosts)
+    view = LiveView(waits, hosts)
     view.start()
     try:
         yield
@@ -200,7 +200,7 @@ def shown(waits: Waits, hosts: Sequence[str]) -> Iterator[None]:
         view.stop()
 
 
-class View:
+class LiveView:
     """Draws `waits` below everything else, from `start` to `stop`. `hosts` have a line each, in this order."""
 
     def __init__(self, waits: Waits, hosts: Sequence[str]) -> None:

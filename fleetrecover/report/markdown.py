@@ -7,14 +7,14 @@ from collections.abc import Iterator, Sequence
 
 from fleetrecover.report.outcomes import check_mark
 from fleetrecover.report.summary import kept, summary
-from fleetrecover.report.timeline import Session, Story
+from fleetrecover.report.timeline import Session, Timeline
 from fleetrecover.steps.labels import name_of
 from fleetrecover.util.text import visible
 
 _MARKS = re.compile(r"([\\`*_{}\[\]<>#|~!])")
 
 
-def render(story: Story) -> str:
+def render(story: Timeline) -> str:
     """The whole text."""
     return visible("\n".join(_lines(story)) + "\n")
 
@@ -28,7 +28,7 @@ def plain(text: str) -> str:
     return _MARKS.sub(r"\\\1", " ".join(text.split()))
 
 
-def _lines(story: Story) -> Iterator[str]:
+def _lines(story: Timeline) -> Iterator[str]:
     yield f"# Cluster {plain(story.cluster)}, run {plain(story.run)}"
     yield ""
     for title, text in summary(story):

@@ -15,18 +15,23 @@ from fleetrecover.report.fit import Cut, fitting
 from fleetrecover.report.outcomes import outcome_name, shortfall
 from fleetrecover.report.tables import Column, print_table, prose
 from fleetrecover.report.tables import Row as TableRow
-from fleetrecover.snapshots.catalogue import Catalogue, Found, Row, State
+from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState
 from fleetrecover.util.text import counted
 
 if TYPE_CHECKING:
     from fleetrecover.facts import Survey
-    from fleetrecover.flows.restore import Report
+    from fleetrecover.flows.restore import RestoreReport
     from fleetrecover.planning.restore_inputs import RestorePlan
     from fleetrecover.snapshots.prune import Pruning
-    from fleetrecover.snapshots.save import Saved
-    from fleetrecover.snapshots.schedule import Row as ScheduleRow
+    from fleetrecover.snapshots.save import SavedSnapshot
+    from fleetrecover.snapshots.schedule import ScheduleRow
 
-_COLOURS = {State.WHOLE: "green", State.UNCHECKED: "yellow", State.DAMAGED: "red", State.UNREADABLE: "red"}
+_COLOURS = {
+    SnapshotState.WHOLE: "green",
+    SnapshotState.UNCHECKED: "yellow",
+    SnapshotState.DAMAGED: "red",
+    SnapshotState.UNREADABLE: "red",
+}
 
 
 def size_text(size: int) -> str:
@@ -34,7 +39,7 @@ def size_text(size: int) -> str:
     return f"{size / 1e6:,.1f} MB" if size >= 100_000 else f"{size / 1e3:,.1f} kB"
 
 
-def loss_text(row: Row) -> str:
+def loss_text(row: SnapshotRow) -> str:
     """What a row would lose, in words."""
     loss = row.loss
     if loss is None:
@@ -76,7 +81,7 @@ def print_catalogue(out: Console, catalogue: Catalogue) -> None:
         out.print(f"[red]{escape(node)} could not be looked at:[/] {escape(why)}")
 
 
-def _catalogue_row(row: Row) -> TableRow:
+def _catalogue_row(row: SnapshotRow) -> TableRow:
     first, also = row.first, row.names[1:]
     cells = (
         row.names[0] + (" (newest)" if row.newest else ""),
@@ -93,12 +98,12 @@ def _catalogue_row(row: Row) -> TableRow:
     return TableRow(cells, {2: _COLOURS[row.state]}, "; ".join(notes))
 
 
-def file_document(file: Found) -> dict[str, Any]:
+def file_document(file: SnapshotCopy) -> dict[str, Any]:
     """One file."""
     return {"node": file.node, "path": file.path, "name": file.name, "size": file.size}
 
 
-def row_document(row: Row) -> dict[str, Any]:
+def row_document(row: SnapshotRow) -> dict[str, Any]:
     """One row."""
     first = row.first
     return {
@@ -138,7 +143,7 @@ def catalogue_document(cluster: str, catalogue: Catalogue) -> dict[str, Any]:
     }
 
 
-def print_saved(out: Console, saved: Saved) -> None:
+def print_saved(out: Console, saved: SavedSnapshot) -> None:
     """A snapshot that was taken."""
     quorum = "" if saved.quorum else ", which has no quorum"
     keys = counted(saved.content.keys or 0, "key")
@@ -154,7 +159,7 @@ def print_saved(out: Console, saved: Saved) -> None:
         prose(out, f"here: {saved.fetched}", first="  ")
 
 
-def saved_document(cluster: str, saved: Saved) -> dict[str, Any]:
+def saved_document(cluster: str, saved: SavedSnapshot) -> dict[str, Any]:
     """`snapshot save --json`."""
     return {
         "schema": SCHEMA,
@@ -188,7 +193,7 @@ def print_restore_plan(out: Console, survey: Survey, plan: RestorePlan, *, comma
     fitting(out, show, iter(()) if commands else iter((Cut(steps=True),)))
 
 
-def print_restored(out: Console, report: Report) -> None:
+def print_restored(out: Console, report: RestoreReport) -> None:
     """What a restore did."""
     short = shortfall(len(report.judgement.members), len(report.plan.left_out))
     out.print(f"\n[bold]Run {report.run}: {outcome_name(report.outcome)}{short}[/]")
@@ -204,7 +209,7 @@ def print_restored(out: Console, report: Report) -> None:
     )
 
 
-def restored_document(cluster: str, report: Report) -> dict[str, Any]:
+def restored_document(cluster: str, report: RestoreReport) -> dict[str, Any]:
     """`snapshot restore --json`."""
     trial = report.trial
     return {
@@ -312,7 +317,7 @@ def schedule_document(cluster: str, rows: Sequence[ScheduleRow]) -> dict[str, An
     }
 
 
-def print_pruning(out: Console, rows: Sequence[Row], word: str = "superfluous") -> None:
+def print_pruning(out: Console, rows: Sequence[SnapshotRow], word: str = "superfluous") -> None:
     """What is to go, before it is asked."""
     for row in rows:
         prose(out, f"{word}: {row.names[0]} on {', '.join(row.places)}")

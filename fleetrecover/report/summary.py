@@ -10,7 +10,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from fleetrecover.report.outcomes import outcome_name
-from fleetrecover.report.timeline import Session, Story
+from fleetrecover.report.timeline import Session, Timeline
 from fleetrecover.survivor.choice import CONDITION
 
 KEEPING = ("KeepData", "KeepElsewhere", "Fence", "AdoptRestored")
@@ -26,7 +26,7 @@ def moment(text: str | None) -> datetime | None:
     return found if found.tzinfo is not None else found.replace(tzinfo=UTC)
 
 
-def summary(story: Story) -> list[tuple[str, str]]:
+def summary(story: Timeline) -> list[tuple[str, str]]:
     """Titles and sentences; what the journal does not tell is left out."""
     first = next((each for each in story.sessions if each.diagnosis), None)
     choice: Mapping[str, Any] = (first.diagnosis.get("survivor") or {}) if first is not None else {}
@@ -57,7 +57,7 @@ def _lost(choice: Mapping[str, Any], remedy: str) -> str:
     )
 
 
-def _outage(story: Story) -> str:
+def _outage(story: Timeline) -> str:
     """From when nothing was served (as the command saw it) until it was writable; nothing for a cluster with quorum."""
     for session in story.sessions:
         found = session.diagnosis.get("verdict")
@@ -81,7 +81,7 @@ def _clock(when: datetime) -> str:
     return when.astimezone(UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
 
 
-def _revisions(story: Story) -> str:
+def _revisions(story: Timeline) -> str:
     report = _last_report(story)
     before, after = report.get("revision_before"), report.get("revision_after")
     if after is None:
@@ -89,18 +89,18 @@ def _revisions(story: Story) -> str:
     return f"{after}" + (f", before {before}" if before is not None else "")
 
 
-def _content(story: Story) -> str:
+def _content(story: Timeline) -> str:
     equal = _last_report(story).get("hash_equal")
     if equal is None:
         return ""
     return "the same on all members, by its hash" if equal else "NOT the same on all members"
 
 
-def _last_report(story: Story) -> Mapping[str, Any]:
+def _last_report(story: Timeline) -> Mapping[str, Any]:
     return next((each.report for each in reversed(story.sessions) if each.report), {})
 
 
-def kept(story: Story) -> list[tuple[str, str]]:
+def kept(story: Timeline) -> list[tuple[str, str]]:
     """By node what lies kept there: data and containers that were set aside. Nothing once all was put back or removed."""
     if story.outcome in ("undone", "cleaned"):
         return []
@@ -112,7 +112,7 @@ def kept(story: Story) -> list[tuple[str, str]]:
     return list(found)
 
 
-def members(story: Story) -> tuple[list[tuple[str, str, bool]], list[tuple[str, str, bool]]]:
+def members(story: Timeline) -> tuple[list[tuple[str, str, bool]], list[tuple[str, str, bool]]]:
     """Before and after: each node's name, how it is in a word, and whether that is well."""
     first = next((each for each in story.sessions if each.diagnosis), None)
     nodes = (first.diagnosis.get("nodes") or ()) if first is not None else ()

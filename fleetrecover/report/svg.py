@@ -10,7 +10,7 @@ from xml.etree.ElementTree import Element, SubElement
 
 from fleetrecover.frozen import frozen
 from fleetrecover.report.summary import members, moment
-from fleetrecover.report.timeline import Act, Session, Story
+from fleetrecover.report.timeline import Session, StepRecord, Timeline
 from fleetrecover.steps.labels import name_of, waits
 from fleetrecover.util.text import counted
 
@@ -33,12 +33,12 @@ GAP = 2.0
 class Placed:
     """A step's bar: seconds from the picture's beginning."""
 
-    act: Act
+    act: StepRecord
     start: float
     end: float
 
 
-def placed(story: Story) -> tuple[list[Placed], list[float], float]:
+def placed(story: Timeline) -> tuple[list[Placed], list[float], float]:
     """Each step's place, where sessions begin, and how long all is. Pauses between sessions are cut to GAP."""
     bars: list[Placed] = []
     begins: list[float] = []
@@ -51,7 +51,7 @@ def placed(story: Story) -> tuple[list[Placed], list[float], float]:
     return bars, begins, max(offset - GAP, 1.0)
 
 
-def _spans(session: Session) -> list[tuple[Act, float, float]]:
+def _spans(session: Session) -> list[tuple[StepRecord, float, float]]:
     """Each step's begin and end in seconds since the session's first step. One without a result lasts until the last sign."""
     starts = [(act, found.timestamp()) for act in session.acts if (found := moment(act.at)) is not None]
     begin = min((start for _, start in starts), default=0.0)
@@ -63,7 +63,7 @@ def _spans(session: Session) -> list[tuple[Act, float, float]]:
     ]
 
 
-def timeline(parent: Element, story: Story) -> None:
+def timeline(parent: Element, story: Timeline) -> None:
     """Nodes as lanes, steps as bars: as many as the journal has steps."""
     bars, begins, length = placed(story)
     nodes = list(dict.fromkeys(bar.act.node for bar in bars))
@@ -119,7 +119,7 @@ def _hatching(svg: Element) -> None:
     SubElement(pattern, "path", {"class": "hatch-line", "d": "M0 0h2v6H0z"})
 
 
-def before_and_after(parent: Element, story: Story) -> None:
+def before_and_after(parent: Element, story: Timeline) -> None:
     """The members as boxes: before the run, and after it."""
     for title, nodes in zip(("Before", "After"), members(story), strict=True):
         if nodes:

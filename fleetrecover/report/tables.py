@@ -15,7 +15,7 @@ from rich.console import Console
 from rich.markup import escape
 
 from fleetrecover.frozen import frozen
-from fleetrecover.language import Told, told
+from fleetrecover.language import Translated, told
 from fleetrecover.language.layout import labelled, tabled, wide, wide_lines
 from fleetrecover.util.text import visible
 
@@ -51,9 +51,9 @@ def print_table(out: Console, columns: Sequence[Column], rows: Sequence[Row]) ->
     widths = {at: _width(columns, shown, at) for at in first}
     if shown:
         title = escape(_line([columns[at].title for at in first], widths, first))
-        out.print(Told(f"[bold]{title}[/]"), soft_wrap=True)
+        out.print(Translated(f"[bold]{title}[/]"), soft_wrap=True)
     for row in shown:
-        out.print(Told(_marked(row, widths, first)), soft_wrap=True)
+        out.print(Translated(_marked(row, widths, first)), soft_wrap=True)
         more = "; ".join(f"{columns[at].title} {row.cells[at]}" for at in below if row.cells[at])
         for text in (more, row.note):
             if text:
@@ -121,7 +121,7 @@ def prose(
         shown = f"[{style}]{escape(line)}[/]" if style else escape(f"{line} ")[:-1]
         if sign is not None and not at:
             shown = shown.replace(told(sign[0]), f"[{sign[1]}]{told(sign[0])}[/]", 1)
-        out.print(Told(shown), soft_wrap=True)
+        out.print(Translated(shown), soft_wrap=True)
 
 
 def wrapped(text: str, width: int, first: str, then: str) -> list[str]:

@@ -13,7 +13,7 @@ from typing import Any, Self
 from rich.console import Console
 from rich.text import Text
 
-from fleetrecover.language import Told, spoken
+from fleetrecover.language import Translated, spoken
 from fleetrecover.util.text import visible
 
 PLAIN_WIDTH = 160
@@ -38,7 +38,7 @@ class SafeConsole(Console):
     def render_str(self, text: str, **how: Any) -> Text:
         """Render a string in the reader's language, all control characters in it shown as their codes."""
         reader = spoken()
-        if reader is not None and not isinstance(text, Told):
+        if reader is not None and not isinstance(text, Translated):
             text = reader.told(text) if how.get("markup") is False else reader.marked(text)
         return super().render_str(visible(text), **how)
 

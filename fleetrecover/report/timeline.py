@@ -14,7 +14,7 @@ from fleetrecover.report.outcomes import shortfall
 
 
 @frozen
-class Act:
+class StepRecord:
     """One step as the journal has it. `seconds` is None, and `result` says so, where it was begun and never ended."""
 
     at: str
@@ -48,7 +48,7 @@ class Session:
     command: str
     survivor: str | None
     dead: tuple[str, ...]
-    acts: tuple[Act, ...]
+    acts: tuple[StepRecord, ...]
     ended: str | None = None
     outcome: str | None = None
     error: str | None = None
@@ -65,7 +65,7 @@ class Session:
 
 
 @frozen
-class Story:
+class Timeline:
     """One run from its first event to its last."""
 
     run: str
@@ -84,14 +84,14 @@ class Story:
         return shortfall(len(report.get("members") or ()), len(report.get("missing") or report.get("left_out") or ()))
 
 
-def tell(run: str, cluster: str, events: Iterable[Mapping[str, Any]]) -> Story:
+def tell(run: str, cluster: str, events: Iterable[Mapping[str, Any]]) -> Timeline:
     """The story of these events; events that belong to no session make one of their own."""
     sessions: list[list[Mapping[str, Any]]] = []
     for event in events:
         if event.get("event") == "begin" or not sessions:
             sessions.append([])
         sessions[-1].append(event)
-    return Story(run, cluster, tuple(_session(part) for part in sessions))
+    return Timeline(run, cluster, tuple(_session(part) for part in sessions))
 
 
 def _session(events: list[Mapping[str, Any]]) -> Session:
@@ -113,8 +113,8 @@ def _session(events: list[Mapping[str, Any]]) -> Session:
     )
 
 
-def _acts(events: Iterable[Mapping[str, Any]]) -> list[Act]:
-    done: list[Act] = []
+def _acts(events: Iterable[Mapping[str, Any]]) -> list[StepRecord]:
+    done: list[StepRecord] = []
     open_: list[int] = []
     stage = ""
     for event in events:
@@ -123,7 +123,7 @@ def _acts(events: Iterable[Mapping[str, Any]]) -> list[Act]:
             stage = _text(event.get("title"))
         elif kind == "intent":
             open_.append(len(done))
-            done.append(Act(_text(event.get("at")), stage, _text(event.get("step")), _text(event.get("node"))))
+            done.append(StepRecord(_text(event.get("at")), stage, _text(event.get("step")), _text(event.get("node"))))
         elif kind in ("command", "unknown", "result"):
             place = _belongs(event, {number: done[number] for number in open_})
             if place is None:
@@ -134,7 +134,7 @@ def _acts(events: Iterable[Mapping[str, Any]]) -> list[Act]:
     return done
 
 
-def _belongs(event: Mapping[str, Any], open_: Mapping[int, Act]) -> int | None:
+def _belongs(event: Mapping[str, Any], open_: Mapping[int, StepRecord]) -> int | None:
     """Which of the acts that have no result yet an event is about: several of one node may go there as one batch."""
     of_node = [number for number, act in open_.items() if act.node == event.get("node")]
     named = [number for number in of_node if open_[number].step == event.get("step")]
@@ -142,7 +142,7 @@ def _belongs(event: Mapping[str, Any], open_: Mapping[int, Act]) -> int | None:
     return next(iter([*named, *of_node, *(open_ if len(open_) == 1 else ())]), None)
 
 
-def _with(act: Act, event: Mapping[str, Any]) -> Act:
+def _with(act: StepRecord, event: Mapping[str, Any]) -> StepRecord:
     if event.get("event") == "command":
         return replace(act, commands=(*act.commands, _text(event.get("shown"))))
     if event.get("event") == "unknown":
@@ -159,7 +159,7 @@ def _text(value: Any) -> str:
     return "" if value is None else str(value)
 
 
-def document(story: Story) -> dict[str, Any]:
+def document(story: Timeline) -> dict[str, Any]:
     """`report RUN --json`."""
     return {
         "schema": 1,

@@ -1,7 +1,7 @@
 """PURE: what runs etcd on a node: the seam (`base`), what is behind it, which one a host has, and who else starts its etcd."""
 
 from fleetrecover.commands.supervisors import starters
-from fleetrecover.runtime.base import LOOPBACK, Defined, Listed, MemberIdentity, Runtime, State
+from fleetrecover.runtime.base import LOOPBACK, Defined, InstanceState, Listed, MemberIdentity, Runtime
 from fleetrecover.runtime.one_cluster import across_hosts
 from fleetrecover.runtime.registry import FENCES_FROM, KINDS, kind_of, named_by_unit, runtime_of, wanted_name
 from fleetrecover.runtime.supervisors import (
@@ -20,11 +20,11 @@ __all__ = [
     "LOOPBACK",
     "MANAGERS",
     "Defined",
+    "InstanceState",
     "Listed",
     "Manager",
     "MemberIdentity",
     "Runtime",
-    "State",
     "across_hosts",
     "kind_of",
     "lines_about",

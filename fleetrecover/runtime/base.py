@@ -13,8 +13,8 @@ from typing import Any, Protocol, TypeVar
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import Identity as RestoredAs
-from fleetrecover.commands.restore import Neighbour, Tool
+from fleetrecover.commands.restore import Dependent, RestoreTool
+from fleetrecover.commands.restore import RestoredIdentity as RestoredAs
 from fleetrecover.commands.schedule import Schedule, SchedulePaths
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import Container, Definition, Role
@@ -27,7 +27,7 @@ LOOPBACK = "http://127.0.0.1:2379"
 
 
 @frozen
-class State:
+class InstanceState:
     """An instance as it is now. `status` is "running", "restarting", "paused", "created", "exited" or "dead"; `made_by` is
     the run of ours that made it.
     """
@@ -81,7 +81,7 @@ class MemberIdentity:
     hostname: str
 
 
-class ByHand(Protocol):
+class ManualCommands(Protocol):
     """What a person would type on the node, for advice, and how an etcd of that sort is spoken of."""
 
     @property
@@ -276,10 +276,10 @@ class Images(Protocol):
         ...
 
 
-class Beside(Protocol):
+class Dependents(Protocol):
     """What runs beside etcd on a node and lives by it."""
 
-    def neighbours(self, names: Sequence[str]) -> Probe[tuple[Neighbour, ...]]:
+    def neighbours(self, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
         """Those of them that there are, and how they are."""
         ...
 
@@ -299,14 +299,14 @@ class Restoring(Protocol):
         """What restores a member's database, a path on the node, where we do not; empty where we do."""
         ...
 
-    def restore_tool(self, image: str) -> Probe[Tool]:
+    def restore_tool(self, image: str) -> Probe[RestoreTool]:
         """Which tool that image restores with, and what it knows."""
         ...
 
     def restore_into(
         self,
         image: str,
-        tool: Tool,
+        tool: RestoreTool,
         paths: RunPaths,
         part: str,
         identity: RestoredAs,
@@ -364,7 +364,7 @@ class Instances(Protocol):
         """Others that matter: name and state."""
         ...
 
-    def state(self, name: str) -> Probe[State | None]:
+    def state(self, name: str) -> Probe[InstanceState | None]:
         """One as it is now; None where there is none of that name."""
         ...
 
@@ -457,7 +457,7 @@ class Instances(Protocol):
         ...
 
 
-class Runtime(Instances, Definitions, Images, Beside, Restoring, Protocol):
+class Runtime(Instances, Definitions, Images, Dependents, Restoring, Protocol):
     """What runs etcd on a node, for that node."""
 
     @property
@@ -471,7 +471,7 @@ class Runtime(Instances, Definitions, Images, Beside, Restoring, Protocol):
         ...
 
     @property
-    def hand(self) -> ByHand:
+    def hand(self) -> ManualCommands:
         """What a person would type."""
         ...
 

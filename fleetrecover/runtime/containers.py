@@ -12,9 +12,9 @@ from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl, settings
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.restore import (
-    Identity,
-    Neighbour,
-    Tool,
+    Dependent,
+    RestoredIdentity,
+    RestoreTool,
     boot_proof,
     neighbours,
     restore_into,
@@ -33,7 +33,7 @@ from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Definition, Rol
 from fleetrecover.frozen import frozen
 from fleetrecover.limits import STOP_GRACE
 from fleetrecover.model import Command, Result
-from fleetrecover.runtime.base import Defined, Listed, Read, State
+from fleetrecover.runtime.base import Defined, InstanceState, Listed, Read
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
 from fleetrecover.runtime.container_facts import containers_in, helpers_in, writable_mounts
 from fleetrecover.runtime.one_cluster import of_one_cluster
@@ -41,7 +41,7 @@ from fleetrecover.util.parsing import understood
 
 
 @frozen
-class TypedByHand:
+class ContainerManualCommands:
     """The command lines for a person."""
 
     cli: str
@@ -135,9 +135,9 @@ class Containers(ContainerDefinitions):
         return "podman" if posixpath.basename(self.cli).startswith("podman") else "docker"
 
     @property
-    def hand(self) -> TypedByHand:
+    def hand(self) -> ContainerManualCommands:
         """What a person would type."""
-        return TypedByHand(self.cli)
+        return ContainerManualCommands(self.cli)
 
     def cannot_fence(self, version: str) -> str:
         """Why an etcd cannot be kept from starting by itself there; empty where it can."""
@@ -177,7 +177,7 @@ class Containers(ContainerDefinitions):
         """RKE's, that have to do with etcd."""
         return helpers_in(listed.rows)
 
-    def state(self, name: str) -> Probe[State | None]:
+    def state(self, name: str) -> Probe[InstanceState | None]:
         """One container as it is now."""
         return _mapped(containers.container_state(self.cli, name), _state)
 
@@ -189,7 +189,7 @@ class Containers(ContainerDefinitions):
         """The id of an image on the node, or None."""
         return containers.has_image(self.cli, reference)
 
-    def neighbours(self, names: Sequence[str]) -> Probe[tuple[Neighbour, ...]]:
+    def neighbours(self, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
         """Those of them that there are."""
         return neighbours(self.cli, names)
 
@@ -197,7 +197,7 @@ class Containers(ContainerDefinitions):
         """We do."""
         return ""
 
-    def restore_tool(self, image: str) -> Probe[Tool]:
+    def restore_tool(self, image: str) -> Probe[RestoreTool]:
         """Which tool that image restores with."""
         return restore_tool(self.cli, image)
 
@@ -320,10 +320,10 @@ class Containers(ContainerDefinitions):
     def restore_into(
         self,
         image: str,
-        tool: Tool,
+        tool: RestoreTool,
         paths: RunPaths,
         part: str,
-        identity: Identity,
+        identity: RestoredIdentity,
         *,
         size: int,
         bump: int,
@@ -347,13 +347,13 @@ class Containers(ContainerDefinitions):
         return schedule_script(self.cli, ctl, name, inside, on_host, paths, wanted)
 
 
-def _state(found: Mapping[str, Any] | None) -> State | None:
+def _state(found: Mapping[str, Any] | None) -> InstanceState | None:
     if found is None:
         return None
     labels = (found.get("Config") or {}).get("Labels") or {}
     made_by = labels.get(RUN_LABEL)
     status = str((found.get("State") or {}).get("Status", ""))
-    return State(str(found.get("Id", "")), status, None if made_by is None else str(made_by))
+    return InstanceState(str(found.get("Id", "")), status, None if made_by is None else str(made_by))
 
 
 def _mapped(probe: Probe[Any], make: Callable[[Any], Any]) -> Probe[Any]:

@@ -17,7 +17,7 @@ from fleetrecover.commands import pods
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import Identity, Neighbour, Tool
+from fleetrecover.commands.restore import Dependent, RestoredIdentity, RestoreTool
 from fleetrecover.commands.schedule import Schedule, SchedulePaths
 from fleetrecover.commands.shell import join, quote
 from fleetrecover.commands.trial import TRIAL_PREFIX
@@ -29,7 +29,7 @@ from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Definition, Rol
 from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Result
 from fleetrecover.runtime import pod_manifest
-from fleetrecover.runtime.base import Defined, Listed, Read, State
+from fleetrecover.runtime.base import Defined, InstanceState, Listed, Read
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
 from fleetrecover.runtime.container_facts import defined_by
 from fleetrecover.runtime.one_cluster import of_one_cluster
@@ -40,7 +40,7 @@ _ASIDE = f"{pods.MANIFESTS}.fleetrecover/"
 
 
 @frozen
-class TypedByHand:
+class PodManualCommands:
     """The command lines for a person."""
 
     @property
@@ -132,9 +132,9 @@ class StaticPods(ContainerDefinitions):
     name: str = "static-pod"
 
     @property
-    def hand(self) -> TypedByHand:
+    def hand(self) -> PodManualCommands:
         """What a person would type."""
-        return TypedByHand()
+        return PodManualCommands()
 
     def cannot_fence(self, version: str) -> str:
         """CRI-O's own tools can run no copy without network."""
@@ -181,15 +181,15 @@ class StaticPods(ContainerDefinitions):
         """There are none."""
         return ()
 
-    def state(self, name: str) -> Probe[State | None]:
+    def state(self, name: str) -> Probe[InstanceState | None]:
         """One as it is now."""
         probe = pods.listing(name)
 
-        def meaning(result: Result) -> State | None:
+        def meaning(result: Result) -> InstanceState | None:
             rows = sorted(probe.meaning(result), key=lambda row: not row["placed"])
             if not rows:
                 return None
-            return State(rows[0]["id"], _status(rows[0], rows), _labels(_pod(rows[0])).get(RUN_LABEL))
+            return InstanceState(rows[0]["id"], _status(rows[0], rows), _labels(_pod(rows[0])).get(RUN_LABEL))
 
         return Probe(probe.command, meaning)
 
@@ -353,7 +353,7 @@ class StaticPods(ContainerDefinitions):
 
     # --- what there is none of ---
 
-    def neighbours(self, names: Sequence[str]) -> Probe[tuple[Neighbour, ...]]:
+    def neighbours(self, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
         """Those that live by etcd are pods, too, and go on by themselves when it is back."""
         return Probe(Command("neighbours", "true\n"), lambda _: ())
 
@@ -369,17 +369,17 @@ class StaticPods(ContainerDefinitions):
         """With etcd's own tool."""
         return _by_etcdutl(f" --skip-hash-check {quote(database)}")
 
-    def restore_tool(self, image: str) -> Probe[Tool]:
+    def restore_tool(self, image: str) -> Probe[RestoreTool]:
         """Raises Unsupported."""
         raise _no_restore()
 
     def restore_into(
         self,
         image: str,
-        tool: Tool,
+        tool: RestoreTool,
         paths: RunPaths,
         part: str,
-        identity: Identity,
+        identity: RestoredIdentity,
         *,
         size: int,
         bump: int,

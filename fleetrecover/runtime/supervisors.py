@@ -13,7 +13,7 @@ from functools import lru_cache
 from itertools import pairwise
 
 from fleetrecover.commands.supervisors import MARK
-from fleetrecover.facts import Container, Starter, StarterKind
+from fleetrecover.facts import Container, Supervisor, SupervisorKind
 from fleetrecover.frozen import frozen
 
 MANAGERS = ("kubelet", "swarm", "scheduler", "unit", "cron", "compose")
@@ -33,7 +33,7 @@ class Manager:
     what: str
     advice: str
     harmless: bool = False
-    starter: Starter | None = None
+    starter: Supervisor | None = None
     command: str = ""
 
 
@@ -119,7 +119,7 @@ BACK = "when the cluster is whole, the same with `enable` gives the unit back"
 _LABELLED = (_kubelet, _swarm, _scheduler, _podman_unit)
 
 
-def managers_of(instance: Container, starters: Iterable[Starter]) -> Iterator[Manager]:
+def managers_of(instance: Container, starters: Iterable[Supervisor]) -> Iterator[Manager]:
     """Who would start it by itself, its host's `starters` among them; the engine's own restart policy is nobody."""
     found = [_of_starter(starter, instance) for starter in starters]
     units = {each.name for each in found if each is not None and each.starter is not None}
@@ -128,31 +128,31 @@ def managers_of(instance: Container, starters: Iterable[Starter]) -> Iterator[Ma
     yield from (each for each in (*labels, *found, _compose(instance.labels)) if each is not None)
 
 
-def starts_a_program(starter: Starter) -> bool:
+def starts_a_program(starter: Supervisor) -> bool:
     """Whether it runs an etcd of the host's own, without a container."""
     firsts = [line.split()[0] for line in starter.commands.splitlines() if line.strip()]
     own = any(word.lstrip("-@:+!").rpartition("/")[2] == "etcd" for word in firsts)
     return own and not _ENGINE.search(starter.commands)
 
 
-def lines_about(starter: Starter, name: str) -> list[str]:
+def lines_about(starter: Supervisor, name: str) -> list[str]:
     """The commands with which a starter that runs, or will, starts, makes, stops or removes the container of that name."""
     if not (starter.active or starter.enabled or starter.held_by):
         return []
     return [line for line in starter.commands.splitlines() if _handles(line, name)]
 
 
-def remakes(starter: Starter, name: str) -> bool:
+def remakes(starter: Supervisor, name: str) -> bool:
     """Whether it makes that container anew when it starts, so that one of the name is in its way, or is removed."""
     return any(re.search(r"\s(run|create|rm)\s", line) for line in lines_about(starter, name))
 
 
-def _of_starter(starter: Starter, container: Container) -> Manager | None:
+def _of_starter(starter: Supervisor, container: Container) -> Manager | None:
     name = container.given_name
     lines = lines_about(starter, name)
     if not lines:
         return _by_compose(starter, container)
-    if starter.kind is StarterKind.CRON:
+    if starter.kind is SupervisorKind.CRON:
         return Manager(
             "cron",
             starter.name,
@@ -193,7 +193,7 @@ _PROJECT = re.compile(
 )
 
 
-def _by_compose(starter: Starter, container: Container) -> Manager | None:
+def _by_compose(starter: Supervisor, container: Container) -> Manager | None:
     """A unit or a line of cron's that runs compose on that container's project.
 
     It is not held: compose knows its containers by their labels, so the `down` of a unit that is stopped removes one whatever
@@ -201,7 +201,7 @@ def _by_compose(starter: Starter, container: Container) -> Manager | None:
     """
     project = container.labels.get("com.docker.compose.project")
     runs = [line for line in starter.commands.splitlines() if _COMPOSE.search(line)]
-    if not project or not runs or not (starter.active or starter.enabled or starter.kind is StarterKind.CRON):
+    if not project or not runs or not (starter.active or starter.enabled or starter.kind is SupervisorKind.CRON):
         return None
     places = [container.labels.get(f"com.docker.compose.project.{key}", "") for key in ("working_dir", "config_files")]
     named = {project, *(place for text in places for place in text.split(",") if place)}
@@ -210,7 +210,7 @@ def _by_compose(starter: Starter, container: Container) -> Manager | None:
         _PROJECT.search(starter.commands) or "etcd" not in f"{starter.name} {starter.commands}"
     ):
         return None
-    if starter.kind is StarterKind.CRON:
+    if starter.kind is SupervisorKind.CRON:
         what, advice, command = runs[0].strip()[:120], OFF, _off(starter.name, runs[0], "compose")
     else:
         command = _unit_off(starter.name)
@@ -220,7 +220,7 @@ def _by_compose(starter: Starter, container: Container) -> Manager | None:
             f"data; {BACK}"
         )
     return Manager(
-        "unit" if starter.kind is StarterKind.UNIT else "cron",
+        "unit" if starter.kind is SupervisorKind.UNIT else "cron",
         starter.name,
         f"is started by {starter.name}: {what}",
         advice,

@@ -11,7 +11,15 @@ from fleetrecover.commands import programs, services
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl, settings
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import ON_HOST, Identity, Neighbour, Tool, restore_into, restore_tool, trial_flags
+from fleetrecover.commands.restore import (
+    ON_HOST,
+    Dependent,
+    RestoredIdentity,
+    RestoreTool,
+    restore_into,
+    restore_tool,
+    trial_flags,
+)
 from fleetrecover.commands.schedule import Schedule, SchedulePaths, schedule_script, scheduler
 from fleetrecover.commands.shell import join, quote
 from fleetrecover.commands.units import SETTINGS
@@ -21,7 +29,7 @@ from fleetrecover.facts import Container, Definition, Role
 from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Result
 from fleetrecover.runtime import systemd_facts
-from fleetrecover.runtime.base import Defined, Listed, Read, State
+from fleetrecover.runtime.base import Defined, InstanceState, Listed, Read
 from fleetrecover.runtime.one_cluster import of_one_cluster
 from fleetrecover.runtime.systemd_definitions import ServiceDefinitions
 from fleetrecover.systemd.rewrite import unit_spec
@@ -33,7 +41,7 @@ FIRST = 218
 
 
 @frozen
-class TypedByHand:
+class ServiceManualCommands:
     """The command lines for a person."""
 
     @property
@@ -134,9 +142,9 @@ class Systemd(ServiceDefinitions):
         return "systemctl"
 
     @property
-    def hand(self) -> TypedByHand:
+    def hand(self) -> ServiceManualCommands:
         """What a person would type."""
-        return TypedByHand()
+        return ServiceManualCommands()
 
     def cannot_fence(self, version: str) -> str:
         """Why a unit cannot be kept from starting."""
@@ -161,7 +169,7 @@ class Systemd(ServiceDefinitions):
             lambda result: Listed(tuple({"text": each} for each in probe.meaning(result)), name),
         )
 
-    def _rows(self, listed: Listed) -> list[systemd_facts.Row]:
+    def _rows(self, listed: Listed) -> list[systemd_facts.ServiceRow]:
         rows = [understood("services", lambda text=row["text"]: systemd_facts.row_of(text)) for row in listed.rows]  # type: ignore[misc]
         return [row for row in rows if understood("services", lambda row=row: systemd_facts.is_etcd(row))]  # type: ignore[misc]
 
@@ -191,13 +199,13 @@ class Systemd(ServiceDefinitions):
         """There are none."""
         return ()
 
-    def state(self, name: str) -> Probe[State | None]:
+    def state(self, name: str) -> Probe[InstanceState | None]:
         """One as it is now."""
         probe = services.state(name)
 
-        def parse(result: Result) -> State | None:
+        def parse(result: Result) -> InstanceState | None:
             found = probe.meaning(result)
-            return None if found is None else State(found[0], found[1], found[2] or None)
+            return None if found is None else InstanceState(found[0], found[1], found[2] or None)
 
         return Probe(probe.command, parse)
 
@@ -209,7 +217,7 @@ class Systemd(ServiceDefinitions):
         """The reference itself, where that program is there in that version."""
         return programs.has(reference)
 
-    def neighbours(self, names: Sequence[str]) -> Probe[tuple[Neighbour, ...]]:
+    def neighbours(self, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
         """Those of them that are services of the host."""
         return services.neighbours(names)
 
@@ -224,7 +232,7 @@ class Systemd(ServiceDefinitions):
             f"checksum, and `{own} server --cluster-reset --cluster-reset-restore-path=/root/etcd.db` restores it"
         )
 
-    def restore_tool(self, image: str) -> Probe[Tool]:
+    def restore_tool(self, image: str) -> Probe[RestoreTool]:
         """The host's own."""
         return restore_tool(ON_HOST, image)
 
@@ -346,10 +354,10 @@ class Systemd(ServiceDefinitions):
     def restore_into(
         self,
         image: str,
-        tool: Tool,
+        tool: RestoreTool,
         paths: RunPaths,
         part: str,
-        identity: Identity,
+        identity: RestoredIdentity,
         *,
         size: int,
         bump: int,

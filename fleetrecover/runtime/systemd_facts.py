@@ -28,7 +28,7 @@ from fleetrecover.util.parsing import understood
 
 
 @frozen
-class Row:
+class ServiceRow:
     """One service of a listing: single values by key, and those that may be there several times."""
 
     id: str
@@ -44,7 +44,7 @@ class Row:
         return _unpacked(self.get(key))
 
 
-def row_of(text: str) -> Row:
+def row_of(text: str) -> ServiceRow:
     """One part of a listing: the id, then lines KEY=VALUE. Raises FormatError."""
     first, _, rest = text.partition("\n")
     single: dict[str, str] = {}
@@ -57,7 +57,7 @@ def row_of(text: str) -> Row:
             single[key] = (
                 f"{single[key]}\n{value}" if key in ("ExecStart", "EnvironmentFiles") and key in single else value
             )
-    return Row(first.strip(), single, tuple(files))
+    return ServiceRow(first.strip(), single, tuple(files))
 
 
 def _unpacked(text: str) -> str:
@@ -69,7 +69,7 @@ def _unpacked(text: str) -> str:
         raise FormatError(f"{text[:40]!r} is not base64", source="services") from error
 
 
-def definition_of(row: Row) -> UnitSpec:
+def definition_of(row: ServiceRow) -> UnitSpec:
     """How it is started: by its process where it runs, else by what systemd would do. Raises FormatError."""
     if row.get("definition"):
         made: UnitSpec = decode(json.loads(row.packed("definition")), UnitSpec, "definition")
@@ -98,14 +98,14 @@ def definition_of(row: Row) -> UnitSpec:
     )
 
 
-def _environment(row: Row) -> dict[str, str]:
+def _environment(row: ServiceRow) -> dict[str, str]:
     pairs = settings.assignments(row.get("Environment"))
     for text in row.environment_files:
         pairs |= settings.environment_file(text)
     return pairs
 
 
-def is_etcd(row: Row) -> bool:
+def is_etcd(row: ServiceRow) -> bool:
     """Whether it is an etcd without a container: the program is one, and no script that has the name."""
     if row.get("definition"):
         return True
@@ -114,7 +114,7 @@ def is_etcd(row: Row) -> bool:
     return named and bool(row.get("program"))
 
 
-def instance(row: Row, read: Read) -> Container:
+def instance(row: ServiceRow, read: Read) -> Container:
     """One service as facts; its etcd's `--config-file` is read, too. Raises FormatError, RemoteError."""
     spec = understood("services", lambda: definition_of(row))
     server, configured = _server(row, read) if row.get("distribution") else (None, "addresses" not in row.single)
@@ -134,7 +134,7 @@ def instance(row: Row, read: Read) -> Container:
     return replace(understood("services", lambda: _instance(row, spec, problem)), server=server)
 
 
-def _server(row: Row, read: Read) -> tuple[Server, bool]:
+def _server(row: ServiceRow, read: Read) -> tuple[Server, bool]:
     """The k3s or RKE2 server of a service. Raises FormatError if its data directory cannot be determined."""
     own, environment = row.get("distribution"), _environment(row)
     argv = settings.started_words(row.get("ExecStart"), environment)
@@ -184,7 +184,7 @@ def unsettled(spec: UnitSpec, path: str, addresses: Sequence[str]) -> UnitSpec:
     return replace(spec, argv=(spec.argv[0], *words), env=env, unsettled=True, inner=True)
 
 
-def _instance(row: Row, spec: UnitSpec, problem: str) -> Container:
+def _instance(row: ServiceRow, spec: UnitSpec, problem: str) -> Container:
     config: EtcdConfig | None = None
     endpoint, tls = "", tuple[str, ...]()
     if not problem:

@@ -14,20 +14,20 @@ from fleetrecover.facts import Survey
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.snapshots.catalogue import Catalogue, snapshot_finding
 from fleetrecover.snapshots.listing import list_snapshots, readable_log
-from fleetrecover.survey.reader import Memory
+from fleetrecover.survey.reader import ReadCache
 
 NEWEST = 2
 """So many of each node are looked into: an outage is no time to read everything."""
 
 
 def advised(
-    fleet: Fleet, transport: Transport, survey: Survey, diagnosis: Diagnosis, memory: Memory | None = None
+    fleet: Fleet, transport: Transport, survey: Survey, diagnosis: Diagnosis, memory: ReadCache | None = None
 ) -> Diagnosis:
     """The diagnosis, with a finding about snapshots where they matter: no log can be read, or one is ahead."""
     return advised_by(lambda: youngest(fleet, transport, survey, memory), survey, diagnosis)
 
 
-def youngest(fleet: Fleet, transport: Transport, survey: Survey, memory: Memory | None = None) -> Catalogue:
+def youngest(fleet: Fleet, transport: Transport, survey: Survey, memory: ReadCache | None = None) -> Catalogue:
     """The snapshots that the hosts at hand have, of which only the youngest are looked into. Raises FleetRecoverError."""
     return list_snapshots(reachable(fleet, survey), transport, survey=survey, newest=NEWEST, memory=memory)
 

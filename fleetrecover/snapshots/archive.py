@@ -37,7 +37,7 @@ _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:+@=-]{0,199}")
 _META_MAGIC = struct.Struct("<I")
 
 
-class Kind(StrEnum):
+class ArchiveKind(StrEnum):
     """What a snapshot file is."""
 
     BARE = "bare"
@@ -49,14 +49,14 @@ class Kind(StrEnum):
     @property
     def packed(self) -> bool:
         """Whether the database has to be taken out of it."""
-        return self in (Kind.ZIP, Kind.GZ_ZIP, Kind.GZIP)
+        return self in (ArchiveKind.ZIP, ArchiveKind.GZ_ZIP, ArchiveKind.GZIP)
 
 
 @frozen
 class Unpacked:
     """What was taken out. `entry` is the name inside of a zip, `notes` is what a person should know of it."""
 
-    kind: Kind
+    kind: ArchiveKind
     size: int
     entry: str = ""
     notes: tuple[str, ...] = ()
@@ -73,19 +73,19 @@ def check_name(name: str) -> str:
     return bare
 
 
-def recognise(head: bytes, size: int, name: str, *, source: str = "") -> Kind:
+def recognise(head: bytes, size: int, name: str, *, source: str = "") -> ArchiveKind:
     """Tell from the first HEAD bytes, the size and the name. Raises FormatError with the reason."""
     source = source or name
     if size == 0:
         raise FormatError("the file is empty", source=source)
     if head.startswith(b"PK\x03\x04"):
-        return Kind.GZ_ZIP if name.endswith(".gz") else Kind.ZIP
+        return ArchiveKind.GZ_ZIP if name.endswith(".gz") else ArchiveKind.ZIP
     if head.startswith(b"PK\x05\x06"):
         raise FormatError("a zip with nothing in it", source=source)
     if head.startswith(b"\x1f\x8b"):
-        return Kind.GZIP
+        return ArchiveKind.GZIP
     if is_database(head):
-        return Kind.BARE if has_trailer(size) else Kind.RAW
+        return ArchiveKind.BARE if has_trailer(size) else ArchiveKind.RAW
     if not any(head):
         raise FormatError("it begins with zeros: not written to its end, or a disk has failed", source=source)
     raise FormatError("neither an etcd database nor a zip of one", source=source)
@@ -120,9 +120,9 @@ def unpack(
     head = file.read(HEAD)
     kind = recognise(head, size, name)
     file.seek(0)
-    if kind in (Kind.ZIP, Kind.GZ_ZIP):
+    if kind in (ArchiveKind.ZIP, ArchiveKind.GZ_ZIP):
         return _unpack_zip(file, sink, name, kind, min(limit, MAX_SIZE), progress)
-    chunks = _gunzip(file, name) if kind is Kind.GZIP else _chunks(file)
+    chunks = _gunzip(file, name) if kind is ArchiveKind.GZIP else _chunks(file)
     written = _write(chunks, sink, name, min(limit, MAX_SIZE), progress)
     return Unpacked(kind, written)
 
@@ -178,7 +178,7 @@ def _write(
 
 
 def _unpack_zip(
-    file: IO[bytes], sink: IO[bytes], name: str, kind: Kind, limit: int, progress: Callable[[int], None] | None
+    file: IO[bytes], sink: IO[bytes], name: str, kind: ArchiveKind, limit: int, progress: Callable[[int], None] | None
 ) -> Unpacked:
     try:
         with zipfile.ZipFile(file) as archive:

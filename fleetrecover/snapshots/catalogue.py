@@ -12,7 +12,7 @@ from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.frozen import frozen
-from fleetrecover.snapshots.archive import Kind, base_name
+from fleetrecover.snapshots.archive import ArchiveKind, base_name
 
 LOCAL = "(here)"
 NOT_SNAPSHOTS = ("pki.bundle.tar.gz",)
@@ -27,7 +27,7 @@ _UNIX = re.compile(r"-(1\d{9})(\.zip)?$")
 """Seconds since the epoch at the end of a name: K3s and RKE2 name theirs so."""
 
 
-class State(StrEnum):
+class SnapshotState(StrEnum):
     """How much a snapshot file is worth."""
 
     WHOLE = "whole"
@@ -37,7 +37,7 @@ class State(StrEnum):
 
 
 @frozen
-class Found:
+class SnapshotCopy:
     """One file. `node` is None for the local directory; `mtime` in seconds since the epoch; `size` of the file, bytes.
 
     `identity` is the SHA-256 of the database without its checksum, "" where it could not be read.
@@ -48,8 +48,8 @@ class Found:
     name: str
     size: int
     mtime: float
-    state: State
-    kind: Kind | None = None
+    state: SnapshotState
+    kind: ArchiveKind | None = None
     identity: str = ""
     db_size: int = 0
     revision: int | None = None
@@ -72,7 +72,7 @@ class Found:
 
 
 @frozen
-class Loss:
+class RestoreLoss:
     """What restoring it would lose against the best survivor. None where one of the two is not known."""
 
     revisions: int | None
@@ -80,15 +80,15 @@ class Loss:
 
 
 @frozen
-class Row:
+class SnapshotRow:
     """One distinct content, and everywhere it lies."""
 
-    files: tuple[Found, ...]
+    files: tuple[SnapshotCopy, ...]
     newest: bool = False
-    loss: Loss | None = None
+    loss: RestoreLoss | None = None
 
     @property
-    def first(self) -> Found:
+    def first(self) -> SnapshotCopy:
         """The file that speaks for all of them."""
         return self.files[0]
 
@@ -108,13 +108,13 @@ class Row:
         return min(file.time for file in self.files)
 
     @property
-    def state(self) -> State:
+    def state(self) -> SnapshotState:
         """How much it is worth."""
         return self.first.state
 
 
 @frozen
-class Best:
+class LatestData:
     """The best survivor, or the living cluster: how far it is, and when it last wrote (None: not known).
 
     `raised`: by how much a restore has raised its revisions.
@@ -130,12 +130,12 @@ class Best:
 class Catalogue:
     """All rows, the newest first. `problems` are nodes that could not be looked at, by name, with the reason."""
 
-    rows: tuple[Row, ...]
-    best: Best | None
+    rows: tuple[SnapshotRow, ...]
+    best: LatestData | None
     problems: tuple[tuple[str, str], ...] = ()
 
     @property
-    def newest(self) -> Row | None:
+    def newest(self) -> SnapshotRow | None:
         """The newest whole one."""
         return next((row for row in self.rows if row.newest), None)
 
@@ -165,7 +165,7 @@ def named_time(name: str) -> datetime | None:
     return moment.replace(tzinfo=timezone(-offset if zone[0] == "-" else offset)).astimezone(UTC)
 
 
-def by_age(now: datetime) -> Callable[[Row], tuple[bool, datetime]]:
+def by_age(now: datetime) -> Callable[[SnapshotRow], tuple[bool, datetime]]:
     """What snapshots are ordered by, the oldest first. A time that is yet to come was given by a clock that was ahead: oldest."""
     return lambda row: (row.time <= now + AHEAD, row.time)
 
@@ -175,40 +175,40 @@ AHEAD = timedelta(minutes=5)
 
 
 def make_catalogue(
-    files: Iterable[Found],
-    best: Best | None = None,
+    files: Iterable[SnapshotCopy],
+    best: LatestData | None = None,
     problems: Sequence[tuple[str, str]] = (),
     now: datetime | None = None,
 ) -> Catalogue:
     """Group by content, order by time, mark the newest, reckon what each would lose. Without `now` every time is believed."""
-    groups: dict[object, list[Found]] = {}
+    groups: dict[object, list[SnapshotCopy]] = {}
     for number, file in enumerate(files):
         key = (file.identity, file.state) if file.identity else number
         groups.setdefault(key, []).append(file)
     age = by_age(now or datetime.max.replace(tzinfo=UTC) - AHEAD)
-    rows = sorted((Row(tuple(group)) for group in groups.values()), key=age, reverse=True)
-    newest = next((row for row in rows if row.state is State.WHOLE), None)
-    done = tuple(Row(row.files, row is newest, loss(row, best)) for row in rows)
+    rows = sorted((SnapshotRow(tuple(group)) for group in groups.values()), key=age, reverse=True)
+    newest = next((row for row in rows if row.state is SnapshotState.WHOLE), None)
+    done = tuple(SnapshotRow(row.files, row is newest, loss(row, best)) for row in rows)
     return Catalogue(done, best, tuple(problems))
 
 
-def loss(row: Row, best: Best | None) -> Loss | None:
+def loss(row: SnapshotRow, best: LatestData | None) -> RestoreLoss | None:
     """What this one would lose against the best survivor; below zero where it is ahead."""
-    if best is None or row.state not in (State.WHOLE, State.UNCHECKED):
+    if best is None or row.state not in (SnapshotState.WHOLE, SnapshotState.UNCHECKED):
         return None
     revision = row.first.revision
     revisions = None if revision is None or best.revision is None else best.revision - revision
     if revision is not None and revisions is not None and revision < best.raised <= revisions:
         revisions -= best.raised  # it was taken before the restore that has raised them
     minutes = None if best.written is None else round((best.written - row.time).total_seconds() / 60, 1)
-    return Loss(revisions, minutes)
+    return RestoreLoss(revisions, minutes)
 
 
-def select(catalogue: Catalogue, wanted: str) -> Row:
+def select(catalogue: Catalogue, wanted: str) -> SnapshotRow:
     """The row that is meant by a name. Raises InputError for none or several, Refused for one that is not whole.
 
     RKE takes its snapshots on every node, under one name and with different contents: the name alone then means the one
-    with the most in it, and says so through `Row.first`; `NAME@NODE` means that node's.
+    with the most in it, and says so through `SnapshotRow.first`; `NAME@NODE` means that node's.
     """
     name, at, node = wanted.rpartition("@")
     if not at or node not in {place for row in catalogue.rows for place in row.places}:
@@ -221,7 +221,7 @@ def select(catalogue: Catalogue, wanted: str) -> Row:
     ]
     if not matching:
         raise InputError(f"there is no snapshot called {wanted}", hint=_near(catalogue, name))
-    whole = [row for row in matching if row.state is State.WHOLE]
+    whole = [row for row in matching if row.state is SnapshotState.WHOLE]
     if not whole:
         row = matching[0]
         raise Refused(
@@ -239,7 +239,7 @@ def _near(catalogue: Catalogue, name: str) -> str:
     return "`fleetrecover snapshot list` shows what there is"
 
 
-def _told(row: Row) -> str:
+def _told(row: SnapshotRow) -> str:
     return f"{row.names[0]} on {', '.join(row.places)}, revision {row.first.revision}, taken {row.time:%Y-%m-%d %H:%M:%S} UTC"
 
 
@@ -248,7 +248,7 @@ def snapshot_finding(catalogue: Catalogue, *, log_readable: bool) -> Finding | N
 
     It never falls back to a snapshot by itself: this is a finding, with the numbers and the command to type.
     """
-    whole = [row for row in catalogue.rows if row.state is State.WHOLE and row.first.revision is not None]
+    whole = [row for row in catalogue.rows if row.state is SnapshotState.WHOLE and row.first.revision is not None]
     if not whole:
         if log_readable:
             return None

@@ -21,7 +21,7 @@ from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.frozen import frozen
 from fleetrecover.model import Transport
 from fleetrecover.snapshots.transfer import Obtained, Progress, accepted, fetch, look_inside, sha256_of
-from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.reader import NodeReader
 
 END = "/member/snap/db"
 """How the path of a member's database ends, wherever its data directory is."""
@@ -36,7 +36,7 @@ def named_member(survey: Survey, wanted: str) -> tuple[str, str] | None:
 
 
 @frozen
-class OfMembers:
+class MemberFetcher:
     """Fetches what a member has into `directory`, as a snapshot that may be restored."""
 
     survey: Survey
@@ -50,7 +50,7 @@ class OfMembers:
         if not node.accessible:
             why = node.problem.message if node.problem else f"{name} cannot be looked at"
             raise Undetermined(f"{why}; nothing was changed", hint="when that is mended, give the same command again")
-        size = Reader(node.host, self.transport).read(commands.file_size(path))
+        size = NodeReader(node.host, self.transport).read(commands.file_size(path))
         if not size:
             raise InputError(
                 f"{wanted}: there is no such file", hint="`fleetrecover diagnose` says whose data is left, and where"
@@ -83,7 +83,7 @@ class OfMembers:
     def _obtained(self, node: NodeFacts, path: str, size: int, *, sealed: bool) -> Obtained:
         """Fetch a file that is `sealed` with its checksum, or seal it here. Raises FormatError, Refused."""
         packed, plain, name = self.directory / "fetched", self.directory / "snapshot.db", f"{node.name}:{path}"
-        digest = Reader(node.host, self.transport).read(commands.digest(path, size, checksum=False)).body
+        digest = NodeReader(node.host, self.transport).read(commands.digest(path, size, checksum=False)).body
         fetch(node.host, self.transport, path, size, digest, packed, self.progress)
         if not sealed:
             with packed.open("r+b") as file:

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from fleetrecover import bounds
 from fleetrecover.cluster.lineage import raised
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.probes import ranges
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -22,11 +22,18 @@ from fleetrecover.facts import Survey
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import look_at
 from fleetrecover.snapshots import archive
-from fleetrecover.snapshots.archive import Kind, base_name
-from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, Best, Catalogue, Found, State, make_catalogue
+from fleetrecover.snapshots.archive import ArchiveKind, base_name
+from fleetrecover.snapshots.catalogue import (
+    NOT_SNAPSHOTS,
+    Catalogue,
+    LatestData,
+    SnapshotCopy,
+    SnapshotState,
+    make_catalogue,
+)
 from fleetrecover.snapshots.permissions import may_not_read
 from fleetrecover.snapshots.transfer import Content, Progress, fetch, look_inside, silent, with_content
-from fleetrecover.survey.reader import Memory, Reader
+from fleetrecover.survey.reader import NodeReader, ReadCache
 from fleetrecover.util.parsing import moment
 from fleetrecover.util.signals import scratch
 
@@ -43,15 +50,15 @@ def list_snapshots(
     survey: Survey | None = None,
     progress: Progress = silent,
     newest: int | None = None,
-    memory: Memory | None = None,
+    memory: ReadCache | None = None,
 ) -> Catalogue:
     """Look at all nodes at once. With a survey, each row says what it would lose. A node that fails is a problem.
 
     With `newest`, only so many of the youngest files of each node are looked into. `memory` is what the survey was taken with.
     """
-    lister = _Lister(fleet, transport, progress, newest, memory or Memory())
+    lister = _Lister(fleet, transport, progress, newest, memory or ReadCache())
     found = look_at(fleet.hosts, lister.node, timeout=bounds.SNAPSHOTS)
-    files: list[Found] = []
+    files: list[SnapshotCopy] = []
     problems: list[tuple[str, str]] = []
     for name, value in found.items():
         if isinstance(value, RemoteError):
@@ -72,7 +79,7 @@ def time_there(survey: Survey) -> datetime:
     return datetime.now(UTC) + timedelta(seconds=max([0.0, *(node.clock_offset or 0.0 for node in survey.nodes)]))
 
 
-def list_local(directory: Path) -> list[Found]:
+def list_local(directory: Path) -> list[SnapshotCopy]:
     """The snapshots in a directory here; one that cannot be read is a row, too. Raises InputError."""
     if not directory.is_dir():
         raise InputError(f"--local {directory}: there is no such directory")
@@ -81,7 +88,7 @@ def list_local(directory: Path) -> list[Found]:
         if path.name.startswith(".") or path.name in NOT_SNAPSHOTS or not path.is_file():
             continue
         status = path.stat()
-        file = Found(None, str(path), path.name, status.st_size, status.st_mtime, State.UNREADABLE)
+        file = SnapshotCopy(None, str(path), path.name, status.st_size, status.st_mtime, SnapshotState.UNREADABLE)
         with scratch() as directory_of_ours:
             try:
                 file = with_content(file, look_inside(path, path.name, directory_of_ours / "db"))
@@ -99,14 +106,14 @@ class _Lister:
     transport: Transport
     progress: Progress
     newest: int | None
-    memory: Memory
+    memory: ReadCache
     _seen: dict[tuple[str, int], Content | FormatError] = field(default_factory=dict)
     _lock: threading.Lock = field(default_factory=threading.Lock)
     _busy: dict[tuple[str, int], threading.Lock] = field(default_factory=dict)
 
-    def node(self, host: Host) -> list[Found] | str:
+    def node(self, host: Host) -> list[SnapshotCopy] | str:
         """All files of one node; the reason where its directory cannot be read."""
-        reader = Reader(host, self.transport, self.memory.by_the_way(host.name))
+        reader = NodeReader(host, self.transport, self.memory.by_the_way(host.name))
         try:
             directory = reader.read(commands.listing(self.fleet.etcd.snapshots))
         except FormatError as error:
@@ -120,9 +127,9 @@ class _Lister:
             wanted = sorted(wanted, key=lambda file: file.mtime, reverse=True)[: self.newest]
         return [self.file(reader, file) for file in wanted]
 
-    def file(self, reader: Reader, file: commands.SnapshotFile) -> Found:
+    def file(self, reader: NodeReader, file: commands.SnapshotFile) -> SnapshotCopy:
         """One file: hashed on the node; a packed or small one is fetched, of a large one a few pages are."""
-        row = Found(reader.host.name, file.path, file.name, file.size, file.mtime, State.UNREADABLE)
+        row = SnapshotCopy(reader.host.name, file.path, file.name, file.size, file.mtime, SnapshotState.UNREADABLE)
         if not file.readable:
             return replace(row, reason="it may not be read by the login user")
         if file.name.endswith(OLD_PART):
@@ -136,7 +143,7 @@ class _Lister:
         except FormatError as error:
             return replace(row, reason=error.reason)
 
-    def content(self, reader: Reader, file: commands.SnapshotFile) -> Content:
+    def content(self, reader: NodeReader, file: commands.SnapshotFile) -> Content:
         """What is in a file, fetched unless the same file was fetched from another node."""
         digest = reader.read(commands.digest(file.path, file.size, checksum=False))
         key = (digest.body, file.size)
@@ -150,7 +157,7 @@ class _Lister:
             raise content
         return content
 
-    def fetched(self, reader: Reader, file: commands.SnapshotFile, sha256: str) -> Content | FormatError:
+    def fetched(self, reader: NodeReader, file: commands.SnapshotFile, sha256: str) -> Content | FormatError:
         with scratch() as directory:
             try:
                 fetch(reader.host, self.transport, file.path, file.size, sha256, directory / "file", self.progress)
@@ -158,18 +165,20 @@ class _Lister:
             except FormatError as error:
                 return error
 
-    def from_pages(self, reader: Reader, file: commands.SnapshotFile, row: Found, kind: Kind) -> Found:
+    def from_pages(
+        self, reader: NodeReader, file: commands.SnapshotFile, row: SnapshotCopy, kind: ArchiveKind
+    ) -> SnapshotCopy:
         """A large bare one: the checksum on the node, and the facts from a few of its pages."""
         digest = reader.read(commands.digest(file.path, file.size))
         trailing = snapshot.has_trailer(file.size)
-        state = State.WHOLE if digest.sound else State.DAMAGED if trailing else State.UNCHECKED
+        state = SnapshotState.WHOLE if digest.sound else SnapshotState.DAMAGED if trailing else SnapshotState.UNCHECKED
         body = file.size - snapshot.TRAILER if trailing else file.size
         db = bbolt.read_facts(
             lambda wanted: reader.read(ranges(file.path, wanted)), source=file.name, size=body, attempts=1
         )
         reasons = {
-            State.DAMAGED: "its SHA-256 does not match: the file was cut or changed after it was written",
-            State.UNCHECKED: "it has no checksum: a copied database, or a snapshot that was cut",
+            SnapshotState.DAMAGED: "its SHA-256 does not match: the file was cut or changed after it was written",
+            SnapshotState.UNCHECKED: "it has no checksum: a copied database, or a snapshot that was cut",
         }
         content = Content(
             kind,
@@ -186,14 +195,14 @@ class _Lister:
         return with_content(row, content)
 
 
-def best_of(survey: Survey, transport: Transport) -> Best | None:
+def best_of(survey: Survey, transport: Transport) -> LatestData | None:
     """The living cluster, or the survivor that would be chosen: how far it is, and when it last wrote."""
     living = [(said.revision, node.name) for node in survey.nodes if (said := node.serves) is not None]
     if living:
         revision, name = max(living)
-        return Best(name, revision, datetime.now(UTC), raised(survey))
+        return LatestData(name, revision, datetime.now(UTC), raised(survey))
     try:
-        choice = diagnose(survey, Wish()).choice
+        choice = diagnose(survey, RecoverOptions()).choice
     except FleetRecoverError:
         choice = None
     with_db = [node for node in survey.nodes if node.db is not None]
@@ -208,11 +217,13 @@ def best_of(survey: Survey, transport: Transport) -> Best | None:
     written = None
     if chosen.log_path:
         try:
-            seconds = Reader(chosen.host, transport).read(commands.last_written(chosen.log_path, chosen.log_wal or ""))
+            seconds = NodeReader(chosen.host, transport).read(
+                commands.last_written(chosen.log_path, chosen.log_wal or "")
+            )
         except (FormatError, RemoteError):
             seconds = None
         written = datetime.fromtimestamp(moment(seconds), UTC) if seconds else None
-    return Best(chosen.name, known.revision if known else None, written)
+    return LatestData(chosen.name, known.revision if known else None, written)
 
 
 def readable_log(survey: Survey) -> bool:
@@ -245,7 +256,7 @@ def named_by_path(catalogue: Catalogue, wanted: str, directory: str) -> str:
     return f"{match}@{node}" if node else match
 
 
-def _same_path(path: str, file: Found, directory: str) -> bool:
+def _same_path(path: str, file: SnapshotCopy, directory: str) -> bool:
     wanted = posixpath.normpath(path)
     folders = {posixpath.normpath(directory), posixpath.normpath(posixpath.dirname(file.path))}
     return posixpath.dirname(wanted) in folders and posixpath.basename(wanted) in (file.name, base_name(file.name))

@@ -7,7 +7,7 @@ from fleetrecover.diagnosis.advice import ROOT, refuse, what_to_add
 from fleetrecover.errors import RemoteError
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import look_at
-from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.reader import NodeReader
 
 
 def may_not_read(directory: commands.SnapshotDirectory) -> str:
@@ -22,7 +22,7 @@ def refuse_without_snapshots(fleet: Fleet, transport: Transport) -> None:
     """Raise Refused where a login that is not root may not read or write the snapshot directory of a node that answers."""
 
     def one(host: Host) -> commands.SnapshotDirectory:
-        return Reader(host, transport).read(commands.listing(fleet.etcd.snapshots))
+        return NodeReader(host, transport).read(commands.listing(fleet.etcd.snapshots))
 
     told: dict[str, tuple[str, str, str]] = {}
     for name, found in look_at(fleet.hosts, one).items():

@@ -14,7 +14,7 @@ from fleetrecover.frozen import frozen
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import fan_out
 from fleetrecover.snapshots import schedule
-from fleetrecover.snapshots.catalogue import Catalogue, Row, State, by_age
+from fleetrecover.snapshots.catalogue import Catalogue, SnapshotRow, SnapshotState, by_age
 from fleetrecover.snapshots.listing import list_snapshots, time_there
 from fleetrecover.snapshots.permissions import refuse_without_snapshots
 from fleetrecover.snapshots.transfer import Progress
@@ -35,10 +35,10 @@ class Pruning:
     `ahead` are those of `kept` that are superfluous by their number, but have what the cluster that serves has not.
     """
 
-    rows: tuple[Row, ...]
-    kept: tuple[Row, ...]
-    by_hand: tuple[Row, ...] = ()
-    ahead: tuple[Row, ...] = ()
+    rows: tuple[SnapshotRow, ...]
+    kept: tuple[SnapshotRow, ...]
+    by_hand: tuple[SnapshotRow, ...] = ()
+    ahead: tuple[SnapshotRow, ...] = ()
 
     def with_named(self) -> Pruning:
         """The same, with what was named by hand."""
@@ -57,7 +57,7 @@ def superfluous(
     Damaged ones are left alone, and the newest point stays whatever was asked. So does what is ahead of the `revision` that
     serves: the cluster was emptied or rolled back, and that may be all that is left of it. `period`: see `points_in_time`.
     """
-    whole = [row for row in catalogue.rows if row.state is State.WHOLE]
+    whole = [row for row in catalogue.rows if row.state is SnapshotState.WHOLE]
     old = now - timedelta(seconds=keep_for)
     beyond = [row for point in points_in_time(whole, period, now)[max(1, keep) :] for row in point]
     old_ones = [row for row in beyond if not keep_for or row.time < old]
@@ -68,19 +68,19 @@ def superfluous(
     return Pruning(rest, tuple(row for row in whole if row not in gone), named, ahead)
 
 
-def automatic(row: Row) -> bool:
+def automatic(row: SnapshotRow) -> bool:
     """Whether all of its names are such as programs give."""
     return all(_AUTOMATIC.fullmatch(name) for name in row.names)
 
 
-def points_in_time(rows: Iterable[Row], period: int, now: datetime) -> list[list[Row]]:
+def points_in_time(rows: Iterable[SnapshotRow], period: int, now: datetime) -> list[list[SnapshotRow]]:
     """PURE: the rows by the point in time that they are of, the newest point first; what is of a time after `now` comes last.
 
     RKE takes a snapshot on every node under one name: those are one point. Our schedule names the second, and each node
     has its own, in the order in which they came up: of those, one of each node within a `period` (seconds: the time between
     two on one node) are one point.
     """
-    points: list[list[Row]] = []
+    points: list[list[SnapshotRow]] = []
     for row in sorted(rows, key=by_age(now), reverse=True):
         point = next((point for point in points if _belongs(row, point, period)), None)
         if point is None:
@@ -90,7 +90,7 @@ def points_in_time(rows: Iterable[Row], period: int, now: datetime) -> list[list
     return points
 
 
-def _belongs(row: Row, point: Sequence[Row], period: int) -> bool:
+def _belongs(row: SnapshotRow, point: Sequence[SnapshotRow], period: int) -> bool:
     if any(set(row.names) & set(other.names) for other in point):
         return True
     if not all(_scheduled(each) for each in (row, *point)):
@@ -99,7 +99,7 @@ def _belongs(row: Row, point: Sequence[Row], period: int) -> bool:
     return not taken & set(row.places) and point[0].time - row.time < timedelta(seconds=period)
 
 
-def _scheduled(row: Row) -> bool:
+def _scheduled(row: SnapshotRow) -> bool:
     return all(name.startswith(PREFIX) for name in row.names)
 
 

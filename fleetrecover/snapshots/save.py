@@ -29,7 +29,7 @@ from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import fan_out
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots import archive
-from fleetrecover.snapshots.catalogue import State
+from fleetrecover.snapshots.catalogue import SnapshotState
 from fleetrecover.snapshots.permissions import refuse_without_snapshots
 from fleetrecover.snapshots.transfer import (
     Content,
@@ -41,12 +41,12 @@ from fleetrecover.snapshots.transfer import (
     silent,
 )
 from fleetrecover.survey.collect import running_container, take_survey
-from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.signals import scratch
 
 
 @frozen
-class Saved:
+class SavedSnapshot:
     """A snapshot that was taken. `placed` says for each node whether it is there, at `path`: "" or the reason why not."""
 
     name: str
@@ -96,7 +96,7 @@ def save(
     *,
     fetch_to: Path | None = None,
     progress: Progress = silent,
-) -> Saved:
+) -> SavedSnapshot:
     """Take one now. Raises Refused before anything was written, StoppedPartWay where a node lacks it in the end."""
     bare = archive.check_name(name or default_name())
     if fetch_to is not None and not fetch_to.is_dir():
@@ -111,7 +111,7 @@ def save(
         raw, plain, packed = directory / "raw", directory / "db", directory / f"{bare}.zip"
         take(fleet, transport, node, bare, raw, progress)
         content = look_inside(raw, bare, plain)
-        if content.state is not State.WHOLE:
+        if content.state is not SnapshotState.WHOLE:
             raise CommandFailed(node.name, f"what etcdctl wrote is {content.state.value}", exit_code=0)
         with raw.open("rb") as source, packed.open("wb") as sink:
             archive.pack(source, sink, bare, content.size)
@@ -124,7 +124,7 @@ def save(
             shutil.copyfile(packed, fetched)
             fetched.chmod(0o600)
         path = posixpath.join(fleet.etcd.snapshots, packed.name)
-    return Saved(bare, node.name, node.healthy, content, size, digest, placed, fetched, path)
+    return SavedSnapshot(bare, node.name, node.healthy, content, size, digest, placed, fetched, path)
 
 
 def take(fleet: Fleet, transport: Transport, node: NodeFacts, name: str, target: Path, progress: Progress) -> None:
@@ -147,7 +147,7 @@ def take(fleet: Fleet, transport: Transport, node: NodeFacts, name: str, target:
         said = "; ".join(part for part in (why, result.error_text[-300:]) if part)
         raise CommandFailed(node.name, f"snapshot save: {said}", exit_code=result.exit_code)
     try:
-        reader = Reader(node.host, transport)
+        reader = NodeReader(node.host, transport)
         found = reader.read(commands.file_size(work))
         if not found:
             raise CommandFailed(node.name, "snapshot save: the file is not there afterwards", exit_code=0)
@@ -162,7 +162,7 @@ def take(fleet: Fleet, transport: Transport, node: NodeFacts, name: str, target:
 def check_packed(packed: Path, content: Content, plain: Path) -> None:
     """Read the zip back. Raises FormatError if it does not hold what was put in."""
     again = look_inside(packed, packed.name, plain, count_keys=False)
-    if (again.identity, again.state, again.size) != (content.identity, State.WHOLE, content.size):
+    if (again.identity, again.state, again.size) != (content.identity, SnapshotState.WHOLE, content.size):
         raise FormatError("the zip does not hold what was put in", source=packed.name)
 
 
@@ -178,7 +178,7 @@ def place(
     def one(host: Host) -> str:
         try:
             push(host, transport, action, packed, progress)
-            found = Reader(host, transport).read(commands.digest(path, size, checksum=False))
+            found = NodeReader(host, transport).read(commands.digest(path, size, checksum=False))
         except (CommandFailed, FormatError) as error:
             return error.message
         return "" if found.body == sha256 else "it did not read back as it was written"
@@ -194,4 +194,4 @@ def place(
     return placed
 
 
-__all__ = ["Saved", "default_name", "place", "save", "source_of", "take"]
+__all__ = ["SavedSnapshot", "default_name", "place", "save", "source_of", "take"]

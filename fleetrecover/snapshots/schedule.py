@@ -8,7 +8,7 @@ from fleetrecover.apply import Events
 from fleetrecover.cluster.instances import own_of
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.base import Action
-from fleetrecover.commands.restore import Neighbour
+from fleetrecover.commands.restore import Dependent
 from fleetrecover.commands.schedule import (
     LOOP,
     Schedule,
@@ -27,23 +27,23 @@ from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.permissions import refuse_without_snapshots
 from fleetrecover.steps import ROLLING
 from fleetrecover.survey.collect import take_survey
-from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.reader import NodeReader
 
 LATE = 2.5
 """A schedule that has had no good snapshot for so many intervals is a problem."""
 
 
 @frozen
-class Row:
+class ScheduleRow:
     """One node's schedule. `rolling` is RKE's own container, if the node has one; `problem` is "" where all is well."""
 
     node: str
     status: ScheduleStatus | None
-    rolling: Neighbour | None = None
+    rolling: Dependent | None = None
     problem: str = ""
 
 
-def schedule(fleet: Fleet, transport: Transport, events: Events, wanted: Schedule) -> tuple[Row, ...]:
+def schedule(fleet: Fleet, transport: Transport, events: Events, wanted: Schedule) -> tuple[ScheduleRow, ...]:
     """Install it on every node that answers. Raises Refused where no node can, StoppedPartWay where one lacks it."""
     if wanted.keep_for and wanted.keep_for < wanted.every:
         raise InputError("--for is shorter than --every: each snapshot would be removed before the next one")
@@ -91,13 +91,13 @@ def install(fleet: Fleet, transport: Transport, node: NodeFacts, paths: Schedule
     rt = runtime_of(fleet, node.host)
     ctl = rt.ctl(own)
     script = rt.schedule_script(ctl, own.given_name, inside, outside, paths, wanted)
-    means = Reader(node.host, transport).read(rt.scheduler())
+    means = NodeReader(node.host, transport).read(rt.scheduler())
     action = install_schedule(paths, script, means, wanted.every)
     _run(transport, node.host, action)
     return means
 
 
-def unschedule(fleet: Fleet, transport: Transport) -> tuple[Row, ...]:
+def unschedule(fleet: Fleet, transport: Transport) -> tuple[ScheduleRow, ...]:
     """Take it away everywhere. The snapshots stay. Raises Refused, StoppedPartWay."""
     refuse_without_snapshots(fleet, transport)
     action = remove_schedule(SchedulePaths(fleet.etcd.snapshots))
@@ -117,20 +117,20 @@ def _run(transport: Transport, host: Host, action: Action) -> None:
         raise CommandFailed(host.name, f"{action.command.name}: {said}", exit_code=result.exit_code, stderr=said)
 
 
-def status(fleet: Fleet, transport: Transport) -> tuple[Row, ...]:
+def status(fleet: Fleet, transport: Transport) -> tuple[ScheduleRow, ...]:
     """Every node's schedule, and what came of it; read only."""
     probe = schedule_status(SchedulePaths(fleet.etcd.snapshots))
 
-    def one(host: Host) -> Row:
-        reader, around = Reader(host, transport), runtime_of(fleet, host).neighbours([ROLLING])
+    def one(host: Host) -> ScheduleRow:
+        reader, around = NodeReader(host, transport), runtime_of(fleet, host).neighbours([ROLLING])
         results = reader.batch([probe, around])
         found = reader.parse(probe, results[0])
         rolling, _ = reader.attempt(around, results[1])
-        return Row(host.name, found, next(iter(rolling or ()), None), problem_of(found))
+        return ScheduleRow(host.name, found, next(iter(rolling or ()), None), problem_of(found))
 
     found = look_at(fleet.hosts, one)
     return tuple(
-        Row(name, None, problem=value.reason) if isinstance(value, RemoteError) else value
+        ScheduleRow(name, None, problem=value.reason) if isinstance(value, RemoteError) else value
         for name, value in found.items()
     )
 

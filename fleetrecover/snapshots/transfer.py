@@ -20,8 +20,8 @@ from fleetrecover.frozen import frozen
 from fleetrecover.model import Host, Result, Transport
 from fleetrecover.remote import READ_POLICY, RECONNECT_POLICY
 from fleetrecover.snapshots import archive
-from fleetrecover.snapshots.archive import Kind
-from fleetrecover.snapshots.catalogue import LOCAL, Found, Row, State
+from fleetrecover.snapshots.archive import ArchiveKind
+from fleetrecover.snapshots.catalogue import LOCAL, SnapshotCopy, SnapshotRow, SnapshotState
 from fleetrecover.util.signals import scratch
 
 Progress = Callable[[str, int, int], None]
@@ -50,8 +50,8 @@ _SPARE = 256 << 20
 class Content:
     """What is inside of a snapshot file. `identity`: SHA-256 of the database without its checksum."""
 
-    kind: Kind
-    state: State
+    kind: ArchiveKind
+    state: SnapshotState
     identity: str
     size: int
     revision: int
@@ -102,14 +102,20 @@ def look_inside(path: Path, name: str, plain: Path, *, count_keys: bool = True) 
             if checksum.present and not checksum.sound:
                 raise FormatError(f"its checksum is wrong, and {error.reason}", source=name) from error
             raise
-    state = State.WHOLE if checksum.sound else State.DAMAGED if checksum.present else State.UNCHECKED
+    state = (
+        SnapshotState.WHOLE
+        if checksum.sound
+        else SnapshotState.DAMAGED
+        if checksum.present
+        else SnapshotState.UNCHECKED
+    )
     reason = {
-        State.WHOLE: "",
-        State.DAMAGED: "its SHA-256 does not match: the file was cut or changed after it was written",
-        State.UNCHECKED: "it has no checksum: a copied database, which may lag behind its log, or a snapshot that was cut",
+        SnapshotState.WHOLE: "",
+        SnapshotState.DAMAGED: "its SHA-256 does not match: the file was cut or changed after it was written",
+        SnapshotState.UNCHECKED: "it has no checksum: a copied database, which may lag behind its log, or a snapshot that was cut",
     }[state]
     return Content(
-        kind=Kind.RAW if state is State.UNCHECKED and not unpacked.kind.packed else unpacked.kind,
+        kind=ArchiveKind.RAW if state is SnapshotState.UNCHECKED and not unpacked.kind.packed else unpacked.kind,
         state=state,
         identity=checksum.sha256,
         size=size,
@@ -125,7 +131,7 @@ def look_inside(path: Path, name: str, plain: Path, *, count_keys: bool = True) 
     )
 
 
-def with_content(found: Found, content: Content) -> Found:
+def with_content(found: SnapshotCopy, content: Content) -> SnapshotCopy:
     """The row of a file, and what is in it."""
     return replace(
         found,
@@ -209,7 +215,9 @@ def obtain_local(path: Path, directory: Path) -> Obtained:
     return accepted(Obtained(plain, path.name, plain.stat().st_size, sha256_of(plain), content, LOCAL))
 
 
-def obtain(row: Row, hosts: dict[str, Host], transport: Transport, directory: Path, progress: Progress) -> Obtained:
+def obtain(
+    row: SnapshotRow, hosts: dict[str, Host], transport: Transport, directory: Path, progress: Progress
+) -> Obtained:
     """Fetch a row's snapshot from whichever node still gives it as it was. Raises Refused with every reason."""
     packed, plain = directory / "fetched", directory / "snapshot.db"
     reasons = []
@@ -232,7 +240,7 @@ def obtain(row: Row, hosts: dict[str, Host], transport: Transport, directory: Pa
 
 def accepted(found: Obtained) -> Obtained:
     """Return it if it may be restored. Raises Refused: damaged, or without a checksum."""
-    if found.content.state is not State.WHOLE:
+    if found.content.state is not SnapshotState.WHOLE:
         raise Refused(
             f"{found.name} ({found.source}) is {found.content.state.value}: {found.content.reason}; nothing was changed",
             hint="choose another: `fleetrecover snapshot list` shows which are whole",

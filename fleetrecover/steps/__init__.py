@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from fleetrecover.steps.base import Deeds, Explained, OwnAffair, Stage, Step, stage, together
+from fleetrecover.steps.base import ActionStep, Explained, OwnAffair, Stage, Step, stage, together
 from fleetrecover.steps.containers import (
     AwaitQuorum,
     CheckFiles,
@@ -48,6 +48,7 @@ from fleetrecover.steps.units import HoldUnit, ReleaseUnit, StopUnit
 
 __all__ = [
     "ROLLING",
+    "ActionStep",
     "AddMember",
     "Adopt",
     "AdoptRestored",
@@ -58,7 +59,6 @@ __all__ = [
     "CheckFiles",
     "CloseEarlier",
     "CopyData",
-    "Deeds",
     "EnsureImage",
     "Explained",
     "Fence",

@@ -59,7 +59,7 @@ class Step:
 
 
 @frozen
-class Deeds(Step):
+class ActionStep(Step):
     """A step that is nothing but actions: those that are shown are those that are sent, in that order."""
 
     passing: ClassVar[bool] = False

@@ -7,12 +7,12 @@ from typing import ClassVar
 from fleetrecover import limits
 from fleetrecover.commands import election
 from fleetrecover.commands.base import Action
-from fleetrecover.commands.election import Candidate
+from fleetrecover.commands.election import ElectionCandidate
 from fleetrecover.commands.shell import quote
 from fleetrecover.facts import Definition
 from fleetrecover.frozen import frozen
 from fleetrecover.runtime import Runtime
-from fleetrecover.steps.base import Deeds, Explained, OwnAffair, Step, said, together
+from fleetrecover.steps.base import ActionStep, Explained, OwnAffair, Step, said, together
 
 
 @frozen
@@ -26,7 +26,7 @@ class FenceTarget:
 
 
 @frozen
-class Fence(Deeds):
+class Fence(ActionStep):
     """Stop every etcd of the node gently, take restart policies away, set the containers aside."""
 
     words: ClassVar[str] = "stop and set aside"
@@ -52,7 +52,7 @@ class Fence(Deeds):
 
 
 @frozen
-class Preserve(Deeds):
+class Preserve(ActionStep):
     """Make a container like one that is destroyed when it stops, which a unit makes anew: what follows needs one that stays."""
 
     words: ClassVar[str] = "keep a container like it"
@@ -138,7 +138,7 @@ class StartOriginal(Step):
     restart_policy: str
     replaces: str | None = None
     waits_for: str = "health"
-    candidate: Candidate | None = None
+    candidate: ElectionCandidate | None = None
 
     def explain(self, rt: Runtime) -> Explained:
         gone = [rt.remove(self.replaces, self.paths.run)] if self.replaces else []
@@ -195,7 +195,7 @@ class AwaitQuorum(Step):
 
     nodes: tuple[str, ...]
     else_reset: bool = True
-    candidate: Candidate | None = None
+    candidate: ElectionCandidate | None = None
 
     def explain(self, rt: Runtime) -> Explained:
         title = f"wait until {', '.join(self.nodes)} {'has' if len(self.nodes) == 1 else 'have'} elected a leader"
@@ -204,7 +204,7 @@ class AwaitQuorum(Step):
 
 
 @frozen
-class GiveNameBack(Deeds):
+class GiveNameBack(ActionStep):
     """Give a container that serves under another name, `was`, its own one back; its etcd runs on meanwhile."""
 
     words: ClassVar[str] = "give its etcd its name back"
@@ -227,7 +227,7 @@ class GiveNameBack(Deeds):
 
 
 @frozen
-class RestorePolicy(Deeds):
+class RestorePolicy(ActionStep):
     """Give a container that stays its restart policy."""
 
     words: ClassVar[str] = "give the restart policy back"
@@ -276,7 +276,7 @@ class Reopen(Step):
 
 
 @frozen
-class RemoveLeftover(Deeds):
+class RemoveLeftover(ActionStep):
     """Stop and remove a container that an earlier run, `made_by`, made for a while and left standing."""
 
     words: ClassVar[str] = "remove what an earlier run left"
@@ -298,7 +298,7 @@ class RemoveLeftover(Deeds):
 
 
 @frozen
-class RemoveOurs(Deeds):
+class RemoveOurs(ActionStep):
     """Stop and remove the containers that the run made."""
 
     words: ClassVar[str] = "remove what the run made"
@@ -317,7 +317,7 @@ class RemoveOurs(Deeds):
 
 
 @frozen
-class PutContainerBack(Deeds):
+class PutContainerBack(ActionStep):
     """Give a container its name and restart policy back, and start it if it ran; `wait` until it answers, before others."""
 
     words: ClassVar[str] = "put its etcd back"
@@ -346,7 +346,7 @@ class PutContainerBack(Deeds):
 
 
 @frozen
-class RemoveKept(Deeds):
+class RemoveKept(ActionStep):
     """Remove the containers that the run set aside and that are not needed: (id, name)."""
 
     words: ClassVar[str] = "remove what was set aside"

@@ -13,7 +13,7 @@ from fleetrecover.etcd.log import Append
 from fleetrecover.facts import Definition
 from fleetrecover.frozen import frozen
 from fleetrecover.runtime import Runtime
-from fleetrecover.steps.base import Deeds, Explained, Step, said
+from fleetrecover.steps.base import ActionStep, Explained, Step, said
 
 
 def quarantine_removed(step: Step, rt: Runtime, names: Iterable[str]) -> tuple[Action, ...]:
@@ -22,7 +22,7 @@ def quarantine_removed(step: Step, rt: Runtime, names: Iterable[str]) -> tuple[A
 
 
 @frozen
-class KeepData(Deeds):
+class KeepData(ActionStep):
     """Move the node's data aside, whole. `part` is where to: original/, or discarded-N/ for a join that failed."""
 
     words: ClassVar[str] = "move the data aside"
@@ -46,7 +46,7 @@ class KeepData(Deeds):
 
 
 @frozen
-class ProbeReflink(Deeds):
+class ProbeReflink(ActionStep):
     """See that a copy takes no space on the node's filesystem, before anything is stopped for it."""
 
     words: ClassVar[str] = "see that a copy takes no space"
@@ -64,7 +64,7 @@ class ProbeReflink(Deeds):
 
 
 @frozen
-class KeepElsewhere(Deeds):
+class KeepElsewhere(ActionStep):
     """With `--work-dir`: copy the data there, compare byte by byte; what stands in place becomes the working copy.
 
     `work` is the directory (real path), `need` in bytes.
@@ -95,7 +95,7 @@ class KeepElsewhere(Deeds):
 
 
 @frozen
-class CopyData(Deeds):
+class CopyData(ActionStep):
     """Copy the kept original and compare the copy byte by byte. `need` in bytes; `reflink`: it must take no space."""
 
     words: ClassVar[str] = "copy the data and compare"
@@ -180,7 +180,7 @@ class Quarantine(Step):
 
 
 @frozen
-class Adopt(Deeds):
+class Adopt(ActionStep):
     """Move the proven copy to where the survivor's etcd looks for its data."""
 
     words: ClassVar[str] = "put the proven copy in place"
@@ -199,7 +199,7 @@ class Adopt(Deeds):
 
 
 @frozen
-class PutDataBack(Deeds):
+class PutDataBack(ActionStep):
     """Move what the run put in place out of it, and the original back: byte for byte, since it is a rename."""
 
     words: ClassVar[str] = "put the data back"

@@ -7,14 +7,14 @@ from typing import ClassVar
 from fleetrecover.commands.base import Action
 from fleetrecover.frozen import frozen
 from fleetrecover.runtime import Runtime
-from fleetrecover.steps.base import Deeds, Explained, Step, said
+from fleetrecover.steps.base import ActionStep, Explained, Step, said
 
 ROLLING = "etcd-rolling-snapshots"
 """RKE's container that takes snapshots; without quorum it takes none but goes on removing old ones."""
 
 
 @frozen
-class StopNeighbours(Deeds):
+class StopNeighbours(ActionStep):
     """Stop the containers that live by etcd, noting which of them ran."""
 
     words: ClassVar[str] = "stop what lives by etcd"

@@ -16,7 +16,7 @@ from fleetrecover.runtime import runtime_of
 def kinds(of: type[s.Step] = s.Step) -> Iterator[type[s.Step]]:
     """Every kind of step that a plan may have."""
     for kind in of.__subclasses__():
-        if kind is not s.Deeds and kind.__module__.startswith("fleetrecover."):
+        if kind is not s.ActionStep and kind.__module__.startswith("fleetrecover."):
             yield kind
         yield from kinds(kind)
 

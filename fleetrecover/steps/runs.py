@@ -8,20 +8,20 @@ from typing import ClassVar
 from fleetrecover.commands import actions
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.facts import Pin, Proof
+from fleetrecover.facts import Proof, RunManifest
 from fleetrecover.frozen import frozen
 from fleetrecover.runtime import Runtime
-from fleetrecover.steps.base import Deeds, Explained, together
+from fleetrecover.steps.base import ActionStep, Explained, together
 
 
 @frozen
-class OpenRun(Deeds):
+class OpenRun(ActionStep):
     """Make the run's directory, pin the survivor, save what the containers were."""
 
     words: ClassVar[str] = "note the run down"
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
 
-    pin: Pin
+    pin: RunManifest
     containers: tuple[str, ...]
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
@@ -38,7 +38,7 @@ class OpenRun(Deeds):
 
 
 @frozen
-class FinishRun(Deeds):
+class FinishRun(ActionStep):
     """Mark the run as finished on the node. `proof`: what its reset answered, if it was one."""
 
     words: ClassVar[str] = "mark the run as finished"
@@ -57,7 +57,7 @@ class FinishRun(Deeds):
 
 
 @frozen
-class CloseEarlier(Deeds):
+class CloseEarlier(ActionStep):
     """Mark an earlier run, for which nothing is to be done any more, as finished on the node."""
 
     words: ClassVar[str] = "close an earlier run"
@@ -77,7 +77,7 @@ class CloseEarlier(Deeds):
 
 
 @frozen
-class BeginUndo(Deeds):
+class BeginUndo(ActionStep):
     """Mark that the run is being taken back on the node, before anything is changed there."""
 
     words: ClassVar[str] = "note that the run is taken back"
@@ -93,7 +93,7 @@ class BeginUndo(Deeds):
 
 
 @frozen
-class MarkUndone(Deeds):
+class MarkUndone(ActionStep):
     """Mark the run as undone on the node."""
 
     words: ClassVar[str] = "mark the run as undone"
@@ -109,7 +109,7 @@ class MarkUndone(Deeds):
 
 
 @frozen
-class RemoveRun(Deeds):
+class RemoveRun(ActionStep):
     """Remove the run's directory. `frees` in bytes."""
 
     words: ClassVar[str] = "remove what was kept"

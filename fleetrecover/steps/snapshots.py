@@ -8,15 +8,15 @@ from typing import Any, ClassVar
 from fleetrecover import limits
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.base import Action
-from fleetrecover.commands.restore import Identity, Tool, adopt_restored, write_note
+from fleetrecover.commands.restore import RestoredIdentity, RestoreTool, adopt_restored, write_note
 from fleetrecover.facts import Definition
 from fleetrecover.frozen import frozen
 from fleetrecover.runtime import Runtime
-from fleetrecover.steps.base import Deeds, Explained, Step, said
+from fleetrecover.steps.base import ActionStep, Explained, Step, said
 
 
 @frozen
-class NoteRestore(Deeds):
+class NoteRestore(ActionStep):
     """Write restore.json: what is restored, with which token and members, so that any bastion can finish it."""
 
     words: ClassVar[str] = "note the restore down"
@@ -57,7 +57,7 @@ class TrialBoot(Step):
     patience: ClassVar[float] = limits.TRIAL
 
     image: str
-    tool: Tool
+    tool: RestoreTool
     container: str
     size: int
     revision: int
@@ -83,14 +83,14 @@ class TrialBoot(Step):
 
 
 @frozen
-class RestoreData(Deeds):
+class RestoreData(ActionStep):
     """Restore beside the old data, in a container without network. `owner` is uid:gid, `size` in bytes."""
 
     words: ClassVar[str] = "make the data from the snapshot"
 
     image: str
-    tool: Tool
-    identity: Identity
+    tool: RestoreTool
+    identity: RestoredIdentity
     size: int
     bump: int
     owner: str
@@ -117,7 +117,7 @@ class RestoreData(Deeds):
 
 
 @frozen
-class AdoptRestored(Deeds):
+class AdoptRestored(ActionStep):
     """Move the restored data to where etcd looks for it."""
 
     words: ClassVar[str] = "put the restored data in place"
@@ -154,7 +154,7 @@ class StartNew(Step):
         return Explained(f"start a new {rt.hand.noun} {self.name}: {self.reason}", shown, "", "", "it is removed")
 
 
-def trial_identity(run: str) -> Identity:
+def trial_identity(run: str) -> RestoredIdentity:
     """Who the trial is: alone, on its own loopback."""
     url = "http://127.0.0.1:2380"
-    return Identity("trial", (url,), (("trial", (url,)),), f"trial-{run}")
+    return RestoredIdentity("trial", (url,), (("trial", (url,)),), f"trial-{run}")

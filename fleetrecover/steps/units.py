@@ -9,12 +9,12 @@ from fleetrecover.commands import units
 from fleetrecover.commands.base import Action
 from fleetrecover.frozen import frozen
 from fleetrecover.runtime import Runtime
-from fleetrecover.steps.base import Deeds, Explained, Step, said
+from fleetrecover.steps.base import ActionStep, Explained, Step, said
 from fleetrecover.steps.containers import FenceTarget
 
 
 @frozen
-class HoldUnit(Deeds):
+class HoldUnit(ActionStep):
     """Keep a systemd unit that starts the node's etcd from starting, whatever starts it. Nothing is stopped by this."""
 
     words: ClassVar[str] = "keep the unit from starting"
@@ -34,7 +34,7 @@ class HoldUnit(Deeds):
 
 
 @frozen
-class StopUnit(Deeds):
+class StopUnit(ActionStep):
     """Stop a unit that is held, and what it runs, gently; its containers (called `name`) are set aside before that."""
 
     words: ClassVar[str] = "stop the unit and its container"

@@ -37,22 +37,22 @@ from fleetrecover.facts import (
     Container,
     DataDir,
     EtcdStatus,
-    Keep,
     LiveMember,
     NodeFacts,
     Problem,
+    RunDir,
     Survey,
     settle,
 )
-from fleetrecover.model import Fleet, Host, Result, Telling, Transport
+from fleetrecover.model import Fleet, Host, ReportingTransport, Result, Transport
 from fleetrecover.remote import look_at
 from fleetrecover.runtime import Listed, across_hosts, runtime_of, starters, wanted_name
-from fleetrecover.survey.reader import Memory, Reader, database_head, read_remote_db, stamped
+from fleetrecover.survey.reader import NodeReader, ReadCache, database_head, read_remote_db, stamped
 from fleetrecover.survey.wal import first_files, read_remote_log, received
 from fleetrecover.util.clock import now
 from fleetrecover.util.timestamps import seconds
 
-__all__ = ["Memory", "Reader", "read_remote_db", "read_remote_log", "take_survey", "when_it_serves"]
+__all__ = ["NodeReader", "ReadCache", "read_remote_db", "read_remote_log", "take_survey", "when_it_serves"]
 
 
 REREADS = 4
@@ -66,14 +66,14 @@ def take_survey(
     logs: bool = True,
     sleep: Callable[[float], None] = time.sleep,
     clock: Callable[[], float] = time.monotonic,
-    memory: Memory | None = None,
+    memory: ReadCache | None = None,
 ) -> Survey:
     """Look at all nodes at once. Without `logs` the WAL and the database are left out: enough to judge a living cluster.
 
     Members that may just be electing a leader are asked again for a few election timeouts. What `memory` has of an earlier
     look, and has not changed, is not read again.
     """
-    memory = memory or Memory()
+    memory = memory or ReadCache()
     begun, memory.begun = memory.begun, None
     if begun is not None:
         return begun()
@@ -83,7 +83,7 @@ def take_survey(
 def _take(
     fleet: Fleet,
     transport: Transport,
-    memory: Memory,
+    memory: ReadCache,
     *,
     logs: bool = True,
     sleep: Callable[[float], None] = time.sleep,
@@ -116,7 +116,7 @@ def _take(
 
 def _told(transport: Transport, names: Sequence[str], most: float) -> AbstractContextManager[None]:
     """Whoever waits is told why, where the transport knows somebody to tell."""
-    if isinstance(transport, Telling):
+    if isinstance(transport, ReportingTransport):
         return transport.pausing(names, "its etcd has no leader yet: it is given the time of an election", most)
     return nullcontext()
 
@@ -141,7 +141,7 @@ def just_started(survey: Survey) -> frozenset[str]:
     return frozenset(node.name for node in survey.nodes if young(node))
 
 
-def begin_survey(fleet: Fleet, transport: Transport, memory: Memory) -> None:
+def begin_survey(fleet: Fleet, transport: Transport, memory: ReadCache) -> None:
     """Begin a survey, and return at once: the next one that is taken with that memory is it.
 
     So the nodes answer while the rest of the program is being imported, which takes as long. They are asked for their snapshots,
@@ -173,7 +173,7 @@ def _ask_again(survey: Survey, transport: Transport, only: Set[str] | None = Non
     fleet = survey.fleet
 
     def ask(host: Host) -> NodeFacts:
-        node, reader = survey.node(host.name), Reader(host, transport)
+        node, reader = survey.node(host.name), NodeReader(host, transport)
         asked = _status_probe(fleet, node)
         return _with_status(fleet, reader, node, asked, reader.batch([asked])[0]) if asked else node
 
@@ -185,7 +185,7 @@ def _ask_again(survey: Survey, transport: Transport, only: Set[str] | None = Non
     return replace(survey, nodes=tuple(fresh.get(node.name, node) for node in survey.nodes))
 
 
-def _look(fleet: Fleet, transport: Transport, logs: bool, memory: Memory) -> Survey:
+def _look(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache) -> Survey:
     readers = {host.name: memory.reader(host, transport) for host in fleet.hosts}
 
     def begin(host: Host) -> NodeFacts:
@@ -203,7 +203,7 @@ def _look(fleet: Fleet, transport: Transport, logs: bool, memory: Memory) -> Sur
         node = looked[host.name]
         reader = readers.pop(host.name, None)
         if reader is None:  # who is looked at again is asked again
-            reader = Reader(host, transport)
+            reader = NodeReader(host, transport)
         places = _places(fleet, node) or default
         if logs:
             soon = (*memory.probes(node.name), *_outside(fleet, node, peers), *memory.along)
@@ -294,7 +294,7 @@ def _places(fleet: Fleet, node: NodeFacts) -> tuple[str, str] | None:
 # --- first round: who is it, which containers ---
 
 
-def _first_look(fleet: Fleet, reader: Reader, memory: Memory, *, logs: bool) -> NodeFacts:
+def _first_look(fleet: Fleet, reader: NodeReader, memory: ReadCache, *, logs: bool) -> NodeFacts:
     machine, rt = probes.machine(), runtime_of(fleet, reader.host)
     version = rt.version()
     listing = rt.listing(wanted_name(fleet, reader.host))
@@ -344,7 +344,7 @@ def _inside(fleet: Fleet, node: NodeFacts, places: tuple[str, str]) -> tuple[Pro
     return *listing, *([asked] if asked else ())
 
 
-def _soon(fleet: Fleet, reader: Reader, node: NodeFacts, places: tuple[str, str]) -> tuple[Probe[Any], ...]:
+def _soon(fleet: Fleet, reader: NodeReader, node: NodeFacts, places: tuple[str, str]) -> tuple[Probe[Any], ...]:
     """The same, and what is asked of a member with a leader, right after its status: where that is known, it is known, too."""
     begin = _inside(fleet, node, places)
     known = not begin or begin[-1].command in reader.ahead
@@ -378,7 +378,7 @@ def _with_a_leader(ctl: Etcdctl) -> tuple[Probe[Any], ...]:
 
 
 def _second_look(
-    fleet: Fleet, reader: Reader, node: NodeFacts, places: tuple[str, str], memory: Memory | None
+    fleet: Fleet, reader: NodeReader, node: NodeFacts, places: tuple[str, str], memory: ReadCache | None
 ) -> NodeFacts:
     """Data and status; the log and the database only with a `memory` for them."""
     own = own_of(fleet, node)
@@ -432,7 +432,7 @@ def _status_probe(fleet: Fleet, node: NodeFacts) -> Probe[EndpointStatus] | None
     return runtime_of(fleet, node.host).ctl(container).status() if container is not None else None
 
 
-def _live(fleet: Fleet, reader: Reader, node: NodeFacts, status: Result) -> tuple[Probe[Any], ...]:
+def _live(fleet: Fleet, reader: NodeReader, node: NodeFacts, status: Result) -> tuple[Probe[Any], ...]:
     """What is asked of a member with that status, if it has a leader."""
     asked = _status_probe(fleet, node)
     said = reader.attempt(asked, status)[0] if asked is not None else None
@@ -444,7 +444,7 @@ def _live(fleet: Fleet, reader: Reader, node: NodeFacts, status: Result) -> tupl
 
 
 def _with_status(
-    fleet: Fleet, reader: Reader, node: NodeFacts, asked: Probe[EndpointStatus], result: Result
+    fleet: Fleet, reader: NodeReader, node: NodeFacts, asked: Probe[EndpointStatus], result: Result
 ) -> NodeFacts:
     """What the member says of itself; of one that has a leader also what `_live` asks."""
     said, problem = reader.attempt(asked, result)
@@ -495,11 +495,11 @@ def _evidence_of(node: NodeFacts, listing: probes.DataListing) -> tuple[str, Seq
     return posixpath.join(listing.data.real, "member"), listing.files
 
 
-def _newest(node: NodeFacts) -> list[Keep]:
+def _newest(node: NodeFacts) -> list[RunDir]:
     return sorted(node.keeps, key=lambda k: k.run, reverse=True)
 
 
-def _third_look(reader: Reader, node: NodeFacts, listing: probes.DataListing, memory: Memory) -> NodeFacts:
+def _third_look(reader: NodeReader, node: NodeFacts, listing: probes.DataListing, memory: ReadCache) -> NodeFacts:
     """Read the evidence."""
     root, files = _evidence_of(node, listing)
     seen = _read_evidence(reader, node, root, files, memory)
@@ -512,11 +512,11 @@ def _third_look(reader: Reader, node: NodeFacts, listing: probes.DataListing, me
     return seen if stranger is None else _read_evidence(reader, node, *_original_of(stranger, listing), memory)
 
 
-def _original_of(keep: Keep, listing: probes.DataListing) -> tuple[str, Sequence[probes.WalFile]]:
+def _original_of(keep: RunDir, listing: probes.DataListing) -> tuple[str, Sequence[probes.WalFile]]:
     return posixpath.join(keep.path, "original", "member"), listing.kept_files.get(keep.run, ())
 
 
-def _is_open_original(keep: Keep, node: NodeFacts) -> bool:
+def _is_open_original(keep: RunDir, node: NodeFacts) -> bool:
     """Whether an open run that has chosen this node keeps its original."""
     return bool(keep.pin and keep.pin.chose(node.name) and keep.original and not keep.closed)
 
@@ -527,7 +527,7 @@ def _apart(root: str, files: Sequence[probes.WalFile]) -> str:
     return next(iter(sorted(segments - {posixpath.join(root, "wal")})), "")
 
 
-def _ahead(reader: Reader, memory: Memory, root: str, files: Sequence[probes.WalFile]) -> tuple[Probe[Any], ...]:
+def _ahead(reader: NodeReader, memory: ReadCache, root: str, files: Sequence[probes.WalFile]) -> tuple[Probe[Any], ...]:
     """What the reading of the evidence begins with; nothing where that is known. Of the segments one at a time is held."""
     apart = _apart(root, files)
     if memory.of(reader, root, apart) is not None:
@@ -539,7 +539,7 @@ def _ahead(reader: Reader, memory: Memory, root: str, files: Sequence[probes.Wal
 
 
 def _read_evidence(
-    reader: Reader, node: NodeFacts, root: str, files: Sequence[probes.WalFile], memory: Memory
+    reader: NodeReader, node: NodeFacts, root: str, files: Sequence[probes.WalFile], memory: ReadCache
 ) -> NodeFacts:
     apart = _apart(root, files)
     node = replace(node, log_path=root, log_wal=apart or None)
@@ -553,7 +553,7 @@ def _read_evidence(
     return seen
 
 
-def _read_files(reader: Reader, node: NodeFacts, root: str, files: Sequence[probes.WalFile]) -> NodeFacts:
+def _read_files(reader: NodeReader, node: NodeFacts, root: str, files: Sequence[probes.WalFile]) -> NodeFacts:
     log, bad = reader.tried("its log", lambda: read_remote_log(reader, files))
     if bad is not None:
         absent = not any(file.path.endswith(".wal") for file in files)
@@ -567,7 +567,7 @@ def _read_files(reader: Reader, node: NodeFacts, root: str, files: Sequence[prob
     return _with_names(reader, replace(node, db=db, db_problem=Problem("corrupt", bad.message) if bad else None))
 
 
-def _with_names(reader: Reader, node: NodeFacts) -> NodeFacts:
+def _with_names(reader: NodeReader, node: NodeFacts) -> NodeFacts:
     """The node; a log without a .snap file gets its members' names from the database, or is none for its etcd."""
     log, db = node.log, node.db
     if log is None or not log.by_record:
@@ -589,7 +589,7 @@ def _outside(
     return evidence.certificates(files), evidence.ports(targets), starters()
 
 
-def _surroundings(fleet: Fleet, reader: Reader, node: NodeFacts, peers: Mapping[str, tuple[str, int]]) -> NodeFacts:
+def _surroundings(fleet: Fleet, reader: NodeReader, node: NodeFacts, peers: Mapping[str, tuple[str, int]]) -> NodeFacts:
     """Signs of life, and what `_outside` asks."""
     root = node.log_path or posixpath.join(node.data.real if node.data else DEFAULT_DATA, "member")
     from fleetrecover.cluster.certificates import read_certificate  # noqa: PLC0415 - imported while the nodes answer

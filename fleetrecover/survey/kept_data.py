@@ -11,10 +11,10 @@ from fleetrecover.cluster.lineage import last_written_term
 from fleetrecover.commands import evidence, probes
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.errors import InputError, RemoteError
-from fleetrecover.facts import RESEED, Keep, KeptData, NodeFacts, Survey
+from fleetrecover.facts import RESEED, KeptData, NodeFacts, RunDir, Survey
 from fleetrecover.model import Host, Transport
 from fleetrecover.remote import fan_out
-from fleetrecover.survey.reader import Reader, never_written, read_last_writes, read_remote_db
+from fleetrecover.survey.reader import NodeReader, never_written, read_last_writes, read_remote_db
 from fleetrecover.survey.wal import read_remote_log
 
 Writes = Mapping[bytes, bytes]
@@ -34,7 +34,7 @@ def look_at_kept(survey: Survey, transport: Transport, run: str) -> Survey:
 
     def one(host: Host) -> list[tuple[KeptData, Writes]]:
         keep = wanted[host.name].keep(run)
-        reader = Reader(host, transport)
+        reader = NodeReader(host, transport)
         return list(_read_all(reader, keep, serving)) if keep is not None else []
 
     found = fan_out([node.host for node in wanted.values()], one)
@@ -58,7 +58,7 @@ def _served(survey: Survey, transport: Transport, known: Sequence[Writes]) -> Wr
     for left, node in zip((2, 1, 0), cycle(survey.healthy), strict=False):
         path = posixpath.join(node.data.real if node.data else DEFAULT_DATA, "member", "snap", "db")
         try:
-            return read_last_writes(Reader(node.host, transport), path, spans)
+            return read_last_writes(NodeReader(node.host, transport), path, spans)
         except RemoteError:
             if not left:
                 raise
@@ -81,7 +81,7 @@ def _looked(survey: Survey, run: str, found: dict[str, tuple[KeptData, ...]]) ->
     return replace(survey, nodes=tuple(one(node) for node in survey.nodes))
 
 
-def _parts(keep: Keep) -> list[str]:
+def _parts(keep: RunDir) -> list[str]:
     """The directories with a `member` that a run may keep, as paths."""
     # what a reseed has made, and never put in place, may be the last copy of its survivor's data
     made = ["work"] if keep.work and keep.pin is not None and keep.pin.method == RESEED else []
@@ -96,7 +96,7 @@ def _parts(keep: Keep) -> list[str]:
     return parts
 
 
-def _read_all(reader: Reader, keep: Keep, serving: Collection[int]) -> Iterator[tuple[KeptData, Writes]]:
+def _read_all(reader: NodeReader, keep: RunDir, serving: Collection[int]) -> Iterator[tuple[KeptData, Writes]]:
     """What the run keeps on a node; and of data of a cluster that serves, the last writes."""
     for path in _parts(keep):
         member = posixpath.join(path, "member")
@@ -111,7 +111,7 @@ def _database(files: Sequence[probes.WalFile]) -> probes.WalFile | None:
     return next((file for file in files if file.path.endswith("/snap/db")), None)
 
 
-def _never_begun(reader: Reader, files: Sequence[probes.WalFile]) -> bool:
+def _never_begun(reader: NodeReader, files: Sequence[probes.WalFile]) -> bool:
     """Whether a member was only about to begin there: an emptied disk whose container was started again."""
     database = _database(files)
     begun = any(file.path.endswith((".wal", ".snap")) for file in files)
@@ -119,7 +119,7 @@ def _never_begun(reader: Reader, files: Sequence[probes.WalFile]) -> bool:
 
 
 def _read(
-    reader: Reader, path: str, files: Sequence[probes.WalFile], serving: Collection[int]
+    reader: NodeReader, path: str, files: Sequence[probes.WalFile], serving: Collection[int]
 ) -> tuple[KeptData, Writes]:
     found, problems, writes = KeptData(path), [], {}
     try:

@@ -23,7 +23,7 @@ T = TypeVar("T")
 
 
 @frozen
-class Reader:
+class NodeReader:
     """Reads one node: runs probes, repeats them when the connection fails, makes sense of the answers.
 
     `ahead` has answers to what will be asked soon: they came with others, to save a round trip. Each is given out once.
@@ -101,7 +101,7 @@ def run(commands: Sequence[Command], results: Sequence[Result]) -> dict[Command,
 
 
 @dataclass
-class Memory:
+class ReadCache:
     """What was read of files that have not changed since. For one run of the program; thread-safe.
 
     Files are the same where their number, size and times are; what was written less than a moment before it was read may have
@@ -144,16 +144,16 @@ class Memory:
                 if time.monotonic() - at < limits.FRESH:
                     self._lasting[name] = {each: known[each] for each in known if each.name in BESIDE}
 
-    def reader(self, host: Host, transport: Transport) -> Reader:
+    def reader(self, host: Host, transport: Transport) -> NodeReader:
         """What reads a node in a new look; it has the answers that were just given, if they are."""
         with self._lock:
             results, since = self._given.pop(host.name, ({}, 0.0))
             lasting = self._lasting.pop(host.name, {})
         if time.time() - since > limits.FRESH:
-            return Reader(host, transport, lasting)
-        return Reader(host, transport, dict(results), dict.fromkeys(results), since)
+            return NodeReader(host, transport, lasting)
+        return NodeReader(host, transport, dict(results), dict.fromkeys(results), since)
 
-    def note(self, reader: Reader, *, logs: bool) -> None:
+    def note(self, reader: NodeReader, *, logs: bool) -> None:
         """Remember what a whole look has asked of a node: all but contents, which are asked for only where they changed."""
         came = {each.command: reader.ahead.pop(each.command) for each in self.along if each.command in reader.ahead}
         with self._lock:
@@ -183,7 +183,7 @@ class Memory:
         steady = self._steady.get(name, ({}, 0.0))[0]
         return {each: steady[each] for each in steady if each.name == VERSION}
 
-    def read(self, reader: Reader, probe: Probe[T]) -> T:
+    def read(self, reader: NodeReader, probe: Probe[T]) -> T:
         """Read it, unless it is of images, which do not change, and is known."""
         if probe.command.name != IMAGES:
             return reader.read(probe)
@@ -203,7 +203,7 @@ class Memory:
             known = self._data.get(name)
         return stamped(known[0], known[1]) if known else ()
 
-    def of(self, reader: Reader, root: str, apart: str) -> NodeFacts | None:
+    def of(self, reader: NodeReader, root: str, apart: str) -> NodeFacts | None:
         """The node as it was when its data was read there, if that has not changed; None where it has, or was not read there."""
         with self._lock:
             known = self._data.get(reader.host.name)
@@ -253,12 +253,12 @@ def database_head(path: str) -> Probe[list[bytes]]:
     return probes.ranges(path, [(0, HEAD), METAS])
 
 
-def _pages(reader: Reader, path: str) -> bbolt.ReadPages:
+def _pages(reader: NodeReader, path: str) -> bbolt.ReadPages:
     """What gives the pages of a node's database, each batch in one go."""
     return lambda wanted: reader.read(probes.ranges(path, wanted))
 
 
-def never_written(reader: Reader, file: probes.WalFile) -> bool:
+def never_written(reader: NodeReader, file: probes.WalFile) -> bool:
     """Whether nothing at all stands in a database.
 
     etcd makes it first, then asks the other members, and ends where they do not answer: without a log, its buckets empty or
@@ -271,7 +271,7 @@ def never_written(reader: Reader, file: probes.WalFile) -> bool:
         return False
 
 
-def read_remote_db(reader: Reader, file: probes.WalFile) -> bbolt.DbFacts:
+def read_remote_db(reader: NodeReader, file: probes.WalFile) -> bbolt.DbFacts:
     """Fetch the few pages of the database that tell its facts. Raises FormatError."""
     path, size = file.path, file.size
     head, again = reader.read(database_head(path))
@@ -292,7 +292,7 @@ def read_remote_db(reader: Reader, file: probes.WalFile) -> bbolt.DbFacts:
 
 
 def read_last_writes(
-    reader: Reader, path: str, spans: Sequence[tuple[bytes, bytes]] = ((b"", b"\xff"),)
+    reader: NodeReader, path: str, spans: Sequence[tuple[bytes, bytes]] = ((b"", b"\xff"),)
 ) -> dict[bytes, bytes]:
     """The last writes of a database, or those within some spans of revisions: see `bbolt.writes_plan`. Raises OddAnswer."""
     plan = bbolt.together([bbolt.writes_plan(path, *span) for span in spans])

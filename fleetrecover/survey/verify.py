@@ -8,7 +8,7 @@ from typing import Literal
 from fleetrecover.cluster.versions import running_version, version_of
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.diagnosis.rules.versions import FIRST
-from fleetrecover.diagnosis.verification import Expectation, Hashes, Judgement, expectation, judge, whole_fleet
+from fleetrecover.diagnosis.verification import Expectation, Hashes, Verification, expectation, judge, whole_fleet
 from fleetrecover.errors import FormatError, RemoteError
 from fleetrecover.etcd.etcdctl import OF_KEYS, HashKV
 from fleetrecover.etcd.membership import Member
@@ -19,7 +19,7 @@ from fleetrecover.remote import look_at
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import AddMember, RemoveMember, SeedData, UpdateMember
 from fleetrecover.survey.collect import running_container, take_survey, when_it_serves
-from fleetrecover.survey.reader import Memory, Reader
+from fleetrecover.survey.reader import NodeReader, ReadCache
 
 FUTURE = "future revision"
 """In what etcd says to who asks for a revision that it does not have (mvcc.ErrFutureRev)."""
@@ -34,8 +34,8 @@ def verify(
     transport: Transport,
     expected: Callable[[Survey], Expectation] | None = None,
     seen: Survey | None = None,
-    memory: Memory | None = None,
-) -> tuple[Survey, Judgement]:
+    memory: ReadCache | None = None,
+) -> tuple[Survey, Verification]:
     """Look at the cluster afresh and judge it by what is expected of what is seen: else every host must be a member.
 
     `seen` is a survey that was just taken, to be judged instead; its `memory` may have the hashes, too.
@@ -45,7 +45,7 @@ def verify(
     return survey, judge(survey, take_hashes(survey, transport, wanted.proof, memory), wanted)
 
 
-def foretell(memory: Memory, before: Survey, hosts: Sequence[str]) -> None:
+def foretell(memory: ReadCache, before: Survey, hosts: Sequence[str]) -> None:
     """Have the next look without logs ask each of these hosts all at once, for the hash at its present revision, too."""
     memory.along = ()
     for name in hosts:
@@ -55,7 +55,7 @@ def foretell(memory: Memory, before: Survey, hosts: Sequence[str]) -> None:
 
 
 def take_hashes(
-    survey: Survey, transport: Transport, proof: Proof | None = None, memory: Memory | None = None
+    survey: Survey, transport: Transport, proof: Proof | None = None, memory: ReadCache | None = None
 ) -> Hashes | None:
     """hashkv of every healthy member at the highest revision that any of them had when they were surveyed.
 
@@ -70,7 +70,7 @@ def take_hashes(
     then: list[HashKV | Literal[False] | None] = [None]
 
     def one(host: Host) -> HashKV | Literal[False] | None:
-        node, reader = asked[host.name], Reader(host, transport, memory.by_the_way(host.name) if memory else {})
+        node, reader = asked[host.name], NodeReader(host, transport, memory.by_the_way(host.name) if memory else {})
         now = _hash(survey.fleet, node, reader, revision)
         if proof is not None and node.status is not None and node.status.member_id == proof.member_id:
             then.append(now if proof.revision == revision else _hash(survey.fleet, node, reader, proof.revision))
@@ -78,7 +78,7 @@ def take_hashes(
 
     def by_keys(host: Host) -> HashKV | Literal[False] | None:
         """During an upgrade from 3.2 only some members have `hashkv`: the hash of the keys is what all can give."""
-        return _hash(survey.fleet, asked[host.name], Reader(host, transport), revision, of_keys=True)
+        return _hash(survey.fleet, asked[host.name], NodeReader(host, transport), revision, of_keys=True)
 
     found = look_at([node.host for node in asked.values()], one)
     if len({hashed.compact_revision == OF_KEYS for hashed in found.values() if isinstance(hashed, HashKV)}) > 1:
@@ -91,7 +91,7 @@ def _pair(hashed: object) -> tuple[int, int] | None:
     return (hashed.hash, hashed.compact_revision) if isinstance(hashed, HashKV) else None
 
 
-def _present(reader: Reader, ctl: Etcdctl, revision: int) -> HashKV | None:
+def _present(reader: NodeReader, ctl: Etcdctl, revision: int) -> HashKV | None:
     """The hash at the member's present revision, if it is that one."""
     found, _ = reader.attempt(ctl.hashkv(0), reader.batch([ctl.hashkv(0)])[0])
     return found if found is not None and found.header.revision == revision else None
@@ -103,7 +103,7 @@ def _beyond(hashed: Result) -> bool:
 
 
 def _hash(
-    fleet: Fleet, node: NodeFacts, reader: Reader, revision: int, *, of_keys: bool = False
+    fleet: Fleet, node: NodeFacts, reader: NodeReader, revision: int, *, of_keys: bool = False
 ) -> HashKV | Literal[False] | None:
     """The hash; False where the member does not have that revision, None where it could not be asked."""
     container = running_container(fleet, node)

@@ -14,7 +14,7 @@ from fleetrecover.commands import probes
 from fleetrecover.commands.base import Probe
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import wal
-from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.reader import NodeReader
 
 
 def first_files(files: Sequence[probes.WalFile]) -> tuple[Probe[Any], ...]:
@@ -40,7 +40,7 @@ def _sizes(by_name: Mapping[str, probes.WalFile]) -> tuple[dict[str, int], dict[
     return segments, {name: file.size for name, file in by_name.items() if name.endswith(".snap")}
 
 
-def read_remote_log(reader: Reader, files: Sequence[probes.WalFile]) -> wal.Log:
+def read_remote_log(reader: NodeReader, files: Sequence[probes.WalFile]) -> wal.Log:
     """Fetch the segments since the newest usable snapshot, and read them. Raises FormatError."""
     by_name = {posixpath.basename(file.path): file for file in files}
     segments, snaps = _sizes(by_name)

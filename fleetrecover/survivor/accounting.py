@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from fleetrecover.cluster.declared_dead import ANSWERED
-from fleetrecover.cluster.members import Seat, homes_of, host_of_url, quorum, seats_of, voting
-from fleetrecover.cluster.options import Wish
-from fleetrecover.cluster.replica import begun_anew
+from fleetrecover.cluster.members import ClusterMember, homes_of, host_of_url, quorum, seats_of, voting
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.replica import rebootstrapped
 from fleetrecover.facts import Survey
 from fleetrecover.survivor.candidates import rank
 from fleetrecover.survivor.evidence import candidates_of
 
 
-def unaccounted(survey: Survey, wish: Wish, known: Sequence[Seat]) -> tuple[str, ...]:
+def unaccounted(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMember]) -> tuple[str, ...]:
     """The voters that nobody can vouch for: neither stoppable by us nor declared dead by the operator.
 
     Those at the commit count beside those at the end of the log: an undecided removal may never come about. Where no
@@ -80,12 +80,12 @@ def _known_by_address(survey: Survey) -> bool:
     return not told or any({host.address, host.etcd_address} & own[host.name] for host in told)
 
 
-def accountable(survey: Survey, wish: Wish, known: Sequence[Seat]) -> tuple[Seat, ...]:
+def accountable(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMember]) -> tuple[ClusterMember, ...]:
     """The seats that are known by the end of the best log, and those that vote by its commit alone.
 
     What was begun anew and is empty is no evidence, so nobody has to answer for its voters.
     """
-    anew = begun_anew(survey)
+    anew = rebootstrapped(survey)
     best = next((each for each in rank(candidates_of(survey, wish)) if each.host not in anew), None)
     if best is None:
         return tuple(known)
@@ -93,7 +93,7 @@ def accountable(survey: Survey, wish: Wish, known: Sequence[Seat]) -> tuple[Seat
     return (*known, *(seat for seat in seats_of(survey, best.log.configuration) if seat.id not in ids))
 
 
-def running(survey: Survey, known: Sequence[Seat]) -> tuple[str, ...]:
+def running(survey: Survey, known: Sequence[ClusterMember]) -> tuple[str, ...]:
     """The hosts of the voters whose etcd runs in the open; not those that surely run as somebody else, or anew."""
     found = []
     for seat in known:
@@ -107,7 +107,7 @@ def running(survey: Survey, known: Sequence[Seat]) -> tuple[str, ...]:
     return tuple(found)
 
 
-def unasked(survey: Survey, known: Sequence[Seat]) -> tuple[str, ...]:
+def unasked(survey: Survey, known: Sequence[ClusterMember]) -> tuple[str, ...]:
     """The voters whose etcd runs on sound data but could not be asked, if they would be a quorum; else nothing.
 
     A healthy cluster whose `etcdctl` does not work (a wrong option, no such file in the image) must never be taken for

@@ -26,7 +26,7 @@ from fleetrecover.cluster.replica import blank, newborn
 from fleetrecover.etcd.log import Log, compare_logs
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.frozen import frozen
-from fleetrecover.survivor.electorates import YOUNG, Decided, Electorates, before_last_change, last_certain
+from fleetrecover.survivor.electorates import YOUNG, Committed, Electorates, before_last_change, last_certain
 
 LOG_LOST = "wal-lost-data"
 """Of a disk whose database has more than its log."""
@@ -71,7 +71,7 @@ class Candidate:
 
 
 @frozen
-class Aside:
+class Disqualified:
     """A log that is no evidence, and why: `code` is a word for programs, `reason` for a person."""
 
     host: str
@@ -97,42 +97,44 @@ def is_voter(candidate: Candidate) -> bool:
     return candidate.log.node_id in candidate.log.configuration_at_end.voters
 
 
-def set_aside(ranked: Sequence[Candidate], possible: Electorates) -> list[Aside]:
+def set_aside(ranked: Sequence[Candidate], possible: Electorates) -> list[Disqualified]:
     """The logs that are of no voter, that have lost data, or that are an older copy of another's; best first."""
     everyone = frozenset[int]().union(*possible)
     gone = frozenset[int]().union(*(each.log.configuration.removed for each in ranked))
-    found: list[Aside] = []
+    found: list[Disqualified] = []
     seen: dict[int, str] = {}
     for candidate in ranked:
         why = _aside(candidate, everyone, gone)
         if why is None and (other := seen.setdefault(candidate.log.node_id, candidate.host)) != candidate.host:
             member = f"member {candidate.log.node_id:x}"
             reason = f"{candidate.host}'s data is that of {member}, like {other}'s: one disk is a copy of the other's"
-            why = Aside(candidate.host, "same-member", reason)
+            why = Disqualified(candidate.host, "same-member", reason)
         if why is not None:
             found.append(why)
     return found
 
 
-def _aside(candidate: Candidate, everyone: frozenset[int], gone: frozenset[int]) -> Aside | None:
+def _aside(candidate: Candidate, everyone: frozenset[int], gone: frozenset[int]) -> Disqualified | None:
     host, own = candidate.host, candidate.log.node_id
     if not candidate.usable:
-        return Aside(host, candidate.code, candidate.note or f"{host}'s log has lost data")
+        return Disqualified(host, candidate.code, candidate.note or f"{host}'s log has lost data")
     if own in everyone:
         return None
     if own in candidate.log.configuration.learners | candidate.log.configuration_at_end.learners:
-        return Aside(host, "learner-log", f"{host} is a learner: it never took part in an acknowledgement")
+        return Disqualified(host, "learner-log", f"{host} is a learner: it never took part in an acknowledgement")
     if own in gone:
-        return Aside(host, "removed-member", f"{host}'s data is that of member {own:x}, which was removed")
-    return Aside(host, "older-membership", f"{host}'s data is that of member {own:x}, which is none of the voters")
+        return Disqualified(host, "removed-member", f"{host}'s data is that of member {own:x}, which was removed")
+    return Disqualified(
+        host, "older-membership", f"{host}'s data is that of member {own:x}, which is none of the voters"
+    )
 
 
-def forgetful(voting: Sequence[Candidate], everybody: Sequence[Candidate], known: Decided) -> list[Aside]:
+def forgetful(voting: Sequence[Candidate], everybody: Sequence[Candidate], known: Committed) -> list[Disqualified]:
     """The voters whose logs have forgotten something, by what any log of the cluster knows.
 
     `voting` are the logs of voters, `everybody` all that could be read, those of learners and removed members too.
     """
-    found: dict[str, Aside] = {}
+    found: dict[str, Disqualified] = {}
     for aside in (
         *_grafted(voting),
         *_before_a_reseed(voting, everybody),
@@ -146,9 +148,9 @@ def forgetful(voting: Sequence[Candidate], everybody: Sequence[Candidate], known
     return list(found.values())
 
 
-def _grafted(voting: Sequence[Candidate]) -> list[Aside]:
+def _grafted(voting: Sequence[Candidate]) -> list[Disqualified]:
     return [
-        Aside(
+        Disqualified(
             each.host,
             "grafted",
             f"{each.host}'s log goes on at entry {each.log.grafted} in a term whose leader has not begun there: the entries of "
@@ -159,7 +161,7 @@ def _grafted(voting: Sequence[Candidate]) -> list[Aside]:
     ]
 
 
-def _forgotten_votes(voting: Sequence[Candidate], everybody: Sequence[Candidate]) -> list[Aside]:
+def _forgotten_votes(voting: Sequence[Candidate], everybody: Sequence[Candidate]) -> list[Disqualified]:
     by_id = {candidate.log.node_id: candidate for candidate in voting}
     found = []
     for candidate in everybody:
@@ -171,15 +173,15 @@ def _forgotten_votes(voting: Sequence[Candidate], everybody: Sequence[Candidate]
             f"{other.host}'s disk is older than what it did: {candidate.host} voted for it in term {state.term}, and "
             f"its own log only knows term {other.log.hard_state.term}"
         )
-        found.append(Aside(other.host, "rolled-back", reason))
+        found.append(Disqualified(other.host, "rolled-back", reason))
     return found
 
 
-def _before_a_reseed(voting: Sequence[Candidate], everybody: Sequence[Candidate]) -> list[Aside]:
+def _before_a_reseed(voting: Sequence[Candidate], everybody: Sequence[Candidate]) -> list[Disqualified]:
     """Who lacks the term of a reseed: every member had it on disk before any started."""
     newest = max(each.log.last.term for each in everybody)
     return [
-        Aside(
+        Disqualified(
             each.host,
             "rolled-back",
             f"{each.host}'s disk is older than the reseed that gave every member its data: it only knows term "
@@ -190,7 +192,7 @@ def _before_a_reseed(voting: Sequence[Candidate], everybody: Sequence[Candidate]
     ]
 
 
-def _newborns(voting: Sequence[Candidate], everybody: Sequence[Candidate]) -> list[Aside]:
+def _newborns(voting: Sequence[Candidate], everybody: Sequence[Candidate]) -> list[Disqualified]:
     furthest = max(everybody, key=lambda candidate: candidate.log.last.index)
     end = furthest.log.last.index
     found = []
@@ -201,11 +203,11 @@ def _newborns(voting: Sequence[Candidate], everybody: Sequence[Candidate]) -> li
                 f"{candidate.host}'s log holds {what}, and {furthest.host}'s goes on to entry {end}: it was cut off ever "
                 "since it began, or its data was emptied and its etcd has started anew under its old id; nobody can tell"
             )
-            found.append(Aside(candidate.host, "newborn", reason))
+            found.append(Disqualified(candidate.host, "newborn", reason))
     return found
 
 
-def _unconnected(voting: Sequence[Candidate], everybody: Sequence[Candidate]) -> list[Aside]:
+def _unconnected(voting: Sequence[Candidate], everybody: Sequence[Candidate]) -> list[Disqualified]:
     """Logs that begin with their cluster and meet none of those that lead to the furthest one.
 
     A member that was cut off when its cluster was young looks the same. One whose log begins with a snapshot is of another kind:
@@ -216,7 +218,7 @@ def _unconnected(voting: Sequence[Candidate], everybody: Sequence[Candidate]) ->
     for known in connected:  # grows
         connected += [each for each in others if each not in connected and _meet(each.log, known.log)]
     return [
-        Aside(
+        Disqualified(
             each.host,
             "unproven",
             f"{each.host}'s log ends at entry {each.log.last.index}, before {furthest.host}'s begins, and has its cluster's "
@@ -249,7 +251,9 @@ def _meet(one: Log, other: Log) -> bool:
     return any(log.term_at(at.index) == at.term for log, at in ends if at.index)
 
 
-def _forgotten_entry(voting: Sequence[Candidate], everybody: Sequence[Candidate], known: Decided) -> list[Aside]:
+def _forgotten_entry(
+    voting: Sequence[Candidate], everybody: Sequence[Candidate], known: Committed
+) -> list[Disqualified]:
     """A decided entry that more members lack than may. It was decided by the voters at its place, or before them."""
     group = [candidate for candidate in voting if not known.held_by(candidate.log)]
     if not _too_many(group, known.electorates):
@@ -260,7 +264,7 @@ def _forgotten_entry(voting: Sequence[Candidate], everybody: Sequence[Candidate]
     return _accuse(group, f"entry {known.index}, which {by} knows to be decided", sure=sure)
 
 
-def _forgotten_term(voting: Sequence[Candidate], everybody: Sequence[Candidate]) -> list[Aside]:
+def _forgotten_term(voting: Sequence[Candidate], everybody: Sequence[Candidate]) -> list[Disqualified]:
     """A term that had a leader, and of which more members do not know than may.
 
     It was elected by the voters that its log tells of where the term began, or by those before them.
@@ -281,14 +285,14 @@ def _forgotten_term(voting: Sequence[Candidate], everybody: Sequence[Candidate])
     return _accuse(group, f"term {newest}, in which there was a leader", sure=sure)
 
 
-def _accuse(group: Sequence[Candidate], what: str, *, sure: bool) -> list[Aside]:
+def _accuse(group: Sequence[Candidate], what: str, *, sure: bool) -> list[Disqualified]:
     hosts = ", ".join(candidate.host for candidate in group)
     verb = "does" if len(group) == 1 else "do"
     reason = f"{hosts} {verb} not know {what}; a quorum had it on disk, so at least one of them has forgotten what it "
     reason += "acknowledged (a disk rolled back, or wiped under its old id)"
     if not sure:
         reason += ", unless the voters were changed right before the snapshot: nobody can tell"
-    return [Aside(candidate.host, "rolled-back" if sure else "unproven", reason) for candidate in group]
+    return [Disqualified(candidate.host, "rolled-back" if sure else "unproven", reason) for candidate in group]
 
 
 def _too_many(group: Sequence[Candidate], possible: Electorates) -> bool:

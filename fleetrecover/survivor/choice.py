@@ -36,15 +36,24 @@ from fleetrecover.cluster.members import logs_needed, quorum
 from fleetrecover.cluster.replica import lacks, newborn, writes_beyond
 from fleetrecover.etcd.log import compare_logs
 from fleetrecover.frozen import frozen
-from fleetrecover.survivor.candidates import FORGETFUL, Aside, Candidate, forgetful, is_voter, lived_on, rank, set_aside
-from fleetrecover.survivor.electorates import Decided, Electorates, decided, electorates
+from fleetrecover.survivor.candidates import (
+    FORGETFUL,
+    Candidate,
+    Disqualified,
+    forgetful,
+    is_voter,
+    lived_on,
+    rank,
+    set_aside,
+)
+from fleetrecover.survivor.electorates import Committed, Electorates, decided, electorates
 from fleetrecover.util.text import counted
 
 __all__ = [
     "CONDITION",
-    "Aside",
     "Candidate",
     "Choice",
+    "Disqualified",
     "Electorates",
     "NoChoice",
     "ProofKind",
@@ -91,7 +100,7 @@ class Choice:
     overridden: bool = False
     loses: str = ""
     doubts: tuple[str, ...] = ()
-    aside: tuple[Aside, ...] = ()
+    aside: tuple[Disqualified, ...] = ()
     may_miss: tuple[str, ...] = ()
     beyond: tuple[str, ...] = ()
 
@@ -102,7 +111,7 @@ class NoChoice:
 
     reason: str
     contradiction: bool = False
-    aside: tuple[Aside, ...] = ()
+    aside: tuple[Disqualified, ...] = ()
 
 
 def choose_survivor(
@@ -155,13 +164,13 @@ def _fork(ranked: Sequence[Candidate]) -> str:
     return ""
 
 
-def _nobody(aside: Sequence[Aside], ranked: Sequence[Candidate]) -> str:
+def _nobody(aside: Sequence[Disqualified], ranked: Sequence[Candidate]) -> str:
     if aside:
         return "no readable log belongs to a voter: " + "; ".join(found.reason for found in aside)
     return "no readable log belongs to a voter: " + ", ".join(candidate.host for candidate in ranked)
 
 
-def _not_eligible(host: str, aside: Sequence[Aside], ranked: Sequence[Candidate]) -> str:
+def _not_eligible(host: str, aside: Sequence[Disqualified], ranked: Sequence[Candidate]) -> str:
     for found in aside:
         if found.host == host and found.code not in FORGETFUL:
             return f"{host} cannot survive: {found.reason}"
@@ -182,8 +191,8 @@ class _Case:
     evidence: Sequence[Candidate]
     everybody: Sequence[Candidate]
     possible: Electorates
-    known: Decided
-    aside: tuple[Aside, ...]
+    known: Committed
+    aside: tuple[Disqualified, ...]
 
     @property
     def proving(self) -> frozenset[int]:

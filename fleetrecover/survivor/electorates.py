@@ -32,7 +32,7 @@ Electorates = tuple[frozenset[int], ...]
 
 
 @frozen
-class Decided:
+class Committed:
     """What the readable logs together know to be decided: up to `index`, by the log `by`.
 
     `electorates` are the voters there and before the last change below; `unknown` says why others are possible, and is
@@ -86,7 +86,7 @@ def before_last_change(log: Log, index: int, after: int = 0) -> Electorates:
     return tuple(found)
 
 
-def decided(logs: Sequence[Log]) -> Decided:
+def decided(logs: Sequence[Log]) -> Committed:
     """Unite what the logs know of the decided entries, and of the voters by whom the next ones were decided.
 
     The logs must be of one history (`compare_logs`), and there must be at least one.
@@ -103,7 +103,7 @@ def decided(logs: Sequence[Log]) -> Decided:
     unknown = _unknown(top, reach) if reach > last + 1 and index - reach + 1 < YOUNG else ""
     if any(len(log.conf_changes_above_commit) > MOST_CHANGES for log in logs):
         unknown = f"a log holds more than {MOST_CHANGES} changes of membership above its commit"
-    return Decided(top, index, tuple(dict.fromkeys(each for each in found if each)), unknown)
+    return Committed(top, index, tuple(dict.fromkeys(each for each in found if each)), unknown)
 
 
 def _unknown(top: Log, reach: int) -> str:

@@ -7,21 +7,25 @@ from dataclasses import replace
 
 from fleetrecover.cluster.declared_dead import resolved
 from fleetrecover.cluster.instances import own_container
-from fleetrecover.cluster.members import Seat, quorum, seats_of, seats_of_list, voting
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.members import ClusterMember, quorum, seats_of, seats_of_list, voting
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.replica import behind_its_database, without_database
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.survivor.candidates import Aside, Candidate, rank
+from fleetrecover.survivor.candidates import Candidate, Disqualified, rank
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
 from fleetrecover.survivor.loss import may_miss
 
 
 def choose(
-    survey: Survey, wish: Wish, candidates: Sequence[Candidate], known: Sequence[Seat], anew: Mapping[str, str]
+    survey: Survey,
+    wish: RecoverOptions,
+    candidates: Sequence[Candidate],
+    known: Sequence[ClusterMember],
+    anew: Mapping[str, str],
 ) -> Choice | NoChoice:
     """The survivor that the logs name, or the operator does, with what may be missing; `anew` are hosts that were begun anew."""
     choice = choose_survivor(candidates, {seat.id: seat.label for seat in known}, wish.survivor)
-    out = tuple(Aside(host, "newborn", reason) for host, reason in anew.items())
+    out = tuple(Disqualified(host, "newborn", reason) for host, reason in anew.items())
     choice = replace(choice, aside=(*choice.aside, *out))
     if isinstance(choice, NoChoice):
         return choice
@@ -75,7 +79,7 @@ def _came_in_after(node: NodeFacts, run: str, survivor: str) -> bool:
 # The members whose logs are evidence, and who the members are by the best of them.
 
 
-def candidates_of(survey: Survey, wish: Wish) -> tuple[Candidate, ...]:
+def candidates_of(survey: Survey, wish: RecoverOptions) -> tuple[Candidate, ...]:
     """The members whose logs are evidence: sound, and not declared dead."""
     dead = resolved(survey, wish).dead
     found = []
@@ -103,7 +107,7 @@ def candidates_of(survey: Survey, wish: Wish) -> tuple[Candidate, ...]:
     return tuple(found)
 
 
-def known_seats(survey: Survey, candidates: Sequence[Candidate]) -> tuple[Seat, ...]:
+def known_seats(survey: Survey, candidates: Sequence[Candidate]) -> tuple[ClusterMember, ...]:
     """The members by the end of the best log; by a member list, where no log is evidence."""
     best = next(iter(rank(candidates)), None)
     if best is not None:
@@ -120,7 +124,7 @@ def may_be_electing(survey: Survey) -> bool:
     if survey.healthy:
         return False
     nodes = tuple(replace(node, db=None) if behind_its_database(node) else node for node in survey.nodes)
-    candidates = candidates_of(replace(survey, nodes=nodes), Wish())
+    candidates = candidates_of(replace(survey, nodes=nodes), RecoverOptions())
     known = known_seats(survey, candidates)
     choice = choose_survivor(candidates, {})
     aside = {found.host for found in choice.aside}

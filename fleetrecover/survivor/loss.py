@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 from itertools import pairwise
 
 from fleetrecover.cluster.instances import noun_for, own_container
-from fleetrecover.cluster.members import Seat, quorum
+from fleetrecover.cluster.members import ClusterMember, quorum
 from fleetrecover.etcd.wal import parse_name
 from fleetrecover.facts import Container, NodeFacts, Survey
 from fleetrecover.survivor.choice import Choice, ProofKind
@@ -20,7 +20,7 @@ from fleetrecover.util.timestamps import iso, seconds
 MIN_SPAN = 10
 
 
-def may_miss(choice: Choice, survey: Survey, known: Sequence[Seat]) -> tuple[str, ...]:
+def may_miss(choice: Choice, survey: Survey, known: Sequence[ClusterMember]) -> tuple[str, ...]:
     """One sentence for each member whose log is missing, one for those that left no sign; nothing where the choice is proven."""
     if choice.proof is ProofKind.COMPLETE or not choice.missing:
         return ()

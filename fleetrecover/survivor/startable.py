@@ -6,15 +6,20 @@ from collections.abc import Sequence
 
 from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.instances import own_container
-from fleetrecover.cluster.members import Seat, quorum, voting
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.members import ClusterMember, quorum, voting
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import lacks, without_database
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import Survey
 
 
 def startable(
-    survey: Survey, wish: Wish, known: Sequence[Seat], aside: frozenset[str] = frozenset(), *, files: bool = True
+    survey: Survey,
+    wish: RecoverOptions,
+    known: Sequence[ClusterMember],
+    aside: frozenset[str] = frozenset(),
+    *,
+    files: bool = True,
 ) -> tuple[str, ...]:
     """The voters that could be started as they are: container there, own sound data in its place, with `files` those of TLS.
 

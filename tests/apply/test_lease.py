@@ -16,9 +16,9 @@ from fleetrecover.commands import actions, probes
 from fleetrecover.commands.base import BUSY
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import Held, Refused, StoppedPartWay
-from fleetrecover.facts import Hold, NodeFacts
+from fleetrecover.facts import Lease, NodeFacts
 from fleetrecover.flows import session
-from fleetrecover.survey.reader import Memory, Reader
+from fleetrecover.survey.reader import NodeReader, ReadCache
 from tests.fakes import surveys
 from tests.fakes.transport import FakeTransport, failed
 
@@ -26,13 +26,13 @@ PATHS = RunPaths("/var/lib/etcd.fleetrecover", "r1")
 LISTING = "real=/var/lib/etcd\nexists=1\nmember=1\nfree=9\nsize=1\n"
 
 
-def holder(**more: object) -> Hold:
+def holder(**more: object) -> Lease:
     mine = h.make_holder("r9")
-    found = Hold(mine.token, "r9", "ann", mine.host, mine.pid, mine.born, "now", "1")
+    found = Lease(mine.token, "r9", "ann", mine.host, mine.pid, mine.born, "now", "1")
     return replace(found, **more)  # type: ignore[arg-type]
 
 
-def listing(hold: Hold, beat: str) -> str:
+def listing(hold: Lease, beat: str) -> str:
     told = {key: value for key, value in asdict(hold).items() if key != "beat"}
     return f"{LISTING}root=/var/lib/etcd.fleetrecover\nhold={json.dumps(told)}\nbeat={beat}\n"
 
@@ -44,7 +44,7 @@ def held(answers: Mapping[str, object], **more: object) -> tuple[list[str], list
     notes: list[str] = []
     slept: list[float] = []
     node: NodeFacts = surveys.node(1)
-    with h.NodeHold(
+    with h.NodeLease(
         transport,
         [node],
         lambda _: PATHS,
@@ -58,14 +58,14 @@ def held(answers: Mapping[str, object], **more: object) -> tuple[list[str], list
 
 def test_the_look_that_follows_comes_with_the_hold() -> None:
     """What each node was asked before is asked in one go with its hold: the next look begins with the answers."""
-    names, memory, probe = ("etcd1", "etcd2"), Memory(), probes.machine()
+    names, memory, probe = ("etcd1", "etcd2"), ReadCache(), probes.machine()
     transport = FakeTransport({name: {"take-hold": 0, "still-held": 0, "release-hold": 0, "*": b"x"} for name in names})
     nodes = [surveys.node(1), surveys.node(2)]
     for node in nodes:
-        reader = Reader(node.host, transport)
+        reader = NodeReader(node.host, transport)
         reader.foresee([probe])
         memory.note(reader, logs=True)
-    with h.NodeHold(transport, nodes, lambda _: PATHS, h.make_holder("r1"), memory=memory):
+    with h.NodeLease(transport, nodes, lambda _: PATHS, h.make_holder("r1"), memory=memory):
         asked = len(transport.asked)
         for node in nodes:
             assert list(memory.reader(node.host, transport).ahead) == [probe.command]
@@ -84,12 +84,12 @@ def test_the_look_that_follows_comes_with_the_hold() -> None:
     ids=["alone", "one was seen", "one was met", "something of one still ran"],
 )
 def test_whoever_meets_another_run_does_not_hold_at_once(
-    seen: Hold | None, answers: dict[str, object], at_once: bool
+    seen: Lease | None, answers: dict[str, object], at_once: bool
 ) -> None:
     defaults = {"take-hold": 0, "still-held": 0, "release-hold": 0, "break-hold": 0}
     node = replace(surveys.node(1), hold=seen)
     transport = FakeTransport({"etcd1": defaults | answers})
-    with h.NodeHold(transport, [node], lambda _: PATHS, h.make_holder("r1"), sleep=lambda _: None) as taken:
+    with h.NodeLease(transport, [node], lambda _: PATHS, h.make_holder("r1"), sleep=lambda _: None) as taken:
         assert taken.at_once is at_once
 
 
@@ -187,11 +187,11 @@ def test_a_dead_run_on_many_nodes_is_watched_once() -> None:
     there = {"data-listing": listing(holder(host="elsewhere 0"), "1").encode()}
     slept: list[float] = []
     nodes, transport = [surveys.node(1), surveys.node(2)], FakeTransport({"etcd1": there, "etcd2": there})
-    h.NodeHold(transport, nodes, lambda _: PATHS, h.make_holder("r1"), sleep=slept.append).refuse_living()
+    h.NodeLease(transport, nodes, lambda _: PATHS, h.make_holder("r1"), sleep=slept.append).refuse_living()
     assert sum(slept) == limits.WATCH
 
 
 def test_our_own_hold_is_not_another_run() -> None:
     """The second look is taken while we hold the nodes."""
     transport = FakeTransport({"etcd1": {"data-listing": listing(holder(), "1").encode()}})
-    h.NodeHold(transport, [surveys.node(1)], lambda _: PATHS, h.make_holder("r1")).refuse_living()
+    h.NodeLease(transport, [surveys.node(1)], lambda _: PATHS, h.make_holder("r1")).refuse_living()

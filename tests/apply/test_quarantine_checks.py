@@ -13,7 +13,7 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.apply import Applier
 from fleetrecover.apply import applier as steps_done
-from fleetrecover.apply.seed_source import Booted
+from fleetrecover.apply.seed_source import BootResult
 from fleetrecover.commands import probes
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.docker.spec import ContainerSpec
@@ -95,7 +95,7 @@ def test_what_leases_made_of_a_copy_is_no_part_of_the_proof(
     tmp_path: Path, ended: int, least: int, compacted: int, proven: tuple[int, int]
 ) -> None:
     said = answers(ranges=gzip.compress(written(b"", *[REVOKE] * ended)).hex().encode(), hashkv=hashed(compacted))
-    copy = Booted(59 - ended, probes.ranges("/booted.wal", [(0, 1 << 16)]))
+    copy = BootResult(59 - ended, probes.ranges("/booted.wal", [(0, 1 << 16)]))
     proof = applier(tmp_path, {"etcd1": said}).interrogate(replace(QUARANTINE, min_revision=least), copy)
     assert (proof.revision, proof.hash) == proven
 

@@ -11,9 +11,9 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.apply import Applier
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import Identity, Tool
+from fleetrecover.commands.restore import RestoredIdentity, RestoreTool
 from fleetrecover.docker.spec import ContainerSpec
-from fleetrecover.facts import Pin
+from fleetrecover.facts import RunManifest
 from fleetrecover.flows.undo import Undoer
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.records.journal import Journal
@@ -25,8 +25,8 @@ from tests.fakes.silent import Silent
 BASE = ("etcd1", RunPaths("/d.fleetrecover", "r1", "/fast/etcd"), "/d")
 TARGET = s.FenceTarget("c" * 64, "etcd", "etcd.kept")
 URL = "https://10.0.0.1:2380"
-DEEDS: tuple[s.Deeds, ...] = (
-    s.OpenRun(*BASE, Pin("r1", "c", "etcd1", "", "reset"), ("c" * 64,)),
+DEEDS: tuple[s.ActionStep, ...] = (
+    s.OpenRun(*BASE, RunManifest("r1", "c", "etcd1", "", "reset"), ("c" * 64,)),
     s.FinishRun(*BASE),
     s.CloseEarlier(*BASE, RunPaths("/d.fleetrecover", "r0")),
     s.BeginUndo(*BASE),
@@ -50,7 +50,15 @@ DEEDS: tuple[s.Deeds, ...] = (
     s.PutDataBack(*BASE),
     s.StopNeighbours(*BASE, ("kube-apiserver",)),
     s.NoteRestore(*BASE, {"token": "t"}),
-    s.RestoreData(*BASE, "etcd:3.5", Tool("etcdutl", True), Identity("n", (URL,), (("n", (URL,)),), "t"), 1, 0, "0:0"),
+    s.RestoreData(
+        *BASE,
+        "etcd:3.5",
+        RestoreTool("etcdutl", True),
+        RestoredIdentity("n", (URL,), (("n", (URL,)),), "t"),
+        1,
+        0,
+        "0:0",
+    ),
     s.AdoptRestored(*BASE),
 )
 
@@ -67,12 +75,12 @@ class Yes:
 
 
 def test_every_kind_is_here() -> None:
-    assert {type(step) for step in DEEDS} == {kind for kind in kinds() if issubclass(kind, s.Deeds)}
+    assert {type(step) for step in DEEDS} == {kind for kind in kinds() if issubclass(kind, s.ActionStep)}
 
 
 @pytest.mark.parametrize("step", DEEDS, ids=lambda step: type(step).__name__)
 @pytest.mark.parametrize("applier", [Applier, Undoer], ids=lambda kind: str(kind.__name__))
-def test_what_is_shown_is_what_is_sent(applier: Any, step: s.Deeds, tmp_path: Path) -> None:
+def test_what_is_shown_is_what_is_sent(applier: Any, step: s.ActionStep, tmp_path: Path) -> None:
     node = Yes()
     journal = Journal(tmp_path / "r1.jsonl", "r1")
     survey = surveys.survey(surveys.node(1))

@@ -16,7 +16,7 @@ from fleetrecover.apply import Applier
 from fleetrecover.commands.base import BUSY, LOST_HOLD, TIMED_OUT, Action, Probe
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Held, OutcomeUnknown, StoppedPartWay, Unreachable
-from fleetrecover.facts import Pin
+from fleetrecover.facts import RunManifest
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.records.journal import Journal
 from tests.fakes import surveys
@@ -163,7 +163,7 @@ def test_a_failure_is_its_own_reason_where_nobody_can_tell_who_holds_the_node(be
 
 
 def test_of_what_is_sent_in_one_go_nothing_is_done_after_a_failure(bench: Bench) -> None:
-    pin = Pin("r1", "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
+    pin = RunManifest("r1", "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
     bench.transport.script("etcd1", "open-run", failed(1, "No space left on device"))
     assert "No space left" in bench.stage([s.OpenRun("etcd1", PATHS, "/d", pin, ())])["etcd1"].message
     assert "record-containers" in {name for sent in bench.transport.held for name in sent}

@@ -12,12 +12,12 @@ import pytest
 from fleetrecover.checks.base import Observed, SnapshotSeen
 from fleetrecover.checks.table import ALL, CheckReport, check_all
 from fleetrecover.checks.without import without
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.errors import InputError
 from fleetrecover.etcd.log import V2Left
-from fleetrecover.facts import Certificate, FileFault, PeerPort, Problem, Starter, StarterKind, Survey
+from fleetrecover.facts import Certificate, FileFault, PeerPort, Problem, Supervisor, SupervisorKind, Survey
 from fleetrecover.planning.conclusion import conclude
 from fleetrecover.report.metrics import Metrics
 from fleetrecover.util.timestamps import seconds
@@ -40,7 +40,7 @@ def observed(seen: Survey, **more: Any) -> Observed:
         "images": {name: {image: "sha256:1"} for name in NAMES},
         "snapshots": (young(seen),),
     }
-    return Observed(seen, conclude(seen, Wish(), SAME), **(values | more))
+    return Observed(seen, conclude(seen, RecoverOptions(), SAME), **(values | more))
 
 
 def report(seen: Survey, **more: Any) -> CheckReport:
@@ -77,9 +77,9 @@ def test_a_healthy_day() -> None:
     assert (made.verdict, made.exit_code, made.ok) == (Verdict.HEALTHY, 0, True)
 
 
-def unit() -> Starter:
+def unit() -> Supervisor:
     command = "/usr/bin/docker start etcd"
-    return Starter(StarterKind.UNIT, "etcd.service", command, active=True, restarts=True, service="simple")
+    return Supervisor(SupervisorKind.UNIT, "etcd.service", command, active=True, restarts=True, service="simple")
 
 
 def soon(seen: Survey) -> str:
@@ -235,7 +235,7 @@ def test_each_code_belongs_to_one_check() -> None:
 
 
 def asked(seen: Survey, host: str) -> Any:
-    return without(seen, conclude(seen, Wish(), SAME), host)
+    return without(seen, conclude(seen, RecoverOptions(), SAME), host)
 
 
 def test_one_of_three_may_be_taken_down_and_none_may_fail_meanwhile() -> None:

@@ -15,7 +15,7 @@ from fleetrecover.checks.table import CheckReport
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
 from fleetrecover.errors import Unreachable
-from fleetrecover.flows.check import Cluster, check_many, worst
+from fleetrecover.flows.check import ClusterRow, check_many, worst
 from fleetrecover.model import Fleet
 from fleetrecover.report.metrics import Metrics
 from tests.checks.exposition import read
@@ -161,7 +161,7 @@ def test_a_fault_of_ours_is_its_row(tmp_path: Path) -> None:
     ("codes", "code"), [([0, 0], 0), ([0, 10], 10), ([10, 12], 12), ([12, 11, 3], 11), ([0, 3], 3), ([3, 10], 10)]
 )
 def test_the_worst_of_many(codes: list[int], code: int) -> None:
-    assert worst([Cluster(str(n), str(n), 3, each) for n, each in enumerate(codes)]) == code
+    assert worst([ClusterRow(str(n), str(n), 3, each) for n, each in enumerate(codes)]) == code
 
 
 def estate(folder: Path, count: int) -> tuple[int, int, str]:

@@ -11,7 +11,7 @@ import pytest
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
 from fleetrecover.errors import RemoteError, Unreachable
-from fleetrecover.facts import Keep, Problem
+from fleetrecover.facts import Problem, RunDir
 from fleetrecover.flows.session import new_run
 from fleetrecover.records.documents import log_document
 from fleetrecover.util import parsing
@@ -172,5 +172,5 @@ def test_a_clock_beyond_every_calendar_ends_no_command(run: Any, words: list[str
 
 @pytest.mark.parametrize("name", ["r99999999T999999Z-0000", "r99991231T235959Z-0000"])
 def test_nor_does_a_run_that_is_named_so(name: str) -> None:
-    keeps = (Keep(name, "/d", None), Keep("r30000101T000000Z-0000", "/d", None))
+    keeps = (RunDir(name, "/d", None), RunDir("r30000101T000000Z-0000", "/d", None))
     assert new_run(survey(node(1, log(1, [(1, 3)]), keeps=keeps))).startswith("r30000101T000001Z-")

@@ -7,13 +7,13 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.declared_dead import living_dead, resolved, word_for
-from fleetrecover.cluster.members import Seat, has_just_gone, seats_of
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.members import ClusterMember, has_just_gone, seats_of
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.reachability import check_wish, refuse_living_dead
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.etcd.log import Log
-from fleetrecover.facts import Keep, LiveMember, NodeFacts, Pin, Problem
+from fleetrecover.facts import LiveMember, NodeFacts, Problem, RunDir, RunManifest
 from fleetrecover.model import Host
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.survivor.accounting import unaccounted
@@ -38,9 +38,9 @@ def named(found: Log, name: str, *ids: int) -> Log:
     ("kind", "lives"), [("unreachable", False), ("login", True), ("host-key", True), ("sudo", True)]
 )
 def test_only_a_host_that_is_silent_can_be_dead(kind: str, lives: bool) -> None:
-    seen, wish = survey(node(1, log(1, [(1, 3)])), away(2, kind)), Wish(frozenset({"etcd2"}))
+    seen, wish = survey(node(1, log(1, [(1, 3)])), away(2, kind)), RecoverOptions(frozenset({"etcd2"}))
     assert [n.name for n in living_dead(seen, wish)] == (["etcd2"] if lives else [])
-    assert living_dead(seen, Wish()) == ()
+    assert living_dead(seen, RecoverOptions()) == ()
     if lives:
         with pytest.raises(Refused, match="does not let us in: it said so") as refused:
             refuse_living_dead(seen, wish)
@@ -62,7 +62,7 @@ def test_only_a_host_that_is_silent_can_be_dead(kind: str, lives: bool) -> None:
 def test_what_a_living_dead_has_beyond_the_others_is_said(mine: list[tuple[int, int]], told: str) -> None:
     seen = survey(node(1, log(1, mine)), node(2, log(2, [(1, 3), (2, 8)])), node(3, log(3, [(1, 3)])))
     with pytest.raises(Refused) as refused:
-        refuse_living_dead(seen, Wish(frozenset({"etcd1"})))
+        refuse_living_dead(seen, RecoverOptions(frozenset({"etcd1"})))
     assert told in refused.value.message
     assert refused.value.hint is not None and refused.value.hint.startswith("leave --dead etcd1 out")
     assert "stopped like the others, and its log counts" in refused.value.hint
@@ -71,22 +71,22 @@ def test_what_a_living_dead_has_beyond_the_others_is_said(mine: list[tuple[int, 
 def test_one_whose_log_is_the_only_one_or_whose_etcd_is_well_is_told_of_so() -> None:
     only = survey(node(1, log(1, [(1, 3)])), node(2))
     with pytest.raises(Refused, match="the only one that could be read"):
-        refuse_living_dead(only, Wish(frozenset({"etcd1"})))
+        refuse_living_dead(only, RecoverOptions(frozenset({"etcd1"})))
     well = survey(node(1, status=status(1, healthy=True), members=members(1, 2)), node(2))
     with pytest.raises(Refused, match="its etcd is healthy"):
-        refuse_living_dead(well, Wish(frozenset({"etcd1"})))
+        refuse_living_dead(well, RecoverOptions(frozenset({"etcd1"})))
     # where it is the survivor, too, the words contradict each other, which is another error
-    refuse_living_dead(only, Wish(frozenset({"etcd1"}), survivor="etcd1"))
+    refuse_living_dead(only, RecoverOptions(frozenset({"etcd1"}), survivor="etcd1"))
 
 
 def test_a_word_means_what_it_meant_when_the_run_began() -> None:
     """The run has made etcd4 under the name of the dead one: the same command again still means the dead one."""
     old = log(1, [(1, 3)], voters=(1, 2, 3))
-    pin = Pin(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", meant=(("three", "3"),))
-    keep = Keep(RUN, "/k", pin, containers=True)
+    pin = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", meant=(("three", "3"),))
+    keep = RunDir(RUN, "/k", pin, containers=True)
 
-    def means(keep: Keep) -> frozenset[str]:
-        return resolved(survey(node(1, old, keeps=(keep,)), node(2)), Wish(frozenset({"three"}))).dead
+    def means(keep: RunDir) -> frozenset[str]:
+        return resolved(survey(node(1, old, keeps=(keep,)), node(2)), RecoverOptions(frozenset({"three"}))).dead
 
     assert means(keep) == {"3"}
     assert means(replace(keep, finished=True)) == {"3"}, "it is nobody's name any more"
@@ -96,10 +96,10 @@ def test_a_word_means_what_it_meant_when_the_run_began() -> None:
 
 def test_a_member_whose_disk_has_come_back_is_dead_no_more() -> None:
     """It was declared dead by its name while the host that has its disk was off, and a run has removed it since."""
-    pin = Pin(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", meant=(("etcd3", "3"),))
-    closed = node(1, log(1, [(1, 3)]), keeps=(Keep(RUN, "/k", pin, finished=True),))
+    pin = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", meant=(("etcd3", "3"),))
+    closed = node(1, log(1, [(1, 3)]), keeps=(RunDir(RUN, "/k", pin, finished=True),))
     back = replace(node(2, log(3, [(1, 9)])), host=Host("etcd2", "10.0.0.3"))
-    wish = Wish(frozenset({"etcd3"}))
+    wish = RecoverOptions(frozenset({"etcd3"}))
     assert resolved(survey(closed, node(2)), wish).dead == {"3"}
     assert resolved(survey(closed, back), wish).dead == {"etcd2"}
     with pytest.raises(Refused, match="etcd2 answers SSH") as refused:
@@ -109,10 +109,10 @@ def test_a_member_whose_disk_has_come_back_is_dead_no_more() -> None:
 
 def test_a_name_a_member_or_an_id_is_meant() -> None:
     seen = survey(node(1, log(1, [(1, 3)], voters=(1, 2, 10))), node(2))
-    assert resolved(seen, Wish(frozenset({"etcd2"}))).dead == {"etcd2"}
-    assert resolved(seen, Wish(frozenset({"a"}))).dead == {"a"}
-    assert resolved(seen, Wish(frozenset({"etcd10"}))).dead == {"a"}
-    once = resolved(seen, Wish(frozenset({"etcd10", "nobody"})))
+    assert resolved(seen, RecoverOptions(frozenset({"etcd2"}))).dead == {"etcd2"}
+    assert resolved(seen, RecoverOptions(frozenset({"a"}))).dead == {"a"}
+    assert resolved(seen, RecoverOptions(frozenset({"etcd10"}))).dead == {"a"}
+    once = resolved(seen, RecoverOptions(frozenset({"etcd10", "nobody"})))
     assert once.dead == {"a", "nobody"}
     assert resolved(seen, once) == once
 
@@ -125,7 +125,7 @@ def test_a_member_that_came_back_under_its_old_name_is_called_by_it() -> None:
     seen = survey(node(1, newest), node(2, older))
     both = {seat.id: seat for seat in (*seats_of(seen, now), *seats_of(seen, older.configuration))}
     assert {member: word_for(seen, both[member]) for member in (1, 3, 9)} == {1: "etcd1", 3: "3", 9: "etcd3"}
-    assert resolved(seen, Wish(frozenset({"etcd3"}))).dead == {"9"}
+    assert resolved(seen, RecoverOptions(frozenset({"etcd3"}))).dead == {"9"}
 
 
 def test_the_member_that_leads_is_not_removed_whatever_is_declared() -> None:
@@ -133,7 +133,7 @@ def test_the_member_that_leads_is_not_removed_whatever_is_declared() -> None:
     followers = (
         node(n, log(n, [(2, 20)]), status=status(n, healthy=True, leader=1), members=members(1, 2, 3)) for n in (2, 3)
     )
-    seen, wish = survey(away(1, "unreachable"), *followers), Wish(frozenset({"etcd1"}))
+    seen, wish = survey(away(1, "unreachable"), *followers), RecoverOptions(frozenset({"etcd1"}))
     with pytest.raises(Refused, match="member 1 leads the cluster that serves"):
         make_plan(seen, diagnose(seen, wish), wish, run=RUN, started="2026-01-01T00:00:00Z")
 
@@ -151,14 +151,14 @@ def test_a_leader_that_has_just_ended_is_named_for_a_while() -> None:
 def test_a_voter_that_no_log_names_is_accounted_for_all_the_same() -> None:
     """The members that were served a moment ago are known, and no log could be read."""
     seen = survey(node(1), node(2), replace(node(3), reachable=False, problem=Problem("unreachable", "it is off")))
-    known = [Seat(n, f"etcd{n}", (), False, f"etcd{n}") for n in (1, 2, 3)]
-    assert unaccounted(seen, Wish(), known) == ("etcd3",)
-    assert unaccounted(seen, Wish(frozenset({"etcd3"})), known) == ()
+    known = [ClusterMember(n, f"etcd{n}", (), False, f"etcd{n}") for n in (1, 2, 3)]
+    assert unaccounted(seen, RecoverOptions(), known) == ("etcd3",)
+    assert unaccounted(seen, RecoverOptions(frozenset({"etcd3"})), known) == ()
 
 
 def test_the_second_of_two_missing_members_of_one_name_is_called_by_its_id() -> None:
-    known = [Seat(n, "twin", (), False, None) for n in (7, 8)]
-    assert unaccounted(survey(node(1)), Wish(), known) == ("twin", known[1].by_id)
+    known = [ClusterMember(n, "twin", (), False, None) for n in (7, 8)]
+    assert unaccounted(survey(node(1)), RecoverOptions(), known) == ("twin", known[1].by_id)
 
 
 def test_of_two_members_of_one_name_the_one_is_meant_that_no_host_has() -> None:
@@ -166,7 +166,7 @@ def test_of_two_members_of_one_name_the_one_is_meant_that_no_host_has() -> None:
     both = named(log(1, [(1, 3)], voters=(1, 2, 9)), "etcd7", 2, 9)
     now = both.configuration
     seen = survey(node(1, both), node(2))
-    assert resolved(seen, Wish(frozenset({"etcd7"}))).dead == {"9"}
+    assert resolved(seen, RecoverOptions(frozenset({"etcd7"}))).dead == {"9"}
     by_id = {seat.id: seat for seat in seats_of(seen, now)}
     assert (word_for(seen, by_id[2]), word_for(seen, by_id[9])) == ("etcd2", "9"), "the name is another one's, too"
     alone = replace(seen, nodes=seen.nodes[:1])
@@ -189,23 +189,23 @@ def test_what_serves_is_believed_before_what_does_not() -> None:
         return tuple(replace(each, name="gone") if each.id == member else each for each in members(1, 2, 7, 8))
 
     ill, well = node(1, status=status(1), members=listed(7)), node(2, status=status(2, healthy=True), members=listed(8))
-    assert resolved(survey(ill, well), Wish(frozenset({"gone"}))).dead == {"8"}
+    assert resolved(survey(ill, well), RecoverOptions(frozenset({"gone"}))).dead == {"8"}
     empty = log(1, [(1, 30)], voters=(1, 2, 7), writes=0, cluster=8)
     full = log(2, [(1, 3), (2, 9)], voters=(1, 2, 8))
     blank = node(1, empty, containers=(container("exited"),))
-    assert resolved(survey(blank, node(2, full)), Wish(frozenset({"etcd7", "etcd8"}))).dead == {"etcd7", "8"}
-    assert resolved(survey(node(1, full)), Wish(frozenset({"g"}))).dead == {"g"}, "no number"
+    assert resolved(survey(blank, node(2, full)), RecoverOptions(frozenset({"etcd7", "etcd8"}))).dead == {"etcd7", "8"}
+    assert resolved(survey(node(1, full)), RecoverOptions(frozenset({"g"}))).dead == {"g"}, "no number"
 
 
 def test_only_the_words_for_those_that_answer_are_to_be_left_out() -> None:
     seen = survey(node(1, log(1, [(1, 3)])), node(2, log(2, [(1, 3)])), away(3, "unreachable"))
     with pytest.raises(Refused) as refused:
-        refuse_living_dead(seen, Wish(frozenset({"etcd1", "etcd3"})))
+        refuse_living_dead(seen, RecoverOptions(frozenset({"etcd1", "etcd3"})))
     assert (refused.value.hint or "").startswith("leave --dead etcd1 out: ")
     silent = node(2, reachable=False, cli_version=None, problem=Problem("login", "no key", "give it --user"))
     for problem, why in ((silent.problem, "(give it --user)"), (Problem("login", "no key"), "(let us in there)")):
         with pytest.raises(Refused) as refused:
-            refuse_living_dead(survey(node(1), replace(silent, problem=problem)), Wish(frozenset({"etcd2"})))
+            refuse_living_dead(survey(node(1), replace(silent, problem=problem)), RecoverOptions(frozenset({"etcd2"})))
         assert why in (refused.value.hint or "")
 
 
@@ -223,47 +223,52 @@ def test_a_disk_that_cannot_be_read_may_be_that_of_who_is_missing() -> None:
         ),
         (second, "no host has the data of etcd9: find its disk; or, if it was overwritten"),
     ):
-        found = diagnose(survey(whole[0], there, whole[1]), Wish()).cause
+        found = diagnose(survey(whole[0], there, whole[1]), RecoverOptions()).cause
         assert found is not None
         assert found.advice.startswith(told) and "--dead etcd9" in found.advice
 
 
 def test_of_two_hosts_whose_members_have_one_name_the_silent_one_is_meant() -> None:
     seen = survey(node(1, named(log(1, [(2, 20)]), "default", 1, 2)), away(2, "unreachable"))
-    assert resolved(seen, Wish(frozenset({"default"}))).dead == {"etcd2"}
+    assert resolved(seen, RecoverOptions(frozenset({"default"}))).dead == {"etcd2"}
 
 
 def test_a_member_that_has_moved_out_of_the_inventory_is_still_called_by_its_name() -> None:
     moved = LiveMember(2, "two", ("https://10.0.0.9:2380",), (), is_learner=False)
     seen = survey(node(1, named(log(1, [(2, 20)]), "two", 2), members=(*members(1), moved)), node(2))
-    assert word_for(seen, Seat(2, "two", moved.peer_urls, False, None)) == "two"
+    assert word_for(seen, ClusterMember(2, "two", moved.peer_urls, False, None)) == "two"
 
 
 def test_a_member_is_not_called_by_the_name_of_a_host_that_it_is_not_on() -> None:
-    assert word_for(survey(node(1), node(2)), Seat(0xAB, "etcd2", (), False, None)) == "ab"
+    assert word_for(survey(node(1), node(2)), ClusterMember(0xAB, "etcd2", (), False, None)) == "ab"
 
 
 @pytest.mark.parametrize(
     ("wish", "said"),
     [
-        (Wish(frozenset({""})), "--dead : there is no such host"),  # a shell's empty variable is no member's name
-        (Wish(survivor="etcd7"), "--survivor etcd7: there is no such host"),
-        (Wish(frozenset({"etcd1"}), "etcd1"), "etcd1 cannot be both --survivor and --dead"),
+        (
+            RecoverOptions(frozenset({""})),
+            "--dead : there is no such host",
+        ),  # a shell's empty variable is no member's name
+        (RecoverOptions(survivor="etcd7"), "--survivor etcd7: there is no such host"),
+        (RecoverOptions(frozenset({"etcd1"}), "etcd1"), "etcd1 cannot be both --survivor and --dead"),
     ],
 )
-def test_wishes_that_cannot_be_meant(wish: Wish, said: str) -> None:
+def test_wishes_that_cannot_be_meant(wish: RecoverOptions, said: str) -> None:
     with pytest.raises(InputError, match=said):
-        check_wish(survey(node(1)), wish, [Seat(1, "etcd1", (), False, "etcd1"), Seat(9, "", (), True, None)])
+        check_wish(
+            survey(node(1)), wish, [ClusterMember(1, "etcd1", (), False, "etcd1"), ClusterMember(9, "", (), True, None)]
+        )
 
 
 def test_a_log_as_long_as_the_best_other_is_ahead_by_its_term() -> None:
     seen = survey(node(1, log(1, [(2, 20)])), node(2, log(2, [(2, 19), (3, 1)])))
     with pytest.raises(Refused, match="its log ends in term 3, that of etcd1 in term 2"):
-        refuse_living_dead(seen, Wish(frozenset({"etcd2"})))
+        refuse_living_dead(seen, RecoverOptions(frozenset({"etcd2"})))
 
 
 def test_an_empty_word_does_not_declare_a_member_without_a_name_dead() -> None:
     """As `--dead "$HOST"` gives it where the variable is not set."""
     seen = survey(node(1, named(log(1, [(2, 20)], voters=(1, 9)), "", 9)))
     with pytest.raises(InputError, match="--dead : there is no such host"):
-        diagnose(seen, Wish(frozenset({""})))
+        diagnose(seen, RecoverOptions(frozenset({""})))

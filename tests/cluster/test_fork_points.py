@@ -19,7 +19,7 @@ from fleetrecover.cluster.lineage import (
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import VoterChange
 from fleetrecover.etcd.seed import MARGIN
-from fleetrecover.facts import Keep, NodeFacts, Pin, Proof, Survey
+from fleetrecover.facts import NodeFacts, Proof, RunDir, RunManifest, Survey
 from fleetrecover.util.timestamps import seconds
 from tests.fakes.logs import log
 from tests.fakes.surveys import database, node, status, survey
@@ -31,9 +31,9 @@ AT = Proof(20, 1, -1, member_id=1, cluster_id=9, version="3.4.23", term=NEW, ind
 SEATED = frozenset({1, 2})
 
 
-def kept(run: str, proof: Proof | None = AT, *, kind: str = "reset", **more: Any) -> Keep:
-    pin = Pin(run, "prod", "etcd1", f"{run[1:5]}-{run[5:7]}-{run[7:9]}T00:00:00Z", kind)
-    return Keep(run, f"/k/{run}", pin, proof=proof, **({"finished": True, "original": True} | more))
+def kept(run: str, proof: Proof | None = AT, *, kind: str = "reset", **more: Any) -> RunDir:
+    pin = RunManifest(run, "prod", "etcd1", f"{run[1:5]}-{run[5:7]}-{run[7:9]}T00:00:00Z", kind)
+    return RunDir(run, f"/k/{run}", pin, proof=proof, **({"finished": True, "original": True} | more))
 
 
 def away(revision: int = 20, *, found: Log | None = None, **more: Any) -> NodeFacts:
@@ -42,11 +42,11 @@ def away(revision: int = 20, *, found: Log | None = None, **more: Any) -> NodeFa
     return node(3, there, db=database(revision, applied=there.last.index), **more)
 
 
-def beside(there: NodeFacts, *keeps: Keep) -> Survey:
+def beside(there: NodeFacts, *keeps: RunDir) -> Survey:
     return survey(node(1, log(1, [(4, 30), (NEW, 9)]), keeps=keeps or (kept(FIRST),)), there)
 
 
-def more(there: NodeFacts, *keeps: Keep, seated: frozenset[int] = SEATED) -> str | None:
+def more(there: NodeFacts, *keeps: RunDir, seated: frozenset[int] = SEATED) -> str | None:
     found = had_more(beside(there, *keeps), there, seated)
     return found.run if found else None
 
@@ -87,7 +87,7 @@ def test_data_of_which_no_term_is_known_is_not_said_to_have_gone_on_alone() -> N
         pytest.param((), replace(kept(FIRST, None), pin=None), set(), id="nobody knows what it was"),
     ],
 )
-def test_from_what_a_run_went_on_may_be_forgotten(mine: tuple[Keep, ...], others: Keep, unknown: set[str]) -> None:
+def test_from_what_a_run_went_on_may_be_forgotten(mine: tuple[RunDir, ...], others: RunDir, unknown: set[str]) -> None:
     assert forgotten(survey(node(1, keeps=mine), node(2, keeps=(others,)))) == unknown
 
 
@@ -165,7 +165,7 @@ def test_a_reset_whose_term_was_not_noted_parts_as_well() -> None:
         pytest.param(away(20), kept(FIRST, undone=True), False, id="no reset stands"),
     ],
 )
-def test_who_was_away_and_surely_had_no_more(there: NodeFacts, keep: Keep, none: bool) -> None:
+def test_who_was_away_and_surely_had_no_more(there: NodeFacts, keep: RunDir, none: bool) -> None:
     assert had_no_more(beside(there, keep), there) is none
 
 
@@ -193,7 +193,7 @@ def serving(term: int, revision: int) -> NodeFacts:
     ],
 )
 def test_what_serves_cannot_come_from_a_run_that_had_more(
-    keep: Keep, said: list[tuple[int, int]], run: str | None
+    keep: RunDir, said: list[tuple[int, int]], run: str | None
 ) -> None:
     nodes = [replace(serving(*each), host=replace(serving(*each).host, name=f"n{at}")) for at, each in enumerate(said)]
     assert begun_anew_since(survey(*nodes, node(2, keeps=(keep,)))) == run
@@ -210,7 +210,7 @@ def test_what_serves_cannot_come_from_a_run_that_had_more(
         pytest.param(kept(SECOND, replace(AT, ended=3), undone=True), None, id="it was undone"),
     ],
 )
-def test_a_later_reset_does_not_hide_that_the_term_had_fallen(second: Keep, run: str | None) -> None:
+def test_a_later_reset_does_not_hide_that_the_term_had_fallen(second: RunDir, run: str | None) -> None:
     """A snapshot was restored by hand between two reseeds, and the second has raised the term above the first's again."""
     assert begun_anew_since(survey(serving(3 * MARGIN, 21), node(2, keeps=(kept(FIRST), second)))) == run
 

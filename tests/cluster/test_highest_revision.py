@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from fleetrecover.cluster.histories import Seen, given_up
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.histories import SeenRevision, given_up
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.verification import best_seen
@@ -23,4 +23,4 @@ def test_only_a_reset_gives_up_what_it_sets_aside(kind: str, hosts: set[str]) ->
 def test_before_a_run_has_moved_data_a_poorer_survivor_is_the_operators_word() -> None:
     poorer = node(1, log(1, [(2, 20)]), db=database(10), keeps=(keep("r1"),))
     seen = survey(poorer, node(2, log(2, [(2, 25)]), db=database(15)), node(3))
-    assert best_seen(seen, diagnose(seen, Wish(survivor="etcd1"))) == Seen(10, "etcd1")
+    assert best_seen(seen, diagnose(seen, RecoverOptions(survivor="etcd1"))) == SeenRevision(10, "etcd1")

@@ -9,7 +9,7 @@ import pytest
 
 from fleetrecover.cluster.histories import (
     MOVING,
-    Side,
+    History,
     ahead,
     best_side,
     beyond,
@@ -17,13 +17,13 @@ from fleetrecover.cluster.histories import (
     given_up_for,
     histories,
 )
-from fleetrecover.cluster.options import Wish
-from fleetrecover.cluster.replica import begun_anew, exclude, never_written, revision_of, revisions_fall, surely_empty
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.replica import diverged, is_empty, rebootstrapped, revision_of, revisions_fall, surely_empty
 from fleetrecover.diagnosis.data_advice import move_away, way_out
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.histories import beyond_finding, two_clusters, two_histories
 from fleetrecover.etcd.log import Log
-from fleetrecover.facts import Keep, NodeFacts, Pin, Proof, Restored
+from fleetrecover.facts import NodeFacts, Proof, Restored, RunDir, RunManifest
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, database, members, node, status, survey
 
@@ -54,29 +54,29 @@ def test_only_a_member_may_have_moved_on_while_we_looked() -> None:
 def test_a_side_is_worth_the_best_of_its_nodes() -> None:
     poor, rich = node(1, written(1, 4), db=database(5)), node(2, written(2, 9), db=database(9))
     for nodes in ((poor, rich), (rich, poor)):
-        side = Side(nodes)
+        side = History(nodes)
         assert (side.revision, side.index, side.commit, side.writes) == (9, 12, 12, 9)
         assert not side.empty and not side.exact
-    assert (Side((node(1),)).index, Side((node(1),)).commit, Side((node(1),)).revision) == (0, 0, None)
+    assert (History((node(1),)).index, History((node(1),)).commit, History((node(1),)).revision) == (0, 0, None)
 
 
 def test_a_side_began_with_its_oldest_log_in_our_time() -> None:
     nodes = node(1, made=200.0, clock_offset=None), node(2, made=190.0, clock_offset=-50.0), node(3)
-    assert Side(nodes).made == 200.0
-    assert Side((node(3),)).made is None
+    assert History(nodes).made == 200.0
+    assert History((node(3),)).made is None
 
 
 def test_of_two_level_sides_none_is_ahead() -> None:
-    one, other = Side((node(1, written(1, 5)),)), Side((node(2, written(2, 5)),))
+    one, other = History((node(1, written(1, 5)),)), History((node(2, written(2, 5)),))
     assert best_side((one, other)) is None
     assert best_side((one,)) is one
-    more = Side((node(2, written(2, 6)),))
+    more = History((node(2, written(2, 6)),))
     assert best_side((one, more)) is more
     # the revisions decide only where both are known, and an empty side is never ahead
-    told = Side((node(1, written(1, 5), db=database(90)),))
+    told = History((node(1, written(1, 5), db=database(90)),))
     assert best_side((told, more)) is more
-    assert best_side((told, Side((node(2, written(2, 6), db=database(9)),)))) is told
-    blank = Side((node(3, log(3, [(1, 3), (2, 40)], writes=0)),))
+    assert best_side((told, History((node(2, written(2, 6), db=database(9)),)))) is told
+    blank = History((node(3, log(3, [(1, 3), (2, 40)], writes=0)),))
     assert best_side((one, blank)) is one
 
 
@@ -120,11 +120,11 @@ def test_to_contradict_one_of_those_that_serve_is_enough() -> None:
 @pytest.mark.parametrize("part", ["original", "partial", "work", "booted", "reset"])
 def test_a_run_that_has_moved_anything_is_taken_back_first(part: str) -> None:
     def advice(kind: str, *, in_place: bool = True, **parts: bool) -> str:
-        pin = Pin(RUN, "prod", "etcd2", "2026-01-01T00:00:00Z", kind)
-        chief = node(2, log(2, [(1, 3), (3, 9)]), keeps=(Keep(RUN, "/k", pin, containers=True, **parts),))  # type: ignore[arg-type]
+        pin = RunManifest(RUN, "prod", "etcd2", "2026-01-01T00:00:00Z", kind)
+        chief = node(2, log(2, [(1, 3), (3, 9)]), keeps=(RunDir(RUN, "/k", pin, containers=True, **parts),))  # type: ignore[arg-type]
         assert chief.data is not None
         chief = replace(chief, data=replace(chief.data, has_member=in_place))
-        sides = (Side((node(1, written(1, 9)),)), Side((chief,)))
+        sides = (History((node(1, written(1, 9)),)), History((chief,)))
         return two_histories(survey(*sides[0].nodes, chief), sides).advice
 
     assert f"to go on from etcd1: `fleetrecover undo {RUN}`" in advice("reset", **{part: True})
@@ -138,12 +138,12 @@ def test_a_run_that_has_moved_anything_is_taken_back_first(part: str) -> None:
 
 def test_a_run_is_not_taken_back_while_its_survivor_is_silent() -> None:
     """Nobody can tell what clients have written to it since (world 97093618)."""
-    pin = Pin(RUN, "prod", "etcd3", "2026-01-01T00:00:00Z", "reset")
-    one = node(1, written(1, 9), keeps=(Keep(RUN, "/k", pin, containers=True, original=True),))
+    pin = RunManifest(RUN, "prod", "etcd3", "2026-01-01T00:00:00Z", "reset")
+    one = node(1, written(1, 9), keeps=(RunDir(RUN, "/k", pin, containers=True, original=True),))
     assert one.data is not None
     one = replace(one, data=replace(one.data, has_member=False))
     other, away = node(2, log(2, [(1, 3), (3, 9)])), node(3, containers=(), reachable=False)
-    sides = (Side((one,)), Side((other,)))
+    sides = (History((one,)), History((other,)))
     wait, gone = two_histories(survey(one, other, away), sides).advice.split("; or, if it is gone for good: ")
     assert "bring etcd3 back" in wait and "undo" not in wait
     assert gone.startswith(f"`fleetrecover undo {RUN} --accept-loss unknown`") and "what etcd3 had" in gone
@@ -152,9 +152,9 @@ def test_a_run_is_not_taken_back_while_its_survivor_is_silent() -> None:
 
 def test_data_that_a_run_has_brought_to_another_host_is_moved_away_by_hand() -> None:
     """The run goes on from its survivor, which is not in question."""
-    pin = Pin(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
-    joined = node(2, log(2, [(1, 3), (3, 9)]), keeps=(Keep(RUN, "/k", pin, containers=True, original=True),))
-    sides = (Side((node(1, written(1, 9)),)), Side((joined,)))
+    pin = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
+    joined = node(2, log(2, [(1, 3), (3, 9)]), keeps=(RunDir(RUN, "/k", pin, containers=True, original=True),))
+    sides = (History((node(1, written(1, 9)),)), History((joined,)))
     assert "undo" not in two_histories(survey(*sides[0].nodes, joined), sides).advice
 
 
@@ -181,26 +181,26 @@ def test_level_with_what_serves_is_not_beyond_it() -> None:
 
 
 def test_what_a_running_etcd_says_is_exact() -> None:
-    assert Side((serves(1, log=written(1, 17)),)).exact
-    assert Side((node(1, written(1, 17), db=database(18, applied=20)),)).exact
-    assert not Side((node(1, written(1, 17), db=database(18, applied=19)),)).exact
+    assert History((serves(1, log=written(1, 17)),)).exact
+    assert History((node(1, written(1, 17), db=database(18, applied=20)),)).exact
+    assert not History((node(1, written(1, 17), db=database(18, applied=19)),)).exact
 
 
 def test_what_is_decided_is_asked_of_the_etcd_that_runs() -> None:
     """A log says how much is decided with its next entry only; two that differ there are of two histories all the same."""
     one = node(1, log(1, [(1, 3), (3, 5)], commit=5))
     serves = node(2, log(2, [(1, 3), (2, 5)], commit=3), status=status(2, healthy=True, leader=2, commit=5))
-    assert exclude(one, serves) and exclude(serves, one)
+    assert diverged(one, serves) and diverged(serves, one)
     lags = replace(serves, status=status(2, healthy=True, leader=2, commit=3))
-    assert not exclude(one, lags)
+    assert not diverged(one, lags)
     earlier = replace(serves, status=status(2, healthy=True, leader=2, commit=5, term=4))
-    assert not exclude(one, earlier), "in a later term a new leader may have replaced that entry"
+    assert not diverged(one, earlier), "in a later term a new leader may have replaced that entry"
 
 
 def test_a_side_without_a_readable_log_is_gone_on_from_by_its_database() -> None:
     """Three were made to give up their data for one that nobody can be reset on (worlds, seed 97096928)."""
     damaged = node(3, None, db=database(14, applied=16), containers=DOWN)
-    found = diagnose(survey(serves(1), serves(2), damaged), Wish()).cause
+    found = diagnose(survey(serves(1), serves(2), damaged), RecoverOptions()).cause
     assert found is not None
     assert "etcd3: revision at least 14, and no log that can be read" in found.message
     wanted = "to go on from etcd3 (ahead): `fleetrecover snapshot restore --replace-living etcd3:/var/lib/etcd/member/snap/db`"
@@ -239,7 +239,7 @@ def test_logs_that_differ_are_of_one_history_where_nothing_is_decided_there() ->
     for commit, excluded in ((6, False), (7, True)):
         one = node(1, log(1, [(1, 3), (2, 6)], commit=commit))
         other = node(2, log(2, [(1, 3), (2, 3), (3, 3)], commit=commit))
-        assert exclude(one, other) is exclude(other, one) is excluded
+        assert diverged(one, other) is diverged(other, one) is excluded
 
 
 def test_an_empty_disk_is_sure_only_where_nothing_can_be_under_way() -> None:
@@ -255,9 +255,9 @@ def test_an_empty_disk_is_sure_only_where_nothing_can_be_under_way() -> None:
         assert surely_empty(there) is empty
     full = node(2, log(2, [(1, 3), (2, 9)], cluster=8), containers=DOWN)
     here, without = node(1, blank, containers=DOWN), node(3, None, containers=DOWN)
-    assert [*begun_anew(survey(here, full, without))] == ["etcd1"]
-    assert not begun_anew(survey(here, without))
-    assert not begun_anew(survey(here, node(2, written(2, 9), containers=DOWN))), "it may only lag behind"
+    assert [*rebootstrapped(survey(here, full, without))] == ["etcd1"]
+    assert not rebootstrapped(survey(here, without))
+    assert not rebootstrapped(survey(here, node(2, written(2, 9), containers=DOWN))), "it may only lag behind"
 
 
 def test_who_excludes_one_of_a_side_is_not_on_it() -> None:
@@ -286,32 +286,34 @@ def test_what_is_given_up_for_the_cluster_that_serves() -> None:
 
 def test_a_node_that_is_of_neither_cluster_is_taken_out() -> None:
     seen = survey(serves(1), node(3, log(3, [(1, 30)], cluster=8), containers=DOWN))
-    found = two_clusters(seen, [Side((each,)) for each in seen.nodes])
+    found = two_clusters(seen, [History((each,)) for each in seen.nodes])
     assert "to go on from etcd1: `fleetrecover recover --survivor etcd1`" in found.advice
     assert found.advice.endswith("; a node that belongs to neither is taken out of the inventory")
 
 
 def test_who_has_no_container_to_go_on_with_is_given_one_first() -> None:
     bare, other = node(1, written(1, 9), containers=()), node(2, log(2, [(1, 3), (3, 5)]))
-    told = two_histories(survey(bare, other), (Side((bare,)), Side((other,)))).advice
+    told = two_histories(survey(bare, other), (History((bare,)), History((other,)))).advice
     assert told.count("has no etcd container") == 1 and "; etcd1 has no etcd container: " in told
     beside = node(3, written(3, 9))
-    both = two_histories(survey(bare, other, beside), (Side((bare, beside)), Side((other,)))).advice
+    both = two_histories(survey(bare, other, beside), (History((bare, beside)), History((other,)))).advice
     assert "has no etcd container" not in both, "another one of its side has one"
 
 
 def test_of_a_side_some_may_tell_less() -> None:
     """What one tells counts for it; it is only called empty, or exact, where all are."""
     blank, full = node(1, log(1, [(1, 3)], writes=0), db=database(1, applied=3)), node(2, written(2, 4))
-    assert not Side((blank, full)).empty and not Side((blank, full)).exact
-    assert Side((node(3), full)).told().startswith("etcd3, etcd2: revision not known, last index 7")
-    assert Side((node(3), serves(1))).serves and "no log that can be read" not in Side((node(3), serves(1))).told()
+    assert not History((blank, full)).empty and not History((blank, full)).exact
+    assert History((node(3), full)).told().startswith("etcd3, etcd2: revision not known, last index 7")
+    assert (
+        History((node(3), serves(1))).serves and "no log that can be read" not in History((node(3), serves(1))).told()
+    )
     poor, rich = node(1, db=database(5)), node(2, db=database(9))
-    assert Side((poor, rich)).richest is Side((rich, poor)).richest is rich
+    assert History((poor, rich)).richest is History((rich, poor)).richest is rich
 
 
 def test_any_database_is_richer_than_none() -> None:
-    assert Side((node(1), node(2, db=database(1)))).richest.name == "etcd2"
+    assert History((node(1), node(2, db=database(1)))).richest.name == "etcd2"
 
 
 @pytest.mark.parametrize(("stored", "revision"), [(9, 10), (11, 11)])
@@ -321,16 +323,16 @@ def test_of_what_etcd_says_and_its_database_has_the_greater_counts(stored: int, 
 
 @pytest.mark.parametrize(("revision", "empty"), [(1, True), (2, False)])
 def test_one_write_is_data(revision: int, empty: bool) -> None:
-    assert never_written(node(1, status=replace(status(1), revision=revision))) is empty
+    assert is_empty(node(1, status=replace(status(1), revision=revision))) is empty
 
 
 def test_nobody_was_emptied_where_nobody_has_data() -> None:
     blank = [node(n, log(n, [(1, 3)], writes=0, cluster=n), containers=DOWN) for n in (1, 2)]
-    assert begun_anew(survey(*blank)) == {}
+    assert rebootstrapped(survey(*blank)) == {}
 
 
 def test_a_log_of_which_nothing_is_decided_excludes_nobody() -> None:
-    assert not exclude(node(1, log(1, [(1, 3)], commit=0)), node(2, log(2, [(2, 3)], commit=0)))
+    assert not diverged(node(1, log(1, [(1, 3)], commit=0)), node(2, log(2, [(2, 3)], commit=0)))
 
 
 def test_the_log_or_the_database_alone_is_reason_for_a_second_look() -> None:
@@ -355,12 +357,12 @@ def test_a_member_of_another_term_has_not_moved_on_with_what_serves() -> None:
 PROOF = Proof(8, 1, -1, member_id=1, cluster_id=9, version="3.4.23", ended=2)
 
 
-def kept(survivor: str, kind: str = "reset", **more: Any) -> Keep:
+def kept(survivor: str, kind: str = "reset", **more: Any) -> RunDir:
     """The directory of a run that has set a host's data aside."""
-    return Keep(RUN, "/k", Pin(RUN, "prod", survivor, "2026-01-01T00:00:00Z", kind), original=True, **more)
+    return RunDir(RUN, "/k", RunManifest(RUN, "prod", survivor, "2026-01-01T00:00:00Z", kind), original=True, **more)
 
 
-def moved(there: NodeFacts, keep: Keep) -> NodeFacts:
+def moved(there: NodeFacts, keep: RunDir) -> NodeFacts:
     """The node, its data in that directory and none in place."""
     assert there.data is not None
     return replace(there, keeps=(keep,), data=replace(there.data, has_member=False))
@@ -368,7 +370,7 @@ def moved(there: NodeFacts, keep: Keep) -> NodeFacts:
 
 def way_from(*nodes: NodeFacts, beside: tuple[NodeFacts, ...] = ()) -> str:
     """What to type where each of the nodes is a side."""
-    return way_out(survey(*nodes, *beside), [Side((each,)) for each in nodes])
+    return way_out(survey(*nodes, *beside), [History((each,)) for each in nodes])
 
 
 def test_what_a_run_keeps_does_not_move_on_with_what_serves_on_its_host() -> None:
@@ -402,14 +404,16 @@ def test_only_a_survivor_that_is_behind_is_to_be_left_out(survivor: str | None, 
 @pytest.mark.parametrize(("made", "told"), [(9, "; none is ahead of the other"), (7, "; ahead: etcd3")])
 def test_clusters_are_compared_unless_a_restore_has_made_one_of_them(made: int, told: str) -> None:
     note = Restored(5, 6, (1, 2, 3), 0, made, (1, 2, 3))
-    keep = Keep(RUN, "/k", Pin(RUN, "prod", "", "2026-01-01T00:00:00Z", "restore", restored=note), finished=True)
+    keep = RunDir(
+        RUN, "/k", RunManifest(RUN, "prod", "", "2026-01-01T00:00:00Z", "restore", restored=note), finished=True
+    )
     seen = survey(replace(serves(1), keeps=(keep,)), node(3, log(3, [(1, 30)], cluster=8), containers=DOWN))
-    assert two_clusters(seen, [Side((each,)) for each in seen.nodes]).message.endswith(told)
+    assert two_clusters(seen, [History((each,)) for each in seen.nodes]).message.endswith(told)
 
 
 def test_the_one_way_to_keep_the_cluster_that_serves_names_a_healthy_member() -> None:
     seen = survey(node(1, written(1, 4), containers=DOWN), serves(2), node(3, log(3, [(1, 30)], cluster=8)))
-    told = two_clusters(seen, [Side(seen.nodes[:2]), Side(seen.nodes[2:])]).advice
+    told = two_clusters(seen, [History(seen.nodes[:2]), History(seen.nodes[2:])]).advice
     assert "to go on from etcd1, etcd2: `fleetrecover recover --survivor etcd2`" in told
     assert told.count("to go on from etcd1, etcd2") == 1
 
@@ -448,15 +452,15 @@ def test_an_empty_side_is_only_stopped_and_a_run_undone_that_goes_on_from_it(sur
 def test_one_voters_log_is_enough_for_a_side_to_need_no_restore(writes: int) -> None:
     other = node(3, log(3, [(1, 3), (3, 5)], writes=writes))
     seen = survey(node(1, db=database(9)), node(2, written(2, 9)), other)
-    told = way_out(seen, [Side(seen.nodes[:2]), Side((other,))])
+    told = way_out(seen, [History(seen.nodes[:2]), History((other,))])
     assert "then `fleetrecover recover`" in told and "restore" not in told
 
 
 @pytest.mark.parametrize("older", [kept("etcd2", "repair"), kept("etcd2", finished=True, stale=True)])
-def test_an_open_reset_is_undone_whatever_a_host_before_its_survivor_keeps(older: Keep) -> None:
+def test_an_open_reset_is_undone_whatever_a_host_before_its_survivor_keeps(older: RunDir) -> None:
     first = moved(node(1, written(1, 9)), replace(older, run="r0"))
     chief, other = moved(node(2, written(2, 9)), kept("etcd2")), node(3, written(3, 20, term=3))
-    told = way_out(survey(first, chief, other), [Side((first, chief)), Side((other,))])
+    told = way_out(survey(first, chief, other), [History((first, chief)), History((other,))])
     assert f"to go on from etcd3 (ahead): `fleetrecover undo {RUN}`" in told
 
 

@@ -7,16 +7,16 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.run_ids import as_called_here, naming_of
-from fleetrecover.facts import Keep, Pin, Proof, Survey
+from fleetrecover.facts import Proof, RunDir, RunManifest, Survey
 from tests.fakes.surveys import node, survey
 
 
 def begun(survivor: str, *hosts: str, naming: str, dead: tuple[str, ...] = ()) -> Survey:
     """A run on etcd1, etcd2 and so on, in which they are called `hosts`; its proof lies on etcd1."""
-    pin, proof = Pin("r1", "prod", survivor, "", "reset", dead, naming=naming), Proof(30, 0, 0, 1, 9, "3.4.23")
+    pin, proof = RunManifest("r1", "prod", survivor, "", "reset", dead, naming=naming), Proof(30, 0, 0, 1, 9, "3.4.23")
     return survey(
         *(
-            node(n, keeps=(Keep("r1", "/k/r1", replace(pin, host=host), proof=proof if n == 1 else None),))
+            node(n, keeps=(RunDir("r1", "/k/r1", replace(pin, host=host), proof=proof if n == 1 else None),))
             for n, host in enumerate(hosts, 1)
         )
     )

@@ -7,12 +7,12 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.instances import files_on_host, own_container, own_name, standing_container, unclear
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.docker.argv import from_argv
 from fleetrecover.etcd.config import EtcdConfig
-from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Keep, NodeFacts, Pin, Role, settle
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, NodeFacts, Role, RunDir, RunManifest, settle
 from fleetrecover.systemd.unit import UnitSpec
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, survey
@@ -20,9 +20,9 @@ from tests.fakes.surveys import container, node, survey
 RUN = "r20260101T000000Z-abcd"
 
 
-def opened(**more: object) -> Keep:
-    pin = Pin(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", (), "")
-    return replace(Keep(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", pin), **more)  # type: ignore[arg-type]
+def opened(**more: object) -> RunDir:
+    pin = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", (), "")
+    return replace(RunDir(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", pin), **more)  # type: ignore[arg-type]
 
 
 def called(name: str, number: int = 1) -> NodeFacts:
@@ -87,7 +87,7 @@ def test_the_one_that_lived_and_the_same_after_the_fence(fenced: bool) -> None:
     """A younger one that nothing starts is a leftover; the fence makes both look alike, but for what it wrote down."""
     lives = container(id="a" * 64, name="etcd1", created="2025-01-01T00:00:00Z")
     idle = container("exited", id="b" * 64, name="etcd1-copy", restart_policy="no", created="2026-01-01T00:00:00Z")
-    keeps: tuple[Keep, ...] = ()
+    keeps: tuple[RunDir, ...] = ()
     if fenced:
         keeps = (
             opened(names={lives.id: "etcd1", idle.id: "etcd1-copy"}, policies={lives.id: "always", idle.id: "no"}),
@@ -127,7 +127,7 @@ def two(first: str | None = "/a", second: str | None = "/b") -> tuple[Container,
 def test_two_with_data_of_their_own_are_not_guessed() -> None:
     one = node(1, log(1, [(2, 20)]), containers=two())
     assert {each.name for each in unclear(survey(one).fleet, one)} == {"blue", "green"}
-    judged = diagnose(survey(one), Wish())
+    judged = diagnose(survey(one), RecoverOptions())
     assert (judged.verdict, judged.remedy) == (Verdict.UNDETERMINED, Remedy.BLOCKED)
     assert judged.cause is not None
     assert judged.cause.code == "which-container"

@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.lineage import Ahead, ahead_of_serving
+from fleetrecover.cluster.lineage import BackupLead, ahead_of_serving
 from fleetrecover.cluster.runs import adopted, evidence_moved
 from fleetrecover.diagnosis.data_advice import left_by_runs
 from fleetrecover.etcd.log import Log
-from fleetrecover.facts import Keep, KeptData, NodeFacts
+from fleetrecover.facts import KeptData, NodeFacts, RunDir
 from tests.cluster.test_fork_points import AT, FIRST, NEW, SECOND, kept
 from tests.fakes.logs import log
 from tests.fakes.surveys import node, status, survey
@@ -31,8 +31,8 @@ def serves(term: int = 2 * NEW, *, revision: int = 100, commit: int = 200, found
 
 
 def beyond(
-    found: KeptData, *others: Keep, run: str = FIRST, by: NodeFacts | None = None, mine: Keep | None = None
-) -> Ahead:
+    found: KeptData, *others: RunDir, run: str = FIRST, by: NodeFacts | None = None, mine: RunDir | None = None
+) -> BackupLead:
     """Of what host 2 keeps of a run; host 3 has the directories of others."""
     mine = mine or kept(run, AT if run == FIRST else LATER)
     return ahead_of_serving(
@@ -40,7 +40,7 @@ def beyond(
     )
 
 
-def count(found: Ahead) -> tuple[int, int]:
+def count(found: BackupLead) -> tuple[int, int]:
     assert found.unknown == ()
     return found.revisions, found.entries
 
@@ -151,7 +151,9 @@ def test_where_nothing_serves_all_of_it_is_ahead() -> None:
         pytest.param(data(), (), serves(revision=19), f"begun anew since run {FIRST}", id="its revision is"),
     ],
 )
-def test_what_cannot_be_told_is_said(found: KeptData, others: tuple[Keep, ...], by: NodeFacts | None, why: str) -> None:
+def test_what_cannot_be_told_is_said(
+    found: KeptData, others: tuple[RunDir, ...], by: NodeFacts | None, why: str
+) -> None:
     [told] = beyond(found, *others, by=by).unknown
     assert told.startswith("etcd2: /k/original: ") and why in told
 
@@ -201,7 +203,7 @@ def test_the_part_that_is_furthest_ahead_is_named() -> None:
     assert ahead_of_serving(seen, FIRST, originals_only=True).where == "/k/original on etcd2"
 
 
-EMPTY = Keep(FIRST, "/k", kept(FIRST).pin, finished=True)
+EMPTY = RunDir(FIRST, "/k", kept(FIRST).pin, finished=True)
 
 
 @pytest.mark.parametrize(
@@ -215,14 +217,14 @@ EMPTY = Keep(FIRST, "/k", kept(FIRST).pin, finished=True)
     ],
     ids=["nothing", "original", "discarded", "withdrawn", "work"],
 )
-def test_a_directory_at_which_nobody_has_looked_is_not_taken_for_empty(there: Keep, unknown: bool) -> None:
+def test_a_directory_at_which_nobody_has_looked_is_not_taken_for_empty(there: RunDir, unknown: bool) -> None:
     assert bool(ahead_of_serving(survey(serves(), node(2, keeps=(there,))), FIRST).unknown) is unknown
 
 
 # --- where the last data is left ---
 
 
-def holds(number: int, *keeps: Keep, **more: Any) -> NodeFacts:
+def holds(number: int, *keeps: RunDir, **more: Any) -> NodeFacts:
     return node(number, keeps=tuple(replace(keep, proof=None) for keep in keeps), **more)
 
 
@@ -293,7 +295,7 @@ PLACED = node(1, log(1, [(4, 30)]))
     ],
 )
 def test_the_evidence_is_what_a_run_has_moved_until_new_data_is_there(
-    there: NodeFacts, keep: Keep, moved: bool
+    there: NodeFacts, keep: RunDir, moved: bool
 ) -> None:
     assert evidence_moved(there, keep) is moved
 
@@ -311,6 +313,6 @@ def test_the_evidence_is_what_a_run_has_moved_until_new_data_is_there(
         pytest.param(node(1), replace(OPEN, proof=AT), False, id="nothing is there"),
     ],
 )
-def test_whether_the_proven_copy_is_in_place(there: NodeFacts, keep: Keep, is_ours: bool) -> None:
+def test_whether_the_proven_copy_is_in_place(there: NodeFacts, keep: RunDir, is_ours: bool) -> None:
     assert adopted(replace(there, keeps=(keep,)), FIRST) is is_ours
     assert not adopted(there, FIRST)

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from fleetrecover.cluster.members import (
-    Seat,
+    ClusterMember,
     addresses_of,
     following,
     host_of_url,
@@ -119,10 +119,10 @@ def test_one_host_has_one_seat() -> None:
 
 def test_who_is_meant_by_hosts_and_ids() -> None:
     """A member's name counts only where it is no host: another one's host may be called so."""
-    seated = Seat(0xAB, "etcd3", (), learner=False, host="etcd1")
+    seated = ClusterMember(0xAB, "etcd3", (), learner=False, host="etcd1")
     assert seated.among(frozenset({"etcd1"})) and seated.among(frozenset({"ab"}))
     assert not seated.among(frozenset({"etcd3"}))
-    away = Seat(0xAB, "etcd3", (), learner=False, host=None)
+    away = ClusterMember(0xAB, "etcd3", (), learner=False, host=None)
     assert away.among(frozenset({"etcd3"})) and away.among(frozenset({"ab"}))
     assert not away.among(frozenset({"etcd1"}))
 
@@ -130,13 +130,13 @@ def test_who_is_meant_by_hosts_and_ids() -> None:
 def test_what_a_member_is_called() -> None:
     """To a person by its host, else its name, else its id; in etcd as its seat is, else after another's, else as the host."""
     seats = (
-        Seat(0xA, "etcd-a", (), False, "etcd1"),
-        Seat(0xB, "", (), False, "etcd2"),
-        Seat(0xC, "gone", (), False, None),
+        ClusterMember(0xA, "etcd-a", (), False, "etcd1"),
+        ClusterMember(0xB, "", (), False, "etcd2"),
+        ClusterMember(0xC, "gone", (), False, None),
     )
     assert [seat.label for seat in seats] == ["etcd1", "etcd2", "gone"]
     assert [seat.called for seat in seats] == ["member etcd1", "member etcd2", "member gone"]
-    nameless = Seat(0xD, "", (), False, None)
+    nameless = ClusterMember(0xD, "", (), False, None)
     assert (nameless.label, nameless.called) == ("member d", "member d")
     first, second = node(1, hostname="h1"), node(2, hostname="h2")
     assert member_name(seats, first, "etcd-h0", "h0") == "etcd-a"
@@ -172,7 +172,7 @@ def test_an_address_for_etcd_alone_is_the_hosts_too() -> None:
     ],
 )
 def test_a_learner_that_has_a_leader_is_well(seat: dict[str, Any], said: dict[str, Any], follows: bool) -> None:
-    learner = replace(Seat(1, "etcd1", (), True, "etcd1"), **seat)
+    learner = replace(ClusterMember(1, "etcd1", (), True, "etcd1"), **seat)
     assert following(node(1, status=replace(status(1, leader=3), **{"is_learner": True, **said})), learner) is follows
     assert not following(node(1), learner)
 

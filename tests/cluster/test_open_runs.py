@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import close_stale, find_open_run
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.quorum_lost import _pinned_choice
@@ -21,7 +21,7 @@ from tests.fakes.surveys import container, node, status, survey
 
 def closed(*nodes: NodeFacts) -> list[list[bool]]:
     """Of each node's runs, whether nothing is to be done for them any more."""
-    return [[each.stale for each in found.keeps] for found in close_stale(survey(*nodes), Wish()).nodes]
+    return [[each.stale for each in found.keeps] for found in close_stale(survey(*nodes), RecoverOptions()).nodes]
 
 
 @pytest.mark.parametrize("serves", [True, False])
@@ -56,7 +56,7 @@ def test_a_reseed_whose_heirs_serve_is_finished_and_not_given_up() -> None:
     first, heirs = chief(method="reseed"), (adopted(2), adopted(3))
     for serves in (True, False):
         second = replace(heirs[0], status=status(2, healthy=serves))
-        seen = close_stale(survey(first, second, heirs[1]), Wish(DEAD))
+        seen = close_stale(survey(first, second, heirs[1]), RecoverOptions(DEAD))
         assert {each.stale for found in seen.nodes for each in found.keeps} == {not serves}
 
 
@@ -86,7 +86,7 @@ def test_a_restore_that_was_interrupted_is_told_and_not_that_there_are_two_clust
     """It leaves the old identity on some nodes, and the new one on others."""
     down = (container("exited"),)
     first = node(1, log(1, [(2, 20)]), containers=down, keeps=(keep("r1", "restore", original=True),))
-    found = diagnose(survey(first, node(2, log(2, [(2, 20)], cluster=8), containers=down)), Wish())
+    found = diagnose(survey(first, node(2, log(2, [(2, 20)], cluster=8), containers=down)), RecoverOptions())
     assert found.cause is not None and found.cause.code == "restore-open"
 
 
@@ -95,7 +95,7 @@ def test_a_survivor_that_the_inventory_does_not_have_may_have_another_name_there
     for survivor, named, renamed in (("old", None, True), ("etcd1", "etcd2", False)):
         first = node(1, log(1, [(2, 20)]), containers=down, keeps=(keep("r1", survivor=survivor, original=True),))
         second = node(2, log(2, [(2, 20)]), containers=down)
-        cause = diagnose(survey(first, second, node(3, containers=down)), Wish(survivor=named)).cause
+        cause = diagnose(survey(first, second, node(3, containers=down)), RecoverOptions(survivor=named)).cause
         assert cause is not None and cause.code == "pinned-survivor"
         assert cause.advice.startswith("if one of these hosts was called") is renamed
 
@@ -115,5 +115,5 @@ def test_an_undo_that_has_begun_opens_a_finished_run_again() -> None:
 
 @pytest.mark.parametrize(("dead", "over"), [({"etcd2"}, False), ({"etcd2", "etcd3"}, True)])
 def test_a_reset_that_has_lost_its_quorum_again_is_over_when_nobody_is_waited_for(dead: set[str], over: bool) -> None:
-    seen = close_stale(survey(chief(), off(2), off(3)), Wish(frozenset(dead)))
+    seen = close_stale(survey(chief(), off(2), off(3)), RecoverOptions(frozenset(dead)))
     assert (find_open_run(seen) is None) is over

@@ -6,11 +6,11 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.members import Seat, seats_of
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.members import ClusterMember, seats_of
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.placement import (
-    Change,
-    Misplaced,
+    MisplacedMember,
+    PeerUrlChange,
     can_elect,
     changes,
     detour,
@@ -43,22 +43,22 @@ def swapped(nodes: int = 3, *, serving: bool = True) -> FakeFleet:
     for node in fleet.nodes:
         node.data = make_log(node.number, nodes, 9)
     if serving:
-        finish(fleet, Wish())
+        finish(fleet, RecoverOptions())
     fleet.swap_data("n1", "n2")
     return fleet
 
 
-def seats(*numbers: int, urls: dict[int, int] | None = None) -> tuple[Seat, ...]:
+def seats(*numbers: int, urls: dict[int, int] | None = None) -> tuple[ClusterMember, ...]:
     """Members 1 and up on the hosts of their numbers; by `urls` a member has the URL of another number."""
-    return tuple(Seat(n, f"etcd-n{n}", (url((urls or {}).get(n, n)),), False, f"n{n}") for n in numbers)
+    return tuple(ClusterMember(n, f"etcd-n{n}", (url((urls or {}).get(n, n)),), False, f"n{n}") for n in numbers)
 
 
-def wrong(found: tuple[Seat, ...], *numbers: int) -> list[Misplaced]:
+def wrong(found: tuple[ClusterMember, ...], *numbers: int) -> list[MisplacedMember]:
     """Those of the seats that are to get the URL of their own number."""
-    return [Misplaced(seat, f"n{seat.id}", ("n9",), (url(seat.id),)) for seat in found if seat.id in numbers]
+    return [MisplacedMember(seat, f"n{seat.id}", ("n9",), (url(seat.id),)) for seat in found if seat.id in numbers]
 
 
-def played(found: tuple[Seat, ...], made: tuple[Change, ...]) -> dict[int, tuple[str, ...]]:
+def played(found: tuple[ClusterMember, ...], made: tuple[PeerUrlChange, ...]) -> dict[int, tuple[str, ...]]:
     """The URLs after the changes; none of which may be refused."""
     now = {seat.id: seat.peer_urls for seat in found}
     for change in made:
@@ -99,17 +99,19 @@ def test_a_url_that_a_member_has_who_is_away_is_waited_for_unless_he_is_removed(
 def test_an_exchange_that_was_interrupted_is_finished() -> None:
     """The detour is a URL of the right host, but nobody's last one."""
     fleet = swapped()
-    _, plan = planned(fleet, Wish())
+    _, plan = planned(fleet, RecoverOptions())
     assert plan is not None
     steps = [step for step in plan.steps if isinstance(step, UpdateMember)]
     assert [step.detour for step in steps] == [True, False, False]
     opening = [step for step in plan.steps if not isinstance(step, UpdateMember)]
     fleet.do([*opening, *steps[:2]])
-    [finding] = [finding for finding in diagnose(fleet.survey(), Wish()).findings if finding.code == "wrong-host"]
+    [finding] = [
+        finding for finding in diagnose(fleet.survey(), RecoverOptions()).findings if finding.code == "wrong-host"
+    ]
     assert (
         finding.message == "n1: its peer URL https://10.0.0.1:02380 is one that an exchange of URLs was interrupted at"
     )
-    _, rest = planned(fleet, Wish())
+    _, rest = planned(fleet, RecoverOptions())
     assert rest is not None
     left = [step for step in rest.steps if isinstance(step, UpdateMember)]
     assert [(step.member_id, step.peer_urls, step.detour) for step in left] == [(2, (url(1),), False)]
@@ -117,13 +119,13 @@ def test_an_exchange_that_was_interrupted_is_finished() -> None:
 
 def test_the_finding_the_check_and_the_verdict() -> None:
     seen = swapped().survey()
-    found = diagnose(seen, Wish())
+    found = diagnose(seen, RecoverOptions())
     assert (found.verdict, found.remedy) == (Verdict.DEGRADED, Remedy.REPAIR)
     assert [finding.node for finding in found.findings if finding.code == "wrong-host"] == ["n1", "n2"]
     [check] = [check for check in judge(seen, None, whole_fleet(seen)).checks if check.name == "members in place"]
     assert not check.ok
     right = FakeFleet.broken(3)
-    finish(right, Wish())
+    finish(right, RecoverOptions())
     [check] = [
         c for c in judge(right.survey(), None, whole_fleet(right.survey())).checks if c.name == "members in place"
     ]
@@ -133,9 +135,9 @@ def test_the_finding_the_check_and_the_verdict() -> None:
 @pytest.mark.parametrize(("nodes", "serving"), [(3, True), (5, True), (3, False), (5, False)])
 def test_it_is_set_right_whatever_interrupts_it(nodes: int, serving: bool) -> None:
     fleet = swapped(nodes, serving=serving)
-    assert interrupted_everywhere(fleet.copy(), Wish()) > 3
-    end, _ = finish(fleet, Wish())
-    assert_whole(fleet, end, Wish())
+    assert interrupted_everywhere(fleet.copy(), RecoverOptions()) > 3
+    end, _ = finish(fleet, RecoverOptions())
+    assert_whole(fleet, end, RecoverOptions())
     assert {member.id: member.peer_urls for member in fleet.live if member.id <= 2} == {1: (url(2),), 2: (url(1),)}
 
 
@@ -144,14 +146,14 @@ def test_two_that_do_not_hear_each_other_are_not_waited_for() -> None:
     """The third disk is lost: both have sound data, and could be started for ever without electing a leader."""
     fleet = swapped(serving=False)
     fleet.node("n3").data = None
-    diagnosis, plan = planned(fleet, Wish())
+    diagnosis, plan = planned(fleet, RecoverOptions())
     assert plan is not None
     assert (diagnosis.remedy, plan.survivor) == (Remedy.RESET, "n1")
     kinds = [type(step) for step in plan.steps]
     assert kinds.index(UpdateMember) < kinds.index(AddMember)
     [step] = [step for step in plan.steps if isinstance(step, UpdateMember)]
     assert (step.leader, step.member_id, step.peer_urls) == ("n1", 2, (url(1),))
-    assert interrupted_everywhere(fleet, Wish()) > 10
+    assert interrupted_everywhere(fleet, RecoverOptions()) > 10
 
 
 @pytest.mark.long
@@ -165,16 +167,16 @@ def test_a_survivor_whose_address_was_changed_gets_its_own_before_anybody_is_add
     )
     configuration = replace(chief.data.configuration, members=moved)
     chief.data = replace(chief.data, configuration=configuration, configuration_at_end=configuration)
-    _, plan = planned(fleet, Wish())
+    _, plan = planned(fleet, RecoverOptions())
     assert plan is not None
     assert [(step.peer_urls, step.detour) for step in plan.steps if isinstance(step, UpdateMember)] == [
         ((url(1),), False)
     ]
-    assert interrupted_everywhere(fleet, Wish()) > 10
+    assert interrupted_everywhere(fleet, RecoverOptions()) > 10
     fleet = FakeFleet.broken(3)
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     fleet.live[0] = replace(fleet.live[0], peer_urls=("https://10.9.9.9:2380",))
-    assert diagnose(fleet.survey(), Wish()).verdict is Verdict.HEALTHY
+    assert diagnose(fleet.survey(), RecoverOptions()).verdict is Verdict.HEALTHY
 
 
 def test_who_names_no_peer_url_in_its_command_is_given_one_by_hand() -> None:
@@ -183,14 +185,14 @@ def test_who_names_no_peer_url_in_its_command_is_given_one_by_hand() -> None:
     node = fleet.node("n1")
     assert node.container is not None
     node.container = replace(node.container, config=None)
-    advice = {f.node: f.advice for f in diagnose(fleet.survey(), Wish()).findings if f.code == "wrong-host"}
+    advice = {f.node: f.advice for f in diagnose(fleet.survey(), RecoverOptions()).findings if f.code == "wrong-host"}
     assert "member update 2 --peer-urls=" in advice["n1"]
     assert advice["n2"] == "`fleetrecover recover` gives it the peer URL of its host"
 
 
 def test_an_address_that_nobody_has_is_another_one_of_its_host_while_it_serves_beside_others() -> None:
     """Else its own command says where it is: the host may have a new address. One that says nothing is left as it is."""
-    seat = Seat(1, "etcd1", ("https://10.9.9.9:2380",), False, "etcd1")
+    seat = ClusterMember(1, "etcd1", ("https://10.9.9.9:2380",), False, "etcd1")
     told, mute = (
         surveys.node(1, log(1, [(2, 9)]), containers=(each,)) for each in (make_container(1, 3), surveys.container())
     )
@@ -205,14 +207,14 @@ def test_an_address_that_nobody_has_is_another_one_of_its_host_while_it_serves_b
 
 @pytest.mark.parametrize(("serves", "gone"), [(True, (9,)), (False, ())])
 def test_a_member_runs_nowhere_only_where_others_serve_at_all_its_urls(serves: bool, gone: tuple[int, ...]) -> None:
-    lost = Seat(9, "", ("https://10.0.0.1:2380", "https://10.0.0.2:2380"), False, None)
+    lost = ClusterMember(9, "", ("https://10.0.0.1:2380", "https://10.0.0.2:2380"), False, None)
     there = [surveys.node(n, log(n, [(2, 9)]), status=surveys.status(n, healthy=n == 1 or serves)) for n in (1, 2)]
     found = displaced(surveys.survey(*there), (*seats(1, 2), lost))
     assert tuple(seat.id for seat in found) == gone
 
 
-def known(seen: Survey) -> tuple[Seat, ...]:
-    return diagnose(seen, Wish()).seats
+def known(seen: Survey) -> tuple[ClusterMember, ...]:
+    return diagnose(seen, RecoverOptions()).seats
 
 
 def test_one_url_of_several_tells_of_an_interrupted_exchange() -> None:
@@ -253,7 +255,7 @@ def test_one_that_was_added_last_is_found_by_nobody_who_does_not_know_it() -> No
 
 
 def test_the_update_is_asked_of_one_that_has_quorum() -> None:
-    _, plan = planned(swapped(5), Wish())
+    _, plan = planned(swapped(5), RecoverOptions())
     assert isinstance(plan, Plan)
     asked = {step.leader for step in all_steps(plan) if isinstance(step, UpdateMember)}
     assert len(asked) == 1
@@ -267,21 +269,21 @@ def test_one_of_two_that_were_exchanged_is_lost_then() -> None:
     node = fleet.node("n1")
     assert node.container is not None
     node.container, node.data = replace(node.container, state="exited"), None
-    _, plan = planned(fleet, Wish())
+    _, plan = planned(fleet, RecoverOptions())
     assert plan is not None
     assert not plan.notes
     kinds = [step for step in plan.steps if isinstance(step, RemoveMember | UpdateMember | AddMember)]
     assert [type(step) for step in kinds] == [RemoveMember, UpdateMember, AddMember]
     assert [step.member_id for step in kinds if isinstance(step, RemoveMember | UpdateMember)] == [2, 1]
     assert plan.joins == ("n1",)
-    end, _ = finish(fleet, Wish())
-    assert_whole(fleet, end, Wish())
+    end, _ = finish(fleet, RecoverOptions())
+    assert_whole(fleet, end, RecoverOptions())
 
 
 def test_an_address_that_is_also_the_hosts_own_is_in_place() -> None:
     """Another host has still the container with which this member ran there before it moved."""
     fleet = FakeFleet.broken(3)
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     seen = fleet.survey()
     [first] = seen.node("n1").containers
     [second] = seen.node("n2").containers
@@ -319,14 +321,14 @@ def test_members_that_run_and_do_not_answer_block_unless_they_cannot_hear_each_o
         )
         for n in seen.nodes
     )
-    found = diagnose(replace(seen, nodes=nodes), Wish())
+    found = diagnose(replace(seen, nodes=nodes), RecoverOptions())
     assert found.remedy is (Remedy.RESET if exchanged else Remedy.BLOCKED)
 
 
 def test_whose_place_is_not_known_is_not_called_misplaced() -> None:
     """Nor who is found at its URL by any address of its host, nor whose data another host has."""
     there = surveys.survey(*(surveys.node(n, log(n, [(2, 9)])) for n in (1, 2)))
-    second = Seat(2, "etcd2", (url(1),), False, "etcd2")
+    second = ClusterMember(2, "etcd2", (url(1),), False, "etcd2")
     assert [one.host for one in misplaced(there, [second])] == ["etcd2"]
     for seat in (
         replace(second, host=None),
@@ -340,7 +342,7 @@ def test_whose_place_is_not_known_is_not_called_misplaced() -> None:
 
 def test_an_address_that_nobody_has_counts_for_who_does_not_answer_well() -> None:
     """Where its own command says another one; where that names this one, too, it is another way there."""
-    seat = Seat(2, "etcd-n2", ("https://192.168.0.2:2380",), False, "etcd2")
+    seat = ClusterMember(2, "etcd-n2", ("https://192.168.0.2:2380",), False, "etcd2")
     own = make_container(2, 3)
     assert own.config is not None
     both = replace(own, config=replace(own.config, advertise_peer_urls=(url(2), *seat.peer_urls)))
@@ -383,7 +385,7 @@ def test_a_stopped_member_at_localhost_is_where_its_command_says() -> None:
     local = "http://localhost:2380"
     config = EtcdConfig.of(from_argv(["docker", "run", "etcd", "etcd", f"--initial-advertise-peer-urls={local}"]))
     one = surveys.node(1, log(1, [(2, 20)], voters=(1,)), containers=(surveys.container("exited", config=config),))
-    assert misplaced(surveys.survey(one), [Seat(1, "default", (local,), False, "etcd1")]) == ()
+    assert misplaced(surveys.survey(one), [ClusterMember(1, "default", (local,), False, "etcd1")]) == ()
 
 
 @pytest.mark.parametrize(("engine", "nowhere"), [("20.10", [1]), (None, [])])
@@ -396,7 +398,7 @@ def test_an_empty_directory_proves_nothing_where_the_engine_is_mute(engine: str 
 
 def test_a_member_is_not_in_its_own_way() -> None:
     found = (replace(seats(1)[0], peer_urls=(url(1), url(9))),)
-    assert changes(wrong(found, 1), found) == ((Change(found[0], "n1", (url(1),)),), ())
+    assert changes(wrong(found, 1), found) == ((PeerUrlChange(found[0], "n1", (url(1),)),), ())
 
 
 def test_who_waits_for_one_that_is_blocked_is_blocked_too() -> None:

@@ -8,12 +8,12 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.options import Wish
-from fleetrecover.cluster.runs import OpenRun, heirs, inherited, regrown, replaced, undone_and_lost
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.runs import ActiveRun, heirs, inherited, regrown, replaced, undone_and_lost
 from fleetrecover.diagnosis.data_advice import without_survivor
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.etcd.seed import MARGIN
-from fleetrecover.facts import RESEED, RESET, Keep, NodeFacts, Pin, Proof, Survey
+from fleetrecover.facts import RESEED, RESET, NodeFacts, Proof, RunDir, RunManifest, Survey
 from tests.cluster.test_declared_dead import named
 from tests.fakes.logs import log
 from tests.fakes.nodes import make_container
@@ -21,13 +21,13 @@ from tests.fakes.recovery import RUN
 from tests.fakes.surveys import node, status, survey
 
 PROOF = Proof(20, 1, -1, member_id=1, cluster_id=9, version="3.4.23")
-RESEEDS = OpenRun(RUN, "etcd1", "reset", True, ("etcd1", "etcd2", "etcd3"), "", (), method=RESEED)
+RESEEDS = ActiveRun(RUN, "etcd1", "reset", True, ("etcd1", "etcd2", "etcd3"), "", (), method=RESEED)
 DEAD = frozenset({"etcd1"})
 
 
-def keep(method: str = RESEED, **more: Any) -> Keep:
-    pin = Pin(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", method=method)
-    return Keep(RUN, f"/k/{RUN}", pin, containers=True, **more)
+def keep(method: str = RESEED, **more: Any) -> RunDir:
+    pin = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", method=method)
+    return RunDir(RUN, f"/k/{RUN}", pin, containers=True, **more)
 
 
 def chief(*, healthy: bool = False, voters: tuple[int, ...] = (1, 2, 3), method: str = RESET, **more: Any) -> NodeFacts:
@@ -259,7 +259,7 @@ def test_a_new_host_is_not_taken_for_the_lost_voter_whose_name_it_has(
 ) -> None:
     """It has another address and an empty disk, and it answers."""
     first = replace(chief(method=method), log=named(log(1, [(2, 9)], voters=(1, 9)), name, 9))
-    found = diagnose(survey(first, node(2, containers=(make_container(2, 2),))), Wish()).cause
+    found = diagnose(survey(first, node(2, containers=(make_container(2, 2),))), RecoverOptions()).cause
     assert found is not None and found.node is None
     assert found.message == f"{so.format(called)}: without {called} there is no quorum"
     assert found.advice.endswith(f"`fleetrecover recover --dead {word}`; what was written since the {method} is kept")

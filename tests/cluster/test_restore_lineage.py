@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from fleetrecover.cluster.lineage import ahead_of_serving, beyond_served, raised, restores
-from fleetrecover.facts import Keep, KeptData, Pin, Restored, Survey
+from fleetrecover.facts import KeptData, Restored, RunDir, RunManifest, Survey
 from tests.fakes import surveys
 from tests.fakes.surveys import members, survey
 
@@ -26,15 +26,15 @@ AGAIN = replace(ONE, cluster=SECOND, members=VOTERS[SECOND])
 
 def kept(
     run: str, note: Restored, cluster: int, revision: int, written: int, part: str = "original", **more: bool
-) -> Keep:
+) -> RunDir:
     """The directory of a restore, with data of a cluster."""
-    pin = Pin(run, "prod", "n1", "2026-01-01T00:00:00Z", "restore", restored=note)
+    pin = RunManifest(run, "prod", "n1", "2026-01-01T00:00:00Z", "restore", restored=note)
     voters = frozenset(VOTERS.get(cluster, (7,)))
     data = KeptData(f"/d/{run}/{part}", revision, written, written, cluster, 1, voters, written=written)
-    return replace(Keep(run, f"/d/{run}", pin, finished=True, kept=(data,)), **more)  # type: ignore[arg-type]
+    return replace(RunDir(run, f"/d/{run}", pin, finished=True, kept=(data,)), **more)  # type: ignore[arg-type]
 
 
-def serving(cluster: int, revision: int, *keeps: Keep) -> Survey:
+def serving(cluster: int, revision: int, *keeps: RunDir) -> Survey:
     said = replace(surveys.status(VOTERS[cluster][0], healthy=True), cluster_id=cluster, revision=revision, commit=99)
     return survey(surveys.node(1, status=said, members=members(*VOTERS[cluster]), keeps=keeps))
 

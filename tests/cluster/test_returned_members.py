@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from fleetrecover.cluster.members import Returned, armed, old_quorum, returned_members, split
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.members import ReturnedMember, armed, old_quorum, returned_members, split
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.result import Verdict
@@ -21,7 +21,7 @@ from tests.fakes.surveys import members, status, survey
 def with_old_ones(count: int) -> FakeFleet:
     """A cluster that was recovered without its last `count` hosts, and then these hosts are there again, as they were."""
     fleet = FakeFleet.broken(3, dead=count)
-    finish(fleet, Wish(dead=frozenset(node.name for node in fleet.nodes if not node.accessible)))
+    finish(fleet, RecoverOptions(dead=frozenset(node.name for node in fleet.nodes if not node.accessible)))
     for node in fleet.nodes[3 - count :]:
         node.accessible, node.data = True, make_log(node.number, 3, 20 - node.number)
     return fleet
@@ -31,18 +31,18 @@ def test_one_is_found_and_brought_in_as_a_new_member() -> None:
     """A warning, and the remedy is a repair: fenced, data kept, added anew."""
     fleet = with_old_ones(1)
     fleet.live = [replace(m, id=m.id + 50) if m.id == 3 else m for m in fleet.live if m.id != 3]
-    found = diagnose(fleet.survey(), Wish())
+    found = diagnose(fleet.survey(), RecoverOptions())
     assert (found.verdict, found.remedy) == (Verdict.DEGRADED, Remedy.REPAIR)
     [finding] = [f for f in found.findings if f.code == "returned-member"]
     assert (finding.node, finding.severity) == ("n3", Severity.WARNING)
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     assert {m.peer_urls for m in fleet.live} == {(f"https://10.0.0.{n}:2380",) for n in (1, 2, 3)}
     assert 3 not in {m.id for m in fleet.live}
 
 
 def test_two_could_form_the_old_quorum() -> None:
     """That is an error, and it is said who."""
-    found = diagnose(with_old_ones(2).survey(), Wish())
+    found = diagnose(with_old_ones(2).survey(), RecoverOptions())
     loud = [f for f in found.findings if f.code == "returned-member"]
     assert [f.severity for f in loud] == [Severity.ERROR, Severity.ERROR]
     assert "n2, n3 could form the OLD quorum" in loud[0].message
@@ -75,13 +75,13 @@ def test_who_was_given_up_or_whose_data_lies_aside_returns_to_nobody() -> None:
 
 def test_only_armed_members_that_count_each_other_are_an_old_quorum() -> None:
     three, alone = frozenset({1, 2, 3}), frozenset({7, 8})
-    first, second = Returned("etcd1", 1, three, True), Returned("etcd2", 2, three, True)
-    stranger = Returned("etcd3", 7, alone, True)
+    first, second = ReturnedMember("etcd1", 1, three, True), ReturnedMember("etcd2", 2, three, True)
+    stranger = ReturnedMember("etcd3", 7, alone, True)
     assert old_quorum([first, stranger, second]) == ("etcd1", "etcd2")
     assert old_quorum([first, stranger]) == ()
     assert old_quorum([first, replace(second, armed=False)]) == ()
     five = frozenset({1, 2, 3, 4, 5})
-    idle = Returned("etcd4", 4, three, False)
+    idle = ReturnedMember("etcd4", 4, three, False)
     assert old_quorum([idle, replace(first, electorate=five), replace(second, electorate=five)]) == ()
 
 
@@ -114,10 +114,10 @@ def beside(back: NodeFacts) -> Survey:
 def test_a_host_of_the_cluster_before_is_given_up_by_naming_one_that_serves() -> None:
     """It may have what the restored snapshot had not: that is shown first. Then one word brings it in, its data kept aside."""
     seen = beside(surveys.node(3, log(3, [(2, 23)]), db=surveys.database(20, applied=23)))
-    asked = diagnose(seen, Wish())
+    asked = diagnose(seen, RecoverOptions())
     assert asked.cause is not None and (asked.remedy, asked.cause.code) == (Remedy.BLOCKED, "two-clusters")
     assert "to go on from etcd1, etcd2: `fleetrecover recover --survivor etcd1`" in asked.cause.advice
-    named = Wish(survivor="etcd1")
+    named = RecoverOptions(survivor="etcd1")
     found = diagnose(seen, named)
     assert found.remedy is Remedy.REPAIR
     best = best_seen(seen, found, named)
@@ -127,7 +127,7 @@ def test_a_host_of_the_cluster_before_is_given_up_by_naming_one_that_serves() ->
 def test_who_goes_on_from_one_of_three_clusters_leaves_both_others() -> None:
     third, fourth = (surveys.node(n, log(n, [(2, 23)], cluster=c), containers=()) for n, c in ((3, 9), (4, 8)))
     seen = beside(third)
-    asked = diagnose(survey(*seen.nodes, fourth), Wish()).cause
+    asked = diagnose(survey(*seen.nodes, fourth), RecoverOptions()).cause
     assert asked is not None
     back = asked.advice.partition("to go on from etcd3: ")[2].partition("; to go on from etcd4: ")[0]
     assert all(f"10.0.0.{n}" in back for n in (1, 2, 4)) and "10.0.0.3" not in back
@@ -136,7 +136,7 @@ def test_who_goes_on_from_one_of_three_clusters_leaves_both_others() -> None:
 def test_what_may_serve_is_not_given_up_by_a_word() -> None:
     led = replace(status(3, leader=2), cluster_id=9)
     back = surveys.node(3, log(3, [(2, 23)]), status=led)
-    assert diagnose(beside(back), Wish(survivor="etcd1")).remedy is Remedy.BLOCKED
+    assert diagnose(beside(back), RecoverOptions(survivor="etcd1")).remedy is Remedy.BLOCKED
 
 
 def test_what_is_cut_off_from_the_network_returns_to_nobody() -> None:
@@ -154,7 +154,7 @@ def test_disarmed_ones_are_only_a_warning() -> None:
     for node in fleet.nodes[1:]:
         assert node.container is not None
         node.container = replace(node.container, restart_policy="no", state="exited")
-    found = diagnose(fleet.survey(), Wish())
+    found = diagnose(fleet.survey(), RecoverOptions())
     assert {f.severity for f in found.findings if f.code == "returned-member"} == {Severity.WARNING}
 
 
@@ -170,6 +170,6 @@ def test_two_sides_that_serve_are_a_split_brain() -> None:
         replace(n, status=replace(status, member_id=i, cluster_id=CLUSTER), members=old)
         for i, n in enumerate(survey.nodes[1:], 2)
     ]
-    found = diagnose(Survey(survey.fleet, tuple(nodes), survey.taken_at), Wish())
+    found = diagnose(Survey(survey.fleet, tuple(nodes), survey.taken_at), RecoverOptions())
     assert (found.verdict, found.remedy) == (Verdict.UNDETERMINED, Remedy.BLOCKED)
     assert "SPLIT BRAIN" in found.why

@@ -13,7 +13,7 @@ import pytest
 from fleetrecover.commands import containers, etcdctl, snapshots, trial, units
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import Identity, Tool
+from fleetrecover.commands.restore import RestoredIdentity, RestoreTool
 from fleetrecover.model import Command
 from fleetrecover.runtime.containers import Containers
 
@@ -22,10 +22,10 @@ _KNOWN: Mapping[str, Any] = {
     "cli": CLI,
     "paths": RunPaths("/d.fleetrecover", "r1", "/w al/wal"),
     "ctl": etcdctl.Etcdctl(Containers(CLI), "etcd", "http://127.0.0.1:2379"),
-    "tool": Tool("etcdutl", True),
+    "tool": RestoreTool("etcdutl", True),
     "containers": [("a b", "c'd", True)],
     "making": containers.make_container("a b", [CLI, "create"], [], []),
-    "identity": Identity("n", ("http://a",), (("n", ("http://a",)),), "t"),
+    "identity": RestoredIdentity("n", ("http://a",), (("n", ("http://a",)),), "t"),
 }
 _SIMPLE: Mapping[Any, Any] = {str: "a b", int: 5, bool: True, float: 1.0}
 

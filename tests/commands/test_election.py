@@ -10,13 +10,13 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.commands import election
-from fleetrecover.commands.election import Candidate, call, request
+from fleetrecover.commands.election import ElectionCandidate, call, request
 from fleetrecover.commands.evidence import CertificateFiles
 from fleetrecover.etcd.messages import timeout_now
 from fleetrecover.etcd.protobuf import fields as read
 
 FILES = CertificateFiles("/k/p.pem", "/k/p key.pem", "/k/ca.pem")
-MEMBER = Candidate("https://10.0.0.1:2380", 0xA1, 0xB2, 0xC3, 1_000_000_007, 1, (2380,), FILES)
+MEMBER = ElectionCandidate("https://10.0.0.1:2380", 0xA1, 0xB2, 0xC3, 1_000_000_007, 1, (2380,), FILES)
 
 
 def test_the_message_is_one_of_rafts() -> None:
@@ -35,7 +35,7 @@ def test_the_request_names_cluster_and_sender() -> None:
 HEARD = "echo 'HTTP/1.1 204 No Content'"
 
 
-def run(tmp_path: Path, candidate: Candidate, openssl: str = HEARD) -> str:
+def run(tmp_path: Path, candidate: ElectionCandidate, openssl: str = HEARD) -> str:
     """What the script says, where `openssl` keeps what it is given, and how it was called, and then does that."""
     tools = tmp_path / "bin"
     tools.mkdir()

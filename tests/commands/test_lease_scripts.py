@@ -10,7 +10,7 @@ import pytest
 from fleetrecover.commands import actions, probes
 from fleetrecover.commands.base import LOST_HOLD, Action
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.facts import Hold
+from fleetrecover.facts import Lease
 from fleetrecover.model import Command
 from fleetrecover.runtime.containers import Containers
 
@@ -22,7 +22,7 @@ def sh(command: Command | Action) -> int:
     return subprocess.run(["sh"], input=script.encode(), check=False).returncode
 
 
-def seen(data: Path) -> Hold | None:
+def seen(data: Path) -> Lease | None:
     script = probes.data_listing(str(data)).command.script
     said = subprocess.run(["sh"], input=script.encode(), capture_output=True, check=True).stdout.decode()
     return probes.parse_listing(str(data), said).hold

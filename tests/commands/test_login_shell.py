@@ -14,7 +14,7 @@ from fleetrecover.commands.environment import HELPER_LABEL, LOGIN, NO_ENGINE, TH
 from fleetrecover.commands.login_shell import (
     PLAIN,
     SUDO,
-    Offer,
+    RootAccess,
     engine_offer,
     is_root,
     not_enough,
@@ -50,7 +50,7 @@ def engine(directory: Path, more: str = "") -> Path:
 
 def fed(login: str, cli: Path, script: str, source: Path | None = None) -> subprocess.CompletedProcess[bytes]:
     """What a session of that login's shell answers to a script on its standard input, a pipe unless it is a file."""
-    shell = through_engine(str(cli), Offer(image=IMAGE, nsenter="/usr/bin/nsenter"))
+    shell = through_engine(str(cli), RootAccess(image=IMAGE, nsenter="/usr/bin/nsenter"))
     argv = [login, "-c", " ".join(shell.words)]
     if source is None:
         return subprocess.run(argv, input=script.encode(), capture_output=True, check=False)
@@ -111,17 +111,17 @@ def test_streams_that_cannot_be_opened_anew_are_told(tmp_path: Path) -> None:
 # --- what a host offers
 
 OFFERS = {
-    "root": ("echo 0", "exit 9", Offer(root=True)),
+    "root": ("echo 0", "exit 9", RootAccess(root=True)),
     "in use": (
         "echo 1901",
         f"case $1 in version) echo 20.10;; ps) echo c1;; images) exit 1;; inspect) echo {IMAGE};; esac",
-        Offer(image=IMAGE, nsenter="/usr/bin/nsenter"),
+        RootAccess(image=IMAGE, nsenter="/usr/bin/nsenter"),
     ),
     "another image": (
         "echo 1901",
         f"case $* in version*) echo 20.10;; ps*) echo c1;; images*) echo {IMAGE};; *container*) echo gone;;"
         " *gone*) exit 1;; esac",
-        Offer(image=IMAGE, nsenter="/usr/bin/nsenter"),
+        RootAccess(image=IMAGE, nsenter="/usr/bin/nsenter"),
     ),
     "no image": ("echo 1901", "case $1 in version) echo 20.10;; esac", "`docker` has no image"),
     "denied": ("echo 1901", "echo 'permission denied while trying to connect' >&2; exit 1", "log in anew"),
@@ -141,7 +141,7 @@ def test_what_a_host_offers(case: str, shell: list[str], tmp_path: Path) -> None
     assert done.returncode == 0, done.stderr
     text = done.stdout.replace(str(path / "nsenter").encode(), b"/usr/bin/nsenter")
     offer = probe.parse(Result(probe.command, 0, text, b""))
-    if isinstance(wanted, Offer):
+    if isinstance(wanted, RootAccess):
         assert offer == wanted
     else:
         assert str(wanted) in offer.problem

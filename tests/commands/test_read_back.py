@@ -8,7 +8,7 @@ import pytest
 
 from fleetrecover.commands import inspect, login_shell, seed, services
 from fleetrecover.commands.base import Probe
-from fleetrecover.commands.restore import Neighbour
+from fleetrecover.commands.restore import Dependent
 from fleetrecover.errors import FormatError
 from fleetrecover.model import Result
 
@@ -28,7 +28,7 @@ def test_a_service_by_its_name() -> None:
 def test_what_lives_by_etcd_is_told_in_six_words() -> None:
     said = "apiserver apiserver.service running always 77 0\nsomething else\n\n"
     assert read(services.neighbours(["apiserver"]), said) == (
-        Neighbour("apiserver", "apiserver.service", "running", "always", "77", 0),
+        Dependent("apiserver", "apiserver.service", "running", "always", "77", 0),
     )
     assert services.neighbours([]).command.script == "true\n"
 

@@ -15,7 +15,7 @@ from fleetrecover.commands import units
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.supervisors import starters
-from fleetrecover.facts import Starter
+from fleetrecover.facts import Supervisor
 from fleetrecover.model import Command, Result
 from tests.commands.shells import EACH_SHELL, program, run
 
@@ -322,7 +322,7 @@ esac
 """
 
 
-def seen(shell: list[str], root: Path, settings: Path) -> tuple[Starter, ...]:
+def seen(shell: list[str], root: Path, settings: Path) -> tuple[Supervisor, ...]:
     script = root / "etcd"
     script.write_text(
         "#!/bin/sh\n/usr/bin/docker run \\\n  --restart=on-failure:5 \\\n  --name=etcd1 \\\n  quay.io/coreos/etcd\n"

@@ -8,10 +8,10 @@ import pytest
 
 from fleetrecover.commands import pods
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import Neighbour
+from fleetrecover.commands.restore import Dependent
 from fleetrecover.facts import DataDir
 
-NOW = Neighbour("apiserver", "id", "running", "always", "2026-01-02", 0)
+NOW = Dependent("apiserver", "id", "running", "always", "2026-01-02", 0)
 
 
 @pytest.mark.parametrize(
@@ -24,7 +24,7 @@ NOW = Neighbour("apiserver", "id", "running", "always", "2026-01-02", 0)
         (replace(NOW, state="exited"), NOW, False),
     ],
 )
-def test_what_was_started_anew_meanwhile_has_not_stayed(now: Neighbour, before: Neighbour | None, stayed: bool) -> None:
+def test_what_was_started_anew_meanwhile_has_not_stayed(now: Dependent, before: Dependent | None, stayed: bool) -> None:
     assert now.stayed_since(before) is stayed
 
 

@@ -17,7 +17,7 @@ from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.probes import DataListing
 from fleetrecover.commands.restore import adopt_restored
 from fleetrecover.commands.trial import copy_for_trial
-from fleetrecover.facts import Keep
+from fleetrecover.facts import RunDir
 from fleetrecover.runtime.containers import Containers
 from tests.commands.shells import EACH_SHELL, program
 
@@ -82,7 +82,7 @@ class Place:
         said = subprocess.run(["sh"], input=script.encode(), capture_output=True, check=True).stdout.decode()
         return probes.parse_listing(str(self.data), said)
 
-    def keep(self) -> Keep:
+    def keep(self) -> RunDir:
         [found] = self.seen().keeps
         return found
 

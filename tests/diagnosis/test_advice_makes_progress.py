@@ -9,8 +9,8 @@ from typing import Any, cast
 import pytest
 
 from fleetrecover.cluster.declared_dead import resolved, word_for
-from fleetrecover.cluster.members import Seat, live_seats
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.members import ClusterMember, live_seats
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands.probes import parse_pin
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Severity
@@ -18,9 +18,9 @@ from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
 from fleetrecover.diagnosis.verification import expectation
 from fleetrecover.errors import Degraded, InputError
-from fleetrecover.facts import Container, Keep, Pin, Problem, Survey
+from fleetrecover.facts import Container, Problem, RunDir, RunManifest, Survey
 from fleetrecover.flows import recover as flow
-from fleetrecover.flows.observe import Recovery
+from fleetrecover.flows.observe import RecoverEnvironment
 from fleetrecover.planning.conclusion import combine, conclude
 from fleetrecover.steps import RemoveMember
 from tests.diagnosis.builders import DOWN, blocked, off
@@ -44,7 +44,7 @@ def serving(*numbers: int, listed: tuple[int, ...] = (1, 2, 3)) -> Survey:
 
 def told(seen: Survey, *dead: str) -> tuple[Remedy, str, str]:
     """The remedy, what the findings advise of n3 or nobody, and what is to be typed next."""
-    wish = Wish(frozenset(dead))
+    wish = RecoverOptions(frozenset(dead))
     found = combine(seen, diagnose(seen, wish), wish=wish)
     advice = "; ".join(f.advice for f in found.diagnosis.findings if f.node in (None, "etcd3"))
     return found.diagnosis.remedy, advice, found.next
@@ -66,10 +66,10 @@ def test_recover_says_the_same_with_nothing_done(monkeypatch: pytest.MonkeyPatch
     seen = serving(1, 2)
     nothing = cast("Any", None)
     monkeypatch.setattr(flow, "take_hashes", lambda *_: None)
-    means = Recovery(seen.fleet, nothing, nothing, nothing)
+    means = RecoverEnvironment(seen.fleet, nothing, nothing, nothing)
     with pytest.raises(Degraded) as caught:
-        flow.nothing_to_do(means, seen, diagnose(seen, Wish()))
-    assert caught.value.hint == conclude(seen, Wish()).next
+        flow.nothing_to_do(means, seen, diagnose(seen, RecoverOptions()))
+    assert caught.value.hint == conclude(seen, RecoverOptions()).next
     assert "--dead etcd3" in (caught.value.hint or "")
 
 
@@ -80,7 +80,7 @@ def test_one_that_is_declared_dead_is_removed() -> None:
 
 
 def test_a_member_without_a_name_is_called_one_once() -> None:
-    nameless = Seat(0xCA, "", (), learner=False, host=None)
+    nameless = ClusterMember(0xCA, "", (), learner=False, host=None)
     assert (nameless.called, replace(nameless, name="old").called) == ("member ca", "member old")
 
 
@@ -112,7 +112,7 @@ def test_one_that_answers_is_never_said_to_be_dead() -> None:
 def test_what_can_be_reached_is_mended_beside_one_that_cannot() -> None:
     fleet = degraded(5, 2, gone=1)
     seen = fleet.survey()
-    found = diagnose(seen, Wish())
+    found = diagnose(seen, RecoverOptions())
     assert found.remedy is Remedy.REPAIR, "n4 can be started or replaced"
     assert [f.node for f in found.findings if f.waits] == ["n5"]
 
@@ -133,7 +133,7 @@ def test_a_host_that_is_no_member_and_off_is_waited_for() -> None:
 )
 def test_the_word_for_a_member_is_one_word_that_means_it(name: str, host: str | None, word: str) -> None:
     """A label with a blank is two words, and a host's name would mean that host."""
-    assert word_for(serving(1, 2), Seat(0xCA, name, (), learner=False, host=host)) == word
+    assert word_for(serving(1, 2), ClusterMember(0xCA, name, (), learner=False, host=host)) == word
 
 
 def test_a_member_without_host_is_told_with_what_removes_it() -> None:
@@ -141,7 +141,7 @@ def test_a_member_without_host_is_told_with_what_removes_it() -> None:
     remedy, advice, _ = told(seen)
     assert remedy is Remedy.NONE
     assert "`fleetrecover recover --dead etcd202` has it removed" in advice
-    assert diagnose(seen, Wish(frozenset({"ca"}))).remedy is Remedy.REPAIR
+    assert diagnose(seen, RecoverOptions(frozenset({"ca"}))).remedy is Remedy.REPAIR
 
 
 def test_one_without_host_may_run_where_we_cannot_look() -> None:
@@ -155,7 +155,7 @@ def test_a_voter_of_the_commit_alone_is_told_by_its_id() -> None:
     one = log(1, [(2, 20)], voters=(1, 2, 0xCA), voters_at_end=(1, 2))
     nameless = replace(one.configuration, members=tuple(m for m in one.configuration.members if m.id != 0xCA))
     first = node(1, replace(one, configuration=nameless), containers=DOWN)
-    found = diagnose(survey(first, node(2, None, containers=DOWN), node(3, None, containers=DOWN)), Wish())
+    found = diagnose(survey(first, node(2, None, containers=DOWN), node(3, None, containers=DOWN)), RecoverOptions())
     blocked(found, "unaccounted")
     assert found.cause is not None and found.cause.advice.endswith("`fleetrecover recover --dead ca`")
 
@@ -169,8 +169,8 @@ def no_container() -> Survey:
 
 def test_what_the_plan_would_be_refused_for_is_said_before() -> None:
     seen = no_container()
-    assert diagnose(seen, Wish()).remedy is Remedy.RESET, "else this tests nothing"
-    found = combine(seen, diagnose(seen, Wish()), wish=Wish())
+    assert diagnose(seen, RecoverOptions()).remedy is Remedy.RESET, "else this tests nothing"
+    found = combine(seen, diagnose(seen, RecoverOptions()), wish=RecoverOptions())
     assert (found.verdict, found.diagnosis.remedy) == (Verdict.QUORUM_LOST, Remedy.BLOCKED)
     assert found.diagnosis.cause is not None and found.diagnosis.cause in found.diagnosis.findings
     assert "etcd1 has no etcd container" in found.next and "Next:" not in found.next
@@ -179,10 +179,10 @@ def test_what_the_plan_would_be_refused_for_is_said_before() -> None:
 def test_what_is_blocked_promises_nothing_by_the_way() -> None:
     forced = container("exited", name="etcd", forced=True)
     seen = survey(node(1, log(1, [(2, 20)]), containers=(forced,)), off(2), off(3))
-    [flag] = [f for f in diagnose(seen, Wish()).findings if f.code == "force-flag"]
+    [flag] = [f for f in diagnose(seen, RecoverOptions()).findings if f.code == "force-flag"]
     assert flag.advice == "`fleetrecover recover` takes it away", "else this tests nothing"
     assert flag.severity is Severity.ERROR, "its restart policy brings it back"
-    found = conclude(seen, Wish())
+    found = conclude(seen, RecoverOptions())
     assert found.diagnosis.remedy is Remedy.BLOCKED
     [flag] = [f for f in found.diagnosis.findings if f.code == "force-flag"]
     assert "`fleetrecover" not in flag.advice
@@ -191,13 +191,13 @@ def test_what_is_blocked_promises_nothing_by_the_way() -> None:
 # --- the same words, typed again ---
 
 
-def told_before(*, finished: bool, undone: bool = False) -> Keep:
+def told_before(*, finished: bool, undone: bool = False) -> RunDir:
     """A run that was told `--dead old`, which stood for member ca then."""
-    pin = Pin("r1", "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", dead=("ca",), meant=(("old", "ca"),))
-    return Keep("r1", "/d/r1", pin, original=True, finished=finished, undone=undone)
+    pin = RunManifest("r1", "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", dead=("ca",), meant=(("old", "ca"),))
+    return RunDir("r1", "/d/r1", pin, original=True, finished=finished, undone=undone)
 
 
-def reborn(keep: Keep, *, away: bool = False) -> Survey:
+def reborn(keep: RunDir, *, away: bool = False) -> Survey:
     """Host etcd3 has a new member that is called `old`, as the one was that is gone."""
     listed = (*members(1, 2), replace(members(3)[0], name="old"))
     serve = [
@@ -211,15 +211,15 @@ def reborn(keep: Keep, *, away: bool = False) -> Survey:
 def test_a_word_stays_what_it_was_when_the_run_began(finished: bool) -> None:
     """Typed again it is done, and means neither the host's new member nor nobody."""
     seen = reborn(told_before(finished=finished))
-    assert resolved(seen, Wish(frozenset({"old"}))).dead == {"ca"}
-    refuse_living_dead(seen, Wish(frozenset({"old"})))
-    diagnose(seen, Wish(frozenset({"old"})))
+    assert resolved(seen, RecoverOptions(frozenset({"old"}))).dead == {"ca"}
+    refuse_living_dead(seen, RecoverOptions(frozenset({"old"})))
+    diagnose(seen, RecoverOptions(frozenset({"old"})))
     whole = replace(seen, nodes=tuple(replace(n, members=members(1, 2, 3)) for n in seen.nodes))
-    diagnose(whole, Wish(frozenset({"old"})))
+    diagnose(whole, RecoverOptions(frozenset({"old"})))
 
 
 def test_a_word_for_a_host_that_is_off_now_means_it_once_the_run_is_over() -> None:
-    words = Wish(frozenset({"old"}))
+    words = RecoverOptions(frozenset({"old"}))
     assert resolved(reborn(told_before(finished=True), away=True), words).dead == {"etcd3"}
     assert resolved(reborn(told_before(finished=False), away=True), words).dead == {"ca"}
     assert resolved(reborn(told_before(finished=True, undone=True)), words).dead == {"etcd3"}
@@ -227,13 +227,13 @@ def test_a_word_for_a_host_that_is_off_now_means_it_once_the_run_is_over() -> No
 
 def test_what_a_word_stood_for_is_written_down_and_read_back() -> None:
     away = serving(1, 2, 3, listed=(1, 2, 3, 0xCA))
-    meant = resolved(away, Wish(frozenset({"etcd202", "etcd1"})))
+    meant = resolved(away, RecoverOptions(frozenset({"etcd202", "etcd1"})))
     assert meant.dead == {"ca", "etcd1"} and meant.meant == {("etcd202", "ca")}
     assert resolved(away, meant) == meant
     silent = survey(*(node(n, log(n, [(2, 20)]), containers=DOWN) for n in (1, 2)), off(3))
     named = replace(silent, nodes=(*silent.nodes[:2], replace(silent.nodes[2], containers=())))
-    assert resolved(named, Wish(frozenset({"etcd3x"}))).meant == frozenset()
-    assert resolved(named, Wish(frozenset({"3"}))).meant == {("3", "etcd3")}, (
+    assert resolved(named, RecoverOptions(frozenset({"etcd3x"}))).meant == frozenset()
+    assert resolved(named, RecoverOptions(frozenset({"3"}))).meant == {("3", "etcd3")}, (
         "a host's member is nobody once it is replaced"
     )
     pin = told_before(finished=False).pin
@@ -244,7 +244,7 @@ def test_what_a_word_stood_for_is_written_down_and_read_back() -> None:
 def test_a_word_that_never_was_anybodys_is_still_wrong() -> None:
     seen = reborn(told_before(finished=False))
     with pytest.raises(InputError, match="--dead older: there is no such host"):
-        diagnose(seen, Wish(frozenset({"older"})))
+        diagnose(seen, RecoverOptions(frozenset({"older"})))
 
 
 # --- where a member may be, and what is left without it ---
@@ -253,47 +253,47 @@ def test_a_word_that_never_was_anybodys_is_still_wrong() -> None:
 def test_a_member_without_host_may_be_on_a_disk_that_cannot_be_read() -> None:
     """Disks were exchanged: it runs there, so it cannot honestly be declared dead."""
     one, two = (node(n, log(n, [(2, 20)], voters=(1, 2, 0xCA)), containers=DOWN) for n in (1, 2))
-    found = diagnose(survey(one, two, off(3)), Wish())
+    found = diagnose(survey(one, two, off(3)), RecoverOptions())
     blocked(found, "unaccounted")
     assert found.cause is not None
     assert found.cause.advice.startswith("bring etcd3 back: etcd202 may be what it holds; ")
     spare, four = replace(off(3), host=replace(off(3).host, name="spare")), frozenset({1, 2, 4, 0xCA})
     known = [node(n, log(n, [(2, 20)], voters=tuple(four)), containers=DOWN) for n in (1, 2)]
-    found = diagnose(survey(*known, spare, off(4)), Wish())
+    found = diagnose(survey(*known, spare, off(4)), RecoverOptions())
     assert found.cause is not None and found.cause.advice.startswith("bring spare back: etcd202 may be what it holds; ")
     closed = replace(off(4), problem=Problem("login", "etcd4: permission denied"))
-    found = diagnose(survey(*known, spare, closed), Wish())
+    found = diagnose(survey(*known, spare, closed), RecoverOptions())
     assert found.cause is not None
     assert "etcd4 is switched on, but does not let us in" in found.cause.advice
     assert "make etcd202 reachable; or, if gone for good" in found.cause.advice
     assert "--dead etcd4" not in found.cause.advice
-    given_up = diagnose(survey(one, two, off(3)), Wish(frozenset({"etcd3"})))
+    given_up = diagnose(survey(one, two, off(3)), RecoverOptions(frozenset({"etcd3"})))
     assert given_up.cause is not None
     assert given_up.cause.advice.startswith("if etcd3 lives after all, bring it back: etcd202 may be what it holds; ")
 
 
 def test_the_only_readable_log_is_not_advised_to_be_given_up() -> None:
-    found = diagnose(survey(node(1, None, containers=DOWN), off(2)), Wish())
+    found = diagnose(survey(node(1, None, containers=DOWN), off(2)), RecoverOptions())
     blocked(found, "unaccounted")
     assert found.cause is not None
     assert "--dead" not in found.cause.advice and "`fleetrecover snapshot list`" in found.cause.advice
-    with_one = diagnose(survey(node(1, log(1, [(2, 20)], voters=(1, 2)), containers=DOWN), off(2)), Wish())
+    with_one = diagnose(survey(node(1, log(1, [(2, 20)], voters=(1, 2)), containers=DOWN), off(2)), RecoverOptions())
     assert with_one.cause is not None and "--dead etcd2" in with_one.cause.advice
 
 
 def test_a_removed_container_is_told_with_a_model() -> None:
-    alone = combine(no_container(), diagnose(no_container(), Wish()), wish=Wish())
+    alone = combine(no_container(), diagnose(no_container(), RecoverOptions()), wish=RecoverOptions())
     assert "create it again" in alone.next and "run-config" not in alone.next
     [bare] = no_container().nodes
     seen = survey(bare, node(2, None, containers=DOWN))
-    [told_of] = [f for f in diagnose(seen, Wish()).findings if f.code == "no-container"]
+    [told_of] = [f for f in diagnose(seen, RecoverOptions()).findings if f.code == "no-container"]
     assert "`fleetrecover run-config etcd1` prints" in told_of.advice, "it has data, and may be the one to start"
     wiped = node(1, None, containers=())
     seen = survey(wiped, node(2, None, containers=DOWN))
-    [told_of] = [f for f in diagnose(seen, Wish()).findings if f.code == "no-container"]
+    [told_of] = [f for f in diagnose(seen, RecoverOptions()).findings if f.code == "no-container"]
     assert "fleetrecover recover" not in told_of.advice, "nobody has a log: it would refuse"
     seen = survey(wiped, node(2, log(2, [(2, 20)]), containers=DOWN))
-    [told_of] = [f for f in diagnose(seen, Wish()).findings if f.code == "no-container"]
+    [told_of] = [f for f in diagnose(seen, RecoverOptions()).findings if f.code == "no-container"]
     assert told_of.advice.endswith("`fleetrecover recover` makes one like etcd2's")
 
 
@@ -309,7 +309,7 @@ def test_one_that_serves_in_a_forced_container_is_given_another(state: str, reme
         members=members(1),
         containers=(container(state, forced=True),),
     )
-    assert diagnose(survey(forced), Wish()).remedy is remedy
+    assert diagnose(survey(forced), RecoverOptions()).remedy is remedy
 
 
 def test_the_policy_of_a_forced_one_that_was_taken_by_hand_is_not_waited_for() -> None:
@@ -328,9 +328,9 @@ def test_an_emptied_disk_whose_log_goes_further_does_not_block_what_serves() -> 
     """It is stopped already, so `stop the empty side` would lead to the same words again."""
     live = [begun(n, commit=9, revision=6, salt=0) for n in (2, 3)]
     anew = node(1, log(1, [(1, 3), (5, 9)], salt=7, writes=0), db=database(1), containers=DOWN)
-    assert diagnose(survey(anew, *live), Wish()).remedy is Remedy.REPAIR
+    assert diagnose(survey(anew, *live), RecoverOptions()).remedy is Remedy.REPAIR
     written = replace(anew, log=log(1, [(1, 3), (5, 9)], salt=7, writes=1))
-    blocked(diagnose(survey(written, *live), Wish()), "forgotten")
+    blocked(diagnose(survey(written, *live), RecoverOptions()), "forgotten")
 
 
 def test_an_emptied_disk_is_replaced_and_not_started() -> None:
@@ -342,7 +342,7 @@ def test_an_emptied_disk_is_replaced_and_not_started() -> None:
     assert (removed.member_id, removed.why) == (own, "its data was begun anew, and is empty")
     assert plan.joins == ("n3",)
     fleet.nodes[2].data = log(own, [(7, 12)], writes=1, cluster=CLUSTER)
-    assert diagnose(fleet.survey(), Wish()).remedy is Remedy.BLOCKED
+    assert diagnose(fleet.survey(), RecoverOptions()).remedy is Remedy.BLOCKED
 
 
 def test_a_forced_container_beside_a_member_that_serves_is_removed_by_hand() -> None:
@@ -352,7 +352,7 @@ def test_a_forced_container_beside_a_member_that_serves_is_removed_by_hand() -> 
     def advice(*containers: Container, healthy: bool = True) -> list[str]:
         said = status(1, healthy=healthy, leader=1)
         one = node(1, log(1, [(2, 20)], voters=(1,)), status=said, members=members(1), containers=containers)
-        return [f.advice for f in diagnose(survey(one), Wish()).findings if f.code == "force-flag"]
+        return [f.advice for f in diagnose(survey(one), RecoverOptions()).findings if f.code == "force-flag"]
 
     [told_of] = advice(container(), beside)
     assert told_of.endswith('`ssh 10.0.0.1 "docker update --restart=no etcd-old && docker rm etcd-old"`')
@@ -364,7 +364,7 @@ def test_a_forced_container_beside_a_member_that_serves_is_removed_by_hand() -> 
 def test_a_name_that_one_at_hand_has_too_is_no_word_for_the_other() -> None:
     """Typed, it would mean the host that answers."""
     seen = serving(1, 2, listed=(1, 2, 3))
-    assert word_for(seen, Seat(0xCA, "etcd-2", (), learner=False, host=None)) == "etcd-2"
+    assert word_for(seen, ClusterMember(0xCA, "etcd-2", (), learner=False, host=None)) == "etcd-2"
     named = replace(members(2)[0], name="old")
     first = replace(seen.nodes[0], members=(members(1)[0], named))
-    assert word_for(survey(first, *seen.nodes[1:]), Seat(0xCA, "old", (), learner=False, host=None)) == "ca"
+    assert word_for(survey(first, *seen.nodes[1:]), ClusterMember(0xCA, "old", (), learner=False, host=None)) == "ca"

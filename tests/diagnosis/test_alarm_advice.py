@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.advice import alarm_advice
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.facts import Survey
@@ -43,7 +43,7 @@ def test_a_member_that_differs_is_looked_for_before_the_alarm_is_taken_away() ->
 
 
 def test_what_every_member_tells_of_is_said_once() -> None:
-    found = [each for each in diagnose(alarmed("NOSPACE"), Wish()).findings if each.code == "alarm"]
+    found = [each for each in diagnose(alarmed("NOSPACE"), RecoverOptions()).findings if each.code == "alarm"]
     assert [each.message for each in found] == ["alarm NOSPACE of n1, 2"], "2 is a member that the list has not"
 
 

@@ -7,9 +7,9 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.histories import given_up
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.replica import writes_beyond
-from fleetrecover.cluster.runs import OpenRun
+from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.histories import beyond_finding
 from fleetrecover.diagnosis.rules.reachability import away_finding
@@ -17,7 +17,7 @@ from fleetrecover.diagnosis.rules.replicas import unread_finding
 from fleetrecover.diagnosis.verification import Expectation, judge
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange
-from fleetrecover.facts import Keep, NodeFacts, Pin, Problem
+from fleetrecover.facts import NodeFacts, Problem, RunDir, RunManifest
 from fleetrecover.model import Host
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, database, members, node, status, survey
@@ -37,7 +37,7 @@ def serves(number: int, **more: object) -> NodeFacts:
 
 
 def test_so_many_voters_make_a_quorum() -> None:
-    found = diagnose(survey(*(node(n, log(n, [(2, 20)]), containers=DOWN) for n in (1, 2, 3))), Wish())
+    found = diagnose(survey(*(node(n, log(n, [(2, 20)]), containers=DOWN) for n in (1, 2, 3))), RecoverOptions())
     assert (len(found.voters), found.quorum) == (3, 2)
     assert replace(found, seats=()).quorum == 0
 
@@ -50,7 +50,7 @@ def test_a_change_that_both_have_does_not_make_up_for_a_write_that_one_lacks() -
 
 def test_what_the_first_mute_one_said_is_told() -> None:
     mute = [node(n, log(n, [(2, 20)]), status_problem=Problem("format", f"etcd{n}: no such option")) for n in (1, 2, 3)]
-    found = diagnose(survey(*mute), Wish())
+    found = diagnose(survey(*mute), RecoverOptions())
     assert found.remedy is Remedy.BLOCKED and "could not be asked: etcd1: no such option" in found.why
 
 
@@ -71,7 +71,7 @@ def test_an_alarm_is_cured_where_it_is_told() -> None:
 def test_nobody_waits_to_see_a_dead_hosts_disk() -> None:
     unseen = node(2, None, log_problem=Problem("format", "no answer"))
     for dead, waits in ((frozenset[str](), True), (frozenset({"etcd2"}), False)):
-        assert (unread_finding(survey(node(1), unseen), Wish(dead), "etcd1") is not None) is waits
+        assert (unread_finding(survey(node(1), unseen), RecoverOptions(dead), "etcd1") is not None) is waits
 
 
 @pytest.mark.parametrize(("survivor", "said"), [("etcd1", True), ("etcd3", False), (None, False)])
@@ -83,7 +83,7 @@ def test_a_survivor_on_the_side_that_is_behind_is_to_be_left_out(survivor: str |
 
 @pytest.mark.parametrize("original", [True, False])
 def test_only_what_a_run_has_set_aside_is_given_up(original: bool) -> None:
-    pin = Pin(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
-    keep = Keep(RUN, f"/d/{RUN}", pin, original=original)
-    run = OpenRun(RUN, "etcd1", "reset", pinned=True, nodes=("etcd2",), started="", dead=())
+    pin = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
+    keep = RunDir(RUN, f"/d/{RUN}", pin, original=original)
+    run = ActiveRun(RUN, "etcd1", "reset", pinned=True, nodes=("etcd2",), started="", dead=())
     assert given_up(survey(off(1), node(2, keeps=(keep,))), run) == ({"etcd2"} if original else set())

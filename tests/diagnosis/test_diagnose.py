@@ -7,14 +7,14 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.members import seats_of
-from fleetrecover.cluster.options import Remedy, Wish
-from fleetrecover.cluster.replica import never_written
+from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.cluster.replica import is_empty
 from fleetrecover.cluster.runs import close_stale, find_open_run
 from fleetrecover.diagnosis.diagnose import cluster_ids, diagnose
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import Position
-from fleetrecover.facts import Keep, NodeFacts, Pin, Problem, Survey
+from fleetrecover.facts import NodeFacts, Problem, RunDir, RunManifest, Survey
 from fleetrecover.survivor.accounting import unasked
 from fleetrecover.survivor.choice import ProofKind
 from fleetrecover.survivor.evidence import candidates_of
@@ -36,7 +36,7 @@ def mute(number: int, voters: tuple[int, ...] = (1, 2, 3)) -> NodeFacts:
 
 def test_a_quorum_that_cannot_be_asked_is_not_reset() -> None:
     """Just a quorum is enough: two of three, though the third one is down."""
-    found = diagnose(survey(mute(1), mute(2), node(3, None, containers=DOWN)), Wish())
+    found = diagnose(survey(mute(1), mute(2), node(3, None, containers=DOWN)), RecoverOptions())
     blocked(found, "not-asked")
     assert "context deadline exceeded" in found.why
 
@@ -44,7 +44,7 @@ def test_a_quorum_that_cannot_be_asked_is_not_reset() -> None:
 def test_fewer_than_a_quorum_that_cannot_be_asked_prove_nothing() -> None:
     """One of three serves nobody; nor does one that has no data, is stopped, or answered."""
     seen = survey(mute(1), node(2, None, containers=DOWN), node(3, None, containers=DOWN))
-    assert diagnose(seen, Wish()).remedy is Remedy.RESET
+    assert diagnose(seen, RecoverOptions()).remedy is Remedy.RESET
     known = seats_of(seen, configuration((1, 2, 3)))
     assert unasked(seen, known) == ()
     others = (
@@ -70,19 +70,19 @@ class TestLeader:
         )
 
     def test_one_that_names_it_is_enough_and_the_leader_may_be_away_or_declared_dead(self) -> None:
-        found = diagnose(survey(off(1), self.follower(), node(3, None)), Wish(frozenset({"etcd1"})))
+        found = diagnose(survey(off(1), self.follower(), node(3, None)), RecoverOptions(frozenset({"etcd1"})))
         blocked(found, "slow")
         assert "etcd2 names etcd1 as leader" in found.why
 
     def test_the_leader_may_be_one_that_cannot_be_asked(self) -> None:
         leader = node(1, None, status_problem=MUTE, log_problem=Problem("corrupt", "no space left on device"))
-        blocked(diagnose(survey(leader, self.follower(), node(3, None)), Wish()), "slow")
+        blocked(diagnose(survey(leader, self.follower(), node(3, None)), RecoverOptions()), "slow")
 
     def test_what_the_read_said_is_told(self) -> None:
         said = self.follower()
         assert said.status is not None
         said = replace(said, status=replace(said.status, problem="user name is empty"))
-        found = diagnose(survey(off(1), said, node(3, None)), Wish(frozenset({"etcd1"})))
+        found = diagnose(survey(off(1), said, node(3, None)), RecoverOptions(frozenset({"etcd1"})))
         assert "user name is empty" in found.why
 
     def test_a_learner_that_names_one_counts_and_an_unknown_leader_is_named_by_its_id(self) -> None:
@@ -91,7 +91,7 @@ class TestLeader:
             log(2, [(5, 100)], voters=(1, 3), learners=(2,)),
             status=replace(status(2, leader=0xAB, term=5), is_learner=True),
         )
-        found = diagnose(survey(off(1), learner, node(3, None)), Wish(frozenset({"etcd1"})))
+        found = diagnose(survey(off(1), learner, node(3, None)), RecoverOptions(frozenset({"etcd1"})))
         blocked(found, "slow")
         assert "member ab" in found.why
 
@@ -104,23 +104,23 @@ class TestLeader:
             members=members(1),
         )
         said = node(2, log(2, [(5, 100)]), status=status(2, leader=3, term=5, commit=100))
-        blocked(diagnose(survey(reset, said, off(3)), Wish()), "split-brain")
+        blocked(diagnose(survey(reset, said, off(3)), RecoverOptions()), "split-brain")
         for harmless in (status(2), status(2, leader=1, term=6)):
             seen = survey(reset, replace(said, status=harmless), off(3))
-            assert diagnose(seen, Wish()).remedy is Remedy.REPAIR
+            assert diagnose(seen, RecoverOptions()).remedy is Remedy.REPAIR
 
     def test_nobody_names_one(self) -> None:
         seen = survey(off(1), replace(self.follower(), status=status(2)), node(3, None))
-        assert diagnose(seen, Wish(frozenset({"etcd1"}))).remedy is Remedy.RESET
+        assert diagnose(seen, RecoverOptions(frozenset({"etcd1"}))).remedy is Remedy.RESET
 
     def test_a_run_that_has_moved_data_does_not_go_on_either(self) -> None:
-        pin = Pin("r1", "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
-        keep = Keep("r1", "/var/lib/etcd.fleetrecover/r1", pin, original=True)
+        pin = RunManifest("r1", "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
+        keep = RunDir("r1", "/var/lib/etcd.fleetrecover/r1", pin, original=True)
         first = node(1, log(1, [(5, 100)]), containers=DOWN, keeps=(keep,))
         seen = survey(first, self.follower(), node(3, None, containers=DOWN))
-        blocked(diagnose(seen, Wish()), "slow")
+        blocked(diagnose(seen, RecoverOptions()), "slow")
         quiet = survey(first, replace(self.follower(), status=status(2)), node(3, None, containers=DOWN))
-        assert diagnose(quiet, Wish()).remedy is Remedy.RESET
+        assert diagnose(quiet, RecoverOptions()).remedy is Remedy.RESET
 
 
 # --- which log counts, which cluster, which run ---
@@ -129,11 +129,11 @@ class TestLeader:
 def test_a_database_that_is_written_to_while_we_look_accuses_no_log() -> None:
     """It was read after the log; at rest it would prove that the WAL has lost data."""
     ahead = node(1, log(1, [(2, 20)]), db=database(30, applied=25, stable=False))
-    [candidate] = candidates_of(survey(ahead), Wish())
+    [candidate] = candidates_of(survey(ahead), RecoverOptions())
     assert candidate.usable
-    [candidate] = candidates_of(survey(replace(ahead, db=database(30, applied=25))), Wish())
+    [candidate] = candidates_of(survey(replace(ahead, db=database(30, applied=25))), RecoverOptions())
     assert not candidate.usable
-    [candidate] = candidates_of(survey(replace(ahead, db=database(30, applied=20))), Wish())
+    [candidate] = candidates_of(survey(replace(ahead, db=database(30, applied=20))), RecoverOptions())
     assert candidate.usable
 
 
@@ -147,7 +147,7 @@ def test_what_is_known_of_a_host_is_told_with_its_reason() -> None:
         problem=Problem("unreachable", "etcd1: no answer", "try `ssh etcd1`"),
     )
     damaged = node(2, None, log_problem=Problem("corrupt", "the checksum does not match"))
-    told = {each.code: each for each in diagnose(survey(away, damaged), Wish()).findings}
+    told = {each.code: each for each in diagnose(survey(away, damaged), RecoverOptions()).findings}
     assert told["unreachable"].advice == "try `ssh etcd1`"
     assert "the checksum does not match" in told["log-unsound"].message
 
@@ -155,19 +155,19 @@ def test_what_is_known_of_a_host_is_told_with_its_reason() -> None:
 def test_where_no_member_list_could_be_had_nobody_is_said_to_be_missing_in_it() -> None:
     well = node(1, log(1, [(2, 20)]), status=status(1, healthy=True, leader=1))
     for listed, codes in ((None, set()), (members(1), {"host-not-member"})):
-        found = diagnose(survey(replace(well, members=listed), node(2)), Wish()).findings
+        found = diagnose(survey(replace(well, members=listed), node(2)), RecoverOptions()).findings
         assert {each.code for each in found if each.node == "etcd2"} == codes
 
 
 def test_the_dead_have_no_cluster() -> None:
     """What was read before somebody declared it dead is of no cluster that could contradict another."""
     one, other = node(1, log(1, [(2, 20)])), node(2, log(2, [(2, 20)], cluster=8))
-    assert cluster_ids(survey(one, other), Wish()) == {9: ("etcd1",), 8: ("etcd2",)}
-    assert cluster_ids(survey(one, other), Wish(frozenset({"etcd2"}))) == {9: ("etcd1",)}
+    assert cluster_ids(survey(one, other), RecoverOptions()) == {9: ("etcd1",), 8: ("etcd2",)}
+    assert cluster_ids(survey(one, other), RecoverOptions(frozenset({"etcd2"}))) == {9: ("etcd1",)}
 
 
-def kept(run: str, started: str, **parts: bool) -> Keep:
-    return Keep(run, f"/d/{run}", Pin(run, "prod", "etcd1", started, "reset"), **parts)  # type: ignore[arg-type]
+def kept(run: str, started: str, **parts: bool) -> RunDir:
+    return RunDir(run, f"/d/{run}", RunManifest(run, "prod", "etcd1", started, "reset"), **parts)  # type: ignore[arg-type]
 
 
 def test_of_open_runs_one_that_has_moved_data_comes_first_then_the_youngest() -> None:
@@ -197,7 +197,7 @@ def test_a_reset_takes_the_place_of_the_repairs_before_it() -> None:
         assert other.pin is not None
         other = replace(other, pin=replace(other.pin, kind=kind))
         for first, closes in ((reset, over), (replace(reset, pin=replace(reset.pin, kind="restore")), False)):
-            seen = close_stale(survey(node(1, None, keeps=(first,)), node(2, None, keeps=(other,))), Wish())
+            seen = close_stale(survey(node(1, None, keeps=(first,)), node(2, None, keeps=(other,))), RecoverOptions())
             assert [keep.stale for each in seen.nodes for keep in each.keeps] == [False, closes]
 
 
@@ -225,7 +225,7 @@ class TestSameMachine:
     def test_machine_boot_and_host_name_together_are_one_machine_in_any_order(self) -> None:
         one, other = self.pair()
         for nodes in ((one, other), (other, one)):
-            found = diagnose(survey(*nodes, off(3)), Wish(frozenset({"etcd3"})))
+            found = diagnose(survey(*nodes, off(3)), RecoverOptions(frozenset({"etcd3"})))
             blocked(found, "same-machine")
             assert "one machine under two names" in found.why
 
@@ -233,18 +233,18 @@ class TestSameMachine:
     def test_clones_of_one_image_and_hosts_of_one_kernel_are_two(self, differs: str) -> None:
         one, other = self.pair()
         seen = survey(one, replace(other, **{differs: "another"}), off(3))  # type: ignore[arg-type]
-        assert diagnose(seen, Wish(frozenset({"etcd3"}))).remedy is Remedy.START
+        assert diagnose(seen, RecoverOptions(frozenset({"etcd3"}))).remedy is Remedy.START
 
     @pytest.mark.parametrize("unknown", ["machine", "boot"])
     def test_what_is_not_known_is_no_sign(self, unknown: str) -> None:
         seen = survey(*self.pair(**{unknown: ""}), off(3))
-        assert diagnose(seen, Wish(frozenset({"etcd3"}))).remedy is Remedy.START
+        assert diagnose(seen, RecoverOptions(frozenset({"etcd3"}))).remedy is Remedy.START
 
     def test_one_members_data_at_two_places(self) -> None:
         same = log(1, [(2, 20)])
         for first, second in ((1, 2), (2, 1)):
             nodes = (node(first, same, containers=DOWN), node(second, same, containers=DOWN), off(3))
-            found = diagnose(survey(*nodes), Wish(frozenset({"etcd3"})))
+            found = diagnose(survey(*nodes), RecoverOptions(frozenset({"etcd3"})))
             blocked(found, "same-machine")
             assert "data of member 1" in found.why
 
@@ -252,7 +252,7 @@ class TestSameMachine:
         same = log(1, [(2, 20)])
         nodes = (node(1, same, containers=DOWN), node(2, same, containers=DOWN), off(3))
         for order in (nodes, (nodes[1], nodes[0], nodes[2])):
-            found = diagnose(survey(*order), Wish(frozenset({"etcd3"})))
+            found = diagnose(survey(*order), RecoverOptions(frozenset({"etcd3"})))
             assert found.cause is not None
             assert 'etcd1 is where its peer URL leads: `ssh 10.0.0.2 "mv ' in found.cause.advice
 
@@ -261,7 +261,7 @@ class TestSameMachine:
         full, anew = log(1, [(1, 3), (2, 20)]), log(1, [(1, 3)], writes=0)
         nodes = (node(1, anew, containers=DOWN), node(2, full, containers=DOWN), off(3))
         for order in (nodes, (nodes[1], nodes[0], nodes[2])):
-            found = diagnose(survey(*order), Wish(frozenset({"etcd3"})))
+            found = diagnose(survey(*order), RecoverOptions(frozenset({"etcd3"})))
             assert found.cause is not None
             assert 'etcd2 has as much as the other, or more: `ssh 10.0.0.1 "mv ' in found.cause.advice
 
@@ -275,7 +275,7 @@ class TestSameMachine:
         )
         nodes = (node(1, log(1, [(2, 20)])), serves, off(3))
         for order in (nodes, (nodes[1], nodes[0], nodes[2])):
-            found = diagnose(survey(*order), Wish())
+            found = diagnose(survey(*order), RecoverOptions())
             blocked(found, "same-machine")
             assert found.cause is not None
             assert 'etcd2 serves: `ssh 10.0.0.1 "docker stop -t 30 etcd && mv ' in found.cause.advice
@@ -288,7 +288,7 @@ class TestSameMachine:
             status=status(1, healthy=True, leader=1, commit=24),
             members=members(1),
         )
-        found = diagnose(survey(node(1, log(1, [(2, 20)], commit=20)), serves, off(3)), Wish())
+        found = diagnose(survey(node(1, log(1, [(2, 20)], commit=20)), serves, off(3)), RecoverOptions())
         blocked(found, "same-machine")
         assert found.cause is not None
         assert "both hold the data of member 1" in found.why
@@ -300,7 +300,7 @@ class TestSameMachine:
         best = log(1, [(2, 15), (7, 9)], commit=24)
         others = [log(1, [(2, 20)], commit=20), log(3, [(2, 18)], commit=18)]
         nodes = [node(n, each, containers=DOWN) for n, each in enumerate([best, *others], 1)]
-        found = diagnose(survey(*nodes), Wish())
+        found = diagnose(survey(*nodes), RecoverOptions())
         blocked(found, "same-machine")
         assert found.cause is not None
         first, _, second = found.cause.advice.partition("; to go on from ")
@@ -312,7 +312,7 @@ class TestSameMachine:
         more, less = log(1, [(2, 20)]), log(1, [(2, 18)])
         for second, third, leaves in ((more, less, 3), (less, more, 2), (more, more, 3)):
             nodes = (off(1), node(2, second, containers=DOWN), node(3, third, containers=DOWN))
-            found = diagnose(survey(*nodes), Wish(frozenset({"etcd1"})))
+            found = diagnose(survey(*nodes), RecoverOptions(frozenset({"etcd1"})))
             assert found.cause is not None
             assert f"etcd{5 - leaves} has as much as the other, or more: `ssh 10.0.0.{leaves} " in found.cause.advice
 
@@ -323,7 +323,7 @@ class TestSameMachine:
         assert copied.data is not None
         aside = replace(copied, data=replace(copied.data, has_member=False))
         for second, said in ((copied, True), (aside, False)):
-            found = diagnose(survey(leads, second, other), Wish())
+            found = diagnose(survey(leads, second, other), RecoverOptions())
             assert ("same-machine" in {finding.code for finding in found.findings}) is said
 
     def test_of_two_copies_that_cannot_both_be_read_the_person_decides(self) -> None:
@@ -332,7 +332,7 @@ class TestSameMachine:
             node(2, log(1, [(2, 20)]), containers=DOWN),
             node(3, None, status=status(1), containers=DOWN),
         )
-        found = diagnose(survey(*nodes), Wish(frozenset({"etcd1"})))
+        found = diagnose(survey(*nodes), RecoverOptions(frozenset({"etcd1"})))
         assert found.cause is not None
         assert "decide which of them is the member" in found.cause.advice
 
@@ -342,13 +342,13 @@ class TestSameMachine:
             for n in (1, 2)
         ]
         copied = node(3, log(2, [(2, 20)]), containers=DOWN)
-        blocked(diagnose(survey(*living, copied), Wish()), "same-machine")
+        blocked(diagnose(survey(*living, copied), RecoverOptions()), "same-machine")
 
     def test_equal_ids_in_different_clusters_are_two_members(self) -> None:
         seen = survey(
             node(1, log(1, [(2, 20)]), containers=DOWN), node(2, log(1, [(2, 20)], cluster=8), containers=DOWN)
         )
-        assert "same-machine" not in {finding.code for finding in diagnose(seen, Wish()).findings}
+        assert "same-machine" not in {finding.code for finding in diagnose(seen, RecoverOptions()).findings}
 
 
 # --- what is ahead of what serves ---
@@ -362,7 +362,7 @@ def unseated(**more: object) -> NodeFacts:
 
 class TestAhead:
     def test_an_empty_quorum_that_was_begun_anew_is_not_repaired_over_the_data(self) -> None:
-        found = diagnose(survey(unseated(), serving(2), serving(3)), Wish())
+        found = diagnose(survey(unseated(), serving(2), serving(3)), RecoverOptions())
         blocked(found, "forgotten")
         assert (
             "etcd2, etcd3 (serve): revision 1, last index 9, decided up to 9, empty: nothing was ever written"
@@ -378,7 +378,7 @@ class TestAhead:
 
     def test_obeying_leads_to_a_recovery_from_the_data(self) -> None:
         stopped = [replace(serving(n), status=None, members=None, containers=DOWN, db=database(1)) for n in (2, 3)]
-        found = diagnose(survey(unseated(), *stopped), Wish())
+        found = diagnose(survey(unseated(), *stopped), RecoverOptions())
         assert (found.verdict, found.remedy) == (Verdict.QUORUM_LOST, Remedy.RESET)
         assert found.choice is not None
         assert found.choice.survivor == "etcd1"
@@ -397,23 +397,23 @@ class TestAhead:
     def test_what_is_not_surely_empty_is_not_set_aside(self, more: dict[str, object]) -> None:
         values = {"status": None, "members": None, "containers": DOWN, "db": database(1)} | more
         second = replace(serving(2), **values)  # type: ignore[arg-type]
-        blocked(diagnose(survey(unseated(), second, node(3, None, containers=DOWN)), Wish()), "contradiction")
+        blocked(diagnose(survey(unseated(), second, node(3, None, containers=DOWN)), RecoverOptions()), "contradiction")
 
     def test_a_database_that_lags_after_a_power_cut_makes_nothing_empty(self) -> None:
         """Found on a lab: the log had every write, and the database not one of them."""
         lagging = unseated(db=database(1))
-        found = diagnose(survey(lagging, serving(2), serving(3)), Wish())
+        found = diagnose(survey(lagging, serving(2), serving(3)), RecoverOptions())
         blocked(found, "forgotten")
         assert "etcd1: revision at least 1, last index 85, decided up to 85, 60 writes in the log" in found.why
         assert "ahead: etcd1" in found.why
         stopped = [replace(serving(n), status=None, members=None, containers=DOWN) for n in (2, 3)]
-        found = diagnose(survey(lagging, *stopped), Wish())
+        found = diagnose(survey(lagging, *stopped), RecoverOptions())
         assert found.choice is not None
         assert found.choice.survivor == "etcd1"
 
     def test_a_quorum_that_has_begun_anew_and_cannot_be_asked_is_told_of_as_a_history(self) -> None:
         others = [replace(serving(n), status=None, members=None, status_problem=MUTE, db=database(1)) for n in (2, 3)]
-        found = diagnose(survey(unseated(), *others), Wish())
+        found = diagnose(survey(unseated(), *others), RecoverOptions())
         blocked(found, "contradiction")
         assert "2 histories" in found.why
         assert "etcd2, etcd3: revision 1" in found.why
@@ -428,7 +428,7 @@ class TestAhead:
         kept = replace(data.log.entries, first=86, terms=(), digests=data.log.entries.digests[:0])
         compacted = replace(data, log=replace(data.log, snapshot=data.log.last, entries=kept))
         others = [replace(serving(n), status=None, members=None, status_problem=MUTE) for n in (2, 3)]
-        found = diagnose(survey(compacted, *others), Wish())
+        found = diagnose(survey(compacted, *others), RecoverOptions())
         blocked(found, "contradiction")
         assert "ahead: etcd1" in found.why
 
@@ -436,18 +436,18 @@ class TestAhead:
         received = node(
             2, replace(log(2, []), snapshot=Position(2, 50), last=Position(2, 50), writes=0), db=database(1)
         )
-        assert not never_written(received)
-        assert never_written(replace(received, log=log(2, [(1, 3)], writes=0)))
-        assert not never_written(node(3, None)), "nothing is known of it"
+        assert not is_empty(received)
+        assert is_empty(replace(received, log=log(2, [(1, 3)], writes=0)))
+        assert not is_empty(node(3, None)), "nothing is known of it"
 
     def test_decided_entries_or_revisions_beyond_block_each_by_itself(self) -> None:
         by_index = unseated(db=None)
-        blocked(diagnose(survey(by_index, serving(2, salt=0), serving(3, salt=0)), Wish()), "forgotten")
+        blocked(diagnose(survey(by_index, serving(2, salt=0), serving(3, salt=0)), RecoverOptions()), "forgotten")
         churned = [serving(n, commit=500, term=2, salt=0) for n in (2, 3)]
-        blocked(diagnose(survey(unseated(), *churned), Wish()), "forgotten")
+        blocked(diagnose(survey(unseated(), *churned), RecoverOptions()), "forgotten")
         unread = unseated(db=database(61))
         unread = replace(unread, log=None, log_problem=Problem("corrupt", "a bit flip"))
-        blocked(diagnose(survey(unread, *churned), Wish()), "forgotten")
+        blocked(diagnose(survey(unread, *churned), RecoverOptions()), "forgotten")
 
     def test_an_old_disk_far_below_what_serves_is_only_old(self) -> None:
         def knows(each: NodeFacts) -> NodeFacts:
@@ -457,29 +457,29 @@ class TestAhead:
             return replace(each, log=replace(each.log, configuration=conf, removed_at={0xA5: 100}))
 
         living = [knows(serving(n, commit=500, revision=400, salt=0)) for n in (2, 3)]
-        found = diagnose(survey(unseated(), *living), Wish())
+        found = diagnose(survey(unseated(), *living), RecoverOptions())
         assert (found.verdict, found.remedy) == (Verdict.DEGRADED, Remedy.REPAIR)
         assert "returned-member" in {finding.code for finding in found.findings}
 
     def test_a_fork_below_what_serves_blocks_too(self) -> None:
         living = [serving(n, commit=500, revision=400) for n in (2, 3)]
-        blocked(diagnose(survey(unseated(), *living), Wish()), "forgotten")
+        blocked(diagnose(survey(unseated(), *living), RecoverOptions()), "forgotten")
 
     def test_a_member_that_follows_may_have_moved_on_while_we_looked(self) -> None:
         living = [serving(n, commit=500, revision=400, salt=0) for n in (2, 3)]
         following = node(1, log(1, [(1, 3), (2, 600)]), db=database(480))
-        assert diagnose(survey(following, *living), Wish()).remedy is Remedy.REPAIR
+        assert diagnose(survey(following, *living), RecoverOptions()).remedy is Remedy.REPAIR
         at_rest = replace(following, containers=DOWN)
-        blocked(diagnose(survey(at_rest, *living), Wish()), "forgotten")
+        blocked(diagnose(survey(at_rest, *living), RecoverOptions()), "forgotten")
         older = node(1, log(1, [(1, 3), (3, 600)], commit=603), db=database(480))
-        blocked(diagnose(survey(older, *living), Wish()), "forgotten")
+        blocked(diagnose(survey(older, *living), RecoverOptions()), "forgotten")
 
     def test_a_hand_made_reset_of_the_wrong_member(self) -> None:
         """Both sides have what the other lacks: nothing says which is to stay, but what to type for either."""
         one = log(1, [(2, 900), (9, 20)], voters=(1,), removed=(2, 3))
         reset = node(1, one, status=replace(status(1, healthy=True, leader=1, commit=920)), members=members(1))
         better = node(2, log(2, [(2, 900), (3, 1100)]), db=database(1500), containers=DOWN)
-        found = diagnose(survey(reset, better, node(3, None, containers=DOWN)), Wish())
+        found = diagnose(survey(reset, better, node(3, None, containers=DOWN)), RecoverOptions())
         blocked(found, "forgotten")
         assert found.cause is not None
         assert 'to go on from etcd2 (ahead): `ssh 10.0.0.1 "docker stop -t 30 etcd && mv ' in found.cause.advice
@@ -489,18 +489,18 @@ class TestAhead:
         )
 
     def test_what_a_run_has_set_aside_was_given_up_with_open_eyes(self) -> None:
-        pin = Pin("r1", "prod", "etcd2", "2026-01-01T00:00:00Z", "reset")
-        keep = Keep("r1", "/d/r1", pin, original=True)
+        pin = RunManifest("r1", "prod", "etcd2", "2026-01-01T00:00:00Z", "reset")
+        keep = RunDir("r1", "/d/r1", pin, original=True)
         better = unseated(containers=DOWN, keeps=(keep,))
         chief = replace(serving(2), keeps=(keep,))
-        assert diagnose(survey(better, chief, serving(3)), Wish()).remedy is Remedy.REPAIR
-        blocked(diagnose(survey(replace(better, keeps=()), chief, serving(3)), Wish()), "forgotten")
+        assert diagnose(survey(better, chief, serving(3)), RecoverOptions()).remedy is Remedy.REPAIR
+        blocked(diagnose(survey(replace(better, keeps=()), chief, serving(3)), RecoverOptions()), "forgotten")
 
 
 class TestTwoClusters:
     def test_both_sides_are_told_of_and_the_one_with_the_data_is_never_to_be_declared_dead(self) -> None:
         restored = node(1, log(5, [(2, 85)], cluster=8, voters=(5,)), db=database(61, applied=85), containers=DOWN)
-        found = diagnose(survey(restored, serving(2), serving(3)), Wish())
+        found = diagnose(survey(restored, serving(2), serving(3)), RecoverOptions())
         blocked(found, "two-clusters")
         assert "etcd1 of cluster 8: revision 61, last index 85" in found.why
         assert "etcd2, etcd3 (serve) of cluster 9: revision 1, last index 9" in found.why
@@ -512,7 +512,7 @@ class TestTwoClusters:
     def test_an_empty_one_that_was_stopped_does_not_hold_it_up(self) -> None:
         restored = node(1, log(5, [(2, 85)], cluster=8, voters=(5, 2, 3)), db=database(61), containers=DOWN)
         stopped = [replace(serving(n), status=None, members=None, containers=DOWN, db=database(1)) for n in (2, 3)]
-        found = diagnose(survey(restored, *stopped), Wish())
+        found = diagnose(survey(restored, *stopped), RecoverOptions())
         assert found.remedy is Remedy.RESET
         assert found.choice is not None
         assert found.choice.survivor == "etcd1"
@@ -520,7 +520,7 @@ class TestTwoClusters:
     def test_with_data_on_both_sides_nothing_is_called_empty(self) -> None:
         one = node(1, log(1, [(2, 85)], cluster=8), db=database(61), containers=DOWN)
         other = node(2, log(2, [(2, 85)]), db=database(50), containers=DOWN)
-        found = diagnose(survey(one, other, node(3, None)), Wish())
+        found = diagnose(survey(one, other, node(3, None)), RecoverOptions())
         blocked(found, "two-clusters")
         assert "empty" not in found.why
         assert found.cause is not None
@@ -534,7 +534,7 @@ class TestAway:
     """`--dead` is offered for what does not answer at all, never for all, and the cause is in the message."""
 
     def told(self, *nodes: NodeFacts, fleet_cli: str = "docker") -> tuple[str, str]:
-        found = diagnose(survey(*nodes), Wish())
+        found = diagnose(survey(*nodes), RecoverOptions())
         blocked(found, "unaccounted")
         assert found.cause is not None
         return found.cause.message, found.cause.advice
@@ -596,7 +596,7 @@ class TestAway:
         nodes = [node(1, four, containers=DOWN), node(2, None), node(3, None)]
         _, advice = self.told(*nodes)
         assert "--dead ab" in advice
-        assert diagnose(survey(*nodes), Wish(frozenset({"ab"}))).remedy is Remedy.RESET
+        assert diagnose(survey(*nodes), RecoverOptions(frozenset({"ab"}))).remedy is Remedy.RESET
 
 
 # --- whom --dead means ---
@@ -617,8 +617,8 @@ def named() -> Survey:
 
 @pytest.mark.parametrize("word", WORDS)
 def test_each_way_of_naming_the_dead_is_the_same(word: str) -> None:
-    found = diagnose(named(), Wish(frozenset({word})))
-    assert found == diagnose(named(), Wish(frozenset({"etcd3"})))
+    found = diagnose(named(), RecoverOptions(frozenset({word})))
+    assert found == diagnose(named(), RecoverOptions(frozenset({"etcd3"})))
     assert found.remedy is Remedy.RESET
 
 
@@ -631,7 +631,7 @@ def test_a_member_that_is_called_as_another_ones_host_is_not_meant() -> None:
     call = {1: "etcd3", 2: "etcd2", 3: "etcd1"}
     swapped = replace(told, members=tuple(replace(member, name=call[member.id]) for member in told.members))
     first = replace(first, log=replace(first.log, configuration=swapped, configuration_at_end=swapped))
-    found = diagnose(Survey(seen.fleet, (first, *seen.nodes[1:]), seen.taken_at), Wish(frozenset({"etcd3"})))
+    found = diagnose(Survey(seen.fleet, (first, *seen.nodes[1:]), seen.taken_at), RecoverOptions(frozenset({"etcd3"})))
     assert found.remedy is Remedy.RESET
     assert found.choice is not None
     assert found.choice.survivor == "etcd1"
@@ -640,8 +640,8 @@ def test_a_member_that_is_called_as_another_ones_host_is_not_meant() -> None:
 def test_five_voters_of_which_two_are_called_by_their_ids() -> None:
     nodes = [node(n, log(n, [(2, 20)], voters=FIVE), containers=DOWN) for n in (1, 2)]
     seen = survey(*nodes, node(3, None, containers=DOWN), off(4), off(5))
-    assert diagnose(seen, Wish(frozenset({"4", "5"}))).remedy is Remedy.RESET
-    blocked(diagnose(seen, Wish(frozenset({"4"}))), "unaccounted")
+    assert diagnose(seen, RecoverOptions(frozenset({"4", "5"}))).remedy is Remedy.RESET
+    blocked(diagnose(seen, RecoverOptions(frozenset({"4"}))), "unaccounted")
 
 
 def test_the_election_timeout_is_the_containers() -> None:
@@ -658,11 +658,11 @@ def test_a_host_that_was_a_member_once_may_serve_by_itself() -> None:
     """Removed since, and reset by hand where nobody looks: it is accounted for like a voter."""
     old, new = log(1, [(1, 4)], voters=(1, 2, 3, 4)), log(2, [(1, 4), (2, 9)], voters=(1, 2, 3), removed=(4,))
     known = [node(1, old, containers=DOWN), node(2, new, containers=DOWN), node(3, None, containers=DOWN)]
-    blocked(found := diagnose(survey(*known, off(4)), Wish()), "unaccounted")
+    blocked(found := diagnose(survey(*known, off(4)), RecoverOptions()), "unaccounted")
     assert "--dead etcd4" in found.cause.advice if found.cause else False
-    assert diagnose(survey(*known, off(4)), Wish(frozenset({"etcd4"}))).remedy is not Remedy.BLOCKED
+    assert diagnose(survey(*known, off(4)), RecoverOptions(frozenset({"etcd4"}))).remedy is not Remedy.BLOCKED
     # one that no log has ever heard of cannot
-    assert diagnose(survey(*known, off(5)), Wish()).remedy is not Remedy.BLOCKED
+    assert diagnose(survey(*known, off(5)), RecoverOptions()).remedy is not Remedy.BLOCKED
 
 
 @pytest.mark.parametrize(
@@ -674,10 +674,10 @@ def test_who_was_away_when_a_run_reset_another_proves_nothing_of_what_came_after
     parts: dict[str, bool], proven: bool
 ) -> None:
     """What was written since is on the one that was reset, and on those who joined it."""
-    pin = Pin("r1", "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
-    keep = replace(Keep("r1", "/k/r1", pin, containers=True, finished=True), **parts)  # type: ignore[arg-type]
+    pin = RunManifest("r1", "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
+    keep = replace(RunDir("r1", "/k/r1", pin, containers=True, finished=True), **parts)  # type: ignore[arg-type]
     left = (node(number, log(number, [(2, 20)]), containers=DOWN, keeps=(keep,)) for number in (2, 3))
-    choice = diagnose(survey(off(1), *left), Wish(frozenset({"etcd1"}))).choice
+    choice = diagnose(survey(off(1), *left), RecoverOptions(frozenset({"etcd1"}))).choice
     assert choice is not None
     assert (choice.proof is ProofKind.COMPLETE) is proven
     assert any("what was written since run r1 has reset etcd1's data" in each for each in choice.may_miss) is not proven

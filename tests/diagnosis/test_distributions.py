@@ -6,7 +6,7 @@ import pytest
 
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.facts import Server
-from fleetrecover.planning.methods.reseed_preflight import SPARE, Reseeding, need, reseeding
+from fleetrecover.planning.methods.reseed_preflight import SPARE, ReseedSpec, need, reseeding
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import AdoptSeed
 from tests.planning.methods.test_reseed import ALL, container, data, fleet
@@ -24,7 +24,7 @@ def servers(authority="ours", token="settings"):
 
 def refusals(survey):
     found = reseeding(survey, ALL, "n1")
-    return [] if isinstance(found, Reseeding) else [(each.host, each.code) for each in found]
+    return [] if isinstance(found, ReseedSpec) else [(each.host, each.code) for each in found]
 
 
 @pytest.mark.parametrize(

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.options import Wish
-from fleetrecover.cluster.replica import never_written
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.replica import is_empty
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.histories import same_machine
 from fleetrecover.etcd.log import Log
@@ -49,10 +49,10 @@ def test_a_snapshot_of_the_first_members_alone_tells_of_no_write(snapshot: int, 
 
 
 def test_nor_is_it_empty_where_its_database_may_have_been_restored() -> None:
-    assert never_written(node(1, begun(5), db=database(1), containers=(container("exited"),)))
-    assert not never_written(node(1, begun(5), db=database(9)))
-    assert not never_written(node(1, begun(5), db=None)), "its database is not known"
-    assert not never_written(node(1, begun(6), db=database(1)))
+    assert is_empty(node(1, begun(5), db=database(1), containers=(container("exited"),)))
+    assert not is_empty(node(1, begun(5), db=database(9)))
+    assert not is_empty(node(1, begun(5), db=None)), "its database is not known"
+    assert not is_empty(node(1, begun(6), db=database(1)))
 
 
 def test_of_two_that_claim_to_be_one_member_an_empty_one_is_moved_away_too() -> None:
@@ -60,7 +60,7 @@ def test_of_two_that_claim_to_be_one_member_an_empty_one_is_moved_away_too() -> 
     said = replace(status(1, healthy=True, leader=1), revision=1)
     empty = node(1, log(1, [(1, 3), (3, 4)], salt=9, writes=0), status=said, db=database(1))
     full = node(3, log(1, [(1, 3), (2, 8)], commit=10, writes=6), db=database(7), containers=DOWN)
-    found = diagnose(survey(empty, off(2), full), Wish(frozenset({"etcd2"})))
+    found = diagnose(survey(empty, off(2), full), RecoverOptions(frozenset({"etcd2"})))
     assert found.cause is not None
     assert found.cause.code == "same-machine"
     assert found.cause.advice.startswith('to go on from etcd3: `ssh 10.0.0.1 "docker stop -t 30 etcd && mv ')

@@ -7,11 +7,11 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.apply.lease import not_taken
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity
-from fleetrecover.facts import Container, Keep, NodeFacts, Pin, Survey
+from fleetrecover.facts import Container, NodeFacts, RunDir, RunManifest, Survey
 from fleetrecover.model import Command, Result
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, members, node, status, survey
@@ -20,7 +20,7 @@ MB = 1 << 20
 
 
 def found(code: str, *nodes: NodeFacts) -> list[Finding]:
-    return [finding for finding in diagnose(survey(*nodes), Wish()).findings if finding.code == code]
+    return [finding for finding in diagnose(survey(*nodes), RecoverOptions()).findings if finding.code == code]
 
 
 def with_free(free: int, size: int = 4096) -> NodeFacts:
@@ -117,9 +117,11 @@ def test_of_two_renamed_ones_only_the_nodes_own_is_left_alone() -> None:
 # --- what is kept ---
 
 
-def keep(run: str, *, finished: bool = True) -> Keep:
+def keep(run: str, *, finished: bool = True) -> RunDir:
     paths = RunPaths("/var/lib/etcd.fleetrecover", run)
-    return Keep(run, paths.root, Pin(run, "prod", "etcd1", "2026", "reset"), finished=finished, bytes=2_000_000)
+    return RunDir(
+        run, paths.root, RunManifest(run, "prod", "etcd1", "2026", "reset"), finished=finished, bytes=2_000_000
+    )
 
 
 def kept(*runs: str) -> Survey:
@@ -127,13 +129,13 @@ def kept(*runs: str) -> Survey:
 
 
 def test_what_one_run_keeps_is_one_line() -> None:
-    [told] = [f for f in diagnose(kept("r1"), Wish()).findings if f.code == "kept-data"]
+    [told] = [f for f in diagnose(kept("r1"), RecoverOptions()).findings if f.code == "kept-data"]
     assert told.message == "run r1 keeps 6 MB of what was there before, on etcd1, etcd2, etcd3"
     assert told.advice == "`fleetrecover clean r1` removes it, once all is whole and you are sure"
 
 
 def test_what_many_runs_keep_is_one_line_too() -> None:
-    diagnosis = diagnose(kept("r1", "r2", "r3"), Wish())
+    diagnosis = diagnose(kept("r1", "r2", "r3"), RecoverOptions())
     [told] = [f for f in diagnosis.findings if f.code == "kept-data"]
     assert told.message.startswith("3 runs that are over keep 18 MB")
     assert "`fleetrecover clean --finished`" in told.advice

@@ -8,13 +8,13 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.instances import called, noun_for
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.advice import engine_advice
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.instances import unclear_finding
 from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
 from fleetrecover.errors import Refused
-from fleetrecover.facts import RUN_LABEL, Keep, NodeFacts, Survey
+from fleetrecover.facts import RUN_LABEL, NodeFacts, RunDir, Survey
 from fleetrecover.model import EtcdSettings
 from fleetrecover.planning.undo import remains
 from tests.fakes.logs import log
@@ -62,7 +62,7 @@ SCENES: dict[str, tuple[str, Callable[[], NodeFacts], str]] = {
 @pytest.mark.parametrize("scene", SCENES)
 def test_findings_say_what_it_is(runtime: str, scene: str) -> None:
     code, make, said = SCENES[scene]
-    told = [each for each in diagnose(run_by(runtime, make()), Wish()).findings if each.code == code]
+    told = [each for each in diagnose(run_by(runtime, make()), RecoverOptions()).findings if each.code == code]
     assert [each.message.startswith(said.format(noun=NOUNS[runtime])) for each in told] == [True]
 
 
@@ -71,7 +71,9 @@ def test_findings_say_what_it_is(runtime: str, scene: str) -> None:
 )
 def test_the_inventory_has_another_key_for_a_unit(runtime: str, key: str) -> None:
     """`container` names nothing where a unit runs etcd."""
-    [none] = [each for each in diagnose(run_by(runtime, stopped()), Wish()).findings if each.code == "no-container"]
+    [none] = [
+        each for each in diagnose(run_by(runtime, stopped()), RecoverOptions()).findings if each.code == "no-container"
+    ]
     assert f"[etcd] {key} (now 'etcd')" in none.advice
     several = run_by(runtime, stopped(replace(OTHER, name="one"), replace(OTHER, id="c", name="two", data_path="/d")))
     [which] = unclear_finding(several, several.nodes[0])
@@ -81,7 +83,7 @@ def test_the_inventory_has_another_key_for_a_unit(runtime: str, key: str) -> Non
 
 def test_what_an_undo_has_left_is_called_so() -> None:
     ours = container("exited", name="etcd.fleetrecover-r1", labels={RUN_LABEL: "r1"})
-    left = run_by("systemd", stopped(ours, keeps=(Keep("r1", "/k", None, names={ours.id: "etcd"}),)))
+    left = run_by("systemd", stopped(ours, keeps=(RunDir("r1", "/k", None, names={ours.id: "etcd"}),)))
     assert any("service etcd.fleetrecover-r1" in text for text in remains(left, "r1"))
 
 
@@ -98,7 +100,7 @@ def test_what_does_not_answer_is_named(runtime: str, engine: str) -> None:
     """On a host that was declared dead and answers."""
     found = run_by(runtime, node(1), replace(node(2, containers=()), cli_version=None))
     with pytest.raises(Refused, match=f"etcd2 answers SSH, but its {engine} does not"):
-        refuse_living_dead(found, Wish(frozenset({"etcd2"})))
+        refuse_living_dead(found, RecoverOptions(frozenset({"etcd2"})))
 
 
 def test_where_a_service_does_not_answer_no_container_is_spoken_of() -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from tests.fakes.logs import log
 from tests.fakes.surveys import node, survey
@@ -24,6 +24,6 @@ def test_only_voters_are_counted(
     everyone = (*voters, *learners)
     logs = {n: log(n, [(2, 20)], voters=voters, learners=learners) for n in here}
     nodes = [node(n, logs.get(n)) for n in everyone]
-    found = diagnose(survey(*nodes), Wish())
+    found = diagnose(survey(*nodes), RecoverOptions())
     assert found.remedy is Remedy.RESET
     assert said in found.why

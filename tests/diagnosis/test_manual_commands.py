@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.diagnosis.advice import on_host, put_back, set_aside, to_restore
-from fleetrecover.facts import DataDir, Keep, Pin
+from fleetrecover.facts import DataDir, RunDir, RunManifest
 from fleetrecover.model import Fleet, Host, SshSettings
 from fleetrecover.runtime import containers, static_pod, systemd
 from tests.fakes.surveys import node, survey
@@ -57,7 +57,9 @@ def test_a_database_is_restored_by_the_tool_that_can(runtime: str, tool: str) ->
 
 
 def test_of_two_runs_that_have_set_data_aside_the_younger_is_undone_first() -> None:
-    keeps = tuple(Keep(run, f"/k/{run}", Pin(run, "prod", "etcd1", "", "reset"), original=True) for run in ("r1", "r2"))
+    keeps = tuple(
+        RunDir(run, f"/k/{run}", RunManifest(run, "prod", "etcd1", "", "reset"), original=True) for run in ("r1", "r2")
+    )
     assert put_back(node(1, keeps=keeps)).startswith("`fleetrecover undo r2`")
 
 
@@ -67,7 +69,9 @@ def test_paths_with_a_space_stay_one_word() -> None:
     assert shlex.split(remote) == ["mv", "/my etcd/member", "/my etcd/member.old", "&&", "mv", "/my wal", "/my wal.old"]
 
 
-@pytest.mark.parametrize("hand", [containers.Containers().hand, systemd.TypedByHand(), static_pod.TypedByHand()])
+@pytest.mark.parametrize(
+    "hand", [containers.Containers().hand, systemd.ServiceManualCommands(), static_pod.PodManualCommands()]
+)
 def test_a_directory_with_a_space_is_copied_as_one_word(hand) -> None:
     *_, source, target = shlex.split(hand.copy_out("etcd", "/my etcd", "/my copy"))
     assert (source.endswith("/my etcd"), target) == (True, "/my copy")

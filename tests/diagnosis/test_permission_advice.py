@@ -21,7 +21,7 @@ from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.rules.hosts import surroundings
 from fleetrecover.diagnosis.verification import Expectation, judge
 from fleetrecover.errors import Refused
-from fleetrecover.facts import DataDir, NodeFacts, Problem, Starter, StarterKind
+from fleetrecover.facts import DataDir, NodeFacts, Problem, Supervisor, SupervisorKind
 from fleetrecover.model import Fleet, Host, Result
 from fleetrecover.report.console import print_survey
 from fleetrecover.snapshots.listing import list_snapshots
@@ -190,6 +190,6 @@ def test_a_login_that_is_not_known_is_not_blamed() -> None:
 
 @pytest.mark.parametrize("active", [True, False])
 def test_only_a_unit_that_runs_explains_a_mute_engine(active: bool) -> None:
-    unit = Starter(StarterKind.UNIT, "etcd.service", "/usr/bin/etcd", active=active)
+    unit = Supervisor(SupervisorKind.UNIT, "etcd.service", "/usr/bin/etcd", active=active)
     one = node(1, cli_version=None, containers=(), starters=(unit,))
     assert ("no container but the unit etcd.service" in engine_advice(survey(one), one)) is active

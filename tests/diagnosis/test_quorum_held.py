@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from fleetrecover.cluster.members import live_seats, seats_of
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis import diagnose as diagnosis
 from fleetrecover.diagnosis import quorum_held
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -23,7 +23,7 @@ def serves(number: int, *voters: int, **more: Any) -> NodeFacts:
 
 
 def judged(*nodes: NodeFacts, survivor: str | None = None) -> Diagnosis:
-    return diagnose(survey(*nodes), Wish(survivor=survivor))
+    return diagnose(survey(*nodes), RecoverOptions(survivor=survivor))
 
 
 def test_a_cluster_that_is_well() -> None:
@@ -83,13 +83,15 @@ def test_each_verdict_has_its_exit_code() -> None:
 
 def test_two_words_for_one_host_are_typed_again_as_one() -> None:
     said = frozenset({("etcd-node3", "etcd3"), ("third", "etcd3")})
-    assert diagnosis._options(Wish(frozenset({"etcd3"}), spelt=said)) == " --dead etcd-node3"
+    assert diagnosis._options(RecoverOptions(frozenset({"etcd3"}), spelt=said)) == " --dead etcd-node3"
 
 
 def test_a_host_that_was_declared_dead_is_not_missed_as_a_member() -> None:
     seen = survey(serves(1, 1), node(2, containers=()))
     for dead in (frozenset[str](), frozenset({"etcd2"})):
-        assert any(each.code == "host-not-member" for each in diagnose(seen, Wish(dead)).findings) is not bool(dead)
+        assert any(
+            each.code == "host-not-member" for each in diagnose(seen, RecoverOptions(dead)).findings
+        ) is not bool(dead)
 
 
 def test_nothing_is_called_healthy_finished_or_repaired_without_a_member_list() -> None:

@@ -7,14 +7,14 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis import quorum_lost
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.errors import InputError
 from fleetrecover.facts import IN_CONTAINER, NodeFacts, Problem
-from fleetrecover.survivor.candidates import Aside
+from fleetrecover.survivor.candidates import Disqualified
 from fleetrecover.survivor.choice import NoChoice
 from tests.cluster.builders import keep
 from tests.fakes.logs import log
@@ -31,7 +31,7 @@ def stopped(number: int, **more: Any) -> NodeFacts:
 
 def test_whoever_is_declared_dead_and_is_nobody_is_refused() -> None:
     with pytest.raises(InputError, match="--dead nobody: there is no such host"):
-        diagnose(survey(stopped(1), node(2), node(3)), Wish(frozenset({"nobody"})))
+        diagnose(survey(stopped(1), node(2), node(3)), RecoverOptions(frozenset({"nobody"})))
 
 
 @pytest.mark.parametrize(
@@ -42,7 +42,7 @@ def test_whoever_is_declared_dead_and_is_nobody_is_refused() -> None:
     ],
 )
 def test_why_a_start_is_enough(voters: tuple[int, ...], said: str) -> None:
-    found = diagnose(survey(*(stopped(number, voters=voters) for number in voters)), Wish())
+    found = diagnose(survey(*(stopped(number, voters=voters) for number in voters)), RecoverOptions())
     assert (found.remedy, found.why) == (Remedy.START, said)
 
 
@@ -56,14 +56,16 @@ def test_why_a_start_is_enough(voters: tuple[int, ...], said: str) -> None:
 def test_why_a_reset_is_needed_beside_an_open_run(kind: str, said: str) -> None:
     """It has not moved anything yet."""
     first = replace(stopped(1), keeps=(keep("r1", kind),))
-    found = diagnose(survey(first, node(2, containers=DOWN), node(3, containers=DOWN)), Wish())
+    found = diagnose(survey(first, node(2, containers=DOWN), node(3, containers=DOWN)), RecoverOptions())
     assert (found.remedy, found.why) == (Remedy.RESET, said)
 
 
 def test_members_on_each_others_hosts_are_told_without_a_quorum_too() -> None:
     """One has the second one's disk, and runs: the others would look for it elsewhere."""
     first = node(1, log(2, [(2, 20)]), containers=(container(),))
-    found = diagnose(survey(first, node(2, log(1, [(2, 20)]), containers=DOWN), node(3, containers=DOWN)), Wish())
+    found = diagnose(
+        survey(first, node(2, log(1, [(2, 20)]), containers=DOWN), node(3, containers=DOWN)), RecoverOptions()
+    )
     assert {each.node for each in found.findings if each.code == "wrong-host"} >= {"etcd1"}
 
 
@@ -76,7 +78,7 @@ def test_data_inside_a_container_is_why_nobody_can_survive() -> None:
         (True, Verdict.UNDETERMINED, "contradiction"),
     ):
         choice = NoChoice("no member's log could be read", contradiction=contradiction)
-        found = quorum_lost._with_nobody(there, Wish(), (), choice, None, [inside], None)
+        found = quorum_lost._with_nobody(there, RecoverOptions(), (), choice, None, [inside], None)
         assert found.cause is not None
         assert (found.verdict, found.cause.code) == (verdict, code)
         assert found.findings.count(inside) == 1
@@ -96,9 +98,9 @@ def test_a_whole_log_comes_before_another_members_database() -> None:
     """From which etcd makes its database anew."""
     whole = replace(stopped(1), db_problem=Problem("corrupt", "a page is cut off"))
     there = survey(whole, node(2, containers=DOWN, db=database(30, applied=9)))
-    aside = NoChoice("none", aside=(Aside("etcd1", "no-database", "its database is damaged"),))
-    assert "member/snap/db" in quorum_lost._left_by_hand(there, Wish(), aside)
-    assert "snapshot restore" not in quorum_lost._left_by_hand(there, Wish(), aside)
+    aside = NoChoice("none", aside=(Disqualified("etcd1", "no-database", "its database is damaged"),))
+    assert "member/snap/db" in quorum_lost._left_by_hand(there, RecoverOptions(), aside)
+    assert "snapshot restore" not in quorum_lost._left_by_hand(there, RecoverOptions(), aside)
 
 
 def test_only_what_a_run_has_set_aside_lies_elsewhere() -> None:
@@ -146,10 +148,13 @@ def test_members_that_cannot_be_asked_may_serve_at_addresses_that_nobody_knows()
     nodes = [
         node(n + 3, log(n, [(2, 20)]), containers=(make_container(n + 3, 3),), status_problem=mute) for n in (1, 2, 3)
     ]
-    found = diagnose(survey(*nodes), Wish())
+    found = diagnose(survey(*nodes), RecoverOptions())
     assert found.remedy is Remedy.BLOCKED and "could not be asked" in found.why
 
 
 def test_one_that_a_repair_has_given_new_data_survives_on_that() -> None:
     first = replace(stopped(1), keeps=(keep("r1", "repair", original=True),))
-    assert diagnose(survey(first, node(2, containers=DOWN), node(3, containers=DOWN)), Wish()).remedy is Remedy.RESET
+    assert (
+        diagnose(survey(first, node(2, containers=DOWN), node(3, containers=DOWN)), RecoverOptions()).remedy
+        is Remedy.RESET
+    )

@@ -6,11 +6,11 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.membership import hex_id
-from fleetrecover.facts import Keep, Pin, Problem, Survey
+from fleetrecover.facts import Problem, RunDir, RunManifest, Survey
 from fleetrecover.planning.planner import make_plan
 from tests.diagnosis.builders import DOWN, off
 from tests.fakes.logs import log
@@ -35,13 +35,13 @@ def test_who_has_applied_what_the_leader_to_be_has_not_is_not_started_with_it() 
     for index, remedy in ((10, Remedy.START), (11, Remedy.RESET)):
         one = node(1, ahead, db=database(5, applied=10), containers=DOWN)
         two = node(2, applied, db=database(5, applied=index), containers=DOWN)
-        assert diagnose(survey(one, two), Wish()).remedy is remedy
+        assert diagnose(survey(one, two), RecoverOptions()).remedy is remedy
 
 
 @pytest.mark.parametrize("word", ["etcd2", hex_id(2)])
 def test_the_word_that_was_typed_is_the_one_to_leave_out(word: str) -> None:
     seen = survey(*healthy(2).nodes, off(3))
-    wish = Wish(frozenset({word, "etcd3"}))
+    wish = RecoverOptions(frozenset({word, "etcd3"}))
     with pytest.raises(Refused, match="etcd2 was declared dead") as told:
         make_plan(seen, diagnose(seen, wish), wish, run="r20260102T000000Z-beef", started="")
     assert told.value.hint == f"leave out --dead {word}"
@@ -66,7 +66,7 @@ def test_a_host_that_we_cannot_see_may_serve_though_the_best_log_has_removed_its
     """
     away = replace(off(3), problem=Problem(kind, "etcd3: it says no"))
     best = node(1, log(1, [(2, 20)], voters=(1, 2), removed=removed), db=database(1), containers=DOWN)
-    found = diagnose(survey(best, node(2, None, containers=()), away), Wish())
+    found = diagnose(survey(best, node(2, None, containers=()), away), RecoverOptions())
     if waits:
         assert found.remedy is Remedy.BLOCKED
         assert "etcd3" in found.why
@@ -77,10 +77,10 @@ def test_a_host_that_we_cannot_see_may_serve_though_the_best_log_has_removed_its
 def test_a_survivor_that_cannot_be_is_left_out() -> None:
     best = node(3, log(3, [(2, 20)]), containers=DOWN)
     empty = [node(n, None, containers=()) for n in (1, 2)]
-    found = diagnose(survey(*empty, best), Wish(survivor="etcd1"))
+    found = diagnose(survey(*empty, best), RecoverOptions(survivor="etcd1"))
     assert found.cause is not None
     assert found.cause.advice == "leave --survivor out: etcd3 would survive"
-    nobody = diagnose(survey(*empty, off(3)), Wish(frozenset({"etcd3"}), survivor="etcd1"))
+    nobody = diagnose(survey(*empty, off(3)), RecoverOptions(frozenset({"etcd3"}), survivor="etcd1"))
     assert nobody.cause is not None
     assert "leave --survivor out" not in nobody.cause.advice
 
@@ -88,11 +88,11 @@ def test_a_survivor_that_cannot_be_is_left_out() -> None:
 def test_a_run_that_only_repaired_and_grew_into_a_reset_that_is_over_has_no_survivor_to_look_up() -> None:
     """Its pin names nobody: none is looked for in the inventory when the run is closed."""
     fleet = FakeFleet.broken(3)
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     run = "r20260103T000000Z-beef"
-    pin = Pin(run, "fake", "", "2026-01-03T00:00:00Z", Remedy.RESET.value)
-    fleet.node("n1").keeps[run] = Keep(run, f"/var/lib/etcd.fleetrecover/{run}", pin, containers=True)
+    pin = RunManifest(run, "fake", "", "2026-01-03T00:00:00Z", Remedy.RESET.value)
+    fleet.node("n1").keeps[run] = RunDir(run, f"/var/lib/etcd.fleetrecover/{run}", pin, containers=True)
     seen = fleet.survey()
-    plan = make_plan(seen, diagnose(seen, Wish()), Wish(), run=run, started="")
+    plan = make_plan(seen, diagnose(seen, RecoverOptions()), RecoverOptions(), run=run, started="")
     assert plan is not None
     assert plan.survivor is None

@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.histories import Seen
-from fleetrecover.cluster.options import Wish
-from fleetrecover.diagnosis.verification import Check, Expectation, Hashes, judge, whole_fleet
+from fleetrecover.cluster.histories import SeenRevision
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.diagnosis.verification import CheckResult, Expectation, Hashes, judge, whole_fleet
 from fleetrecover.facts import (
     ROLE_LABEL,
     RUN_LABEL,
@@ -17,8 +17,8 @@ from fleetrecover.facts import (
     Problem,
     Proof,
     Role,
-    Starter,
-    StarterKind,
+    Supervisor,
+    SupervisorKind,
     Survey,
 )
 from fleetrecover.records.documents import judgement_document
@@ -33,7 +33,7 @@ SAME = Hashes(30, {"n1": (7, 0), "n2": (7, 0), "n3": (7, 0)})
 
 def whole() -> Survey:
     fleet = FakeFleet.broken(3)
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     return fleet.survey()
 
 
@@ -55,7 +55,7 @@ def beside(seen: Survey, node: str, **more: object) -> Survey:
     return changed(seen, node, containers=(own, replace(own, **(values | more))))  # type: ignore[arg-type]
 
 
-def check(name: str, seen: Survey, hashes: Hashes | None = SAME, expected: Expectation | None = None) -> Check:
+def check(name: str, seen: Survey, hashes: Hashes | None = SAME, expected: Expectation | None = None) -> CheckResult:
     [found] = [each for each in judge(seen, hashes, expected or whole_fleet(seen)).checks if each.name == name]
     return found
 
@@ -71,7 +71,7 @@ def test_a_whole_cluster_is_whole() -> None:
 def test_how_many_members_there_are_is_said_as_one_says_it() -> None:
     assert check("members", whole()).detail == "3 members, all started, all voters"
     single = FakeFleet.broken(1)
-    finish(single, Wish())
+    finish(single, RecoverOptions())
     assert check("members", single.survey()).detail == "1 member, started, a voter"
 
 
@@ -145,7 +145,9 @@ def test_a_revision_below_what_was_there_is_not_good() -> None:
     for more, good in ((0, True), (1, False)):
         proof = Proof(30 + more, 7, 0, 1, 9, "3.4.23")
         assert check("revision", whole(), expected=Expectation(hosts, {}, proof=proof)).ok is good
-        assert check("revision", whole(), expected=Expectation(hosts, {}, before=Seen(30 + more, "n2"))).ok is good
+        assert (
+            check("revision", whole(), expected=Expectation(hosts, {}, before=SeenRevision(30 + more, "n2"))).ok is good
+        )
 
 
 def test_the_policies_are_told_and_a_learner_votes_not_yet() -> None:
@@ -299,7 +301,7 @@ def test_of_four_that_differ_two_and_two_none_stands_alone() -> None:
 def test_old_data_on_a_host_that_is_no_member() -> None:
     """Only where there is some, and an etcd that would start on it; and where anybody serves at all."""
     fleet = FakeFleet.broken(5, 0, 0)
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     listed = tuple(m for m in fleet.survey().node("n1").members or () if m.name in ("etcd-n1", "etcd-n2"))
     seen = fleet.survey()
     for node in seen.nodes:
@@ -376,7 +378,7 @@ def test_the_highest_revision_counts_and_an_alarm_is_told_once() -> None:
 def test_a_survivor_that_differs_gives_up_what_it_serves_and_not_what_the_open_run_keeps() -> None:
     """That is what an undo puts back; and with it moved, etcd would go on serving what differs."""
     fleet = FakeFleet.broken(3, 2)
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     seen = fleet.survey()
     for node in seen.nodes:
         seen = changed(seen, node.name, keeps=tuple(replace(keep, finished=False) for keep in node.keeps))
@@ -448,9 +450,9 @@ def test_a_login_that_may_read_and_not_write_has_looked_at_everything() -> None:
 @pytest.mark.parametrize("policy", ["no", ""])
 def test_what_a_unit_makes_anew_needs_no_restart_policy(policy: str) -> None:
     line = "/usr/bin/docker run --name etcd etcd:v3.4"
-    unit = Starter(StarterKind.UNIT, "etcd.service", line, active=True, service="simple", settings=True)
+    unit = Supervisor(SupervisorKind.UNIT, "etcd.service", line, active=True, service="simple", settings=True)
     seen = with_container(survey(serving(1, starters=(unit,))), "etcd1", restart_policy=policy)
-    assert check("restart policies", seen) == Check("restart policies", True, "no on etcd1", cure="")
+    assert check("restart policies", seen) == CheckResult("restart policies", True, "no on etcd1", cure="")
 
 
 def test_where_there_is_no_policy_to_tell_that_is_said() -> None:

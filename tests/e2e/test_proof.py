@@ -12,14 +12,14 @@ import pytest
 
 from fleetrecover import limits
 from fleetrecover.apply import Applier, reseed
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.errors import CheckFailed
-from fleetrecover.flows.observe import Recovery
+from fleetrecover.flows.observe import RecoverEnvironment
 from fleetrecover.flows.recover import recover
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab
-from fleetrecover.records.results import Report
+from fleetrecover.records.results import RecoveryReport
 from fleetrecover.remote import open_transport
 from fleetrecover.runtime import LOOPBACK
 from fleetrecover.steps import ProveSeed
@@ -39,11 +39,13 @@ def leave_the_first(lab: Lab) -> None:
     lab.wipe("etcd3")
 
 
-def reseeded(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Report:
+def reseeded(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> RecoveryReport:
     monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path / "runs"))
     inventory = load_fleet(lab.inventory)
     with closing(open_transport(inventory)) as transport:
-        return recover(Recovery(inventory, transport, Quiet(), lambda *_: None), Wish(method="reseed"))  # type: ignore[arg-type]
+        return recover(
+            RecoverEnvironment(inventory, transport, Quiet(), lambda *_: None), RecoverOptions(method="reseed")
+        )  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize("version", VERSIONS)

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.cluster.options import Wish
-from fleetrecover.flows.observe import Recovery
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.flows.observe import RecoverEnvironment
 from fleetrecover.flows.recover import recover
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.remote import open_transport
@@ -31,8 +31,8 @@ def test_a_reseed(fleet: Fleet, members: int, tmp_path: Path, monkeypatch: pytes
     monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))
     inventory = load_fleet(lab.inventory)
     with in_series(monkeypatch) as row, closing(open_transport(inventory)) as transport:
-        means = Recovery(inventory, Counting(transport), Quiet(), lambda *_: None)  # type: ignore[arg-type]
-        report = recover(means, Wish(method="reseed"))
+        means = RecoverEnvironment(inventory, Counting(transport), Quiet(), lambda *_: None)  # type: ignore[arg-type]
+        report = recover(means, RecoverOptions(method="reseed"))
     assert report.outcome == "recovered"
     waited = [each for each, _ in groupby(row.named)]
     assert len(waited) <= MOST, "\n".join(waited)

@@ -28,15 +28,15 @@ from fleetrecover.facts import (
     Container,
     DataDir,
     EtcdStatus,
-    Keep,
     KeptData,
     LiveMember,
     NodeFacts,
     Problem,
     Proof,
     Role,
-    Starter,
-    StarterKind,
+    RunDir,
+    Supervisor,
+    SupervisorKind,
     Survey,
     settle,
 )
@@ -130,7 +130,7 @@ def voters_only(log: Log, *ids: int) -> Configuration:
     return replace(log.configuration, members=members, voters=frozenset(ids), removed=gone)
 
 
-def kept_data(keep: Keep, log: Log | None) -> tuple[KeptData, ...]:
+def kept_data(keep: RunDir, log: Log | None) -> tuple[KeptData, ...]:
     """What a look at what that keep keeps tells, if its original is that log."""
     if not keep.original or log is None:
         return keep.kept or ()
@@ -153,10 +153,10 @@ class Unit:
     name: str = "etcd.service"
 
     @property
-    def starter(self) -> Starter:
+    def starter(self) -> Supervisor:
         verbs = "docker rm -f etcd\ndocker run --name=etcd etcd" if self.remakes else "docker start -a etcd"
-        return Starter(
-            StarterKind.UNIT,
+        return Supervisor(
+            SupervisorKind.UNIT,
             self.name,
             verbs,
             active=self.active,
@@ -184,7 +184,7 @@ class Node:
     accessible: bool = True
     others: list[Container] = field(default_factory=list)
     kept: Log | None = None
-    keeps: dict[str, Keep] = field(default_factory=dict)
+    keeps: dict[str, RunDir] = field(default_factory=dict)
     earlier: list[Log] = field(default_factory=list)  # what earlier runs have kept
     unit: Unit | None = None
     made: int = 0  # how often the unit has made the container anew
@@ -283,7 +283,7 @@ class FakeFleet:
         found = DataDir(DATA, DATA, True, there, DATA + ".fleetrecover", size=10**6, free=10**10)
         return replace(found, wal=WAL, wal_size=10**5, wal_free=10**9) if node.wal else found
 
-    def _as_seen(self, node: Node, keep: Keep) -> Keep:
+    def _as_seen(self, node: Node, keep: RunDir) -> RunDir:
         closed = keep.finished or keep.undone
         parted = node.parted is not None and node.parted[0] == keep.run and not closed
         return replace(keep, kept=kept_data(keep, node.kept), parted=parted)
@@ -461,7 +461,7 @@ class FakeFleet:
             self._start(node, found.id)
 
     def _keep(self, node: Node, paths: RunPaths, **parts: object) -> None:
-        keep = node.keeps.get(paths.run) or Keep(paths.run, paths.root, None)
+        keep = node.keeps.get(paths.run) or RunDir(paths.run, paths.root, None)
         node.keeps[paths.run] = replace(keep, **parts)
 
     def _begin(self, node: Node, step: s.OpenRun) -> None:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import close_stale
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
@@ -19,7 +19,7 @@ from tests.fakes.nodes import FakeFleet
 RUN, NEXT = "r20260101T000000Z-abcd", "r20260102T000000Z-abcd"
 
 
-def planned(fleet: FakeFleet, wish: Wish) -> tuple[Diagnosis, Plan | None]:
+def planned(fleet: FakeFleet, wish: RecoverOptions) -> tuple[Diagnosis, Plan | None]:
     """The verdict and the plan that a look at the fleet gives now; no plan where nothing is to be done."""
     survey = close_stale(fleet.survey(), wish)
     diagnosis = diagnose(survey, wish)
@@ -42,7 +42,7 @@ def all_steps(plan: Plan) -> Iterator[Step]:
         yield from plan.closing.steps
 
 
-def finish(fleet: FakeFleet, wish: Wish) -> tuple[Diagnosis, list[str]]:
+def finish(fleet: FakeFleet, wish: RecoverOptions) -> tuple[Diagnosis, list[str]]:
     """Plan and do until nothing is left; returns the end and the survivors that were named on the way."""
     survivors: list[str] = []
     plan: Plan | None = None
@@ -59,7 +59,7 @@ Ended = tuple[FakeFleet, tuple[Diagnosis, list[str], FakeFleet]]
 """A state of a fleet, and what it comes to: the verdict, the survivors that are named on the way, the fleet at the end."""
 
 
-def end_of(fleet: FakeFleet, wish: Wish, ended: list[Ended]) -> tuple[Diagnosis, list[str], FakeFleet]:
+def end_of(fleet: FakeFleet, wish: RecoverOptions, ended: list[Ended]) -> tuple[Diagnosis, list[str], FakeFleet]:
     """As `finish`. What a state comes to is a matter of that state alone: one that is in `ended` is not gone on from again."""
     survivors: list[str] = []
     passed: list[tuple[FakeFleet, int]] = []
@@ -80,7 +80,7 @@ def end_of(fleet: FakeFleet, wish: Wish, ended: list[Ended]) -> tuple[Diagnosis,
     raise AssertionError("it does not come to an end")
 
 
-def assert_whole(fleet: FakeFleet, diagnosis: Diagnosis, wish: Wish) -> None:
+def assert_whole(fleet: FakeFleet, diagnosis: Diagnosis, wish: RecoverOptions) -> None:
     """Everybody who is not dead is a voter again, in its own container, and nothing is open."""
     wanted = {node.name for node in fleet.nodes if node.name not in wish.dead}
     assert diagnosis.verdict is Verdict.HEALTHY, diagnosis.why
@@ -106,7 +106,7 @@ CASES = [
 ]
 
 
-def interrupted_everywhere(fleet: FakeFleet, wish: Wish) -> int:
+def interrupted_everywhere(fleet: FakeFleet, wish: RecoverOptions) -> int:
     """Do the plans to the end; after every effect, let another one that starts there come to the same end. How many did."""
     chosen: str | None = None
     interruptions = 0

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.facts import Role
 from fleetrecover.planning import undo as u
 from tests.fakes.nodes import Effect, FakeFleet, Node
@@ -105,5 +105,5 @@ def put_back(fleet: UndoFleet) -> None:
 
 def recovered() -> UndoFleet:
     fleet = UndoFleet(FakeFleet.broken(3, wiped=2).nodes)
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     return fleet

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.docker.argv import from_argv
 from fleetrecover.errors import FleetRecoverError, InputError
@@ -24,7 +24,7 @@ from fleetrecover.model import Fleet, Host, SshSettings
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.records import redact
 from fleetrecover.records.documents import diagnosis_document, plan_document, survey_document
-from fleetrecover.snapshots.catalogue import Catalogue, Found, Row, State
+from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState
 from fleetrecover.util import codec
 from fleetrecover.util.codec import Malformed, decode, encode
 from tests.fakes.nodes import FakeFleet, make_log
@@ -34,7 +34,7 @@ from tests.worlds.breaks import draw
 RUN, STARTED = "r20260101T000000Z-0001", "2026-01-01T00:00:00.000Z"
 
 
-def all_told(held: SavedSurvey, wish: Wish) -> list[Any]:
+def all_told(held: SavedSurvey, wish: RecoverOptions) -> list[Any]:
     """Every document that a survey leads to, or the error that it ends with."""
     told: list[Any] = []
     try:
@@ -51,9 +51,9 @@ def again(held: SavedSurvey) -> SavedSurvey:
     return offline.parse(offline.text_of(held).encode(), "s.json")
 
 
-def steps_of_a_recovery(fleet: FakeFleet) -> Iterator[tuple[Survey, Wish]]:
+def steps_of_a_recovery(fleet: FakeFleet) -> Iterator[tuple[Survey, RecoverOptions]]:
     """The survey before each step of the plan, to the end."""
-    wish = Wish(frozenset(each.name for each in fleet.nodes if not each.accessible))
+    wish = RecoverOptions(frozenset(each.name for each in fleet.nodes if not each.accessible))
     for _ in range(60):
         found = fleet.survey()
         yield found, wish
@@ -95,7 +95,7 @@ def test_the_same_judgement_in_drawn_worlds() -> None:
     for seed in range(40):
         drawn = draw(seed)
         held = SavedSurvey(drawn.world.survey(True))
-        for wish in (Wish(), *(Wish(frozenset([each.name])) for each in held.survey.nodes[:1])):
+        for wish in (RecoverOptions(), *(RecoverOptions(frozenset([each.name])) for each in held.survey.nodes[:1])):
             told = all_told(held, wish)
             assert all_told(again(held), wish) == told, seed
         verdicts.add(told[1]["verdict"] if isinstance(told[1], dict) else "")
@@ -114,10 +114,12 @@ def test_what_is_read_is_what_was_saved() -> None:
 
 def test_a_snapshot_that_was_seen_is_told_again() -> None:
     lost = survey(*(node(n) for n in (1, 2, 3)))
-    row = Row((Found("etcd1", "/opt/s/x", "x", 5, 1.0, State.WHOLE, identity="a", revision=7),), newest=True)
-    told = offline.concluded(again(SavedSurvey(lost, None, Catalogue((row,), None))), Wish())[1]
+    row = SnapshotRow(
+        (SnapshotCopy("etcd1", "/opt/s/x", "x", 5, 1.0, SnapshotState.WHOLE, identity="a", revision=7),), newest=True
+    )
+    told = offline.concluded(again(SavedSurvey(lost, None, Catalogue((row,), None))), RecoverOptions())[1]
     assert "snapshot-instead" in {each.code for each in told.diagnosis.findings}
-    unread = offline.concluded(again(SavedSurvey(lost, None, None, "no answer")), Wish())[1]
+    unread = offline.concluded(again(SavedSurvey(lost, None, None, "no answer")), RecoverOptions())[1]
     assert "snapshots-unread" in {each.code for each in unread.diagnosis.findings}
 
 
@@ -303,5 +305,5 @@ def test_a_healthy_one_without_hashes_is_not_called_whole() -> None:
     healthy = EtcdStatus("3.4.23", 1, 9, 1, 2, 20, 10, 4096, is_learner=False, healthy=True)
     one = node(1, make_log(1, 1, 5), status=healthy, members=members(1), alarms=())
     held = SavedSurvey(survey(one))
-    assert all_told(again(held), Wish()) == all_told(held, Wish())
-    assert effective(Wish(), held.survey) == Wish()
+    assert all_told(again(held), RecoverOptions()) == all_told(held, RecoverOptions())
+    assert effective(RecoverOptions(), held.survey) == RecoverOptions()

@@ -11,21 +11,21 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import adopted, find_open_run
 from fleetrecover.commands import actions, probes
 from fleetrecover.commands.base import BUSY
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.etcd.log import Log
-from fleetrecover.facts import Keep, KeptData, NodeFacts, Survey
+from fleetrecover.facts import KeptData, NodeFacts, RunDir, Survey
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.planning import undo as u
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.steps import Adopt, CopyData, Quarantine
 from fleetrecover.survey.kept_data import look_at_kept
-from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
 from tests.etcd.writers import DbWriter, Tree, WalWriter, conf_change, etcd_db, put
 from tests.fakes.nodes import CLUSTER, FakeFleet, make_container
@@ -104,7 +104,7 @@ def data(tmp_path: Path) -> Path:
 def facts(data: Path) -> NodeFacts:
     """The survivor's node as a survey would see it, from the real scripts and parsers."""
     local = Local()
-    reader = Reader(Host("n1", "10.0.0.1"), local)  # type: ignore[arg-type]
+    reader = NodeReader(Host("n1", "10.0.0.1"), local)  # type: ignore[arg-type]
     listing = reader.read(probes.data_listing(str(data)))
     seen = NodeFacts(
         reader.host,
@@ -120,7 +120,7 @@ def facts(data: Path) -> NodeFacts:
 
 
 def in_place(data: Path) -> Log:
-    reader = Reader(Host("n1", "10.0.0.1"), Local())  # type: ignore[arg-type]
+    reader = NodeReader(Host("n1", "10.0.0.1"), Local())  # type: ignore[arg-type]
     return read_remote_log(reader, reader.read(probes.member_files(str(data / "member"))))
 
 
@@ -130,7 +130,7 @@ def survey(data: Path) -> Survey:
     return replace(fleet, nodes=(facts(data), *fleet.nodes[1:]))
 
 
-def keep_of(data: Path) -> Keep:
+def keep_of(data: Path) -> RunDir:
     found = facts(data).keep(RUN)
     assert found is not None
     return found
@@ -143,9 +143,9 @@ def test_a_run_left_open_by_the_version_before_is_resumed(data: Path) -> None:
     run = find_open_run(seen)
     assert run is not None
     assert (run.run, run.survivor, run.kind, run.pinned, run.cluster) == (RUN, "n1", "reset", True, "fake")
-    found = diagnose(seen, Wish())
+    found = diagnose(seen, RecoverOptions())
     assert (found.remedy, found.refusal) == (Remedy.RESET, None)
-    plan = make_plan(seen, found, Wish(), run="r2", started="2026-01-02T00:00:00Z")
+    plan = make_plan(seen, found, RecoverOptions(), run="r2", started="2026-01-02T00:00:00Z")
     assert (plan.run, plan.survivor, plan.joins) == (RUN, "n1", ("n2", "n3"))
     assert not any(isinstance(step, CopyData | Quarantine | Adopt) for step in plan.steps)
 
@@ -200,7 +200,7 @@ def test_an_undo_that_the_version_before_left_half_way_is_not_taken_for_a_reset(
     seen = survey(data)
     assert keep_of(data).proof is not None
     assert not adopted(seen.node("n1"), RUN)
-    plan = make_plan(seen, diagnose(seen, Wish()), Wish(), run="r2", started="2026-01-02T00:00:00Z")
+    plan = make_plan(seen, diagnose(seen, RecoverOptions()), RecoverOptions(), run="r2", started="2026-01-02T00:00:00Z")
     assert any(isinstance(step, CopyData) for step in plan.steps)
 
 

@@ -13,20 +13,20 @@ import pytest
 
 from fleetrecover import limits
 from fleetrecover import steps as s
-from fleetrecover.cluster.histories import Seen, best_at_rest
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.histories import SeenRevision, best_at_rest
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.verification import Expectation, Hashes, best_seen, judge
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Held, Refused, StoppedPartWay, Undetermined
-from fleetrecover.facts import RESEED, Container, Keep, NodeFacts, Pin, Problem, Survey
+from fleetrecover.facts import RESEED, Container, NodeFacts, Problem, RunDir, RunManifest, Survey
 from fleetrecover.flows import recover as flow
 from fleetrecover.flows import session, single_step
-from fleetrecover.flows.observe import Recovery, effective, look
+from fleetrecover.flows.observe import RecoverEnvironment, effective, look
 from fleetrecover.planning.conclusion import conclude
 from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.documents import plan_document
-from fleetrecover.records.results import Outcome
+from fleetrecover.records.results import StepResult
 from fleetrecover.records.saved_plan import plan_text, read_plan
 from fleetrecover.survey.collect import _ask_again
 from fleetrecover.survivor.choice import ProofKind
@@ -61,14 +61,14 @@ class World:
         self.looks += 1
         return self.surveys.pop(0) if len(self.surveys) > 1 else self.surveys[0]
 
-    def step(self, step: s.Step) -> Outcome:
+    def step(self, step: s.Step) -> StepResult:
         self.looks_before_changes = self.looks_before_changes or self.looks
         self.done.append(f"{type(step).__name__} on {step.node}")
-        return Outcome(type(step).__name__, step.node, 0.0, "", self.fails)
+        return StepResult(type(step).__name__, step.node, 0.0, "", self.fails)
 
-    def means(self, confirm: Callable[..., None] = lambda *_: None) -> Recovery:
+    def means(self, confirm: Callable[..., None] = lambda *_: None) -> RecoverEnvironment:
         fleet = self.surveys[0].fleet
-        return Recovery(fleet, FakeTransport({}), Silent(), confirm, sleep=self.waits.append)  # type: ignore[arg-type]
+        return RecoverEnvironment(fleet, FakeTransport({}), Silent(), confirm, sleep=self.waits.append)  # type: ignore[arg-type]
 
 
 @pytest.fixture
@@ -104,7 +104,7 @@ def broken() -> Survey:
 
 def mended() -> Survey:
     fleet = FakeFleet.broken(3, wiped=2)
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     return fleet.survey()
 
 
@@ -116,7 +116,7 @@ def test_nothing_is_done_where_the_cluster_came_back_while_the_plan_was_read(
 ) -> None:
     monkeypatch.setattr(flow, "take_hashes", lambda *_: Hashes(10, dict.fromkeys(("n1", "n2", "n3"), (7, 0))))
     seen = world(broken(), mended())
-    report = flow.recover(seen.means(), Wish())
+    report = flow.recover(seen.means(), RecoverOptions())
     assert (report.outcome, seen.looks, seen.done) == ("healthy", 2, [])
 
 
@@ -127,8 +127,8 @@ def test_another_plan_at_the_second_look_is_not_what_was_agreed_to(world: Callab
     anew = replace(last, containers=(replace(last.containers[0], id="made anew"),))
     other = replace(first, nodes=(*first.nodes[:2], anew))
     for act in (
-        lambda seen: flow.recover(seen.means(), Wish()),
-        lambda seen: single_step.do_next(seen.means(), Wish(), "fence"),
+        lambda seen: flow.recover(seen.means(), RecoverOptions()),
+        lambda seen: single_step.do_next(seen.means(), RecoverOptions(), "fence"),
     ):
         seen = world(first, other)
         with pytest.raises(Refused, match="nothing was changed"):
@@ -139,7 +139,7 @@ def test_another_plan_at_the_second_look_is_not_what_was_agreed_to(world: Callab
 def test_recover_goes_on_where_the_second_look_shows_the_same(world: Callable[..., World]) -> None:
     seen = world(broken())
     with contextlib.suppress(FleetRecoverError, AttributeError):
-        flow.recover(seen.means(), Wish())
+        flow.recover(seen.means(), RecoverOptions())
     assert seen.done[:2] == ["OpenRun on n1", "Fence on n1"]
 
 
@@ -154,7 +154,7 @@ def test_who_asks_nobody_looks_once_if_that_was_a_moment_ago(
     if why == "it took long":
         monkeypatch.setattr(limits, "JUST_SEEN", 0.0)
     with contextlib.suppress(FleetRecoverError, AttributeError):
-        flow.recover(replace(seen.means(), unasked=True), Wish())
+        flow.recover(replace(seen.means(), unasked=True), RecoverOptions())
     assert seen.done
     assert seen.looks_before_changes == (2 if why else 1)
 
@@ -162,10 +162,10 @@ def test_who_asks_nobody_looks_once_if_that_was_a_moment_ago(
 def test_a_task_of_fab_looks_again_too(world: Callable[..., World]) -> None:
     seen = world(broken(), mended())
     with pytest.raises(Refused, match="changed while the plan was being read; nothing was changed"):
-        single_step.do_next(seen.means(), Wish(), "fence")
+        single_step.do_next(seen.means(), RecoverOptions(), "fence")
     assert (seen.looks, seen.done) == (2, [])
     same = world(broken())
-    single_step.do_next(same.means(), Wish(), "fence", "n1")
+    single_step.do_next(same.means(), RecoverOptions(), "fence", "n1")
     assert same.done == ["OpenRun on n1", "Fence on n1"]
 
 
@@ -178,7 +178,7 @@ def test_a_task_that_fails_has_the_exit_code_of_what_happened(
     seen = world(broken())
     seen.fails = error
     with pytest.raises(FleetRecoverError) as raised:
-        single_step.do_next(seen.means(), Wish(), "fence", "n1")
+        single_step.do_next(seen.means(), RecoverOptions(), "fence", "n1")
     assert raised.value.code == code
     assert error.message in raised.value.message
 
@@ -188,7 +188,7 @@ def test_what_stops_a_run_after_its_fence_does_not_say_that_nothing_was_changed(
     gone = replace(seen, nodes=(*seen.nodes[:2], replace(seen.nodes[2], reachable=False, cli_version=None)))
     made = world(seen, seen, gone)
     with pytest.raises(StoppedPartWay) as raised:
-        flow.recover(made.means(), Wish())
+        flow.recover(made.means(), RecoverOptions())
     assert "n3 is neither reachable nor declared dead" in raised.value.message
     assert "nothing was changed" not in raised.value.message
 
@@ -198,7 +198,7 @@ def test_what_stops_a_run_after_its_fence_does_not_say_that_nothing_was_changed(
 
 def test_a_saved_plan_is_done_as_it_is_or_not_at_all(world: Callable[..., World], tmp_path: Path) -> None:
     seen = world(broken())
-    found, diagnosis, plan = look(seen.means(), Wish())
+    found, diagnosis, plan = look(seen.means(), RecoverOptions())
     assert plan is not None
     saved = tmp_path / "plan.json"
     write_private(saved, plan_text(plan_document(found, diagnosis, plan)))
@@ -207,13 +207,13 @@ def test_a_saved_plan_is_done_as_it_is_or_not_at_all(world: Callable[..., World]
         raise Confirmed
 
     with pytest.raises(Confirmed):
-        flow.recover(world(broken()).means(confirm), Wish(), agreed=read_plan(saved))
+        flow.recover(world(broken()).means(confirm), RecoverOptions(), agreed=read_plan(saved))
     other = FakeFleet.broken(3, wiped=2)
     assert other.nodes[2].container is not None
     other.nodes[2].container = replace(other.nodes[2].container, id="made anew")
     changed = world(other.survey())
     with pytest.raises(Refused, match="not as it was when that plan was made; nothing was changed"):
-        flow.recover(changed.means(confirm), Wish(), agreed=read_plan(saved))
+        flow.recover(changed.means(confirm), RecoverOptions(), agreed=read_plan(saved))
     assert changed.done == []
 
 
@@ -221,7 +221,7 @@ def plan_of(seen: Survey) -> Plan:
     from fleetrecover.diagnosis.diagnose import diagnose
     from fleetrecover.planning.planner import make_plan
 
-    return make_plan(seen, diagnose(seen, Wish()), Wish(), run="r", started="2026-01-01T00:00:00Z")
+    return make_plan(seen, diagnose(seen, RecoverOptions()), RecoverOptions(), run="r", started="2026-01-01T00:00:00Z")
 
 
 def test_the_fingerprint_knows_whom_it_can_stop_and_which_containers_there_are() -> None:
@@ -261,7 +261,7 @@ def test_it_looks_again_an_election_timeout_later_and_blocks_where_a_leader_is_s
 ) -> None:
     seen = world(led())
     with pytest.raises(Undetermined, match="etcd2 names etcd1 as leader"):
-        flow.recover(seen.means(), Wish(frozenset({"etcd1"})))
+        flow.recover(seen.means(), RecoverOptions(frozenset({"etcd1"})))
     assert seen.waits == [5.0, 6.0]
     assert seen.done == []
 
@@ -269,7 +269,7 @@ def test_it_looks_again_an_election_timeout_later_and_blocks_where_a_leader_is_s
 def test_a_leader_that_died_a_moment_ago_does_not_hold_it_up(world: Callable[..., World]) -> None:
     for names_it in (1, 2):
         seen = world(*[led()] * names_it, led(leader=0))
-        _, diagnosis, plan = look(seen.means(), Wish(frozenset({"etcd1"})))
+        _, diagnosis, plan = look(seen.means(), RecoverOptions(frozenset({"etcd1"})))
         assert plan is not None
         assert diagnosis.remedy == "reset"
         assert len(seen.waits) == names_it
@@ -277,13 +277,13 @@ def test_a_leader_that_died_a_moment_ago_does_not_hold_it_up(world: Callable[...
 
 def test_the_wait_is_the_containers_own_election_timeout_and_none_without_need(world: Callable[..., World]) -> None:
     seen = world(led(containers=(electing(2500),)), led(leader=0))
-    look(seen.means(), Wish(frozenset({"etcd1"})))
+    look(seen.means(), RecoverOptions(frozenset({"etcd1"})))
     assert seen.waits == [2.5]
     quiet = world(led(leader=0))
-    look(quiet.means(), Wish(frozenset({"etcd1"})))
+    look(quiet.means(), RecoverOptions(frozenset({"etcd1"})))
     assert quiet.waits == []
     healthy = world(mended())
-    look(healthy.means(), Wish())
+    look(healthy.means(), RecoverOptions())
     assert healthy.waits == []
 
 
@@ -295,7 +295,7 @@ def test_an_etcd_that_answers_with_an_error_is_one_that_could_not_be_asked() -> 
     assert [n.status for n in asked.nodes] == [None] * 3
     from fleetrecover.diagnosis.diagnose import diagnose
 
-    found = diagnose(asked, Wish())
+    found = diagnose(asked, RecoverOptions())
     assert found.cause is not None
     assert (found.remedy, found.cause.code) == ("blocked", "not-asked")
     assert "context deadline exceeded" in found.why
@@ -314,7 +314,7 @@ class TestLivingDead:
     def refused(self, world: Callable[..., World], seen: Survey, *dead: str) -> Refused:
         made = world(seen)
         with pytest.raises(Refused) as raised:
-            flow.recover(made.means(), Wish(frozenset(dead)))
+            flow.recover(made.means(), RecoverOptions(frozenset(dead)))
         assert made.done == []
         assert raised.value.code == 20
         assert "--dead is for hosts that are switched off; nothing was changed" in raised.value.message
@@ -340,7 +340,7 @@ class TestLivingDead:
         error = self.refused(world, ruined, "etcd1", "etcd3")
         assert error.hint is not None
         assert "joins anew" in error.hint
-        _, _, plan = look(world(ruined).means(), Wish(frozenset({"etcd3"})))
+        _, _, plan = look(world(ruined).means(), RecoverOptions(frozenset({"etcd3"})))
         assert plan is not None
         assert plan.survivor == "etcd2"
 
@@ -360,7 +360,7 @@ class TestLivingDead:
         assert "no key was accepted" in error.message
 
     def test_one_that_is_off_is_believed(self, world: Callable[..., World]) -> None:
-        _, _, plan = look(world(answering()).means(), Wish(frozenset({"etcd3"})))
+        _, _, plan = look(world(answering()).means(), RecoverOptions(frozenset({"etcd3"})))
         assert plan is not None
         assert plan.remedy == "start"
         assert {step.node for step in plan.steps} == {"etcd1", "etcd2"}
@@ -373,7 +373,7 @@ def test_a_plan_means_the_same_by_each_word(word: str) -> None:
     from fleetrecover.planning.planner import make_plan
 
     def steps(seen: Survey, dead: str) -> tuple[object, ...]:
-        wish = Wish(frozenset({dead}))
+        wish = RecoverOptions(frozenset({dead}))
         plan = make_plan(seen, diagnose(seen, wish), wish, run="r", started="2026-01-01T00:00:00Z")
         return ([(type(each).__name__, each.node) for each in plan.steps], plan.joins, dict(plan.left_out))
 
@@ -382,7 +382,7 @@ def test_a_plan_means_the_same_by_each_word(word: str) -> None:
     assert steps(fleet.survey(), word) == steps(fleet.survey(), "n3")
     assert steps(fleet.survey(), word)[2] == {"n3": "declared dead"}
     whole = FakeFleet.broken(3)
-    finish(whole, Wish())
+    finish(whole, RecoverOptions())
     whole.nodes[2].accessible = False
     if word == "3":
         word = format(next(member.id for member in whole.live if member.name == "etcd-n3"), "x")
@@ -392,22 +392,22 @@ def test_a_plan_means_the_same_by_each_word(word: str) -> None:
 
 def test_a_run_remembers_who_was_dead_as_long_as_he_does_not_answer() -> None:
     """Also from a run of an earlier version, which wrote the words down as they were typed."""
-    pin = Pin("r1", "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", dead=("3", "etcd3", "never-heard-of"))
-    keep = Keep("r1", "/d/r1", pin, original=True)
+    pin = RunManifest("r1", "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", dead=("3", "etcd3", "never-heard-of"))
+    keep = RunDir("r1", "/d/r1", pin, original=True)
     first = node(1, log(1, [(2, 56)]), containers=(container("exited"),), keeps=(keep,))
     away = survey(first, node(2, None), off(3))
-    assert effective(Wish(), away).dead == {"etcd3"}
+    assert effective(RecoverOptions(), away).dead == {"etcd3"}
     back = survey(first, node(2, None), node(3, None))
-    assert effective(Wish(), back).dead == frozenset()
+    assert effective(RecoverOptions(), back).dead == frozenset()
     closed = survey(first, node(2, None), replace(off(3), problem=Problem("host-key", "changed")))
-    assert effective(Wish(), closed).dead == frozenset()
+    assert effective(RecoverOptions(), closed).dead == frozenset()
 
 
 # --- not behind the best that was seen before ---
 
 
 class TestNotBehind:
-    def judged(self, before: Seen | None) -> tuple[bool, str]:
+    def judged(self, before: SeenRevision | None) -> tuple[bool, str]:
         nodes = [
             node(n, log(n, [(2, 20)]), status=status(n, healthy=True, leader=1), members=members(1, 2, 3))
             for n in (1, 2, 3)
@@ -418,9 +418,9 @@ class TestNotBehind:
         return check.ok, check.detail
 
     def test_a_run_that_ends_behind_is_bad_and_says_where_more_was(self) -> None:
-        assert self.judged(Seen(61, "etcd1")) == (False, "revision 10; etcd1 had 61")
-        assert self.judged(Seen(11, "etcd1"))[0] is False
-        assert self.judged(Seen(10, "etcd1")) == (True, "revision 10, not behind the 10 that etcd1 had")
+        assert self.judged(SeenRevision(61, "etcd1")) == (False, "revision 10; etcd1 had 61")
+        assert self.judged(SeenRevision(11, "etcd1"))[0] is False
+        assert self.judged(SeenRevision(10, "etcd1")) == (True, "revision 10, not behind the 10 that etcd1 had")
         assert self.judged(None) == (True, "revision 10")
 
     def test_the_best_is_on_any_disk_or_said_by_any_etcd(self) -> None:
@@ -428,10 +428,10 @@ class TestNotBehind:
 
         stopped = node(2, log(2, [(2, 20)]), db=database(9, applied=20), containers=(container("exited"),))
         seen = survey(node(1, log(1, [(2, 20)]), status=status(1)), stopped, node(3, None))
-        assert best_seen(seen, diagnose(seen, Wish())) == Seen(10, "etcd1")
-        assert best_at_rest(seen) == Seen(9, "etcd2")
+        assert best_seen(seen, diagnose(seen, RecoverOptions())) == SeenRevision(10, "etcd1")
+        assert best_at_rest(seen) == SeenRevision(9, "etcd2")
         ahead = survey(*seen.nodes[:1], replace(stopped, db=database(30, applied=20)), node(3, None))
-        assert best_seen(ahead, diagnose(ahead, Wish())) == Seen(30, "etcd2")
+        assert best_seen(ahead, diagnose(ahead, RecoverOptions())) == SeenRevision(30, "etcd2")
 
     def test_what_the_operator_gives_up_by_name_does_not_count(self) -> None:
         from fleetrecover.diagnosis.diagnose import diagnose
@@ -439,20 +439,20 @@ class TestNotBehind:
         one = node(1, log(1, [(2, 56)]), db=database(46, applied=56), containers=(container("exited"),))
         other = node(2, log(2, [(2, 16)]), db=database(6, applied=16), containers=(container("exited"),))
         seen = survey(one, other, node(3, None))
-        assert best_seen(seen, diagnose(seen, Wish(survivor="etcd2"))) == Seen(6, "etcd2")
-        assert best_seen(seen, diagnose(seen, Wish())) == Seen(46, "etcd1")
+        assert best_seen(seen, diagnose(seen, RecoverOptions(survivor="etcd2"))) == SeenRevision(6, "etcd2")
+        assert best_seen(seen, diagnose(seen, RecoverOptions())) == SeenRevision(46, "etcd1")
 
     def test_what_a_run_has_set_aside_was_settled_when_it_began(self) -> None:
         from fleetrecover.diagnosis.diagnose import diagnose
 
-        keep = Keep("r1", "/d/r1", Pin("r1", "prod", "etcd2", "2026-01-01T00:00:00Z", "reset"), original=True)
+        keep = RunDir("r1", "/d/r1", RunManifest("r1", "prod", "etcd2", "2026-01-01T00:00:00Z", "reset"), original=True)
         one = node(1, log(1, [(2, 56)]), db=database(46, applied=56), containers=down(1), keeps=(keep,))
         other = node(2, log(2, [(2, 16)]), db=database(6, applied=16), containers=down(2), keeps=(keep,))
         seen = survey(one, other, node(3, None, containers=down(3)))
-        diagnosis = replace(diagnose(seen, Wish()), choice=None)
+        diagnosis = replace(diagnose(seen, RecoverOptions()), choice=None)
         assert diagnosis.open_run is not None
-        assert best_seen(seen, diagnosis) == Seen(6, "etcd2")
-        assert best_seen(seen, replace(diagnosis, open_run=None)) == Seen(46, "etcd1")
+        assert best_seen(seen, diagnosis) == SeenRevision(6, "etcd2")
+        assert best_seen(seen, replace(diagnosis, open_run=None)) == SeenRevision(46, "etcd1")
 
     @pytest.mark.parametrize("failures", [{}, {"etcd3": Held("x")}])
     def test_a_run_that_ends_behind_is_neither_recovered_nor_partial(
@@ -468,7 +468,9 @@ class TestNotBehind:
             flow, "verify", lambda _, __, wanted, *_seen: (seen, judge(seen, Hashes(10, {}), wanted(seen)))
         )
         world = World([seen])
-        run = flow._Run(world.means(), Wish(), SimpleNamespace(), "t", failures=failures, seen=Seen(61, "etcd1"))  # type: ignore[arg-type]
+        run = flow._Run(
+            world.means(), RecoverOptions(), SimpleNamespace(), "t", failures=failures, seen=SeenRevision(61, "etcd1")
+        )  # type: ignore[arg-type]
         plan = Plan("r1", "prod", Remedy.REPAIR, None, (), None)
         report = run.finish(seen, plan, None, SimpleNamespace(), 0.0)  # type: ignore[arg-type]
         assert (report.outcome, report.revision_before, report.revision_after) == ("check-failed", 61, 10)
@@ -476,7 +478,7 @@ class TestNotBehind:
         assert "revision 10; etcd1 had 61" in {check.detail for check in report.judgement.checks if not check.ok}
 
     def test_what_was_seen_before_a_run_was_closed_tells_of_none_that_is_open(self) -> None:
-        keep = Keep("r1", "/d/r1", Pin("r1", "prod", "etcd2", "2026-01-01T00:00:00Z", "reset"), original=True)
+        keep = RunDir("r1", "/d/r1", RunManifest("r1", "prod", "etcd2", "2026-01-01T00:00:00Z", "reset"), original=True)
         other = replace(keep, run="r2")
         seen = survey(node(1, log(1, [(2, 56)]), keeps=(keep, other)))
         assert [each.run for each in flow.as_closed(seen, "r1").nodes[0].open_keeps()] == ["r2"]
@@ -484,7 +486,7 @@ class TestNotBehind:
     def test_a_run_notes_what_there_was_before_its_first_change(
         self, world: Callable[..., World], monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        noted: list[Seen | None] = []
+        noted: list[SeenRevision | None] = []
 
         def applier(self: Any, *_: object) -> None:
             noted.append(self.seen)
@@ -494,8 +496,8 @@ class TestNotBehind:
         fleet = FakeFleet.broken(3, wiped=2).survey()
         first = replace(fleet.nodes[0], db=database(18, applied=22))
         with pytest.raises(Confirmed):
-            flow.recover(world(replace(fleet, nodes=(first, *fleet.nodes[1:]))).means(), Wish())
-        assert noted == [Seen(18, "n1")]
+            flow.recover(world(replace(fleet, nodes=(first, *fleet.nodes[1:]))).means(), RecoverOptions())
+        assert noted == [SeenRevision(18, "n1")]
 
 
 # --- what was not reached is not known ---
@@ -541,7 +543,7 @@ def test_a_reseed_is_not_done_step_by_step(world: Callable[..., World]) -> None:
     """A single step goes on with the other hosts where one has failed: nothing might be whole, and be put in place."""
     seen = world(to_reseed())
     with pytest.raises(Refused, match="done as a whole; nothing was changed") as caught:
-        single_step.do_next(seen.means(), Wish(method=RESEED), "fence")
+        single_step.do_next(seen.means(), RecoverOptions(method=RESEED), "fence")
     assert "`fleetrecover recover` goes on with it" in (caught.value.hint or "")
     assert seen.done == []
 
@@ -551,11 +553,11 @@ def test_what_speaks_against_a_reseed_is_refused_before_anything_and_stops_it_af
 ) -> None:
     seen = world(to_reseed(downgrade="3.4.0"))
     with pytest.raises(Refused, match=r"a downgrade to 3\.4\.0 is enabled"):
-        flow.recover(seen.means(), Wish(method=RESEED))
+        flow.recover(seen.means(), RecoverOptions(method=RESEED))
     assert seen.done == []
     seen = world(to_reseed(), to_reseed(), to_reseed(downgrade="3.4.0"))
     with pytest.raises(StoppedPartWay, match=r"a downgrade to 3\.4\.0 is enabled") as caught:
-        flow.recover(seen.means(), Wish(method=RESEED))
+        flow.recover(seen.means(), RecoverOptions(method=RESEED))
     assert {done.partition(" ")[0] for done in seen.done} == {"OpenRun", "Fence"}
     assert "fleetrecover undo" in (caught.value.hint or "")
 
@@ -564,7 +566,7 @@ def test_what_speaks_against_a_reseed_is_refused_before_anything_and_stops_it_af
 
 
 def test_more_is_said_of_the_data_only_where_it_is_proven() -> None:
-    choice = diagnose(broken(), Wish()).choice
+    choice = diagnose(broken(), RecoverOptions()).choice
     assert choice is not None
     proven, best = (replace(choice, proof=kind) for kind in (ProofKind.COMPLETE, ProofKind.BEST))
     assert flow.worth(proven) == flow.worth(None) == "and nothing was lost"
@@ -577,4 +579,4 @@ def test_whoever_fails_after_the_last_check_makes_no_refusal_of_what_was_done(se
     whole = mended()
     nodes = [replace(n, status=None, members=None, containers=down(i)) for i, n in enumerate(whole.nodes, 1)]
     left = replace(whole, nodes=(*whole.nodes[:serving], *nodes[serving:]))
-    assert flow.since(conclude(left, Wish())) == code
+    assert flow.since(conclude(left, RecoverOptions())) == code

@@ -11,21 +11,21 @@ from typing import Any, cast
 
 import pytest
 
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import InputError, Refused, Undetermined
 from fleetrecover.facts import Survey
 from fleetrecover.flows import recover as flow
 from fleetrecover.flows import session
-from fleetrecover.flows.observe import Recovery
+from fleetrecover.flows.observe import RecoverEnvironment
 from fleetrecover.flows.recover import recover
 from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.records.documents import plan_document
 from fleetrecover.records.journal import Journal, summary
-from fleetrecover.records.saved_plan import Saved, plan_text, read_plan
+from fleetrecover.records.saved_plan import SavedPlan, plan_text, read_plan
 from tests.fakes.nodes import FakeFleet, make_log
 from tests.fakes.recovery import finish
 from tests.fakes.silent import Silent
@@ -39,15 +39,15 @@ class Begun(Exception):
 
 
 def looked(survey: Survey, run: str = "r7") -> Looked:
-    diagnosis = diagnose(survey, Wish())
-    return survey, diagnosis, make_plan(survey, diagnosis, Wish(), run=run, started="2026-01-01T00:00:00Z")
+    diagnosis = diagnose(survey, RecoverOptions())
+    return survey, diagnosis, make_plan(survey, diagnosis, RecoverOptions(), run=run, started="2026-01-01T00:00:00Z")
 
 
 @pytest.fixture
 def play(monkeypatch: pytest.MonkeyPatch) -> Callable[..., list[str | None]]:
     """Run `recover` on looks that were taken before; gives the runs that were asked for, and raises Begun at the first change."""
 
-    def go(*looks: Looked, agreed: Saved | None = None) -> list[str | None]:
+    def go(*looks: Looked, agreed: SavedPlan | None = None) -> list[str | None]:
         asked: list[str | None] = []
 
         def look(_: object, __: object, run: str | None = None) -> Looked:
@@ -63,8 +63,8 @@ def play(monkeypatch: pytest.MonkeyPatch) -> Callable[..., list[str | None]]:
         monkeypatch.setattr(Journal, "open", begin)
         monkeypatch.setattr(flow, "drop_dead_holds", lambda *_: None)
         monkeypatch.setattr(flow, "take_hashes", lambda *_: None)
-        means = Recovery(looks[0][0].fleet, cast("Any", None), cast("Any", Silent()), lambda *_: None)
-        recover(means, Wish(), agreed=agreed)
+        means = RecoverEnvironment(looks[0][0].fleet, cast("Any", None), cast("Any", Silent()), lambda *_: None)
+        recover(means, RecoverOptions(), agreed=agreed)
         return asked
 
     return go
@@ -87,16 +87,16 @@ def test_what_changed_since_is_refused_and_told(play: Callable[..., list[str | N
 
 def test_what_has_mended_itself_meanwhile_is_nothing_to_do(play: Callable[..., list[str | None]]) -> None:
     fleet = FakeFleet.broken(3)
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     well = fleet.survey()
     ill = changed(well, "n2", status=None, members=None)
-    assert play(looked(ill), (well, diagnose(well, Wish()), None)) == [None, "r7"]
+    assert play(looked(ill), (well, diagnose(well, RecoverOptions()), None)) == [None, "r7"]
 
 
 def test_what_serves_now_with_less_than_was_seen_is_not_healthy(play: Callable[..., list[str | None]]) -> None:
     """Two emptied members begin anew between the two looks, and outvote the one that has the data."""
     fleet = FakeFleet.broken(3)
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     well = fleet.survey()
     own = well.node("n3").log
     assert own is not None
@@ -108,7 +108,7 @@ def test_what_serves_now_with_less_than_was_seen_is_not_healthy(play: Callable[.
     with pytest.raises(
         Undetermined, match="at index 50, revision 30; a moment ago index 83, revision 30 was known by n3's log"
     ):
-        play(looked(ill), (well, diagnose(well, Wish()), None))
+        play(looked(ill), (well, diagnose(well, RecoverOptions()), None))
 
 
 # --- saved plans ---
@@ -126,7 +126,7 @@ def test_a_saved_plan_is_done_under_its_own_run(tmp_path: Path, play: Callable[.
     path, first = saved(tmp_path, FakeFleet.broken(3).survey())
     plan = first[2]
     assert plan is not None
-    assert read_plan(path) == Saved("r7", fingerprint(first[0], plan), "reset")
+    assert read_plan(path) == SavedPlan("r7", fingerprint(first[0], plan), "reset")
     asked: list[str] = []
     with pytest.raises(Begun):
         asked += play(first, first, agreed=read_plan(path))  # type: ignore[arg-type]
@@ -214,7 +214,7 @@ FIRST_FORMAT = Path(__file__).parent / "saved" / "plan-without-digest.json"
 
 
 def by_method(survey: Survey, method: str) -> Looked:
-    wish = Wish(method=method)
+    wish = RecoverOptions(method=method)
     diagnosis = diagnose(survey, wish)
     return survey, diagnosis, make_plan(survey, diagnosis, wish, run="r7", started="2026-01-01T00:00:00Z")
 

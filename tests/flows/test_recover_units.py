@@ -12,7 +12,7 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.apply import Applier
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError, StoppedPartWay
 from fleetrecover.facts import Survey
@@ -70,7 +70,7 @@ LET_GO = [f"ReleaseUnit on n{n}" for n in (1, 2, 3)]
 def test_after_the_hold_it_looks_again_and_goes_on(units: Callable[..., World]) -> None:
     seen = units(managed(), managed(), managed("any"))
     with contextlib.suppress(FleetRecoverError, AttributeError):
-        flow.recover(seen.means(), Wish())
+        flow.recover(seen.means(), RecoverOptions())
     assert seen.done[:6] == [*HELD, "OpenRun on n1", "StopUnit on n1", "Fence on n1"]
 
 
@@ -99,7 +99,7 @@ def test_what_the_hold_shows_otherwise_ends_the_run_and_lets_the_units_go(
         other = mended()
     seen = units(managed(), managed(), other)
     with pytest.raises(StoppedPartWay) as raised:
-        flow.recover(seen.means(), Wish())
+        flow.recover(seen.means(), RecoverOptions())
     assert seen.done == [*HELD, *LET_GO]
     assert "moved" in raised.value.message or "nothing was lost" in raised.value.message
 
@@ -123,16 +123,16 @@ def test_a_hold_that_fails_is_taken_back_everywhere(
 
     monkeypatch.setattr(flow, "Applier", failing)
     with pytest.raises(StoppedPartWay, match="does not take the drop-in"):
-        flow.recover(seen.means(), Wish())
+        flow.recover(seen.means(), RecoverOptions())
     assert seen.done == [*HELD, *LET_GO]
 
 
 def test_a_task_of_fab_holds_and_looks_again_before_it_stops_anything(units: Callable[..., World]) -> None:
     seen = units(managed())
-    single_step.do_next(seen.means(), Wish(), "fence")
+    single_step.do_next(seen.means(), RecoverOptions(), "fence")
     assert seen.done == HELD
     again = units(managed("any"))
-    single_step.do_next(again.means(), Wish(), "fence", "n1")
+    single_step.do_next(again.means(), RecoverOptions(), "fence", "n1")
     assert again.done == ["OpenRun on n1", "StopUnit on n1", "Fence on n1"]
 
 

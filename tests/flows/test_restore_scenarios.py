@@ -9,14 +9,14 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
 from fleetrecover.errors import FleetRecoverError, InputError, Refused, Undetermined
 from fleetrecover.facts import EtcdStatus, Problem
-from fleetrecover.flows.restore import Means, Wanted, _Looker
+from fleetrecover.flows.restore import RestoreEnvironment, RestoreOptions, _Looker
 from tests.fakes import surveys
 from tests.fakes.local import LocalTransport
 from tests.fakes.restore import NEIGHBOURS, broken
@@ -39,10 +39,10 @@ def test_a_restore_is_finished_where_its_file_is_not_at_hand_any_more(tmp_path: 
     there = replace(there, data=replace(there.data, keep_root=str(kept.parent)))
     seen = surveys.survey(there)
     fleet = replace(seen.fleet, etcd=replace(seen.fleet.etcd, snapshots=str(tmp_path / "snapshots")))
-    means = Means(fleet, LocalTransport(), SimpleNamespace(note=lambda _: None), lambda *_: None)
+    means = RestoreEnvironment(fleet, LocalTransport(), SimpleNamespace(note=lambda _: None), lambda *_: None)
     note: dict[str, Any] = {"snapshot": "/root/before.db", "identity": content[-32:].hex(), "size": len(content)}
     states = {"etcd1": RestoreState(note, frozenset({"snapshot.db", "original", "adopted"}))}
-    looker = _Looker(means, Wanted("/root/before.db"), tmp_path)
+    looker = _Looker(means, RestoreOptions("/root/before.db"), tmp_path)
     try:
         found = looker.choose(replace(seen, fleet=fleet), note, states, run)
     except InputError as error:
@@ -66,7 +66,7 @@ def test_a_restore_does_not_fence_what_may_be_serving_unless_that_is_said(how: s
         mute = Problem("command", "endpoint-status: etcdctl: not found")
         nodes.append(replace(up, status=slow) if how == "slow" else replace(up, status_problem=mute))
     seen = replace(seen, nodes=tuple(nodes))
-    assert diagnose(seen, Wish()).verdict is Verdict.UNDETERMINED
+    assert diagnose(seen, RecoverOptions()).verdict is Verdict.UNDETERMINED
     with pytest.raises((Refused, Undetermined)):
         make(seen)
 
@@ -85,10 +85,10 @@ def test_a_restore_is_finished_though_a_host_that_was_left_out_is_back() -> None
     told = []
     for dead in ((), ("n3",)):
         try:
-            refuse_living_dead(fleet.survey(), Wish(frozenset(dead)))
+            refuse_living_dead(fleet.survey(), RecoverOptions(frozenset(dead)))
             fleet.plan(dead)
             return
         except FleetRecoverError as error:
             told.append(f"{error.message} -> {error.hint}")
-    assert diagnose(fleet.survey(), Wish()).remedy is Remedy.BLOCKED
+    assert diagnose(fleet.survey(), RecoverOptions()).remedy is Remedy.BLOCKED
     pytest.fail("; ".join(told))

@@ -6,14 +6,14 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import close_stale
 from fleetrecover.diagnosis.data_advice import made_anew
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import Configuration, Member, VoterChange
-from fleetrecover.facts import EtcdStatus, Keep, NodeFacts, Pin, Problem, Survey
+from fleetrecover.facts import EtcdStatus, NodeFacts, Problem, RunDir, RunManifest, Survey
 from fleetrecover.model import Host
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import OpenRun
@@ -35,13 +35,13 @@ def off(number: int) -> NodeFacts:
 
 
 def judged(seen: Survey, *dead: str) -> Diagnosis:
-    wish = Wish(frozenset(dead))
+    wish = RecoverOptions(frozenset(dead))
     return diagnose(close_stale(seen, wish), wish)
 
 
-def kept(run: str, survivor: str, kind: str = "reset", **more: object) -> Keep:
-    pin = Pin(run, "prod", survivor, f"2026-01-0{1 if run == RUN else 2}T00:00:00Z", kind)
-    return Keep(run, f"/var/lib/etcd.fleetrecover/{run}", pin, containers=True, **more)  # type: ignore[arg-type]
+def kept(run: str, survivor: str, kind: str = "reset", **more: object) -> RunDir:
+    pin = RunManifest(run, "prod", survivor, f"2026-01-0{1 if run == RUN else 2}T00:00:00Z", kind)
+    return RunDir(run, f"/var/lib/etcd.fleetrecover/{run}", pin, containers=True, **more)  # type: ignore[arg-type]
 
 
 def set_aside(there: NodeFacts) -> NodeFacts:
@@ -80,11 +80,11 @@ def test_those_who_were_given_the_survivors_data_go_on_without_it() -> None:
     """All five have it under their own ids, none has started; the survivor burns: the four are a quorum, and have everything."""
     fleet = FakeFleet.broken(5, wiped=3)
     fleet.databases = True
-    begin(fleet, Wish(method="reseed"), "fence", "keep", "seed", "adopt-first", "adopt")
+    begin(fleet, RecoverOptions(method="reseed"), "fence", "keep", "seed", "adopt-first", "adopt")
     fleet.node("n1").accessible = False
     seen = fleet.survey()
-    assert diagnose(seen, Wish()).remedy is Remedy.BLOCKED, "it may be back"
-    found, _ = planned(fleet, Wish(frozenset({"n1"})))
+    assert diagnose(seen, RecoverOptions()).remedy is Remedy.BLOCKED, "it may be back"
+    found, _ = planned(fleet, RecoverOptions(frozenset({"n1"})))
     assert (found.remedy, found.startable) == (Remedy.START, ("n2", "n3", "n4", "n5"))
 
 
@@ -205,7 +205,7 @@ def test_a_run_that_has_moved_nothing_is_what_is_done_now() -> None:
         node(n, log(n, [(2, 20)]), containers=(replace(make_container(n, 3), state="exited"),)) for n in (1, 2)
     )
     nodes = replace(first, keeps=(kept(RUN, "etcd3"),)), second
-    seen, wish = survey(*nodes, off(3)), Wish(frozenset({"etcd3"}))
+    seen, wish = survey(*nodes, off(3)), RecoverOptions(frozenset({"etcd3"}))
     plan = make_plan(seen, diagnose(seen, wish), wish, run=NEXT, started="2026-01-02T00:00:00Z")
     pins = {step.pin.kind for part in plan.stages for step in part.steps if isinstance(step, OpenRun)}
     assert pins == {"repair"} and plan.remedy is Remedy.START
@@ -222,8 +222,8 @@ def test_nobody_is_told_to_finish_a_run_whose_survivor_is_dead() -> None:
 
 def test_data_that_lies_ready_is_put_in_place_by_hand_where_its_survivor_is_dead() -> None:
     """With a WAL directory of its own that takes two moves, which are told in words."""
-    pin = Pin(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", method="reseed")
-    ready = Keep(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", pin, containers=True, work=True, no_data=True)
+    pin = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", method="reseed")
+    ready = RunDir(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", pin, containers=True, work=True, no_data=True)
     there = node(2, None, containers=DOWN, keeps=(ready,))
     assert there.data is not None
     apart = replace(there, data=replace(there.data, wal="/wal"))

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from fleetrecover.apply import Applier
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.errors import CommandFailed, Held, Refused
@@ -41,7 +41,7 @@ def _held(monkeypatch: pytest.MonkeyPatch, tmp_path: Any) -> None:
 
 def tried(found: Survey) -> list[trial.Trial]:
     events: Any = SimpleNamespace(note=lambda _: None)
-    return trial.try_all(found, diagnose(found, Wish()), FakeTransport({}), events, sleep=lambda _: None)
+    return trial.try_all(found, diagnose(found, RecoverOptions()), FakeTransport({}), events, sleep=lambda _: None)
 
 
 def test_what_was_answered_and_its_end(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -15,7 +15,7 @@ from fleetrecover.errors import Refused
 from fleetrecover.facts import KeptData, Survey
 from fleetrecover.flows import session, undo
 from fleetrecover.planning import undo as u
-from fleetrecover.planning.clean import Loss
+from fleetrecover.planning.clean import AcceptedLoss
 from fleetrecover.steps import BeginUndo
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import RUN
@@ -114,7 +114,7 @@ def test_clean_compares_what_is_kept_before_the_question_and_after_it(world: Wor
     with pytest.raises(Refused, match="31 revisions ahead"):
         undo.clean(world.means, RUN)
     assert world.asked == 1, "it is not even asked"
-    assert undo.clean(world.means, RUN, Loss(31)).outcome == "cleaned"
+    assert undo.clean(world.means, RUN, AcceptedLoss(31)).outcome == "cleaned"
 
 
 def test_clean_of_what_cannot_be_read_wants_a_word_of_its_own(world: World) -> None:
@@ -122,7 +122,7 @@ def test_clean_of_what_cannot_be_read_wants_a_word_of_its_own(world: World) -> N
     world.shown = lambda survey: with_kept(survey, unread)
     with pytest.raises(Refused, match="cannot be told"):
         undo.clean(world.means, RUN)
-    assert undo.clean(world.means, RUN, Loss(unknown=True)).outcome == "cleaned"
+    assert undo.clean(world.means, RUN, AcceptedLoss(unknown=True)).outcome == "cleaned"
 
 
 def test_clean_does_what_was_agreed_to_and_nothing_else(world: World) -> None:
@@ -162,9 +162,9 @@ def test_undo_without_the_survivor_is_refused_unless_that_is_said(world: World) 
     assert "n1" in told.value.message
     assert (world.asked, world.done, picture(world.fleet)) == (0, [], before)
     with pytest.raises(Refused):
-        undo.undo(world.means, RUN, Loss(5000))
+        undo.undo(world.means, RUN, AcceptedLoss(5000))
     with pytest.raises(Exception, match="what remains: n1"):
-        undo.undo(world.means, RUN, Loss(unknown=True))
+        undo.undo(world.means, RUN, AcceptedLoss(unknown=True))
     assert world.done[0] == "BeginUndo"
 
 

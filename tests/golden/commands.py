@@ -32,7 +32,7 @@ from fleetrecover.commands import (
 )
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import Identity
+from fleetrecover.commands.restore import RestoredIdentity
 from fleetrecover.commands.schedule import SchedulePaths
 from fleetrecover.etcd.log import Append, HardState
 from fleetrecover.etcd.seed import Piece
@@ -46,7 +46,7 @@ PLACES = (("", PLAIN), (" wal apart", APART))
 CTL = etcdctl.Etcdctl(Containers(), "etcd", "https://127.0.0.1:2379", ("/ca.pem", "/cert.pem", "/key.pem"))
 BARE = etcdctl.Etcdctl(Containers("podman"), "etcd-1", "http://127.0.0.1:2379")
 WHERE = SchedulePaths("/opt/rke/etcd-snapshots")
-ONE = Identity("n1", ("https://a:2380", "https://b:2380"), (("n1", ("https://a:2380",)), ("n2", ("u",))), "t")
+ONE = RestoredIdentity("n1", ("https://a:2380", "https://b:2380"), (("n1", ("https://a:2380",)), ("n2", ("u",))), "t")
 APPEND = Append("0.wal", 512, b"\0record", True, HardState(2, 1, 9))
 SHELL_ODD = "it's $HOME; a b"
 """A word that must be quoted wherever it stands."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import RESET, Certificate, Container, Survey
@@ -61,9 +61,9 @@ def wiped_last(fleet: UndoFleet) -> UndoFleet:
     return fleet
 
 
-def interrupted(fleet: UndoFleet, kind: str, wish: Wish | None = None) -> UndoFleet:
+def interrupted(fleet: UndoFleet, kind: str, wish: RecoverOptions | None = None) -> UndoFleet:
     """Stopped right before the first step of that class."""
-    wish = wish or Wish(frozenset(node.name for node in fleet.nodes if not node.accessible), method=RESET)
+    wish = wish or RecoverOptions(frozenset(node.name for node in fleet.nodes if not node.accessible), method=RESET)
     for _ in range(9):
         _, plan = planned(fleet, wish)
         assert plan is not None, f"no step {kind}"
@@ -76,7 +76,7 @@ def interrupted(fleet: UndoFleet, kind: str, wish: Wish | None = None) -> UndoFl
 
 def recovered(fleet: UndoFleet) -> UndoFleet:
     """After a reset that has ended well; what it kept lies on the nodes."""
-    finish(fleet, Wish(method=RESET))
+    finish(fleet, RecoverOptions(method=RESET))
     return fleet
 
 

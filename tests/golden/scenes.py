@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from fleetrecover.checks.base import SnapshotSeen
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.facts import RESEED, WorkDir
 from tests.fakes.nodes import FakeFleet, Unit
@@ -182,7 +182,7 @@ def _under_way() -> Iterator[tuple[str, Scene]]:
     for kind in ("Fence", "Quarantine", "Adopt", "StartOriginal", "Join", "FinishRun"):
         fleet = _of(lambda kind=kind: interrupted(lost(), kind))  # type: ignore[misc]
         yield f"open-before-{kind.lower()}", Scene(f"a run was stopped before {kind}", fleet, (*JUDGE, f"undo {RUN}"))
-    wish = Wish(method=RESEED)
+    wish = RecoverOptions(method=RESEED)
     for kind in ("BootSeed", "SeedData", "ProveSeed", "AdoptSeed"):
         fleet = _of(lambda kind=kind: interrupted(lost(), kind, wish))  # type: ignore[misc]
         yield f"reseed-before-{kind.lower()}", Scene(f"a reseed, stopped before {kind}", fleet, (*JUDGE, f"undo {RUN}"))

@@ -30,11 +30,11 @@ import fleetrecover.survey.verify
 from fleetrecover.checks.base import Observed, SnapshotSeen
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
-from fleetrecover.commands.restore import RestoreState, Tool
+from fleetrecover.commands.restore import RestoreState, RestoreTool
 from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.facts import Survey, WorkDir
 from fleetrecover.planning.conclusion import Conclusion
-from fleetrecover.planning.restore_inputs import Chosen
+from fleetrecover.planning.restore_inputs import ChosenSnapshot
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.snapshots.catalogue import Catalogue
 
@@ -43,7 +43,7 @@ RUN = "r20260102T120000Z-ab12"
 NOW = "2026-01-02T12:00:00Z"
 ENDLESS = 10_000
 """Rows of a screen on which all has room."""
-CHOSEN = Chosen("nightly", "a" * 64, "b" * 64, 1 << 20, 77, source="n1")
+CHOSEN = ChosenSnapshot("nightly", "a" * 64, "b" * 64, 1 << 20, 77, source="n1")
 
 
 @dataclass(frozen=True)
@@ -60,7 +60,7 @@ class Situation:
     catalogue: Catalogue = field(default_factory=lambda: Catalogue((), None))
     taken: tuple[SnapshotSeen, ...] = ()
     work_dir: WorkDir | None = None
-    chosen: Chosen = CHOSEN
+    chosen: ChosenSnapshot = CHOSEN
 
 
 @dataclass
@@ -144,7 +144,7 @@ def _exchanged(situation: Situation) -> Iterator[tuple[Any, str, Any]]:
         restore._Looker,
         "tools",
         lambda _s, found, _f: (
-            {node.name: Tool("etcdctl", False) for node in found.nodes if node.accessible},
+            {node.name: RestoreTool("etcdctl", False) for node in found.nodes if node.accessible},
             {},
         ),
     )

@@ -18,18 +18,18 @@ import fleetrecover.snapshots.save
 import fleetrecover.snapshots.schedule
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.commands.schedule import ScheduleStatus
-from fleetrecover.diagnosis.verification import Check, Judgement
+from fleetrecover.diagnosis.verification import CheckResult, Verification
 from fleetrecover.facts import Survey
-from fleetrecover.flows.run_config import Found as Config
-from fleetrecover.lab.drill import Proof
+from fleetrecover.flows.run_config import RunConfig as Config
+from fleetrecover.lab.drill import DrillResult
 from fleetrecover.lab.fleet import HostStatus, LabStatus
-from fleetrecover.records.results import Report
+from fleetrecover.records.results import RecoveryReport
 from fleetrecover.runtime import runtime_of
-from fleetrecover.snapshots.archive import Kind
-from fleetrecover.snapshots.catalogue import Best, Catalogue, Found, State, make_catalogue
+from fleetrecover.snapshots.archive import ArchiveKind
+from fleetrecover.snapshots.catalogue import Catalogue, LatestData, SnapshotCopy, SnapshotState, make_catalogue
 from fleetrecover.snapshots.prune import superfluous
-from fleetrecover.snapshots.save import Saved
-from fleetrecover.snapshots.schedule import Row
+from fleetrecover.snapshots.save import SavedSnapshot
+from fleetrecover.snapshots.schedule import ScheduleRow
 from fleetrecover.snapshots.transfer import Content
 from tests.golden.stage import RUN
 
@@ -45,7 +45,7 @@ def exchanged(survey: Survey) -> Iterator[tuple[Any, str, Any]]:
     for name in ("schedule", "status"):
         yield fleetrecover.snapshots.schedule, name, lambda *_: _scheduled()
     gone = ScheduleStatus(False, "", 0, 0, 0, None, "", "", None, "", 0, DAY)
-    yield fleetrecover.snapshots.schedule, "unschedule", lambda *_: tuple(Row(f"n{n}", gone) for n in (1, 2, 3))
+    yield fleetrecover.snapshots.schedule, "unschedule", lambda *_: tuple(ScheduleRow(f"n{n}", gone) for n in (1, 2, 3))
     late = datetime(2026, 2, 1, tzinfo=UTC)
     yield fleetrecover.snapshots.prune, "plan", lambda *_: superfluous(catalogue(), 1, 0, late)
     yield fleetrecover.snapshots.prune, "apply", lambda *_: None
@@ -57,15 +57,20 @@ def exchanged(survey: Survey) -> Iterator[tuple[Any, str, Any]]:
 def catalogue() -> Catalogue:
     """Two points in time on three hosts, one file of which is damaged."""
 
-    def file(node: str, name: str, at: float, revision: int | None, state: State = State.WHOLE) -> Found:
+    def file(
+        node: str, name: str, at: float, revision: int | None, state: SnapshotState = SnapshotState.WHOLE
+    ) -> SnapshotCopy:
         known = {"identity": f"{revision}", "db_size": 5 << 20, "revision": revision, "keys": 41}
-        more = known if state is State.WHOLE else {"reason": "the checksum does not match"}
+        more = known if state is SnapshotState.WHOLE else {"reason": "the checksum does not match"}
         path = f"/opt/rke/etcd-snapshots/{name}"
-        return Found(node, path, name, 4 << 20, at, state, Kind.BARE, cluster_version="3.4.0", **more)
+        return SnapshotCopy(node, path, name, 4 << 20, at, state, ArchiveKind.BARE, cluster_version="3.4.0", **more)
 
     files = [file(node, "2026-01-01T00:00:00Z_etcd", DAY, 28) for node in ("n1", "n2")]
-    files += [file("n1", "before-the-upgrade", DAY - 86400, 20), file("n2", "nightly", DAY, None, State.DAMAGED)]
-    return make_catalogue(files, Best("n1", 30, datetime(2026, 1, 1, 0, 30, tzinfo=UTC)))
+    files += [
+        file("n1", "before-the-upgrade", DAY - 86400, 20),
+        file("n2", "nightly", DAY, None, SnapshotState.DAMAGED),
+    ]
+    return make_catalogue(files, LatestData("n1", 30, datetime(2026, 1, 1, 0, 30, tzinfo=UTC)))
 
 
 def _config(survey: Survey, host: str) -> Config:
@@ -76,31 +81,31 @@ def _config(survey: Survey, host: str) -> Config:
     return Config(survey.node(host).host, found.name, found.state, rt.pasted(found.spec), rt.document(found.spec))
 
 
-def _saved() -> Saved:
+def _saved() -> SavedSnapshot:
     """One that is on two of three hosts."""
-    content = Content(Kind.BARE, State.WHOLE, "5e" * 32, 5 << 20, 30, 1, 41, "3.4.0", auth=False)
+    content = Content(ArchiveKind.BARE, SnapshotState.WHOLE, "5e" * 32, 5 << 20, 30, 1, 41, "3.4.0", auth=False)
     placed = {"n1": "", "n2": "", "n3": "no space left on /opt/rke/etcd-snapshots"}
     path = "/opt/rke/etcd-snapshots/before-the-upgrade.zip"
-    return Saved("before-the-upgrade", "n1", True, content, 1 << 20, "c0" * 32, placed, path=path)
+    return SavedSnapshot("before-the-upgrade", "n1", True, content, 1 << 20, "c0" * 32, placed, path=path)
 
 
-def _scheduled() -> tuple[Row, ...]:
+def _scheduled() -> tuple[ScheduleRow, ...]:
     """One that goes well, one that fails, one that was not reached."""
     well = ScheduleStatus(True, "systemd", 43200, 6, 0, DAY - 3600, "saved", "", DAY - 3600, "fr-2026-01-01", 0, DAY)
     ill = ScheduleStatus(True, "cron", 43200, 6, 0, DAY - 3600, "failed", "no leader", DAY - 90000, "fr-old", 2, DAY)
     return (
-        Row("n1", well),
-        Row("n2", ill, problem="no leader (2 in a row); nothing was removed"),
-        Row("n3", None, problem="did not answer within 10 s"),
+        ScheduleRow("n1", well),
+        ScheduleRow("n2", ill, problem="no leader (2 in a row); nothing was removed"),
+        ScheduleRow("n3", None, problem="did not answer within 10 s"),
     )
 
 
-def _proof() -> Proof:
+def _proof() -> DrillResult:
     """A drill that went well."""
-    checks = (Check("same content", True, "hash 5eed at revision 2043 on all 3"),)
-    judged = Judgement(checks, ("etcd1", "etcd2", "etcd3"), 2043, hash_equal=True)
-    report = Report(RUN, "recovered", Remedy.RESET, None, 2040, 2043, judged, 4.2, 12.8)
-    return Proof(3, "3.4.23", ("etcd2", "etcd3"), 2024, 2024, 0, True, report)
+    checks = (CheckResult("same content", True, "hash 5eed at revision 2043 on all 3"),)
+    judged = Verification(checks, ("etcd1", "etcd2", "etcd3"), 2043, hash_equal=True)
+    report = RecoveryReport(RUN, "recovered", Remedy.RESET, None, 2040, 2043, judged, 4.2, 12.8)
+    return DrillResult(3, "3.4.23", ("etcd2", "etcd3"), 2024, 2024, 0, True, report)
 
 
 def _lab() -> Any:

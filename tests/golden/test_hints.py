@@ -15,7 +15,7 @@ import pytest
 import typer
 
 from fleetrecover.cli import root
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.planning.undo import make_undo
 from tests.fakes.nodes import Unit, make_container
 from tests.fakes.recovery import all_steps, planned
@@ -161,7 +161,7 @@ class Person:
         """Do what `recover` would do with these words."""
         dead = frozenset(name for option, name in pairwise(words) if option == "--dead")
         assert not {name for name in dead if self.fleet.node(name).accessible}, "a hint declares a living host dead"
-        _, plan = planned(self.fleet, Wish(dead))
+        _, plan = planned(self.fleet, RecoverOptions(dead))
         assert plan is not None, f"a hint that does nothing: {self.typed}"
         self.fleet.do(all_steps(plan))
 

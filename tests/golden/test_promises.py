@@ -7,9 +7,9 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.errors import Refused
-from fleetrecover.facts import Keep, Pin
+from fleetrecover.facts import RunDir, RunManifest
 from fleetrecover.planning.undo import make_undo
 from tests.fakes.recovery import RUN, finish
 from tests.fakes.undo import UndoFleet
@@ -32,7 +32,7 @@ def test_diagnose_names_the_method_that_recover_uses(wal: bool, method: str) -> 
 )
 def test_recover_promises_undo_only_where_it_works(fleet: UndoFleet, works: bool) -> None:
     assert ("fleetrecover undo" in said(fleet, "recover")) is works
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     if works:
         assert make_undo(fleet.survey(), RUN).stages
     else:
@@ -57,7 +57,7 @@ def test_clean_finished_shows_everything_that_the_answer_removes(height: int) ->
     fleet, runs = serving(), {"r1": 10, "r2": 20, "r3": 30}
     for node in fleet.nodes:
         for run, size in runs.items():
-            keep = Keep(run, f"/var/lib/etcd.fleetrecover/{run}", Pin(run, "fake", "n1", "", "repair"))
+            keep = RunDir(run, f"/var/lib/etcd.fleetrecover/{run}", RunManifest(run, "fake", "n1", "", "repair"))
             node.keeps[run] = replace(keep, finished=True, bytes=size * 10**6)
     told = said(fleet, "clean", "--finished", height=height)
     for run, size in runs.items():

@@ -14,7 +14,7 @@ from typing import Any
 
 from fleetrecover.model import Fleet
 from fleetrecover.runtime import Runtime, runtime_of
-from fleetrecover.steps import Deeds, Step
+from fleetrecover.steps import ActionStep, Step
 from tests.golden.scenes import Scene
 from tests.golden.stage import say
 
@@ -57,7 +57,7 @@ def _sent(plan: Any, fleet: Fleet, scripts: dict[str, str]) -> Iterator[str]:
 
 
 def _scripts(step: Step, rt: Runtime) -> Iterator[tuple[str, str]]:
-    if isinstance(step, Deeds):
+    if isinstance(step, ActionStep):
         yield from ((action.command.name, action.command.script) for action in step.actions(rt))
     elif shown := step.explain(rt).commands:
         yield f"shown-{type(step).__name__}", "\n".join(shown)

@@ -15,7 +15,7 @@ from fleetrecover.errors import InputError
 from fleetrecover.facts import LiveMember, NodeFacts
 from fleetrecover.inventory.ansible import program
 from fleetrecover.inventory.detect import from_path as from_file
-from fleetrecover.inventory.draft import Draft, Row, render
+from fleetrecover.inventory.draft import Draft, HostRow, render
 from fleetrecover.inventory.from_node import from_node
 from fleetrecover.model import Fleet, Host
 
@@ -153,7 +153,7 @@ class TestNodes:
 
 
 def test_strings_cannot_break_out_of_the_file(tmp_path: Path) -> None:
-    draft = Draft("prod", (Row("a", "10.0.0.1", key='x"\nport = 1 #\x7f'),))
+    draft = Draft("prod", (HostRow("a", "10.0.0.1", key='x"\nport = 1 #\x7f'),))
     with pytest.raises(InputError, match="control character"):
         render(draft, tmp_path / "hosts.toml")
 

@@ -18,7 +18,7 @@ from fleetrecover.cli import root
 from fleetrecover.cli.subcommands.lab import app
 from fleetrecover.lab import practice
 from fleetrecover.lab.breaks import BREAKAGES
-from fleetrecover.lab.client import EtcdFailed, Verdict
+from fleetrecover.lab.client import EtcdFailed, WriteAudit
 from fleetrecover.lab.practice import SCENES, Score, Watch, drawn, practise, prepare, typed_in
 
 
@@ -107,10 +107,10 @@ class FakeLab:
     def client(self) -> Any:
         keys = {f"/drill/{n}": "v" for n in range(10)}
 
-        def verify(expected: dict[str, str], host: str, *, serializable: bool) -> Verdict:
+        def verify(expected: dict[str, str], host: str, *, serializable: bool) -> WriteAudit:
             if host == "etcd3":
                 raise EtcdFailed("etcd3: no route")
-            return Verdict(len(expected), tuple(sorted(expected)[: self.lost]), (), 0)
+            return WriteAudit(len(expected), tuple(sorted(expected)[: self.lost]), (), 0)
 
         writer = SimpleNamespace(start=lambda: None, wait_for=lambda _: None, stop=lambda: keys)
         return SimpleNamespace(writer=lambda **_: writer, verify=verify, healthy=lambda *_, **__: True)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from fleetrecover.language.catalogue import Entry, catalogue
+from fleetrecover.language.catalogue import Translation, catalogue
 from fleetrecover.language.template import PLACE, parse
 from tests.language.extract import Text
 
@@ -33,7 +33,7 @@ def quoted(text: str) -> str:
     return f'"{text}"'
 
 
-def written(language: str, texts: Iterable[Text], words: Iterable[Entry], known: Mapping[str, str]) -> str:
+def written(language: str, texts: Iterable[Text], words: Iterable[Translation], known: Mapping[str, str]) -> str:
     """The whole catalogue: the words, then the texts in the order in which a person meets them."""
     parts = [HEAD.format(language=language)]
     parts += [f"msgctxt {quoted(e.context)}\nmsgid {quoted(e.text)}\nmsgstr {quoted(e.translation)}\n" for e in words]

@@ -9,7 +9,7 @@ from collections import Counter
 
 import pytest
 
-from fleetrecover.language.catalogue import HERE, Entry, catalogue
+from fleetrecover.language.catalogue import HERE, Translation, catalogue
 from fleetrecover.language.reader import chinese
 from fleetrecover.language.template import parse, unfit
 from tests.language.catalogues import written
@@ -31,12 +31,12 @@ def found() -> list[Text]:
 
 
 @pytest.fixture(scope="module")
-def entries() -> list[Entry]:
+def entries() -> list[Translation]:
     return [entry for entry in catalogue("zh") if not entry.context]
 
 
 @pytest.mark.long
-def test_what_a_person_meets_first_is_translated(found: list[Text], entries: list[Entry]) -> None:
+def test_what_a_person_meets_first_is_translated(found: list[Text], entries: list[Translation]) -> None:
     known = {entry.text for entry in entries if entry.translation}
     for floor, some in ((FIRST_FLOOR, [t for t in found if not t.place.startswith(LATER)]), (FLOOR, found)):
         missing = [f"{text.place}: {text.template}" for text in some if text.template not in known]
@@ -45,14 +45,14 @@ def test_what_a_person_meets_first_is_translated(found: list[Text], entries: lis
 
 
 @pytest.mark.long
-def test_little_is_translated_that_nobody_says(found: list[Text], entries: list[Entry]) -> None:
+def test_little_is_translated_that_nobody_says(found: list[Text], entries: list[Translation]) -> None:
     there = {text.template for text in found}
     unused = [entry.text for entry in entries if entry.text not in there]
     told = "\n".join([f"{len(unused)} are said nowhere; python -m tests.language --write drops them", *unused[:SHOWN]])
     assert len(unused) <= UNUSED * len(entries), told
 
 
-def test_every_translation_fits(entries: list[Entry]) -> None:
+def test_every_translation_fits(entries: list[Translation]) -> None:
     """Each place is kept, but for words of grammar; so is each command, in the same order."""
     for entry in entries:
         if entry.translation:
@@ -67,7 +67,7 @@ def test_every_translation_fits(entries: list[Entry]) -> None:
             assert said == there, (entry.text, entry.translation)
 
 
-def test_words_of_which_one_is_said_are_translated(entries: list[Entry]) -> None:
+def test_words_of_which_one_is_said_are_translated(entries: list[Translation]) -> None:
     reader = chinese()
     for entry in entries:
         if not entry.translation or entry.translation == entry.text:
@@ -82,13 +82,13 @@ def test_words_of_which_one_is_said_are_translated(entries: list[Entry]) -> None
                 )
 
 
-def test_nothing_stands_in_it_twice(entries: list[Entry]) -> None:
+def test_nothing_stands_in_it_twice(entries: list[Translation]) -> None:
     assert not [text for text, times in Counter(entry.text for entry in entries).items() if times > 1]
 
 
 def test_a_catalogue_reads_back_as_written() -> None:
     texts = [Text('a "b" \\ {0}\nc\td', "x.py:1", ("some.name",)), Text("plain text", "y.py:2", ())]
-    made = written("zh", texts, [Entry("none", "无", "word")], {"plain text": "纯文本"})
+    made = written("zh", texts, [Translation("none", "无", "word")], {"plain text": "纯文本"})
     assert made.count("msgid") == 4
 
 

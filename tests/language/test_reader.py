@@ -9,10 +9,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 from rich.cells import cell_len
 
-from fleetrecover.language import Told, of_words, speak, spoken, told
-from fleetrecover.language.catalogue import Entry
+from fleetrecover.language import Translated, of_words, speak, spoken, told
+from fleetrecover.language.catalogue import Translation
 from fleetrecover.language.layout import wide_lines
-from fleetrecover.language.reader import LONGEST, Reader, chinese
+from fleetrecover.language.reader import LONGEST, Translator, chinese
 from tests.golden.scenes import scene
 from tests.golden.stage import say
 
@@ -33,14 +33,16 @@ def test_what_is_heard(text: str) -> None:
 
 
 def test_an_order_of_places_may_change_and_a_command_never_does() -> None:
-    reader = Reader([Entry("on {0:=}: `{1}`", "在 {0} 上：`{1}`"), Entry("{0} on {1:=}", "{1} 上的 {0}")])
+    reader = Translator(
+        [Translation("on {0:=}: `{1}`", "在 {0} 上：`{1}`"), Translation("{0} on {1:=}", "{1} 上的 {0}")]
+    )
     two = "on n1: `rm a on b`, on n2: `rm c; rm d`"
     assert reader.told(two) == "在 n1 上：`rm a on b`，在 n2 上：`rm c; rm d`"
 
 
 def test_a_translation_that_loses_a_number_is_not_used() -> None:
-    assert Reader([Entry("it has 3 logs", "有日志")]).told("it has 3 logs") == "it has 3 logs"
-    assert Reader([Entry("it has {0}", "有日志")]).told("it has logs") == "it has logs"
+    assert Translator([Translation("it has 3 logs", "有日志")]).told("it has 3 logs") == "it has 3 logs"
+    assert Translator([Translation("it has {0}", "有日志")]).told("it has logs") == "it has logs"
 
 
 def test_a_long_answer_of_a_node_is_left_alone() -> None:
@@ -78,7 +80,7 @@ def test_the_language_is_the_option_s_then_the_locale_s() -> None:
 
 def test_english_costs_nothing() -> None:
     speak("en")
-    text = Told("as it is")
+    text = Translated("as it is")
     assert spoken() is None and told(text) is text
 
 

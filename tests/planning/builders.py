@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Keep, Pin, Role, Survey
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role, RunDir, RunManifest, Survey
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import Maker, make_plan
 from tests.fakes.nodes import DATA, FakeFleet, make_log
@@ -16,8 +16,8 @@ from tests.fakes.recovery import RUN, finish, planned
 PATHS = RunPaths(DATA + ".fleetrecover", RUN)
 
 
-def of(fleet: FakeFleet, wish: Wish | None = None) -> Plan:
-    _, plan = planned(fleet, wish or Wish())
+def of(fleet: FakeFleet, wish: RecoverOptions | None = None) -> Plan:
+    _, plan = planned(fleet, wish or RecoverOptions())
     assert plan is not None
     return plan
 
@@ -28,13 +28,15 @@ def changed(survey: Survey, name: str, **more: object) -> Survey:
     return replace(survey, nodes=nodes)
 
 
-def made(survey: Survey, wish: Wish | None = None, run: str = RUN) -> Plan:
-    wish = wish or Wish()
+def made(survey: Survey, wish: RecoverOptions | None = None, run: str = RUN) -> Plan:
+    wish = wish or RecoverOptions()
     return make_plan(survey, diagnose(survey, wish), wish, run=run, started="2026-01-01T00:00:00Z")
 
 
 def maker(seen: Survey) -> Maker:
-    return Maker(survey=seen, run=RUN, started="", tool="", diagnosis=diagnose(seen, Wish()), wish=Wish())
+    return Maker(
+        survey=seen, run=RUN, started="", tool="", diagnosis=diagnose(seen, RecoverOptions()), wish=RecoverOptions()
+    )
 
 
 def degraded(nodes: int, lost: int, *, gone: int = 0) -> FakeFleet:
@@ -42,7 +44,7 @@ def degraded(nodes: int, lost: int, *, gone: int = 0) -> FakeFleet:
     fleet = FakeFleet.broken(nodes)
     for node in fleet.nodes:
         node.data = make_log(node.number, nodes, 9)
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     for node in fleet.nodes[nodes - lost :]:
         assert node.container is not None
         node.container, node.data = replace(node.container, state="exited"), None
@@ -63,9 +65,9 @@ def left_behind(*, running: bool, keep: str) -> FakeFleet:
     node.container, node.others = aside, [joiner]
     if not running:
         node.data = None
-    pin = Pin(RUN, "fake", "", "2026-01-01T00:00:00Z", Remedy.REPAIR.value)
+    pin = RunManifest(RUN, "fake", "", "2026-01-01T00:00:00Z", Remedy.REPAIR.value)
     if keep != "gone":
-        node.keeps[RUN] = Keep(
+        node.keeps[RUN] = RunDir(
             RUN, PATHS.root, pin, containers=True, policies={own.id: "always"}, finished=keep == "finished"
         )
     return fleet

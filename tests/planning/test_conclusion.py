@@ -8,7 +8,7 @@ from typing import Any, cast
 
 import pytest
 
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import close_stale
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity
@@ -17,7 +17,7 @@ from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.errors import Degraded, FleetRecoverError
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role, Survey
 from fleetrecover.flows import recover as flow
-from fleetrecover.flows.observe import Recovery, concluded
+from fleetrecover.flows.observe import RecoverEnvironment, concluded
 from fleetrecover.planning.conclusion import Conclusion, absent, by_hand, combine, conclude, fewer, what_next
 from tests.cluster.test_placement import swapped
 from tests.fakes import surveys
@@ -92,7 +92,7 @@ BREAKS: dict[str, tuple[Break, Verdict]] = {
 
 def serving() -> FakeFleet:
     fleet = FakeFleet.broken(3)
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     return fleet
 
 
@@ -100,13 +100,13 @@ def same_hashes(seen: Survey) -> Hashes:
     return Hashes(30, {node.name: (7, 0) for node in seen.nodes if node.healthy})
 
 
-def three(seen: Survey, wish: Wish, monkeypatch: pytest.MonkeyPatch) -> tuple[Conclusion, int, int]:
+def three(seen: Survey, wish: RecoverOptions, monkeypatch: pytest.MonkeyPatch) -> tuple[Conclusion, int, int]:
     """What verify concludes, and the exit codes of `diagnose` and of a `recover` that has nothing to do."""
     monkeypatch.setattr(flow, "take_hashes", lambda survey, _: same_hashes(survey))
     verified = concluded(seen, diagnose(seen, wish), cast("Any", None))
     diagnosed = conclude(seen, wish, same_hashes(seen)).exit_code
     nothing = cast("Any", None)
-    means = Recovery(seen.fleet, nothing, nothing, nothing)
+    means = RecoverEnvironment(seen.fleet, nothing, nothing, nothing)
     try:
         recovered = 0 if flow.nothing_to_do(means, seen, diagnose(seen, wish)).outcome == "healthy" else 1
     except Degraded as error:
@@ -121,20 +121,20 @@ def test_every_break(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     broken, verdict = BREAKS[name]
     fleet = serving()
     broken(fleet)
-    told, diagnosed, recovered = three(fleet.survey(), Wish(), monkeypatch)
+    told, diagnosed, recovered = three(fleet.survey(), RecoverOptions(), monkeypatch)
     assert told.verdict is verdict, told.diagnosis.why
     assert told.exit_code == diagnosed == recovered == verdict.exit_code
     assert told.judgement.ok is (verdict is Verdict.HEALTHY), "no ten good checks beside another verdict"
     assert (told.next == "Nothing to do.") is (verdict is Verdict.HEALTHY)
 
 
-def worlds() -> Iterator[tuple[FakeFleet, Wish]]:
+def worlds() -> Iterator[tuple[FakeFleet, RecoverOptions]]:
     """Every state that the suite's fakes come through: after each step of each plan, and what they begin with."""
     for nodes, wiped, dead, version in CASES:
         if nodes > 4:
             continue
         fleet = FakeFleet.broken(nodes, wiped, dead, version)
-        wish = Wish(dead=frozenset(node.name for node in fleet.nodes if not node.accessible))
+        wish = RecoverOptions(dead=frozenset(node.name for node in fleet.nodes if not node.accessible))
         for _ in range(6):
             yield fleet, wish
             _, plan = planned(fleet, wish)
@@ -144,10 +144,10 @@ def worlds() -> Iterator[tuple[FakeFleet, Wish]]:
                 fleet.do([step])
                 yield fleet, wish
     for fleet in (swapped(), swapped(5), degraded(5, 2), degraded(5, 2, gone=1), serving()):
-        yield fleet, Wish()
+        yield fleet, RecoverOptions()
     for running in (True, False):
         for keep in ("open", "finished", "gone"):
-            yield left_behind(running=running, keep=keep), Wish()
+            yield left_behind(running=running, keep=keep), RecoverOptions()
 
 
 @pytest.mark.long
@@ -167,17 +167,17 @@ def test_every_world_of_the_fakes(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_content_that_differs_is_not_healthy() -> None:
     seen = serving().survey()
-    told = conclude(seen, Wish(), Hashes(30, {"n1": (7, 0), "n2": (8, 0), "n3": (7, 0)}))
+    told = conclude(seen, RecoverOptions(), Hashes(30, {"n1": (7, 0), "n2": (8, 0), "n3": (7, 0)}))
     assert (told.verdict, told.diagnosis.remedy) == (Verdict.DEGRADED, Remedy.NONE)
     assert next(finding.code for finding in told.diagnosis.findings) == "not-whole"
     assert "does" in told.next
-    assert conclude(seen, Wish()).verdict is Verdict.HEALTHY, "nothing is said of what was not asked"
+    assert conclude(seen, RecoverOptions()).verdict is Verdict.HEALTHY, "nothing is said of what was not asked"
 
 
 def test_what_is_missing_and_what_to_type() -> None:
     fleet = serving()
     removed(fleet)
-    wish = Wish(dead=frozenset({"n3"}))
+    wish = RecoverOptions(dead=frozenset({"n3"}))
     seen = fleet.survey()
     told = combine(seen, diagnose(seen, wish), same_hashes(seen))
     assert (told.exit_code, told.missing) == (10, ("n3",))

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.errors import StoppedPartWay
 from fleetrecover.planning.fingerprint import check_agreement
 from fleetrecover.planning.plan import Plan
@@ -24,7 +24,7 @@ def fleet() -> FakeFleet:
 
 
 def look(fleet: FakeFleet) -> tuple[Plan, Choice]:
-    diagnosis, plan = planned(fleet, Wish())
+    diagnosis, plan = planned(fleet, RecoverOptions())
     assert plan is not None
     assert diagnosis.choice is not None
     return plan, diagnosis.choice

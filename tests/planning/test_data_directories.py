@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.bbolt import DbFacts
@@ -19,7 +19,7 @@ from fleetrecover.steps import CopyData, KeepElsewhere, ProbeReflink
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import RUN, all_steps, assert_whole, finish
 
-WISH = Wish()
+WISH = RecoverOptions()
 SIZE = 10**9
 WORK = WorkDir("/spare", "/spare", free=10**10)
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.etcd.config import EtcdConfig
@@ -87,7 +87,7 @@ def test_whose_log_ends_last_has_the_votes_of_all() -> None:
 
 def test_a_reseed_calls_the_election_in_its_own_term() -> None:
     survey = secured(fleet(3, 2), "n1")
-    wish = Wish(method=RESEED)
+    wish = RecoverOptions(method=RESEED)
     plan = make_plan(survey, diagnose(survey, wish), wish, run="r20260101T000000Z-abcd", started="", tool="")
     [wait] = [step for step in plan.steps if isinstance(step, AwaitQuorum)]
     assert wait.candidate is not None
@@ -99,7 +99,7 @@ def test_a_reseed_calls_the_election_in_its_own_term() -> None:
 
 def test_a_reset_calls_its_survivor_and_nobody_else() -> None:
     survey = secured(secured(fleet(3, 2), "n1"), "n2")
-    wish = Wish(method=RESET)
+    wish = RecoverOptions(method=RESET)
     plan = make_plan(survey, diagnose(survey, wish), wish, run="r20260101T000000Z-abcd", started="", tool="")
     [(node, found)] = [(s.node, s.candidate) for s in plan.steps if isinstance(s, StartOriginal) and s.candidate]
     assert (node, found.url, found.member_id, found.sender) == ("n1", "https://10.0.0.1:2380", 1, 1)
@@ -110,7 +110,7 @@ def test_a_reset_calls_its_survivor_and_nobody_else() -> None:
 def test_a_reseed_of_fewer_hosts_calls_it_too(dead: set[str], votes: int) -> None:
     survey = secured(fleet(3, 2), "n1")
     nodes = tuple(NodeFacts(node.host, reachable=False) if node.name in dead else node for node in survey.nodes)
-    survey, wish = replace(survey, nodes=nodes), Wish(frozenset(dead), method=RESEED)
+    survey, wish = replace(survey, nodes=nodes), RecoverOptions(frozenset(dead), method=RESEED)
     plan = make_plan(survey, diagnose(survey, wish), wish, run="r20260101T000000Z-abcd", started="", tool="")
     assert [s.candidate.votes for s in plan.steps if isinstance(s, AwaitQuorum) and s.candidate] == [votes]
 

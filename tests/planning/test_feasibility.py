@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.options import Remedy, Wish
-from fleetrecover.cluster.runs import OpenRun
+from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
@@ -27,7 +27,7 @@ MENDS = "`recover` mends it on its way, once nothing blocks it"
 def test_a_full_disk_blocks_unless_another_is_named_or_a_refusal_comes_first(
     work_dir: str | None, more: tuple[Finding, ...], remedy: Remedy
 ) -> None:
-    seen, wish = fleet(3, 2), Wish(work_dir=work_dir)
+    seen, wish = fleet(3, 2), RecoverOptions(work_dir=work_dir)
     data = seen.node("n1").data
     assert data is not None
     seen = changed(seen, "n1", data=replace(data, free=0))
@@ -65,7 +65,7 @@ def test_nothing_is_promised_of_a_command_that_would_not_act(
 )
 def test_what_is_said_instead(code: str, advice: str, instead: str) -> None:
     run, found = (
-        OpenRun("r1", "etcd1", "reset", True, ("etcd1",), "", ()),
+        ActiveRun("r1", "etcd1", "reset", True, ("etcd1",), "", ()),
         Finding(Severity.WARNING, None, code, "m", advice),
     )
     [told] = sober(Diagnosis(Verdict.UNDETERMINED, Remedy.BLOCKED, (), (found,), open_run=run)).findings

@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.facts import Hold, Keep, Pin, Survey
+from fleetrecover.facts import Lease, RunDir, RunManifest, Survey
 from fleetrecover.planning.fingerprint import basis, differences, fingerprint
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
@@ -27,7 +27,7 @@ def grown(survey: Survey, name: str) -> Survey:
 
 
 def of(fleet: FakeFleet) -> Plan:
-    _, plan = planned(fleet, Wish())
+    _, plan = planned(fleet, RecoverOptions())
     assert plan is not None
     return plan
 
@@ -35,7 +35,7 @@ def of(fleet: FakeFleet) -> Plan:
 def test_a_learner_that_is_written_to_does_not_hold_up_the_rest() -> None:
     """Found by the fault matrix: a client wrote all the while, and each rerun said that the fleet had changed."""
     fleet = FakeFleet.broken(3, wiped=1)
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     node = fleet.node("n3")
     assert node.container is not None
     node.container = replace(node.container, state="exited")
@@ -55,7 +55,7 @@ def test_a_log_that_decides_is_part_of_it() -> None:
 def test_another_leader_makes_no_other_plan() -> None:
     """Found in CI: the leader's container was gone, and between the two looks another member came to lead."""
     fleet = FakeFleet.broken(3, wiped=1)
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     node = fleet.node("n3")
     node.container, node.data = None, None
     plan = of(fleet)
@@ -75,7 +75,9 @@ def test_a_member_that_does_not_answer_for_a_moment_makes_no_other_plan() -> Non
     assert status is not None
     for other in (None, replace(status, healthy=False)):
         slow = changed(seen, "n2", status=other, members=None)
-        fresh = make_plan(slow, diagnose(slow, Wish()), Wish(), run=plan.run, started="2026-01-01T00:00:00Z")
+        fresh = make_plan(
+            slow, diagnose(slow, RecoverOptions()), RecoverOptions(), run=plan.run, started="2026-01-01T00:00:00Z"
+        )
         assert [type(step) for step in fresh.steps] != [type(step) for step in plan.steps], "it would be waited for"
         assert fingerprint(slow, fresh) == fingerprint(seen, plan)
         assert differences(basis(seen, plan), basis(slow, fresh)) == ()
@@ -85,7 +87,7 @@ def test_a_member_that_does_not_answer_for_a_moment_makes_no_other_plan() -> Non
     "change",
     [
         {"log": make_log(2, 3, 29)},
-        {"hold": Hold("t", "r0", "somebody", "bastion", 7, "", "", "9")},
+        {"hold": Lease("t", "r0", "somebody", "bastion", 7, "", "", "9")},
         {"clock_offset": 3.0},
         {"alarms": ("NOSPACE 1",)},
     ],
@@ -164,7 +166,10 @@ def test_a_directory_that_an_emptied_member_has_just_made_is_no_other_plan() -> 
     data = before.node("n1").data
     assert data is not None and before.node("n2").log is None
     after = changed(before, "n2", data=data)
-    first, second = (make_plan(each, diagnose(each, Wish()), Wish(), run="r1", started="t") for each in (before, after))
+    first, second = (
+        make_plan(each, diagnose(each, RecoverOptions()), RecoverOptions(), run="r1", started="t")
+        for each in (before, after)
+    )
     kept = [[step.node for step in plan.steps if isinstance(step, KeepData)] for plan in (first, second)]
     assert "n2" not in kept[0] and "n2" in kept[1]
     assert differences(basis(before, first), basis(after, second)) == ()
@@ -185,7 +190,7 @@ def test_nothing_is_told_but_what_differs() -> None:
     assert differences(basis(seen, plan), basis(seen, replace(plan, survivor=None))) == (
         "the survivor: was n1, is none",
     )
-    keep = Keep("r1", "/k/r1", Pin("r1", "fake", "n1", "", "reset"), original=True, booted=True)
+    keep = RunDir("r1", "/k/r1", RunManifest("r1", "fake", "n1", "", "reset"), original=True, booted=True)
     begun = changed(seen, "n1", keeps=(keep,))
     assert differences(basis(seen, plan), basis(begun, plan)) == (
         "n1: runs under way: was none, is r1 original booted",

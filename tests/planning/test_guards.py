@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.planning import planner as module
@@ -75,9 +75,9 @@ def test_a_plan_is_empty_where_neither_a_step_nor_a_run_is_left() -> None:
 
 def test_where_nothing_is_safe_there_is_no_plan() -> None:
     there = survey(node(1), off(2), off(3))
-    found = diagnose(there, Wish())
+    found = diagnose(there, RecoverOptions())
     with pytest.raises(Refused) as told:
-        make_plan(there, found, Wish(), run="r1", started="2026-01-01T00:00:00Z")
+        make_plan(there, found, RecoverOptions(), run="r1", started="2026-01-01T00:00:00Z")
     assert told.value.message == found.why
 
 

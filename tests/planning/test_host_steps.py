@@ -8,12 +8,12 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.members import Seat
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.members import ClusterMember
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import Unsupported
-from fleetrecover.facts import Container, Keep, NodeFacts, Pin, Proof, Survey
+from fleetrecover.facts import Container, NodeFacts, Proof, RunDir, RunManifest, Survey
 from fleetrecover.planning.planner import make_plan
 from tests.fakes.nodes import CLUSTER, DATA, FakeFleet, make_log
 from tests.fakes.recovery import NEXT, RUN
@@ -22,7 +22,7 @@ from tests.planning.builders import PATHS, changed, degraded, made, maker
 from tests.planning.test_repair import ILL, OFF, made_by, own, whole
 
 BROKEN = FakeFleet.broken(3, wiped=2).survey()
-PIN = Pin(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset")
+PIN = RunManifest(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset")
 
 
 def ours(role: str = "joining", state: str = "running", run: str = RUN, **more: Any) -> Container:
@@ -57,7 +57,7 @@ def third(*containers: Container, has_member: bool = False, **more: Any) -> tupl
     ids=["an empty disk", "old data", "on which it runs", "whose data was moved before", "tried again and again"],
 )
 def test_what_lies_at_a_joiner_is_put_aside(state: str, data: bool, keep: dict[str, Any], part: str | None) -> None:
-    seen, node = third(own(state), has_member=data, keeps=(Keep(RUN, PATHS.root, PIN, **keep),))
+    seen, node = third(own(state), has_member=data, keeps=(RunDir(RUN, PATHS.root, PIN, **keep),))
     steps = maker(seen).prepare(node, seen.node("n1"))
     assert [step.part for step in steps if isinstance(step, s.KeepData)] == ([part] if part else [])
     assert [type(step) for step in steps if not isinstance(step, s.KeepData)] == [s.EnsureImage, s.CheckFiles]
@@ -107,7 +107,7 @@ def test_which_version_tells_whether_there_are_learners(
     said: str, proven: str, stored: str, image: str, learns: bool
 ) -> None:
     chief = BROKEN.node("n1")
-    keep = Keep(RUN, PATHS.root, PIN, proof=Proof(30, 7, 0, 1, CLUSTER, proven) if proven else None)
+    keep = RunDir(RUN, PATHS.root, PIN, proof=Proof(30, 7, 0, 1, CLUSTER, proven) if proven else None)
     [there] = chief.containers
     chief = replace(
         chief,
@@ -134,7 +134,7 @@ def test_which_version_tells_whether_there_are_learners(
 def test_a_learner_gets_its_own_container_before_its_vote(containers: tuple[Container, ...], steps: list[str]) -> None:
     """Its client port is waited for by that container's name, where it opens in it."""
     seen, node = third(*containers, has_member=True)
-    part = maker(seen).grow(node, seen.node("n1"), Seat(3, "etcd-n3", (), True, "n3"))
+    part = maker(seen).grow(node, seen.node("n1"), ClusterMember(3, "etcd-n3", (), True, "n3"))
     assert part is not None and part.essential == frozenset()
     told = [
         f"{type(step).__name__} {getattr(step, 'waits', getattr(step, 'name', ''))}".rstrip() for step in part.steps
@@ -205,14 +205,14 @@ def test_a_run_is_written_down_anew_where_a_reset_goes_on_otherwise() -> None:
         (BROKEN, "n2", 1),
         (degraded(3, 1).survey(), "n2", 0),
     ):
-        keep = Keep(RUN, PATHS.root, PIN, containers=True)
+        keep = RunDir(RUN, PATHS.root, PIN, containers=True)
         node = replace(seen.node("n3"), keeps=(keep,))
         assert len(maker(seen).open(node, survivor)) == count
 
 
 def test_a_joiner_of_an_earlier_run_has_no_policy_to_be_given_back() -> None:
     pin = replace(PIN, run=NEXT)
-    stale = Keep(NEXT, "/k", pin, finished=True, stale=True, policies={"joining of x": "always"})
+    stale = RunDir(NEXT, "/k", pin, finished=True, stale=True, policies={"joining of x": "always"})
     seen, node = third(ours(run="x"), keeps=(stale,))
     assert [type(step) for step in maker(seen).close_stale(node)] == [s.CloseEarlier]
 
@@ -240,9 +240,9 @@ def test_only_the_runs_own_container_is_replaced_by_the_nodes() -> None:
 
 def test_what_stands_for_the_nodes_own_container_is_not_given_its_policy() -> None:
     """That one lies aside, since it carries the force flag."""
-    kept = Keep(RUN, PATHS.root, PIN, containers=True, policies={own().id: "always"}, names={own().id: "etcd"})
+    kept = RunDir(RUN, PATHS.root, PIN, containers=True, policies={own().id: "always"}, names={own().id: "etcd"})
     seen, node = third(replace(ASIDE, forced=True), ours("member"), has_member=True, keeps=(kept,))
-    part = maker(seen).promotion(node, Seat(3, "etcd-n3", (), True, "n3"), seen.node("n1"))
+    part = maker(seen).promotion(node, ClusterMember(3, "etcd-n3", (), True, "n3"), seen.node("n1"))
     assert part is not None and [type(step) for step in part.steps] == [s.Promote]
 
 
@@ -263,14 +263,14 @@ def test_what_stands_for_the_nodes_own_container_is_not_given_its_policy() -> No
 def test_a_nodes_own_container_is_started_unless_it_stands_as_it_should(
     containers: tuple[Container, ...], steps: list[str]
 ) -> None:
-    kept = Keep(RUN, PATHS.root, PIN, containers=True, policies={own().id: "always"}, names={own().id: "etcd"})
+    kept = RunDir(RUN, PATHS.root, PIN, containers=True, policies={own().id: "always"}, names={own().id: "etcd"})
     seen, node = third(*containers, has_member=True, keeps=(kept,))
     assert [type(step).__name__ for step in maker(seen).start_own(node, waits_for="nothing")] == steps
 
 
 def test_one_that_was_rebuilt_and_runs_is_waited_for_until_it_answers() -> None:
     """As the node's own is: a run that was interrupted right after its start went on as if it served."""
-    kept = Keep(RUN, PATHS.root, PIN, containers=True, policies={own().id: "always"}, names={own().id: "etcd"})
+    kept = RunDir(RUN, PATHS.root, PIN, containers=True, policies={own().id: "always"}, names={own().id: "etcd"})
     seen, node = third(
         replace(ASIDE, forced=True), ours("member", restart_policy="always"), has_member=True, keeps=(kept,)
     )
@@ -286,7 +286,7 @@ def test_what_is_discarded_gets_a_place_of_its_own() -> None:
         (("discarded-1",), "discarded-1-2"),
         (("discarded-1", "discarded-1-2"), "discarded-1-3"),
     ):
-        kept = Keep(RUN, PATHS.root, PIN, discarded=taken)
+        kept = RunDir(RUN, PATHS.root, PIN, discarded=taken)
         assert maker(BROKEN).discard(replace(node, keeps=(kept,))) == part
 
 
@@ -301,7 +301,7 @@ def test_a_survivor_at_anothers_peer_url_is_given_its_own_before_anybody_is_told
     there = replace(chief, log=replace(chief.log, configuration_at_end=replace(known, members=moved)))
     seen = changed(BROKEN, "n1", log=there.log)
     assert maker(BROKEN).place_survivor(chief) is None
-    plan = made(seen, Wish(method="reset"))
+    plan = made(seen, RecoverOptions(method="reset"))
     part = plan.stage("place")
     assert part is not None
     [update] = part.steps
@@ -351,7 +351,7 @@ def test_a_half_joined_one_gets_its_own_container_back_where_there_are_no_learne
     for node in seen.nodes:
         assert node.status is not None
         seen = changed(seen, node.name, status=replace(node.status, version="3.3.15"))
-    kept = Keep(RUN, PATHS.root, replace(PIN, kind="repair", survivor=""), containers=True, original=True)
+    kept = RunDir(RUN, PATHS.root, replace(PIN, kind="repair", survivor=""), containers=True, original=True)
     kept = replace(kept, policies={own().id: "always"}, names={own().id: "etcd"})
     half = {"status": None, "members": None, "keeps": (kept,), "containers": (ASIDE, ours(state="exited"))}
     plan = made(changed(seen, "n3", **half))
@@ -376,23 +376,23 @@ def test_what_another_run_had_joined_is_started_as_the_nodes_own() -> None:
 def test_nothing_is_planned_where_an_etcd_cannot_be_kept_from_starting() -> None:
     seen = changed(BROKEN, "n3", host=replace(BROKEN.node("n3").host, runtime="systemd"), cli_version="208")
     with pytest.raises(Unsupported, match=r"n3: systemd 208 knows no .*; nothing was changed"):
-        make_plan(seen, diagnose(BROKEN, Wish()), Wish(), run=RUN, started="")
+        make_plan(seen, diagnose(BROKEN, RecoverOptions()), RecoverOptions(), run=RUN, started="")
 
 
 @pytest.mark.parametrize(
     ("kind", "offered", "run"), [("reset", NEXT, RUN), ("repair", NEXT, NEXT), ("repair", RUN, RUN)]
 )
 def test_a_reset_goes_on_with_the_open_run_unless_that_is_an_earlier_repair(kind: str, offered: str, run: str) -> None:
-    plan = made(changed(BROKEN, "n1", keeps=(Keep(RUN, PATHS.root, replace(PIN, kind=kind)),)), run=offered)
+    plan = made(changed(BROKEN, "n1", keeps=(RunDir(RUN, PATHS.root, replace(PIN, kind=kind)),)), run=offered)
     assert (plan.run, plan.resumed) == (run, run == RUN)
 
 
 def test_until_data_is_moved_the_best_log_survives_whoever_was_chosen_before() -> None:
-    assert made(changed(BROKEN, "n1", keeps=(Keep(RUN, PATHS.root, replace(PIN, survivor="n2")),))).survivor == "n1"
+    assert made(changed(BROKEN, "n1", keeps=(RunDir(RUN, PATHS.root, replace(PIN, survivor="n2")),))).survivor == "n1"
 
 
 def test_a_reset_that_is_only_to_be_finished_still_names_its_survivor() -> None:
-    seen = changed(whole(), "n1", keeps=(Keep(NEXT, f"/k/{NEXT}", replace(PIN, run=NEXT), containers=True),))
+    seen = changed(whole(), "n1", keeps=(RunDir(NEXT, f"/k/{NEXT}", replace(PIN, run=NEXT), containers=True),))
     assert made(seen).survivor == "n1"
 
 
@@ -404,7 +404,7 @@ def test_a_run_is_closed_only_where_it_was_opened() -> None:
 @pytest.mark.parametrize(("facts", "dead"), [(OFF, set()), ({}, {"n3"})], ids=["away", "declared dead, and back"])
 def test_a_start_promises_no_repair_of_who_is_left_out(facts: dict[str, Any], dead: set[str]) -> None:
     seen = FakeFleet.broken(3, wiped=1).survey()
-    making = replace(maker(seen), survey=changed(seen, "n3", **facts), wish=Wish(frozenset(dead)))
+    making = replace(maker(seen), survey=changed(seen, "n3", **facts), wish=RecoverOptions(frozenset(dead)))
     assert making.plan().notes == ()
 
 
@@ -424,7 +424,7 @@ def test_only_the_survivor_needs_space_for_a_copy() -> None:
 
 
 def test_a_voter_that_the_survivor_waits_for_comes_in_before_anybody_is_added() -> None:
-    keep = Keep(RUN, PATHS.root, PIN, containers=True, original=True, proof=Proof(20, 1, -1, 1, CLUSTER, "3.3.25"))
+    keep = RunDir(RUN, PATHS.root, PIN, containers=True, original=True, proof=Proof(20, 1, -1, 1, CLUSTER, "3.3.25"))
     found = make_log(1, 3, 9)
     grown = replace(found.configuration, voters=frozenset({1, 3}))
     seen = changed(BROKEN, "n1", keeps=(keep,), log=replace(found, configuration=grown, configuration_at_end=grown))
@@ -437,7 +437,7 @@ def test_without_learners_the_own_containers_take_over_at_the_end() -> None:
 
 
 def test_a_survivor_on_anothers_host_gets_the_url_that_the_reset_has_freed() -> None:
-    place = made(changed(BROKEN, "n1", log=make_log(2, 3, 9)), Wish(frozenset({"etcd-n1"}))).stage("place")
+    place = made(changed(BROKEN, "n1", log=make_log(2, 3, 9)), RecoverOptions(frozenset({"etcd-n1"}))).stage("place")
     assert place is not None
     [step] = place.steps
     assert isinstance(step, s.UpdateMember) and step.peer_urls == ("https://10.0.0.1:2380",)

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.members import Seat
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.members import ClusterMember
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, NodeFacts, Role
 from fleetrecover.planning.join import Joining
@@ -16,11 +16,11 @@ from tests.fakes.nodes import make_container
 from tests.planning.methods.test_reseed import changed, fleet
 
 
-def joining(*containers: Container, seats: tuple[Seat, ...] = ()) -> tuple[Joining, NodeFacts, NodeFacts]:
+def joining(*containers: Container, seats: tuple[ClusterMember, ...] = ()) -> tuple[Joining, NodeFacts, NodeFacts]:
     """What makes the steps of run r1, n2 with these containers, and n1 which it joins."""
     seen, found = changed(fleet(), "n2", containers=containers), Diagnosis(Verdict.DEGRADED, Remedy.REPAIR, seats, ())
     return (
-        Joining(survey=seen, run="r1", started="", tool="", diagnosis=found, wish=Wish()),
+        Joining(survey=seen, run="r1", started="", tool="", diagnosis=found, wish=RecoverOptions()),
         seen.node("n2"),
         seen.node("n1"),
     )
@@ -40,14 +40,16 @@ def test_the_data_of_a_voter_that_counts_stays_in_place(seated: bool) -> None:
 
 @pytest.mark.parametrize(("host", "address"), [("n2", "10.0.0.8"), (None, "10.0.0.2")])
 def test_it_has_the_address_of_its_own_seat_and_of_no_other(host: str | None, address: str) -> None:
-    maker, joiner, _ = joining(ours(Role.JOINING, 8), seats=(Seat(8, "", ("https://10.0.0.8:2380",), True, host),))
+    maker, joiner, _ = joining(
+        ours(Role.JOINING, 8), seats=(ClusterMember(8, "", ("https://10.0.0.8:2380",), True, host),)
+    )
     assert maker.etcd_address(joiner) == address
 
 
 @pytest.mark.parametrize(("name", "steps"), [("", [Join, Promote]), ("etcd-n2", [Promote])])
 def test_one_that_runs_has_not_joined_before_the_cluster_knows_its_name(name: str, steps: list[type]) -> None:
     maker, joiner, chief = joining(ours(Role.JOINING))
-    part = maker.grow(joiner, chief, Seat(8, name, ("https://10.0.0.2:2380",), True, "n2"))
+    part = maker.grow(joiner, chief, ClusterMember(8, name, ("https://10.0.0.2:2380",), True, "n2"))
     assert part is not None and [type(step) for step in part.steps] == steps
 
 

@@ -9,8 +9,8 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.instances import leftovers, true_policy
-from fleetrecover.cluster.options import Remedy, Wish
-from fleetrecover.cluster.runs import OpenRun as UnderWay
+from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.cluster.runs import ActiveRun as UnderWay
 from fleetrecover.cluster.runs import adopted, close_stale
 from fleetrecover.diagnosis.advice import model_for
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -18,7 +18,7 @@ from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import FleetRecoverError, Refused, Unsupported
 from fleetrecover.etcd.bbolt import DbFacts
-from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Keep, Pin, Proof, Role
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Proof, Role, RunDir, RunManifest
 from fleetrecover.planning.guards import check_plan
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import Maker, made_like
@@ -79,10 +79,10 @@ def test_a_forced_container_is_neither_joined_nor_rebuilt() -> None:
 def test_only_the_survivor_whose_copy_is_in_place_is_left_unfenced() -> None:
     """Another node whose data looks like a proven copy of this run is stopped like all others."""
     fleet = FakeFleet.broken(3, wiped=1)
-    pin = Pin(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset")
+    pin = RunManifest(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset")
     for node in fleet.nodes[:2]:
         proof = Proof(30, 7, 0, node.number, CLUSTER, "3.4.23")
-        node.keeps[RUN] = Keep(RUN, PATHS.root, pin, containers=True, original=True, proof=proof)
+        node.keeps[RUN] = RunDir(RUN, PATHS.root, pin, containers=True, original=True, proof=proof)
         node.kept = node.data
     fenced = {step.node for step in of(fleet).steps if isinstance(step, s.Fence)}
     assert fenced == {"n2", "n3"}
@@ -92,7 +92,7 @@ def test_only_the_survivor_whose_copy_is_in_place_is_left_unfenced() -> None:
 def test_a_copy_that_is_not_whole_is_not_in_place(part: str) -> None:
     fleet = FakeFleet.broken(3, wiped=2)
     proof = Proof(30, 7, 0, 1, CLUSTER, "3.4.23")
-    keep = Keep(RUN, PATHS.root, None, original=True, proof=proof)
+    keep = RunDir(RUN, PATHS.root, None, original=True, proof=proof)
     seen = changed(fleet.survey(), "n1", keeps=(keep,))
     assert adopted(seen.node("n1"), RUN)
     more: dict[str, Any] = {part: True}
@@ -196,7 +196,7 @@ def test_who_joins_is_asked_as_its_own_command_says_and_not_as_a_joiner_that_was
     old = replace(container_spec(own.spec), command=("etcd", "--listen-client-urls=http://10.0.0.2:4001"))
     left = replace(own, id="left", labels=labels, spec=old)
     fleet.nodes[1].container, fleet.nodes[1].others = None, [left]
-    fleet.nodes[1].keeps[NEXT] = Keep(NEXT, "/k", Pin(NEXT, "fake", "n1", "2026-01-01T00:00:00Z", "reset"))
+    fleet.nodes[1].keeps[NEXT] = RunDir(NEXT, "/k", RunManifest(NEXT, "fake", "n1", "2026-01-01T00:00:00Z", "reset"))
     seen = fleet.survey()
     part = maker(seen).settle([(seen.node("n2"), True)], seen.node("n1"))
     assert part is not None
@@ -207,9 +207,9 @@ def test_who_joins_is_asked_as_its_own_command_says_and_not_as_a_joiner_that_was
 def test_a_policy_that_is_as_it_was_is_not_given_back() -> None:
     seen = FakeFleet.broken(1).survey()
     [own] = seen.nodes[0].containers
-    pin = Pin(NEXT, "fake", "n1", "2026-01-01T00:00:00Z", "reset")
+    pin = RunManifest(NEXT, "fake", "n1", "2026-01-01T00:00:00Z", "reset")
     for policy, steps in (("always", [s.CloseEarlier]), ("no", [s.RestorePolicy, s.CloseEarlier])):
-        keep = Keep(NEXT, "/k", pin, finished=True, stale=True, policies={own.id: "always"})
+        keep = RunDir(NEXT, "/k", pin, finished=True, stale=True, policies={own.id: "always"})
         node = replace(seen.nodes[0], keeps=(keep,), containers=(replace(own, restart_policy=policy),))
         assert [type(step) for step in maker(replace(seen, nodes=(node,))).close_stale(node)] == steps
 
@@ -220,7 +220,7 @@ def test_data_that_lies_aside_is_no_voters_that_could_be_started() -> None:
     there = fleet.survey()
     data = there.node("n2").data
     assert data is not None
-    pending = {"n2": next(seat for seat in diagnose(there, Wish()).seats if seat.host == "n2")}
+    pending = {"n2": next(seat for seat in diagnose(there, RecoverOptions()).seats if seat.host == "n2")}
     moved = changed(there, "n2", data=replace(data, has_member=False))
     assert maker(there).seated(there.node("n2"), pending)
     assert not maker(there).seated(moved.node("n2"), pending)
@@ -228,7 +228,7 @@ def test_data_that_lies_aside_is_no_voters_that_could_be_started() -> None:
 
 def test_a_voter_that_is_waited_for_is_started_on_its_own_data_alone() -> None:
     there = FakeFleet.broken(3).survey()
-    pending = {"n2": next(seat for seat in diagnose(there, Wish()).seats if seat.host == "n2")}
+    pending = {"n2": next(seat for seat in diagnose(there, RecoverOptions()).seats if seat.host == "n2")}
     assert not maker(there).seated(replace(there.node("n2"), log=make_log(3, 3, 18)), pending)
     assert not maker(there).seated(there.node("n3"), pending)
 
@@ -259,10 +259,10 @@ def test_a_voter_that_is_waited_for_is_started_on_its_own_data_alone() -> None:
 def test_a_reset_goes_on_from_what_lies_there(keep: dict[str, Any], steps: list[str], there: bool) -> None:
     """Whatever has come in the survivor's place since its data was moved is put aside, too."""
     seen = FakeFleet.broken(3, wiped=2).survey()
-    pin = Pin(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset")
+    pin = RunManifest(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset")
     node = seen.node("n1")
     assert node.data is not None
-    kept = Keep(RUN, PATHS.root, pin, containers=True, **keep)
+    kept = RunDir(RUN, PATHS.root, pin, containers=True, **keep)
     node = replace(node, keeps=(kept,), data=replace(node.data, has_member=there))
     left = maker(seen).reset_steps(node, kept, PATHS, DATA)
     told = [f"{type(step).__name__} {getattr(step, 'part', '')}".rstrip() for step in left]
@@ -272,7 +272,7 @@ def test_a_reset_goes_on_from_what_lies_there(keep: dict[str, Any], steps: list[
 def test_what_is_written_down_of_a_run_that_is_gone_on_with() -> None:
     """One that has moved data in a reset stays one; another run's kind and method are no matter of this one."""
     seen = degraded(3, 1).survey()
-    there = diagnose(seen, Wish())
+    there = diagnose(seen, RecoverOptions())
     for run, kind, pinned, kept in (
         (RUN, "reset", True, ("reset", "reseed")),
         (RUN, "reset", False, ("repair", "reseed")),
@@ -281,18 +281,18 @@ def test_what_is_written_down_of_a_run_that_is_gone_on_with() -> None:
     ):
         under_way = UnderWay(run, "n1", kind, pinned, ("n1",), "2026-01-01T00:00:00Z", (), method="reseed")
         found = replace(there, open_run=under_way)
-        pin = Maker(survey=seen, run=RUN, started="", tool="", diagnosis=found, wish=Wish()).pin("n1")
+        pin = Maker(survey=seen, run=RUN, started="", tool="", diagnosis=found, wish=RecoverOptions()).pin("n1")
         assert (pin.kind, pin.method) == kept
 
 
 def test_a_run_is_closed_where_it_has_begun_or_begins() -> None:
     seen = FakeFleet.broken(3).survey()
-    pin = Pin(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset")
+    pin = RunManifest(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset")
     opens = s.OpenRun("n1", PATHS, DATA, pin, ())
     stages = [None, s.stage("fence", "", [[opens], [s.Fence("n2", PATHS, DATA, ())]])]
     assert [maker(seen).to_close(node, stages) for node in seen.nodes] == [True, False, False]
     for finished in (False, True):
-        begun = replace(seen.node("n2"), keeps=(Keep(RUN, PATHS.root, pin, finished=finished),))
+        begun = replace(seen.node("n2"), keeps=(RunDir(RUN, PATHS.root, pin, finished=finished),))
         assert maker(seen).to_close(begun, stages) is not finished
 
 
@@ -334,11 +334,11 @@ def test_a_rebuilt_container_starts_by_itself_again(had: str, gets: str) -> None
 def test_a_run_that_only_repaired_is_not_the_one_that_resets() -> None:
     """What began as a start and changes to a reset gets an id of its own, so that each can be taken back for what it was."""
     fleet = FakeFleet.broken(3, wiped=1)
-    pin = Pin(RUN, "fake", "", "2026-01-01T00:00:00Z", Remedy.REPAIR.value)
+    pin = RunManifest(RUN, "fake", "", "2026-01-01T00:00:00Z", Remedy.REPAIR.value)
     for node in fleet.nodes:
-        node.keeps[RUN] = Keep(RUN, PATHS.root, pin, containers=True)
+        node.keeps[RUN] = RunDir(RUN, PATHS.root, pin, containers=True)
     seen = fleet.survey()
-    plan = made(seen, Wish(survivor="n1"), NEXT)
+    plan = made(seen, RecoverOptions(survivor="n1"), NEXT)
     assert (plan.run, plan.remedy, plan.resumed) == (NEXT, Remedy.RESET, False)
     assert {step.node for step in plan.steps if isinstance(step, s.CloseEarlier)} == {"n1", "n2", "n3"}
     assert {step.pin.kind for step in plan.steps if isinstance(step, s.OpenRun)} == {Remedy.RESET.value}
@@ -359,7 +359,7 @@ def test_all_that_are_gone_are_removed_before_anybody_is_added(nodes: int, lost:
     adding = [part for part in plan.stages if any(isinstance(step, s.AddMember) for step in part.steps)]
     assert len(adding) == lost
     assert all(len(part.lanes) == 1 for part in adding), "one at a time"
-    assert interrupted_everywhere(fleet, Wish()) > 5
+    assert interrupted_everywhere(fleet, RecoverOptions()) > 5
 
 
 def test_a_preparation_that_fails_holds_up_only_its_own_node() -> None:
@@ -373,7 +373,7 @@ def test_a_preparation_that_fails_holds_up_only_its_own_node() -> None:
 
 def test_the_dead_and_those_without_data_are_removed_together() -> None:
     fleet = degraded(5, 2, gone=1)
-    plan = of(fleet, Wish(dead=frozenset({"n5"})))
+    plan = of(fleet, RecoverOptions(dead=frozenset({"n5"})))
     kinds = [(type(step).__name__, step.node) for step in plan.steps if isinstance(step, s.RemoveMember | s.AddMember)]
     assert [kind for kind, _ in kinds] == ["RemoveMember", "RemoveMember", "AddMember"]
     assert plan.joins == ("n4",)
@@ -382,7 +382,7 @@ def test_the_dead_and_those_without_data_are_removed_together() -> None:
 def test_nobody_is_replaced_while_a_voter_is_away_that_stays() -> None:
     """etcd would refuse the new one for a minute and a half; nothing is taken away for it."""
     fleet = degraded(5, 2, gone=1)
-    diagnosis, plan = planned(fleet, Wish())
+    diagnosis, plan = planned(fleet, RecoverOptions())
     assert diagnosis.verdict is Verdict.DEGRADED
     assert plan is not None
     assert plan.steps == ()
@@ -406,7 +406,7 @@ def test_a_running_voter_is_not_stopped_while_quorum_may_rest_on_it() -> None:
     seen = degraded(3, 0).survey()
     seen = changed(seen, "n2", status=None, members=None)
     seen = changed(seen, "n3", status=None, members=None, log=None)
-    diagnosis = diagnose(seen, Wish())
+    diagnosis = diagnose(seen, RecoverOptions())
     assert diagnosis.remedy is Remedy.REPAIR
     plan = made(seen)
     assert not steps_of(plan, s.Fence) + steps_of(plan, s.RemoveMember)
@@ -423,17 +423,17 @@ def test_a_joiner_is_never_the_nodes_own_and_the_original_comes_back(running: bo
     own = fleet.survey().node("n3").original("etcd")
     assert own is not None
     assert own.id == "own3"
-    diagnosis, _ = planned(fleet, Wish())
+    diagnosis, _ = planned(fleet, RecoverOptions())
     assert diagnosis.remedy in (Remedy.REPAIR, Remedy.FINISH)
-    end, _ = finish(fleet, Wish())
-    assert_whole(fleet, end, Wish())
+    end, _ = finish(fleet, RecoverOptions())
+    assert_whole(fleet, end, RecoverOptions())
 
 
 @pytest.mark.parametrize("running", [True, False])
 def test_a_joiner_whose_run_is_cleaned_away(running: bool) -> None:
     """Nobody knows the original's restart policy any more; it comes back all the same."""
     fleet = left_behind(running=running, keep="gone")
-    end, _ = finish(fleet, Wish())
+    end, _ = finish(fleet, RecoverOptions())
     assert end.verdict is Verdict.HEALTHY
     [found] = fleet.node("n3").containers
     assert (found.id, found.name, found.state) == ("own3", "etcd", "running")
@@ -446,13 +446,13 @@ def test_a_joiner_that_is_all_that_a_node_has_is_its_own() -> None:
     own = seen.original("etcd")
     assert own is not None
     assert own.id == "join9"
-    assert diagnose(fleet.survey(), Wish()).verdict is Verdict.HEALTHY
+    assert diagnose(fleet.survey(), RecoverOptions()).verdict is Verdict.HEALTHY
 
 
 # --- restart policies ---
 
 
-def policy_of(*keeps: Keep, **container: object) -> str:
+def policy_of(*keeps: RunDir, **container: object) -> str:
     fleet = FakeFleet.broken(1)
     node = fleet.node("n1")
     assert node.container is not None
@@ -462,9 +462,9 @@ def policy_of(*keeps: Keep, **container: object) -> str:
     return true_policy(seen, seen.containers[0])
 
 
-def kept(run: str, policy: str, **more: object) -> Keep:
-    pin = Pin(run, "fake", "", "2026-01-01T00:00:00Z", "reset")
-    return replace(Keep(run, f"/d/{run}", pin, containers=True, policies={"own1": policy}), **more)  # type: ignore[arg-type]
+def kept(run: str, policy: str, **more: object) -> RunDir:
+    pin = RunManifest(run, "fake", "", "2026-01-01T00:00:00Z", "reset")
+    return replace(RunDir(run, f"/d/{run}", pin, containers=True, policies={"own1": policy}), **more)  # type: ignore[arg-type]
 
 
 def test_a_run_that_is_over_has_no_say_in_restart_policies() -> None:
@@ -487,10 +487,12 @@ def test_what_an_outgrown_run_took_is_given_back_before_it_is_closed() -> None:
     node = fleet.node("n1")
     assert node.container is not None
     node.container = replace(node.container, restart_policy="no")
-    closed = Keep(RUN, PATHS.root, Pin(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset"), policies={"own1": "always"})
+    closed = RunDir(
+        RUN, PATHS.root, RunManifest(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset"), policies={"own1": "always"}
+    )
     node.keeps[RUN] = closed
     fleet.node("n2").keeps[RUN] = replace(closed, finished=True)
-    seen = close_stale(fleet.survey(), Wish())
+    seen = close_stale(fleet.survey(), RecoverOptions())
     plan = made(seen, run=NEXT)
     mine = [step for step in plan.steps if step.node == "n1"]
     assert [type(step) for step in mine[:3]] == [s.RestorePolicy, s.CloseEarlier, s.OpenRun]
@@ -513,7 +515,7 @@ def test_a_cluster_that_has_just_begun_has_learners_all_the_same() -> None:
     fleet.databases = True
     survey = fleet.survey()
     young = [replace(n, db=replace(n.db, cluster_version="3.0.0") if n.db is not None else None) for n in survey.nodes]
-    added = steps_of(made(replace(survey, nodes=tuple(young)), Wish(method="reset")), s.AddMember)
+    added = steps_of(made(replace(survey, nodes=tuple(young)), RecoverOptions(method="reset")), s.AddMember)
     assert [step.learner for step in added if isinstance(step, s.AddMember)] == [True, True]
 
 
@@ -530,6 +532,6 @@ def test_an_etcd_made_after_anothers_has_its_hosts_own_name_and_addresses() -> N
 def test_who_joins_by_itself_is_left_out_with_what_to_do(monkeypatch: pytest.MonkeyPatch) -> None:
     """A k3s with an empty disk makes its settings when it starts: no joiner can be made of it."""
     monkeypatch.setattr(ContainerDefinitions, "joins_itself", lambda *_: "it joins by itself: start it")
-    found, plan = planned(degraded(3, 1), Wish())
+    found, plan = planned(degraded(3, 1), RecoverOptions())
     assert plan is None or not plan.joins
     assert "it joins by itself: start it" in str(plan.left_out if plan else found.findings)

@@ -7,9 +7,9 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Keep, Pin, Role
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role, RunDir, RunManifest
 from fleetrecover.planning.planner import make_plan
 from tests.fakes.nodes import FakeFleet, make_log
 from tests.fakes.recovery import finish
@@ -18,12 +18,12 @@ from tests.planning.builders import PATHS, degraded
 
 def test_a_stopped_member_with_the_force_flag_makes_room_for_the_one_that_is_rebuilt() -> None:
     fleet = FakeFleet.broken(3)
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     three = fleet.node("n3")
     assert three.container is not None
     three.container = replace(three.container, forced=True, state="exited")
     seen = fleet.survey()
-    plan = make_plan(seen, diagnose(seen, Wish()), Wish(), run="r20260102T000000Z-beef", started="")
+    plan = make_plan(seen, diagnose(seen, RecoverOptions()), RecoverOptions(), run="r20260102T000000Z-beef", started="")
     assert plan is not None
     kinds = [type(step) for step in plan.steps if step.node == "n3"]
     assert kinds.index(s.Fence) < kinds.index(s.StartRebuilt)
@@ -33,7 +33,7 @@ def test_a_stopped_member_with_the_force_flag_makes_room_for_the_one_that_is_reb
 def test_what_was_rebuilt_without_the_flag_gets_its_policy_back(state: str) -> None:
     """It was taken by hand, as a hint had said; every later look missed it, and nothing gave it back."""
     fleet = FakeFleet.broken(3)
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     run = "r20260102T000000Z-beef"
     seen = fleet.survey()
     one = seen.node("n1")
@@ -41,14 +41,18 @@ def test_what_was_rebuilt_without_the_flag_gets_its_policy_back(state: str) -> N
     labels = {RUN_LABEL: run, ROLE_LABEL: Role.MEMBER.value}
     kept = replace(own, id="forced", name=f"etcd.fleetrecover-{run}", forced=True, state="exited", restart_policy="no")
     rebuilt = replace(own, id="rebuilt", labels=labels, state=state, restart_policy="no")
-    keep = Keep(
-        run, PATHS.root, Pin(run, "fake", "", "", Remedy.REPAIR.value), containers=True, names={"forced": "etcd"}
+    keep = RunDir(
+        run,
+        PATHS.root,
+        RunManifest(run, "fake", "", "", Remedy.REPAIR.value),
+        containers=True,
+        names={"forced": "etcd"},
     )
     one = replace(one, containers=(kept, rebuilt), keeps=(replace(keep, policies={"forced": "always"}),))
     if state == "exited":
         one = replace(one, status=None, members=None)
     seen = replace(seen, nodes=(one, *seen.nodes[1:]))
-    plan = make_plan(seen, diagnose(seen, Wish()), Wish(), run=run, started="")
+    plan = make_plan(seen, diagnose(seen, RecoverOptions()), RecoverOptions(), run=run, started="")
     assert plan is not None
     given = [step for step in plan.steps if isinstance(step, s.RestorePolicy)]
     assert [(step.node, step.name, step.restart_policy) for step in given] == [("n1", "etcd", "always")]
@@ -66,7 +70,7 @@ def test_a_joiner_on_data_that_it_cannot_go_on_with_is_taken_away_first() -> Non
     assert three.data is not None
     three = replace(three, containers=(own, joiner), log=stray, data=replace(three.data, has_member=True))
     seen = replace(seen, nodes=(*seen.nodes[:2], three))
-    plan = make_plan(seen, diagnose(seen, Wish()), Wish(), run=run, started="")
+    plan = make_plan(seen, diagnose(seen, RecoverOptions()), RecoverOptions(), run=run, started="")
     assert plan is not None
     kinds = [type(step) for step in plan.steps if step.node == "n3"]
     assert kinds.index(s.RemoveLeftover) < kinds.index(s.KeepData) < kinds.index(s.AddMember)
@@ -74,7 +78,7 @@ def test_a_joiner_on_data_that_it_cannot_go_on_with_is_taken_away_first() -> Non
 
 def test_what_an_earlier_run_left_in_the_way_of_one_that_is_started_is_no_reason_to_start_it_twice() -> None:
     fleet = FakeFleet.broken(3)
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     seen = fleet.survey()
     three = seen.node("n3")
     labels = {RUN_LABEL: "r20251231T000000Z-0ld1", ROLE_LABEL: Role.JOINING.value}
@@ -82,7 +86,11 @@ def test_what_an_earlier_run_left_in_the_way_of_one_that_is_started_is_no_reason
     own = replace(three.containers[0], name="etcd.fleetrecover-r20251231T000000Z-0ld1", state="exited")
     three = replace(three, containers=(own, joiner), status=None, members=None)
     plan = make_plan(
-        ill := replace(seen, nodes=(*seen.nodes[:2], three)), diagnose(ill, Wish()), Wish(), run="r2", started=""
+        ill := replace(seen, nodes=(*seen.nodes[:2], three)),
+        diagnose(ill, RecoverOptions()),
+        RecoverOptions(),
+        run="r2",
+        started="",
     )
     assert plan is not None
     assert [type(step) for step in plan.steps if step.node == "n3"].count(s.StartOriginal) == 1

@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.members import Seat
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.members import ClusterMember
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
-from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Keep, NodeFacts, Pin, Problem, Survey
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, NodeFacts, Problem, RunDir, RunManifest, Survey
 from fleetrecover.planning.planner import Maker
 from tests.fakes.logs import log
 from tests.fakes.nodes import CLUSTER, Unit, address, make_log
@@ -42,7 +42,7 @@ def led_by(seen: Survey, number: int) -> Survey:
     return replace(seen, nodes=tuple(said))
 
 
-def told(seen: Survey, wish: Wish | None = None) -> list[str]:
+def told(seen: Survey, wish: RecoverOptions | None = None) -> list[str]:
     """The steps of the plan, each with its node and why; but for those that only look whether a joiner has what it needs."""
     steps = [step for step in made(seen, wish, NEXT).steps if not isinstance(step, s.EnsureImage | s.CheckFiles)]
     more = [next(filter(None, (getattr(step, name, "") for name in NAMED)), "") for step in steps]
@@ -81,12 +81,12 @@ OFF: dict[str, Any] = {
 
 def its(**parts: Any) -> dict[str, Any]:
     """What the run that goes on has on the host."""
-    pin = Pin(NEXT, "fake", "", "2026-01-02T00:00:00Z", "repair")
-    keep = Keep(NEXT, f"/k/{NEXT}", pin, containers=True, policies={"own3": "always"}, names={"own3": "etcd"})
+    pin = RunManifest(NEXT, "fake", "", "2026-01-02T00:00:00Z", "repair")
+    keep = RunDir(NEXT, f"/k/{NEXT}", pin, containers=True, policies={"own3": "always"}, names={"own3": "etcd"})
     return {"keeps": (replace(keep, **parts),)}
 
 
-NAMES = Pin(NEXT, "fake", "", "2026-01-02T00:00:00Z", "repair", names_only=True)
+NAMES = RunManifest(NEXT, "fake", "", "2026-01-02T00:00:00Z", "repair", names_only=True)
 ANEW = ["AddMember n3", "Join n3", "StartOriginal n3 always", "Promote n3 etcd"]
 PANICS = ["OpenRun n1", "Fence n3", "KeepData n3", "RemoveMember n1 its etcd does not run on its data", *ANEW]
 
@@ -269,8 +269,8 @@ def test_a_survivor_that_was_reset_is_where_its_host_is() -> None:
     """An address that no host has may be another network card of the right one; not that of who was alone a moment ago."""
     seen = listed(whole(), 1, peer_urls=("https://192.168.0.1:2380",))
     for kind, moves in (("reset", True), ("repair", False)):
-        pin = Pin(NEXT, "fake", "n1", "2026-01-02T00:00:00Z", kind)
-        keep = Keep(NEXT, f"/k/{NEXT}", pin, containers=True, original=True)
+        pin = RunManifest(NEXT, "fake", "n1", "2026-01-02T00:00:00Z", kind)
+        keep = RunDir(NEXT, f"/k/{NEXT}", pin, containers=True, original=True)
         assert ("UpdateMember n1" in told(changed(seen, "n1", keeps=(keep,)))) is moves
 
 
@@ -282,7 +282,7 @@ def test_a_version_without_learners_gives_the_own_container_back_at_the_end(vers
     assert told(seen)[-3:] == ["AddMember n3", "Join n3", "StartOriginal n3 always"]
 
 
-DEAD = Wish(dead=frozenset({"n3"}))
+DEAD = RecoverOptions(dead=frozenset({"n3"}))
 
 
 def test_of_one_that_is_declared_dead_only_the_member_goes() -> None:
@@ -342,7 +342,7 @@ def test_a_peer_url_that_one_who_is_away_has_is_not_given_to_another() -> None:
     plan = made(away, run=NEXT)
     assert plan.steps == ()
     assert plan.notes == (f"n3 cannot get its host's peer URL https://{address(3)}:2380 while member etcd-n4 has it",)
-    assert told(away, Wish(dead=frozenset({"n4"})))[-1] == "UpdateMember n1"
+    assert told(away, RecoverOptions(dead=frozenset({"n4"})))[-1] == "UpdateMember n1"
 
 
 UP, STOPPED = own("running"), own(id="o", name="old")
@@ -367,11 +367,11 @@ def test_one_on_which_quorum_may_rest_is_not_stopped(
     """Of three voters; a learner beside them counts for nothing."""
     seen = changed(listed(whole(4), 4, is_learner=True), "n4", status=None)
     seen = changed(seen, "n3", **ILL, containers=containers)
-    found, wish = diagnose(seen, Wish()), Wish()
+    found, wish = diagnose(seen, RecoverOptions()), RecoverOptions()
     maker = Maker(survey=seen, run=NEXT, started="", tool="", diagnosis=found, wish=wish)
     if healthy == 1:
         maker.survey = changed(seen, "n2", **ILL)
-    mine = replace(Seat(3, "etcd-n3", (), False, "n3"), **seat)
+    mine = replace(ClusterMember(3, "etcd-n3", (), False, "n3"), **seat)
     assert (maker.needed(seen.node("n3"), mine) is not None) is needed
     assert maker.needed(seen.node("n3"), None) is None
 
@@ -379,7 +379,14 @@ def test_one_on_which_quorum_may_rest_is_not_stopped(
 def test_who_answers_is_named_by_the_word_that_was_typed_for_him() -> None:
     seen = whole()
     words = frozenset({("one", "n1"), ("two", "n2")})
-    maker = Maker(survey=seen, run=NEXT, started="", tool="", diagnosis=diagnose(seen, Wish()), wish=Wish(spelt=words))
+    maker = Maker(
+        survey=seen,
+        run=NEXT,
+        started="",
+        tool="",
+        diagnosis=diagnose(seen, RecoverOptions()),
+        wish=RecoverOptions(spelt=words),
+    )
     seat = next(seat for seat in maker.diagnosis.seats if seat.host == "n2")
     with pytest.raises(Refused) as refused:
         maker.remove_dead(seat, seen.node("n1"))
@@ -388,7 +395,9 @@ def test_who_answers_is_named_by_the_word_that_was_typed_for_him() -> None:
 
 def test_a_member_without_peer_urls_has_the_address_by_which_ssh_reaches_it() -> None:
     seen = listed(whole(), 2, peer_urls=())
-    maker = Maker(survey=seen, run=NEXT, started="", tool="", diagnosis=diagnose(seen, Wish()), wish=Wish())
+    maker = Maker(
+        survey=seen, run=NEXT, started="", tool="", diagnosis=diagnose(seen, RecoverOptions()), wish=RecoverOptions()
+    )
     seats = tuple(replace(seat, peer_urls=(), host="n2") if seat.id == 2 else seat for seat in maker.diagnosis.seats)
     maker.diagnosis = replace(maker.diagnosis, seats=seats)
     assert maker.etcd_address(seen.node("n2")) == address(2)
@@ -398,7 +407,14 @@ def test_a_host_that_has_anothers_disk_has_its_own_address_all_the_same() -> Non
     """Its etcd was made anew with the other host's address and certificate, and nobody talked to it (a night on the lab)."""
     for named, given in ((3, 2), (77, 77)):
         seen = listed(whole(), 2, peer_urls=(f"https://{address(named)}:2380",))
-        maker = Maker(survey=seen, run=NEXT, started="", tool="", diagnosis=diagnose(seen, Wish()), wish=Wish())
+        maker = Maker(
+            survey=seen,
+            run=NEXT,
+            started="",
+            tool="",
+            diagnosis=diagnose(seen, RecoverOptions()),
+            wish=RecoverOptions(),
+        )
         assert maker.etcd_address(seen.node("n2")) == address(given)
 
 
@@ -420,7 +436,7 @@ def test_the_units_of_those_that_serve_are_left_alone() -> None:
 def test_a_dead_host_is_not_taken_for_that_of_a_member_outside_the_inventory() -> None:
     seen = changed(changed(whole(5), "n3", **BARE, containers=(own(),)), "n4", **OFF)
     seen = replace(seen, nodes=seen.nodes[:4], fleet=replace(seen.fleet, hosts=seen.fleet.hosts[:4]))
-    assert made(seen, Wish(frozenset({"n4"})), NEXT).joins == ("n3",)
+    assert made(seen, RecoverOptions(frozenset({"n4"})), NEXT).joins == ("n3",)
 
 
 def test_a_rebuilt_one_that_is_down_is_started_and_does_not_join() -> None:

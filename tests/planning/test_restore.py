@@ -9,17 +9,18 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import find_open_run
-from fleetrecover.commands.restore import RestoreState, Tool
+from fleetrecover.commands.restore import RestoreState, RestoreTool
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.docker.argv import from_argv
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import FleetRecoverError, Refused, Undetermined, Unsupported
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.membership import Member
-from fleetrecover.facts import EtcdStatus, Keep, Pin, Problem, Survey
+from fleetrecover.facts import EtcdStatus, Problem, RunDir, RunManifest, Survey
 from fleetrecover.planning import restore as r
+from fleetrecover.planning.restore_inputs import ChosenSnapshot, RestoreInputs
 from fleetrecover.runtime.containers import Containers
 from tests.fakes import surveys
 from tests.fakes.logs import log
@@ -28,20 +29,20 @@ from tests.planning.builders import changed as otherwise
 from tests.planning.methods.test_reseed import container, data
 from tests.planning.test_repair import made_by
 
-CHOSEN = r.Chosen("snap", "a" * 64, "b" * 64, 1 << 20, 77)
-OLD, NEW = Tool("etcdctl", False), Tool("etcdutl", True)
+CHOSEN = ChosenSnapshot("snap", "a" * 64, "b" * 64, 1 << 20, 77)
+OLD, NEW = RestoreTool("etcdctl", False), RestoreTool("etcdutl", True)
 
 
-def situation(survey: Survey, **more: Any) -> r.Situation:
+def situation(survey: Survey, **more: Any) -> RestoreInputs:
     names = [node.name for node in survey.nodes]
     dead = frozenset(more.pop("dead", ()))
-    return r.Situation(
+    return RestoreInputs(
         chosen=more.pop("chosen", CHOSEN),
         dead=dead,
         states=more.pop("states", {}),
         tools=more.pop("tools", dict.fromkeys(names, OLD)),
         neighbours=more.pop("neighbours", {}),
-        seats=diagnose(survey, Wish(dead)).seats,
+        seats=diagnose(survey, RecoverOptions(dead)).seats,
         open_run=find_open_run(survey),
         **more,
     )
@@ -175,7 +176,7 @@ def test_another_clusters_snapshot_is_refused_unless_it_is_meant() -> None:
 
 def test_a_snapshot_that_is_too_new_is_refused() -> None:
     survey = FakeFleet.broken(2).survey()
-    old, new = Tool("etcdctl", False, "3.4.23"), Tool("etcdutl", True, "3.5.16")
+    old, new = RestoreTool("etcdctl", False, "3.4.23"), RestoreTool("etcdutl", True, "3.5.16")
     newer = replace(CHOSEN, cluster_version="3.5.0")
     with pytest.raises(Refused, match=r"3\.5\.0, too new.*n2 has 3\.4\.23"):
         make(survey, chosen=newer, tools={"n1": new, "n2": old})
@@ -186,7 +187,7 @@ def test_a_snapshot_that_is_too_new_is_refused() -> None:
 @pytest.mark.parametrize("version", ["3.1.16", "3.8.0"])
 def test_an_unsupported_etcd_is_refused(version: str) -> None:
     with pytest.raises(Refused, match=f"supports etcd 3.2 to 3.7, but n1 has {version}"):
-        make(FakeFleet.broken(2).survey(), tools=dict.fromkeys(("n1", "n2"), Tool("etcdctl", False, version)))
+        make(FakeFleet.broken(2).survey(), tools=dict.fromkeys(("n1", "n2"), RestoreTool("etcdctl", False, version)))
 
 
 def test_a_node_without_the_image_gets_it_and_does_not_prove() -> None:
@@ -208,9 +209,9 @@ def test_a_node_that_is_declared_dead_but_answers_is_recorded_before_it_is_stopp
 
 
 def with_keep(survey: Survey, kind: str, *, original: bool) -> Survey:
-    pin = Pin("r0", survey.fleet.cluster, "n1", "2020-01-01T00:00:00Z", kind)
+    pin = RunManifest("r0", survey.fleet.cluster, "n1", "2020-01-01T00:00:00Z", kind)
     nodes = tuple(
-        replace(node, keeps=(Keep("r0", "/x", pin, containers=True, original=original),)) for node in survey.nodes
+        replace(node, keeps=(RunDir("r0", "/x", pin, containers=True, original=original),)) for node in survey.nodes
     )
     return replace(survey, nodes=nodes)
 
@@ -261,7 +262,7 @@ def test_a_host_that_the_run_had_not_reached_is_told_what_the_others_were() -> N
 
 def test_recover_leaves_an_open_restore_alone() -> None:
     survey = with_keep(FakeFleet.broken(2).survey(), r.KIND, original=True)
-    found = diagnose(survey, Wish())
+    found = diagnose(survey, RecoverOptions())
     assert found.remedy.value == "blocked"
     assert any(finding.code == "restore-open" for finding in found.findings)
 
@@ -269,7 +270,7 @@ def test_recover_leaves_an_open_restore_alone() -> None:
 def test_a_restore_that_reached_some_nodes_is_not_called_two_clusters() -> None:
     survey = with_keep(FakeFleet.broken(2).survey(), r.KIND, original=True)
     other = replace(survey.nodes[1], log=log(2, [(1, 3)], cluster=77))
-    found = diagnose(replace(survey, nodes=(survey.nodes[0], other)), Wish())
+    found = diagnose(replace(survey, nodes=(survey.nodes[0], other)), RecoverOptions())
     assert found.remedy.value == "blocked"
     assert found.why == "run r0 is restoring a snapshot on n1, n2 and has moved data"
     assert "`fleetrecover snapshot restore` again" in found.findings[0].advice
@@ -385,7 +386,7 @@ def test_the_unit_of_one_that_runs_already_is_spared_only_when_it_serves(serves:
 
 @pytest.mark.parametrize("name", ["n2", "n3"], ids=["restored on", "only stopped"])
 def test_a_record_of_the_run_that_is_missing_is_written_again(name: str) -> None:
-    plan = make(otherwise(OPEN, name, keeps=(Keep("r0", "/x", None, containers=True),)), states=HALF)
+    plan = make(otherwise(OPEN, name, keeps=(RunDir("r0", "/x", None, containers=True),)), states=HALF)
     assert [step.node for step in plan.steps if isinstance(step, s.OpenRun)] == [name]
 
 

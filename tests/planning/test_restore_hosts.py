@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.members import Seat
-from fleetrecover.commands.restore import Tool
+from fleetrecover.cluster.members import ClusterMember
+from fleetrecover.commands.restore import RestoreTool
 from fleetrecover.docker.argv import from_argv
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.config import EtcdConfig
@@ -147,12 +147,12 @@ def test_a_snapshot_is_of_this_cluster_where_one_thing_of_its_members_is_known(k
     seen = surveys.survey(surveys.node(1, containers=()))
     [node] = seen.nodes
     assert r.is_of_another(seen, replace(situation(seen, chosen=replace(CHOSEN, members=(member,)))))
-    host, seats = node.host, tuple[Seat, ...]()
+    host, seats = node.host, tuple[ClusterMember, ...]()
     match known:
         case "an id":
-            seats = (Seat(7, "", (), False, None),)
+            seats = (ClusterMember(7, "", (), False, None),)
         case "a seat's address":
-            seats = (Seat(1, "", ("https://10.7.7.7:2380",), False, None),)
+            seats = (ClusterMember(1, "", ("https://10.7.7.7:2380",), False, None),)
         case "the host's":
             host = replace(host, address="10.7.7.7")
         case "its address for etcd":
@@ -336,7 +336,7 @@ def test_a_restore_needs_twice_the_snapshot_and_two_segments(
 def test_a_tool_of_the_same_minor_version_reads_a_snapshot() -> None:
     seen, newer = FakeFleet.broken(1).survey(), replace(CHOSEN, cluster_version="3.5.9")
     for version, fits in (("3.5.0", True), ("3.6.0", True), ("", True), ("3.4.34", False)):
-        tools = {"n1": Tool("etcdutl", True, version)}
+        tools = {"n1": RestoreTool("etcdutl", True, version)}
         if fits:
             assert make(seen, chosen=newer, tools=tools).targets == ("n1",)
         else:

@@ -6,11 +6,11 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import close_stale
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Keep, Pin, Role
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role, RunDir, RunManifest
 from fleetrecover.steps import AddMember, Adopt, CloseEarlier, Join, KeepData, Promote, Quarantine, Step
 from tests.fakes.nodes import FakeFleet, make_log, voters_only
 from tests.fakes.recovery import (
@@ -33,7 +33,7 @@ from tests.fakes.recovery import (
 def test_replanning_after_every_effect_comes_to_the_same_end(nodes: int, wiped: int, dead: int, version: str) -> None:
     """Interrupted anywhere, asked again, it finishes; once data was moved the survivor is the same."""
     fleet = FakeFleet.broken(nodes, wiped, dead, version)
-    wish = Wish(dead=frozenset(node.name for node in fleet.nodes if not node.accessible))
+    wish = RecoverOptions(dead=frozenset(node.name for node in fleet.nodes if not node.accessible))
     assert interrupted_everywhere(fleet, wish) > 0
 
 
@@ -45,31 +45,31 @@ def test_replanning_after_every_effect_comes_to_the_same_end(nodes: int, wiped: 
 def test_with_a_wal_directory_of_its_own(nodes: int, wiped: int, dead: int, version: str) -> None:
     """The same where data and log are moved one after the other: no etcd is ever started on one of them alone."""
     fleet = FakeFleet.broken(nodes, wiped, dead, version, wal=True)
-    wish = Wish(dead=frozenset(node.name for node in fleet.nodes if not node.accessible))
+    wish = RecoverOptions(dead=frozenset(node.name for node in fleet.nodes if not node.accessible))
     assert interrupted_everywhere(fleet, wish) > 0
 
 
 def test_a_healthy_fleet_needs_nothing() -> None:
     """No plan at all."""
     fleet = FakeFleet.broken(3)
-    finish(fleet, Wish())
-    diagnosis, plan = planned(fleet, Wish())
+    finish(fleet, RecoverOptions())
+    diagnosis, plan = planned(fleet, RecoverOptions())
     assert (diagnosis.verdict, plan) == (Verdict.HEALTHY, None)
 
 
 def test_a_run_that_is_open_beside_a_cluster_that_serves_is_told() -> None:
     fleet = FakeFleet.broken(3, wiped=2)
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     for node in fleet.nodes:
         node.keeps[RUN] = replace(node.keeps[RUN], finished=False)
-    found = diagnose(fleet.survey(), Wish())
+    found = diagnose(fleet.survey(), RecoverOptions())
     assert (found.remedy, [each.code for each in found.findings]) == (Remedy.FINISH, ["run-open"])
 
 
 def test_the_best_log_survives() -> None:
     """Two of five are left: the longer log is chosen."""
     fleet = FakeFleet.broken(5, wiped=3)
-    _, plan = planned(fleet, Wish())
+    _, plan = planned(fleet, RecoverOptions())
     assert plan is not None
     assert (plan.remedy, plan.survivor, plan.joins) == (Remedy.RESET, "n1", ("n2", "n3", "n4", "n5"))
 
@@ -77,7 +77,7 @@ def test_the_best_log_survives() -> None:
 def test_enough_members_with_their_data_are_started() -> None:
     """Three of five have everything: no reset, and the other two are replaced afterwards."""
     fleet = FakeFleet.broken(5, wiped=2)
-    _, plan = planned(fleet, Wish())
+    _, plan = planned(fleet, RecoverOptions())
     assert plan is not None
     assert plan.remedy is Remedy.START
     assert not any(type(step).__name__ == "CopyData" for step in plan.steps)
@@ -90,7 +90,7 @@ def test_whoever_runs_without_its_data_has_no_vote_when_the_others_are_started()
     emptied = fleet.nodes[4]
     assert emptied.container is not None
     emptied.container = replace(emptied.container, state="restarting")
-    _, plan = planned(fleet, Wish())
+    _, plan = planned(fleet, RecoverOptions())
     assert plan is not None
     assert plan.remedy is Remedy.START
     first, second = plan.stages[:2]
@@ -104,7 +104,7 @@ def one_more_voter(version: str, after: type[Step]) -> FakeFleet:
     fleet = FakeFleet.broken(3, wiped=2, version=version)
     step: Step | None = None
     while not isinstance(step, after):
-        _, plan = planned(fleet, Wish())
+        _, plan = planned(fleet, RecoverOptions())
         assert plan is not None
         for step in all_steps(plan):
             fleet.do([step])
@@ -123,7 +123,7 @@ def test_a_voter_that_was_added_and_never_comes_back(version: str, after: type[S
     """The cluster that the run has made has lost its quorum in turn: it is recovered as it is now, by a run of its own."""
     fleet = one_more_voter(version, after)
     fleet.nodes[1].accessible = False
-    wish = Wish(dead=frozenset({"n2"}))
+    wish = RecoverOptions(dead=frozenset({"n2"}))
     diagnosis, plan = planned(fleet, wish)
     assert plan is not None
     assert (plan.run, plan.survivor, plan.joins) == (NEXT, "n1", ("n3",))
@@ -141,7 +141,7 @@ def test_a_voter_that_was_added_and_has_not_started_is_brought_in_first() -> Non
     """Before 3.4: the survivor has no quorum until that one is there, so nobody waits for it alone, nor adds another."""
     fleet = one_more_voter("3.3.25", AddMember)
     joiner = fleet.nodes[1]
-    _, plan = planned(fleet, Wish())
+    _, plan = planned(fleet, RecoverOptions())
     assert plan is not None
     kinds = [(type(step).__name__, step.node) for step in plan.steps]
     assert ("StartOriginal", "n1") not in kinds
@@ -149,11 +149,11 @@ def test_a_voter_that_was_added_and_has_not_started_is_brought_in_first() -> Non
     assert fleet.nodes[0].data is not None
     both = fleet.nodes[0].data.configuration
     joiner.data = replace(make_log(102, 3, 5), configuration=both, configuration_at_end=both)
-    _, plan = planned(fleet, Wish())
+    _, plan = planned(fleet, RecoverOptions())
     assert plan is not None
     assert not [step for step in plan.steps if isinstance(step, KeepData) and step.node == "n2"]
     joiner.accessible = False
-    found = diagnose(close_stale(fleet.survey(), Wish()), Wish())
+    found = diagnose(close_stale(fleet.survey(), RecoverOptions()), RecoverOptions())
     assert (found.verdict, found.remedy) == (Verdict.UNDETERMINED, Remedy.BLOCKED)
     assert "n2 added as a voter since" in found.why
     assert any(finding.code == "unaccounted" and "--dead n2" in finding.advice for finding in found.findings)
@@ -167,15 +167,15 @@ def test_a_run_that_was_killed_between_two_nodes_last_marks_is_finished_on_all()
     labels = {RUN_LABEL: RUN, ROLE_LABEL: Role.JOINING.value}
     node.container = replace(node.container, labels=labels)
     for each, finished in zip(fleet.nodes, (True, False), strict=True):
-        each.keeps[RUN] = Keep(
-            RUN, f"/d/{RUN}", Pin(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset"), finished=finished
+        each.keeps[RUN] = RunDir(
+            RUN, f"/d/{RUN}", RunManifest(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset"), finished=finished
         )
     seen = fleet.survey()
     assert seen.node("n2").original("etcd") is None
-    closed = close_stale(seen, Wish()).node("n2")
+    closed = close_stale(seen, RecoverOptions()).node("n2")
     assert closed.original("etcd") == closed.containers[0]
     assert [keep.stale for keep in closed.keeps] == [True]
-    _, plan = planned(fleet, Wish())
+    _, plan = planned(fleet, RecoverOptions())
     assert plan is not None
     assert [step.node for step in plan.steps if isinstance(step, CloseEarlier)] == ["n2"]
 
@@ -187,29 +187,31 @@ def test_what_a_repair_has_rebuilt_is_the_nodes_own_for_the_reset_that_came_afte
     assert node.container is not None
     labels = {RUN_LABEL: RUN, ROLE_LABEL: Role.MEMBER.value}
     node.container = replace(node.container, labels=labels)
-    node.keeps[RUN] = Keep(RUN, f"/d/{RUN}", Pin(RUN, "fake", "", "2026-01-01T00:00:00Z", "repair"), containers=True)
-    pin = Pin(NEXT, "fake", "n1", "2026-01-02T00:00:00Z", "reset")
-    fleet.nodes[0].keeps[NEXT] = Keep(NEXT, f"/d/{NEXT}", pin, containers=True, original=True)
-    seen = close_stale(fleet.survey(), Wish()).node("n2")
+    node.keeps[RUN] = RunDir(
+        RUN, f"/d/{RUN}", RunManifest(RUN, "fake", "", "2026-01-01T00:00:00Z", "repair"), containers=True
+    )
+    pin = RunManifest(NEXT, "fake", "n1", "2026-01-02T00:00:00Z", "reset")
+    fleet.nodes[0].keeps[NEXT] = RunDir(NEXT, f"/d/{NEXT}", pin, containers=True, original=True)
+    seen = close_stale(fleet.survey(), RecoverOptions()).node("n2")
     assert seen.original("etcd") == seen.containers[0]
     assert [keep.stale for keep in seen.keeps] == [True]
     # one that has begun since, or resets too, is not over
     for later in (replace(pin, run=f"{NEXT}-since", kind="repair"), replace(pin, run=RUN)):
         node.keeps[RUN] = replace(node.keeps[RUN], run=later.run, pin=later)
-        assert not close_stale(fleet.survey(), Wish()).node("n2").keeps[0].stale
+        assert not close_stale(fleet.survey(), RecoverOptions()).node("n2").keeps[0].stale
 
 
 def test_a_reset_that_is_proven_is_not_done_once_more() -> None:
     fleet = FakeFleet.broken(3, wiped=2)
     for _ in range(3):
-        _, plan = planned(fleet, Wish())
+        _, plan = planned(fleet, RecoverOptions())
         assert plan is not None
         steps = list(all_steps(plan))
         done = next((at + 1 for at, step in enumerate(steps) if isinstance(step, Quarantine)), len(steps))
         fleet.do(steps[:done])
         if done < len(steps):
             break
-    _, rest = planned(fleet, Wish())
+    _, rest = planned(fleet, RecoverOptions())
     assert rest is not None and isinstance(steps[done - 1], Quarantine)
     left = [type(step) for step in rest.steps]
     assert Adopt in left and Quarantine not in left

@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.instances import own_name
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import RUN, all_steps, finish, planned
 
@@ -39,7 +39,7 @@ def renamed(kind: str, nodes: int, wiped: int, version: str) -> FakeFleet:
 @pytest.mark.parametrize("kind", NAMES)
 def test_every_container_comes_back_under_its_own_name(kind: str, nodes: int, wiped: int, version: str) -> None:
     fleet = renamed(kind, nodes, wiped, version)
-    wish, interruptions = Wish(), 0
+    wish, interruptions = RecoverOptions(), 0
     for _ in range(6):
         _, plan = planned(fleet, wish)
         if plan is None:
@@ -70,6 +70,6 @@ def test_a_node_whose_container_is_gone_gets_one_with_the_name_that_the_others_t
     fleet.nodes[2].container = None
     seen = fleet.survey()
     assert own_name(seen, seen.node("n3")) == name
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     assert [c.name for c in fleet.nodes[2].containers] == [name]
     assert [c.made_by for c in fleet.nodes[2].containers] == [RUN]

@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
-from fleetrecover.facts import Keep, NodeFacts, Proof, WorkDir
+from fleetrecover.facts import NodeFacts, Proof, RunDir, WorkDir
 from fleetrecover.planning.space import JOIN_MARGIN, SPACE_MARGIN, Room
 from tests.fakes.logs import log
 from tests.fakes.recovery import RUN
@@ -22,19 +22,19 @@ PROOF = Proof(30, 7, 0, 1, 9, "3.4.23")
 
 
 def room(*nodes: NodeFacts, work: WorkDir | None = None) -> Room:
-    seen, wish = survey(*nodes), Wish()
+    seen, wish = survey(*nodes), RecoverOptions()
     return Room(survey=seen, run=RUN, started="t", tool="", diagnosis=diagnose(seen, wish), wish=wish, work=work)
 
 
-def disk(space: int, keep: Keep | None = None, **data: Any) -> NodeFacts:
+def disk(space: int, keep: RunDir | None = None, **data: Any) -> NodeFacts:
     """A host whose data takes so much, with so much free beside it."""
     found = node(1, log(1, [(2, 20)]), keeps=(keep,) if keep else ())
     assert found.data is not None
     return replace(found, data=replace(found.data, **({"size": SIZE, "free": space} | data)))
 
 
-def its(**parts: Any) -> Keep:
-    return Keep(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", None, containers=True, **parts)
+def its(**parts: Any) -> RunDir:
+    return RunDir(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", None, containers=True, **parts)
 
 
 SHARED: dict[str, Any] = {"wal": "/w", "wal_size": LOG, "wal_shared": True}
@@ -71,7 +71,7 @@ APART: dict[str, Any] = {"wal": "/w", "wal_size": LOG, "wal_free": 10**10}
     ],
 )
 def test_a_copy_needs_its_size_and_a_segment_beside_what_the_run_has_there(
-    least: int, keep: Keep | None, data: dict[str, Any], size: int
+    least: int, keep: RunDir | None, data: dict[str, Any], size: int
 ) -> None:
     enough, short = disk(least, keep, **data), disk(least - 1, keep, **data)
     assert room(enough).need(enough) == (size, False)
@@ -107,7 +107,7 @@ def test_a_log_that_is_in_its_place_needs_no_room_any_more() -> None:
         (APART | {"wal_mount": True}, its(original=True), ""),
     ],
 )
-def test_data_in_pieces_is_refused_until_it_was_moved(data: dict[str, Any], keep: Keep | None, why: str) -> None:
+def test_data_in_pieces_is_refused_until_it_was_moved(data: dict[str, Any], keep: RunDir | None, why: str) -> None:
     there = disk(0, keep, **data)
     if not why:
         room(there).refuse_scattered(there)
@@ -135,7 +135,7 @@ def test_data_in_pieces_is_refused_until_it_was_moved(data: dict[str, Any], keep
     ],
 )
 def test_a_copy_that_shares_its_blocks_needs_two_segments_and_what_is_no_copy_of_that_kind(
-    least: int, keep: Keep | None, data: dict[str, Any]
+    least: int, keep: RunDir | None, data: dict[str, Any]
 ) -> None:
     """What lies on another filesystem shares nothing."""
     enough, short = disk(least, keep, filesystem="xfs", **data), disk(least - 1, keep, filesystem="xfs", **data)
@@ -159,7 +159,7 @@ def test_a_copy_that_shares_its_blocks_needs_two_segments_and_what_is_no_copy_of
     ],
     ids=["nothing", "a record", "a part of a copy", "moved", "reset", "copied", "in place"],
 )
-def test_whether_a_filesystem_shares_blocks_is_tried_until_the_copy_is_made(keep: Keep | None, asks: bool) -> None:
+def test_whether_a_filesystem_shares_blocks_is_tried_until_the_copy_is_made(keep: RunDir | None, asks: bool) -> None:
     short = disk(2 * M, keep, filesystem="btrfs")
     assert bool(room(short).probe_reflink(short)) is asks
     assert room(short, work=WORK).probe_reflink(short) == [], "nothing is copied there"
@@ -182,7 +182,7 @@ def test_whether_a_filesystem_shares_blocks_is_tried_until_the_copy_is_made(keep
         (its(elsewhere="/spare/x", proof=PROOF), False, False),
     ],
 )
-def test_the_original_goes_elsewhere_until_its_copy_is_there(keep: Keep | None, without: bool, named: bool) -> None:
+def test_the_original_goes_elsewhere_until_its_copy_is_there(keep: RunDir | None, without: bool, named: bool) -> None:
     """Without --work-dir only where the run has begun so; data that is moved already stays where it is."""
     there, bare = disk(0, keep), disk(0, keep, has_member=False)
     assert (room(there).keeps_elsewhere(there, keep), room(there, work=WORK).keeps_elsewhere(there, keep)) == (

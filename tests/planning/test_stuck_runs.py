@@ -7,14 +7,24 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.declared_dead import resolved
-from fleetrecover.cluster.histories import Seen, ahead, beyond
+from fleetrecover.cluster.histories import SeenRevision, ahead, beyond
 from fleetrecover.cluster.instances import leftovers
-from fleetrecover.cluster.members import Seat, live_seats
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.members import ClusterMember, live_seats
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.placement import displaced
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.verification import best_seen
-from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, EtcdStatus, Keep, NodeFacts, Pin, Role, Survey
+from fleetrecover.facts import (
+    ROLE_LABEL,
+    RUN_LABEL,
+    Container,
+    EtcdStatus,
+    NodeFacts,
+    Role,
+    RunDir,
+    RunManifest,
+    Survey,
+)
 from fleetrecover.planning import undo as u
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import Fence, OpenRun, Promote, PutContainerBack, RemoveMember, StartOriginal
@@ -26,9 +36,9 @@ from tests.planning.builders import degraded, of
 RUN = "r20260101T000000Z-abcd"
 
 
-def keep(**more: object) -> Keep:
-    pin = Pin(RUN, "prod", "", "2026-01-01T00:00:00Z", "repair")
-    return replace(Keep(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", pin, containers=True), **more)  # type: ignore[arg-type]
+def keep(**more: object) -> RunDir:
+    pin = RunManifest(RUN, "prod", "", "2026-01-01T00:00:00Z", "repair")
+    return replace(RunDir(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", pin, containers=True), **more)  # type: ignore[arg-type]
 
 
 # --- a learner in its own container ---
@@ -45,18 +55,20 @@ def learner(**more: object) -> Survey:
 
 def test_a_learner_that_follows_in_its_own_container_is_made_a_voter() -> None:
     seen = learner()
-    found = diagnose(seen, Wish())
+    found = diagnose(seen, RecoverOptions())
     assert found.remedy is Remedy.REPAIR
     assert [each.code for each in found.findings if each.node == "etcd3"] == ["learner"]
-    plan = make_plan(seen, found, Wish(), run=RUN, started="")
+    plan = make_plan(seen, found, RecoverOptions(), run=RUN, started="")
     assert [type(step) for step in plan.steps if not isinstance(step, OpenRun)] == [Promote]
 
 
 def test_one_that_follows_nobody_or_is_another_is_started_afresh() -> None:
     for odd in ({"leader_id": 0}, {"member_id": 4}, {"is_learner": False}):
-        found = diagnose(learner(**odd), Wish())
+        found = diagnose(learner(**odd), RecoverOptions())
         assert "member-unhealthy" in [each.code for each in found.findings if each.node == "etcd3"]
-    plan = make_plan(learner(leader_id=0), diagnose(learner(leader_id=0), Wish()), Wish(), run=RUN, started="")
+    plan = make_plan(
+        learner(leader_id=0), diagnose(learner(leader_id=0), RecoverOptions()), RecoverOptions(), run=RUN, started=""
+    )
     assert [type(step) for step in plan.steps if not isinstance(step, OpenRun)] == [StartOriginal, Promote]
 
 
@@ -69,7 +81,7 @@ def test_a_word_that_comes_later_is_noted_down_in_the_run_too() -> None:
         node(n, log(n, [(2, 20)]), status=status(n, healthy=True, leader=1), members=members(1, 2, 9)) for n in (1, 2)
     ]
     begun = survey(*(replace(each, keeps=(keep(),)) for each in alive))
-    wish = Wish(frozenset({"etcd9"}))
+    wish = RecoverOptions(frozenset({"etcd9"}))
     found = diagnose(begun, wish)
     assert found.open_run is not None
     opened = [s for s in make_plan(begun, found, wish, run="r", started="").steps if isinstance(s, OpenRun)]
@@ -78,7 +90,7 @@ def test_a_word_that_comes_later_is_noted_down_in_the_run_too() -> None:
     noted = survey(*(replace(each, keeps=(keep(pin=pin),)) for each in alive))
     again = make_plan(noted, diagnose(noted, wish), wish, run="r", started="")
     assert not [step for step in again.steps if isinstance(step, OpenRun)], "once"
-    other = Wish(frozenset({hex(2)[2:]}))
+    other = RecoverOptions(frozenset({hex(2)[2:]}))
     assert resolved(noted, other).dead == {"etcd2"}
 
 
@@ -145,10 +157,10 @@ def test_a_member_at_whose_url_another_serves_is_removed_where_every_disk_is_kno
     one, two = (node(n, log(n, [(2, 20)]), status=status(n, healthy=True, leader=1), members=listed) for n in (1, 2))
     seats = seats_in(one, two)
     assert [seat.id for seat in displaced(survey(one, two), seats)] == [7]
-    found = diagnose(survey(one, two), Wish())
+    found = diagnose(survey(one, two), RecoverOptions())
     [gone] = [each for each in found.findings if each.code == "member-gone"]
     assert (gone.waits, gone.advice) == (False, "`fleetrecover recover` removes it")
-    plan = make_plan(survey(one, two), found, Wish(), run=RUN, started="")
+    plan = make_plan(survey(one, two), found, RecoverOptions(), run=RUN, started="")
     assert [step.member_id for step in plan.steps if isinstance(step, RemoveMember)] == [7]
     for odd in (
         replace(two, status=status(2)),
@@ -163,7 +175,7 @@ def test_a_member_at_whose_url_another_serves_is_removed_where_every_disk_is_kno
     assert displaced(survey(one, two), seats, frozenset({"etcd7"})) == (), "declared dead itself"
 
 
-def seats_in(*nodes: NodeFacts) -> tuple[Seat, ...]:
+def seats_in(*nodes: NodeFacts) -> tuple[ClusterMember, ...]:
     return live_seats(survey(*nodes), nodes)
 
 
@@ -199,38 +211,38 @@ def test_one_that_ended_since_the_run_began_is_replaced(state: str) -> None:
 
 def test_that_a_run_has_chosen_is_no_word_for_what_it_lacks() -> None:
     """The one that is ahead was away when the run began, and is back: the run does not go on, and its end would be held to it."""
-    pin = Pin(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
+    pin = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
     chief = node(1, log(1, [(2, 20)], commit=20), db=database(15), keeps=(keep(pin=pin, original=True),))
     back = node(2, log(2, [(2, 30)], commit=28), db=database(25))
     seen = survey(chief, back, node(3, reachable=False, cli_version=None))
-    wish = Wish(frozenset({"etcd3"}))
+    wish = RecoverOptions(frozenset({"etcd3"}))
     found = diagnose(seen, wish)
     assert (found.remedy, found.cause.code if found.cause else "") == (Remedy.BLOCKED, "richer-disk")
     assert found.cause is not None
     assert found.cause.advice.endswith("to give that up: --survivor etcd1")
     assert best_seen(
         seen, replace(found, choice=Choice("etcd1", "", ProofKind.BEST, 0, 0, 0, (), (), overridden=True)), wish
-    ) == Seen(25, "etcd2")
+    ) == SeenRevision(25, "etcd2")
     named = replace(wish, survivor="etcd1")
     said = diagnose(seen, named)
     assert said.remedy is Remedy.RESET
-    assert best_seen(seen, said, named) == Seen(15, "etcd1")
+    assert best_seen(seen, said, named) == SeenRevision(15, "etcd1")
     level = survey(chief, replace(back, log=log(2, [(2, 30)], commit=20)), seen.nodes[2])
     assert diagnose(level, wish).remedy is Remedy.RESET, "what is not decided is no loss"
 
 
 def test_a_log_of_before_a_reset_proves_nothing_beside_it() -> None:
     alone = node(1, log(1, [(2, 20)], voters=(1, 2)))
-    wish = Wish(frozenset({"etcd2"}))
+    wish = RecoverOptions(frozenset({"etcd2"}))
 
-    def proof(*keeps: Keep, moved: bool = False) -> ProofKind | None:
+    def proof(*keeps: RunDir, moved: bool = False) -> ProofKind | None:
         assert alone.data is not None
         one = replace(alone, keeps=keeps, data=replace(alone.data, has_member=not moved))
         found = diagnose(survey(one, node(2, reachable=False, cli_version=None)), wish)
         return found.choice.proof if found.choice is not None else None
 
     assert proof() is ProofKind.COMPLETE
-    reset = Pin(RUN, "prod", "etcd2", "2026-01-01T00:00:00Z", "reset")
+    reset = RunManifest(RUN, "prod", "etcd2", "2026-01-01T00:00:00Z", "reset")
     assert proof(keep(pin=reset)) is ProofKind.BEST
     assert proof(keep(pin=reset, undone=True)) is ProofKind.BEST, "its survivor does not show the undo"
     assert proof(keep(pin=replace(reset, survivor="etcd1"), finished=True)) is ProofKind.COMPLETE

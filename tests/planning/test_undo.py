@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import find_run
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.errors import InputError, Refused
@@ -30,7 +30,7 @@ def test_undo_after_every_effect(nodes: int, wiped: int, dead: int, wal: bool) -
     """Wherever recover was interrupted, and wherever undo was interrupted after that."""
     fleet = UndoFleet(FakeFleet.broken(nodes, wiped, dead, wal=wal).nodes)
     before = picture(fleet)
-    wish = Wish(dead=frozenset(node.name for node in fleet.nodes if not node.accessible))
+    wish = RecoverOptions(dead=frozenset(node.name for node in fleet.nodes if not node.accessible))
     tried = 0
     for _ in range(6):
         _, plan = planned(fleet, wish)
@@ -135,9 +135,9 @@ def test_an_undo_that_has_ended_on_a_host_was_agreed_to() -> None:
 def test_a_run_that_only_started_members_has_nothing_to_put_back() -> None:
     """Nobody was voted in or out, and nothing is said of that."""
     fleet = FakeFleet.broken(3, wiped=1)
-    _, plan = planned(fleet, Wish())
+    _, plan = planned(fleet, RecoverOptions())
     assert plan is not None and plan.remedy is Remedy.START
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     with pytest.raises(Refused, match="has set nothing aside"):
         u.make_undo(fleet.survey(), RUN)
     own = fleet.nodes[0].container
@@ -153,7 +153,7 @@ def test_who_is_not_to_run_is_stopped_though_nothing_of_it_was_moved() -> None:
     for node in fleet.nodes:
         assert node.container is not None
         node.container = replace(node.container, state="running")
-    _, plan = planned(fleet, Wish(survivor="n1"))
+    _, plan = planned(fleet, RecoverOptions(survivor="n1"))
     assert plan is not None
     fleet.do([step for step in plan.steps if isinstance(step, s.OpenRun)])
     steps = [step for part in u.make_undo(fleet.survey(), RUN).stages for step in part.steps]

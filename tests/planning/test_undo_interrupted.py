@@ -7,12 +7,12 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import adopted, close_stale, find_open_run
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import HALF_UNDONE
 from fleetrecover.diagnosis.rules.runs import half_undone
-from fleetrecover.facts import Pin
+from fleetrecover.facts import RunManifest
 from fleetrecover.planning import undo as u
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import BeginUndo, CloseEarlier, CopyData, FinishRun, OpenRun
@@ -23,7 +23,7 @@ from tests.fakes.undo import UndoFleet, picture, put_back, recovered
 CASES = [(2, 1, 0), (3, 2, 0), (3, 1, 1), (4, 2, 1), (5, 3, 0)]
 
 
-def stopped_everywhere(fleet: UndoFleet, wish: Wish) -> Iterator[UndoFleet]:
+def stopped_everywhere(fleet: UndoFleet, wish: RecoverOptions) -> Iterator[UndoFleet]:
     """The fleet as a run leaves it that is stopped after each of its steps, and when it has come to its end."""
     for _ in range(6):
         _, plan = planned(fleet, wish)
@@ -46,7 +46,7 @@ def interrupted(fleet: UndoFleet) -> Iterator[UndoFleet]:
         yield again
 
 
-def goes_on_or_back(half: UndoFleet, wish: Wish, before: object) -> bool:
+def goes_on_or_back(half: UndoFleet, wish: RecoverOptions, before: object) -> bool:
     """Whether recover is refused, by the undo that was begun; else it comes to its end. The undo puts all back in any case."""
     found = diagnose(close_stale(half.survey(), wish), wish)
     refused = found.remedy is Remedy.BLOCKED
@@ -74,7 +74,7 @@ def test_recover_or_undo_after_every_interruption_of_every_undo(nodes: int, wipe
     """Either recover is refused and names the undo, which then puts everything back; or it goes on to a whole cluster."""
     fleet = UndoFleet(FakeFleet.broken(nodes, wiped, dead, wal=wal).nodes)
     before, tried, refused = picture(fleet), 0, 0
-    wish = Wish(dead=frozenset(node.name for node in fleet.nodes if not node.accessible))
+    wish = RecoverOptions(dead=frozenset(node.name for node in fleet.nodes if not node.accessible))
     for stopped in stopped_everywhere(fleet, wish):
         for half in interrupted(stopped):
             tried += 1
@@ -96,7 +96,7 @@ def test_an_undo_that_has_begun_is_told_and_who_ends_it() -> None:
     assert (finding.node, f"fleetrecover undo {RUN}" in finding.advice) == ("n1", True)
     # nothing was stopped yet, so it serves: the run is open again, and recover closes it
     assert find_open_run(fleet.survey()) is not None
-    found, plan = planned(fleet, Wish())
+    found, plan = planned(fleet, RecoverOptions())
     assert (found.remedy, plan is not None) == (Remedy.FINISH, True)
 
 
@@ -104,7 +104,7 @@ def missed(until: type, survivor_away: bool = True) -> UndoFleet:
     """A run interrupted after the first step of that kind, whose undo could not reach its survivor, or all the others."""
     fleet = UndoFleet(FakeFleet.broken(3, wiped=2).nodes)
     for _ in range(4):
-        _, plan = planned(fleet, Wish())
+        _, plan = planned(fleet, RecoverOptions())
         assert plan is not None
         for step in all_steps(plan):
             fleet.do([step])
@@ -129,8 +129,8 @@ def test_an_undo_that_missed_nodes_then_recover(until: type, survivor_away: bool
     """Undone on some nodes is not undone on all: the run goes on where it is open, from its own original."""
     fleet = missed(until, survivor_away)
     again = fleet.copy()
-    end, survivors = finish(fleet, Wish())
-    assert_whole(fleet, end, Wish())
+    end, survivors = finish(fleet, RecoverOptions())
+    assert_whole(fleet, end, RecoverOptions())
     assert set(survivors) <= {"n1"}
     for part in u.make_undo(again.survey(), RUN).stages:
         again.do(part.steps)
@@ -142,7 +142,7 @@ def test_a_run_that_was_undone_here_begins_anew_here() -> None:
     """Its record of what was before is made again, and its mark is gone: else a later undo would leave the node out."""
     fleet = missed(CopyData)
     assert [fleet.node(name).keeps[RUN].undone for name in ("n1", "n2", "n3")] == [False, True, True]
-    _, plan = planned(fleet, Wish())
+    _, plan = planned(fleet, RecoverOptions())
     assert plan is not None
     assert plan.run == RUN
     opened = {step.node for step in plan.steps if isinstance(step, OpenRun)}
@@ -159,7 +159,7 @@ def test_undone_where_etcd_serves_is_over_on_who_comes_back() -> None:
         node.keeps[RUN] = replace(node.keeps[RUN], undone=True, finished=False)
     fleet.nodes[2].keeps[RUN] = replace(fleet.nodes[2].keeps[RUN], finished=False)
     assert find_open_run(fleet.survey()) is None
-    closed = close_stale(fleet.survey(), Wish())
+    closed = close_stale(fleet.survey(), RecoverOptions())
     assert [keep.stale for keep in closed.node("n3").keeps] == [True]
 
 
@@ -168,22 +168,22 @@ def test_undone_where_etcd_serves_is_over_on_who_comes_back() -> None:
 
 def test_a_run_begun_under_another_name_is_seen_and_refused_with_the_name() -> None:
     fleet = UndoFleet(FakeFleet.broken(3, wiped=2).nodes)
-    _, plan = planned(fleet, Wish())
+    _, plan = planned(fleet, RecoverOptions())
     assert plan is not None
     fleet.do(all_steps(plan))
     survey = fleet.survey()
     survey = replace(survey, fleet=replace(survey.fleet, cluster="etcd"))
-    found = diagnose(survey, Wish())
+    found = diagnose(survey, RecoverOptions())
     assert found.open_run is not None
     assert found.refusal is not None
     assert (found.refusal.code, 'cluster = "fake"' in found.refusal.advice) == ("other-name", True)
-    assert diagnose(fleet.survey(), Wish()).refusal is None
+    assert diagnose(fleet.survey(), RecoverOptions()).refusal is None
 
 
 def pinned(fleet: UndoFleet, kind: str, survivor: str = "") -> None:
     for node in fleet.nodes:
         node.keeps[RUN] = replace(
-            node.keeps[RUN], pin=Pin(RUN, "fake", survivor, "2026-01-01T00:00:00Z", kind), finished=False
+            node.keeps[RUN], pin=RunManifest(RUN, "fake", survivor, "2026-01-01T00:00:00Z", kind), finished=False
         )
 
 
@@ -208,11 +208,11 @@ def replace_finished(fleet: UndoFleet) -> UndoFleet:
 
 def test_a_reset_pins_its_kind_on_every_node_that_a_start_had_opened() -> None:
     fleet = UndoFleet(FakeFleet.broken(3, wiped=2).nodes)
-    _, plan = planned(fleet, Wish())
+    _, plan = planned(fleet, RecoverOptions())
     assert plan is not None
     fleet.do([step for step in plan.steps if isinstance(step, OpenRun)])
     pinned(fleet, "repair")
-    _, plan = planned(fleet, Wish())
+    _, plan = planned(fleet, RecoverOptions())
     assert plan is not None
     assert (plan.remedy, plan.run) == (Remedy.RESET, RUN)
     assert {step.node: step.pin.kind for step in plan.steps if isinstance(step, OpenRun)} == dict.fromkeys(
@@ -223,16 +223,16 @@ def test_a_reset_pins_its_kind_on_every_node_that_a_start_had_opened() -> None:
 def test_a_repair_that_has_moved_data_is_followed_by_a_run_of_its_own() -> None:
     """Its original is of before the repair: a reset from that would lose what was written since."""
     fleet = UndoFleet(FakeFleet.broken(3, wiped=2).nodes)
-    _, plan = planned(fleet, Wish())
+    _, plan = planned(fleet, RecoverOptions())
     assert plan is not None
     fleet.do([step for step in plan.steps if isinstance(step, OpenRun)])
     pinned(fleet, "repair")
     fleet.nodes[0].keeps[RUN] = replace(fleet.nodes[0].keeps[RUN], original=True)
     fleet.nodes[0].kept = fleet.nodes[0].data
     survey = fleet.survey()
-    found = diagnose(survey, Wish())
+    found = diagnose(survey, RecoverOptions())
     assert found.remedy is Remedy.RESET
-    plan = make_plan(survey, found, Wish(), run=NEXT, started="2026-01-02T00:00:00Z")
+    plan = make_plan(survey, found, RecoverOptions(), run=NEXT, started="2026-01-02T00:00:00Z")
     assert (plan.run, plan.survivor, plan.resumed) == (NEXT, "n1", False)
     assert {step.earlier.run for step in plan.steps if isinstance(step, CloseEarlier)} == {RUN}
     assert all(step.paths.run == NEXT for step in plan.steps if isinstance(step, CopyData))

@@ -11,7 +11,18 @@ from fleetrecover import steps as s
 from fleetrecover.cluster.runs import closed_runs, kind_of, only_names
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.errors import Refused
-from fleetrecover.facts import RESEED, ROLE_LABEL, RUN_LABEL, Container, Keep, KeptData, NodeFacts, Pin, Problem, Proof
+from fleetrecover.facts import (
+    RESEED,
+    ROLE_LABEL,
+    RUN_LABEL,
+    Container,
+    KeptData,
+    NodeFacts,
+    Problem,
+    Proof,
+    RunDir,
+    RunManifest,
+)
 from fleetrecover.planning import undo as u
 from fleetrecover.planning.clean import make_clean
 from tests.cluster.test_post_reset_membership import adopted, gone, ready
@@ -24,14 +35,14 @@ OWN = container()
 AWAY = NodeFacts(node(3).host, reachable=False, problem=Problem("unreachable", "no answer"))
 
 
-def kept(run: str = RUN, kind: str = "reset", **more: Any) -> Keep:
+def kept(run: str = RUN, kind: str = "reset", **more: Any) -> RunDir:
     """What a run has there, which found the node's own container running."""
-    pin = Pin(run, "prod", "etcd1", "2026-01-01T00:00:00Z", kind)
+    pin = RunManifest(run, "prod", "etcd1", "2026-01-01T00:00:00Z", kind)
     found: dict[str, Any] = {"names": {OWN.id: "etcd"}, "policies": {OWN.id: "always"}, "ran": frozenset({OWN.id})}
-    return Keep(run, f"/k/{run}", pin, **({"containers": True} | found | more))
+    return RunDir(run, f"/k/{run}", pin, **({"containers": True} | found | more))
 
 
-def serving(number: int, *keeps: Keep, **more: Any) -> NodeFacts:
+def serving(number: int, *keeps: RunDir, **more: Any) -> NodeFacts:
     said = status(number, healthy=True, leader=1)
     return node(number, log(number, [(2, 9)]), status=said, keeps=keeps, **more)
 
@@ -129,13 +140,13 @@ def test_clean_removes_nothing_that_only_bears_the_runs_label() -> None:
         ([kept(kind="repair"), kept(original=True), kept(kind="restore")], "restore"),
     ],
 )
-def test_what_a_run_was_if_the_nodes_say_otherwise(keeps: list[Keep], kind: str) -> None:
+def test_what_a_run_was_if_the_nodes_say_otherwise(keeps: list[RunDir], kind: str) -> None:
     """One that was to reset, and had moved nothing when a quorum was there again, has repaired."""
     assert kind_of(keeps) == kind
 
 
 def test_a_run_that_only_gave_names_back_did_so_everywhere() -> None:
-    def named(only: bool) -> Keep:
+    def named(only: bool) -> RunDir:
         there = kept(kind="repair")
         assert there.pin is not None
         return replace(there, pin=replace(there.pin, names_only=only))
@@ -239,13 +250,15 @@ def test_that_the_cluster_works_now_is_said_only_where_it_does() -> None:
 
 
 def test_a_run_is_what_it_became_though_a_host_was_away_since_it_began() -> None:
-    early = replace(kept(), pin=Pin(RUN, "prod", "", "2026-01-01T00:00:00Z", "repair"))
+    early = replace(kept(), pin=RunManifest(RUN, "prod", "", "2026-01-01T00:00:00Z", "repair"))
     plan = u.make_undo(survey(node(2, keeps=(early,)), serving(1, kept(finished=True, original=True))), RUN)
     assert (plan.kind, plan.survivor, plan.finished) == ("reset", "etcd1", True)
 
 
 def test_the_survivor_of_another_run_that_is_open_is_not_missed() -> None:
-    younger = replace(kept(NEXT, containers=False), pin=Pin(NEXT, "prod", "etcd3", "2026-01-02T00:00:00Z", "reset"))
+    younger = replace(
+        kept(NEXT, containers=False), pin=RunManifest(NEXT, "prod", "etcd3", "2026-01-02T00:00:00Z", "reset")
+    )
     first = node(1, log(1, [(2, 9)]), keeps=(kept(finished=True, original=True), younger))
     assert u.make_undo(survey(first, adopted(2), AWAY), RUN).hides == ""
 
@@ -263,7 +276,7 @@ def test_the_way_back_is_by_the_survivors_data_where_that_is_kept(original: bool
     [(kept(), kept(NEXT, containers=False)), (kept("r20250101T000000Z-0000", finished=True), kept(undone=True))],
     ids=["it is in the run still", "an older run brought it in"],
 )
-def test_who_was_there_before_has_not_come_in_after(keeps: tuple[Keep, ...]) -> None:
+def test_who_was_there_before_has_not_come_in_after(keeps: tuple[RunDir, ...]) -> None:
     assert "etcd1" in u.make_undo(survey(serving(1, kept(original=True)), serving(2, *keeps)), RUN).nodes
 
 

@@ -7,15 +7,15 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.lineage import Ahead, Change, ahead_of_serving, change_by
+from fleetrecover.cluster.lineage import BackupLead, UndoChange, ahead_of_serving, change_by
 from fleetrecover.cluster.runs import moves
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.log import Log
-from fleetrecover.facts import Container, Keep, KeptData, NodeFacts, Pin, Proof, Survey
+from fleetrecover.facts import Container, KeptData, NodeFacts, Proof, RunDir, RunManifest, Survey
 from fleetrecover.planning import undo as u
-from fleetrecover.planning.clean import Loss, check_kept, make_clean
-from fleetrecover.planning.undo_safety import Starting, who_starts
+from fleetrecover.planning.clean import AcceptedLoss, check_kept, make_clean
+from fleetrecover.planning.undo_safety import StartOrder, who_starts
 from fleetrecover.steps import PutContainerBack
 from tests.fakes import surveys
 from tests.fakes.logs import log
@@ -99,9 +99,9 @@ def test_what_is_kept_is_held_against_the_member_that_is_furthest() -> None:
 
 @pytest.mark.parametrize("parts", [{"original": True}, {"discarded": ("d",)}, {"withdrawn": ("w",)}])
 def test_what_nobody_has_looked_at_is_not_nothing(parts: dict[str, Any]) -> None:
-    keep = Keep(RUN, PATH, None, **parts)
+    keep = RunDir(RUN, PATH, None, **parts)
     assert ahead_of_serving(survey(surveys.node(1, keeps=(keep,))), RUN).unknown
-    assert not ahead_of_serving(survey(surveys.node(1, keeps=(Keep(RUN, PATH, None),))), RUN).unknown
+    assert not ahead_of_serving(survey(surveys.node(1, keeps=(RunDir(RUN, PATH, None),))), RUN).unknown
 
 
 def test_a_run_that_never_served_loses_nothing() -> None:
@@ -304,13 +304,13 @@ def test_clean_refuses_while_what_is_kept_is_ahead_of_what_serves() -> None:
     """61 revisions kept beside 30 that serve: unless the number is typed."""
     survey = kept(recovered().survey(), "n1", kept=(original(61),))
     with pytest.raises(Refused, match="31 revisions ahead") as told:
-        check_kept(survey, RUN, Loss())
+        check_kept(survey, RUN, AcceptedLoss())
     assert "--accept-loss 31" in (told.value.hint or "")
     with pytest.raises(Refused):
-        check_kept(survey, RUN, Loss(30))
+        check_kept(survey, RUN, AcceptedLoss(30))
     with pytest.raises(Refused):
-        check_kept(survey, RUN, Loss(unknown=True))
-    check_kept(survey, RUN, Loss(31))
+        check_kept(survey, RUN, AcceptedLoss(unknown=True))
+    check_kept(survey, RUN, AcceptedLoss(31))
 
 
 def test_clean_counts_what_an_undo_has_taken_out_and_entries_without_a_revision() -> None:
@@ -319,7 +319,7 @@ def test_clean_counts_what_an_undo_has_taken_out_and_entries_without_a_revision(
     found = ahead_of_serving(survey, RUN)
     assert (found.revisions, found.entries, found.told) == (0, 7, "7 log entries")
     assert ahead_of_serving(survey, RUN, originals_only=True).count == 0
-    told = [Ahead(1, 9).told, Ahead(2, 1).told, Ahead(0, 1).told]
+    told = [BackupLead(1, 9).told, BackupLead(2, 1).told, BackupLead(0, 1).told]
     assert told == ["1 revision", "2 revisions", "1 log entry"]
     other = replace(withdrawn, cluster_id=0xC2)
     assert ahead_of_serving(kept(survey, "n1", kept=(other,)), RUN).count == 0, "indexes of another cluster"
@@ -331,10 +331,10 @@ def test_clean_refuses_what_cannot_be_told() -> None:
     blind = kept(survey, "n1", kept=(KeptData(f"{PATH}/original", problem="not a WAL"),))
     for seen in (blind, kept(survey, "n1", kept=None)):
         with pytest.raises(Refused, match="cannot be told") as told:
-            check_kept(seen, RUN, Loss(99))
+            check_kept(seen, RUN, AcceptedLoss(99))
         assert "--accept-loss unknown" in (told.value.hint or "")
-        check_kept(seen, RUN, Loss(unknown=True))
-    check_kept(kept(survey, "n1", kept=(original(30, None, index=None),)), RUN, Loss())
+        check_kept(seen, RUN, AcceptedLoss(unknown=True))
+    check_kept(kept(survey, "n1", kept=(original(30, None, index=None),)), RUN, AcceptedLoss())
 
 
 def test_clean_wants_every_node_closed_or_says_which_is_not() -> None:
@@ -379,7 +379,7 @@ def test_a_younger_run_that_is_undone_does_not_stand_in_the_way() -> None:
 def test_a_younger_run_where_this_one_is_undone_already_does_not_either() -> None:
     """It missed a node, which was off; the others were recovered by another run since."""
     fleet = recovered()
-    younger = Keep("r20270101T000000Z-ffff", "/x", fleet.nodes[0].keeps[RUN].pin, containers=True)
+    younger = RunDir("r20270101T000000Z-ffff", "/x", fleet.nodes[0].keeps[RUN].pin, containers=True)
     for node in fleet.nodes[1:]:
         node.keeps[RUN] = replace(node.keeps[RUN], undone=True)
         node.keeps[younger.run] = younger
@@ -397,7 +397,7 @@ def part(name: str, revision: int | None, index: int | None = 20, member: int | 
 
 
 def disk(
-    number: int, revision: int, commit: int = 20, last: int = 0, keep: Keep | None = None, **more: object
+    number: int, revision: int, commit: int = 20, last: int = 0, keep: RunDir | None = None, **more: object
 ) -> NodeFacts:
     """A host whose etcd is down, with data in place: its revision, what it knows to be decided, where its log ends."""
     mine = log(number, [(2, last or commit)], commit=commit)
@@ -405,13 +405,13 @@ def disk(
     return replace(found, **more)  # type: ignore[arg-type]
 
 
-def serves(number: int, revision: int, keep: Keep | None = None) -> NodeFacts:
+def serves(number: int, revision: int, keep: RunDir | None = None) -> NodeFacts:
     said = replace(surveys.status(number, healthy=True), revision=revision)
     return disk(number, revision, keep=keep, status=said)
 
 
-def its(**parts: object) -> Keep:
-    return Keep(RUN, PATH, Pin(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset"), **parts)  # type: ignore[arg-type]
+def its(**parts: object) -> RunDir:
+    return RunDir(RUN, PATH, RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset"), **parts)  # type: ignore[arg-type]
 
 
 def bare(node: NodeFacts) -> NodeFacts:
@@ -432,7 +432,7 @@ def bare(node: NodeFacts) -> NodeFacts:
     ids=["nothing", "original", "its log", "none before", "only copies"],
 )
 def test_data_is_moved_where_some_is_kept_or_has_come_to_a_host_that_had_none(
-    keep: Keep, to_move: tuple[bool, bool]
+    keep: RunDir, to_move: tuple[bool, bool]
 ) -> None:
     there = disk(1, 30, keep=keep)
     assert (moves(there, keep), moves(bare(there), keep)) == to_move
@@ -443,17 +443,17 @@ def test_a_repair_whose_others_serve_on_loses_nothing_and_gains_what_only_the_or
     """Those that stay are what counts, not what is taken out."""
     out = serves(1, 50, keep=its(original=True, kept=(part("withdrawn", 99), part("original", 45))))
     seen = survey(out, serves(2, 40), disk(3, 41))
-    assert change_by(seen, RUN, "repair", [out]) == Change(0, 0, 5)
-    assert change_by(survey(out, serves(2, 46)), RUN, "repair", [out]) == Change(0, 0, 0)
-    assert change_by(survey(bare(out), serves(2, 40)), RUN, "repair", [bare(out)]) == Change(0, 0, 5)
-    assert change_by(survey(out, disk(2, 42)), RUN, "repair", [out]) == Change(5, None, 0), "nobody else serves"
-    assert change_by(survey(out, disk(2, 57)), RUN, "repair", [out]) == Change(0, None, 7)
+    assert change_by(seen, RUN, "repair", [out]) == UndoChange(0, 0, 5)
+    assert change_by(survey(out, serves(2, 46)), RUN, "repair", [out]) == UndoChange(0, 0, 0)
+    assert change_by(survey(bare(out), serves(2, 40)), RUN, "repair", [bare(out)]) == UndoChange(0, 0, 5)
+    assert change_by(survey(out, disk(2, 42)), RUN, "repair", [out]) == UndoChange(5, None, 0), "nobody else serves"
+    assert change_by(survey(out, disk(2, 57)), RUN, "repair", [out]) == UndoChange(0, None, 7)
     down = disk(1, 44, keep=its(original=True, kept=(part("original", 45),)))
     aside = bare(disk(2, 99, keep=its(original=True)))
     for todo in ([down, aside], [down]):
-        assert change_by(survey(down, aside), RUN, "repair", todo) == Change(0, None, 1), "99 is not in place"
+        assert change_by(survey(down, aside), RUN, "repair", todo) == UndoChange(0, None, 1), "99 is not in place"
     gone = replace(out, keeps=(its(),))
-    assert change_by(survey(gone, serves(2, 40)), RUN, "repair", [gone]) == Change(0)
+    assert change_by(survey(gone, serves(2, 40)), RUN, "repair", [gone]) == UndoChange(0)
 
 
 PROOF = Proof(30, 7, 0, 1, 9, "3.4.23")
@@ -466,21 +466,21 @@ UNSURE = replace(surveys.status(1, commit=21), revision=31)
 @pytest.mark.parametrize(
     ("chief", "others", "change"),
     [
-        (CHIEF, [bare(disk(2, 1))], Change(5, 6)),
-        (disk(1, 30, 20, keep=CHIEF.keeps[0]), [], Change(0, 0)),
-        (replace(CHIEF, status=UNSURE), [], Change(5, 6)),
-        (CHIEF, [disk(2, 37, 28, keep=its(no_data=True))], Change(7, 8)),
-        (CHIEF, [bare(disk(2, 37, 28, keep=its(original=True)))], Change(5, 6)),
-        (CHIEF, [disk(4, 90, 90, keep=its(no_data=True))], Change(5, 6)),
-        (CHIEF, [disk(4, 90, 90, status=surveys.status(4))], Change(5, 6, 55)),
-        (replace(CHIEF, db=None), [], Change(None, 6)),
-        (replace(CHIEF, log=None, db=None), [disk(2, 90)], Change(None)),
-        (replace(CHIEF, cli_version=None), [disk(2, 37)], Change(None)),
-        (bare(CHIEF), [disk(2, 37, keep=its(no_data=True)), disk(3, 37, keep=its(parted=True))], Change(None)),
-        (bare(CHIEF), [disk(2, 37, keep=its(original=True))], Change(None)),
-        (bare(CHIEF), [disk(2, 37, keep=its(parted=True))], Change(0)),
-        (bare(CHIEF), [bare(disk(2, 1, keep=its(original=True)))], Change(0)),
-        (disk(1, 37, keep=its(proof=PROOF)), [bare(disk(2, 1, keep=its(original=True)))], Change(0)),
+        (CHIEF, [bare(disk(2, 1))], UndoChange(5, 6)),
+        (disk(1, 30, 20, keep=CHIEF.keeps[0]), [], UndoChange(0, 0)),
+        (replace(CHIEF, status=UNSURE), [], UndoChange(5, 6)),
+        (CHIEF, [disk(2, 37, 28, keep=its(no_data=True))], UndoChange(7, 8)),
+        (CHIEF, [bare(disk(2, 37, 28, keep=its(original=True)))], UndoChange(5, 6)),
+        (CHIEF, [disk(4, 90, 90, keep=its(no_data=True))], UndoChange(5, 6)),
+        (CHIEF, [disk(4, 90, 90, status=surveys.status(4))], UndoChange(5, 6, 55)),
+        (replace(CHIEF, db=None), [], UndoChange(None, 6)),
+        (replace(CHIEF, log=None, db=None), [disk(2, 90)], UndoChange(None)),
+        (replace(CHIEF, cli_version=None), [disk(2, 37)], UndoChange(None)),
+        (bare(CHIEF), [disk(2, 37, keep=its(no_data=True)), disk(3, 37, keep=its(parted=True))], UndoChange(None)),
+        (bare(CHIEF), [disk(2, 37, keep=its(original=True))], UndoChange(None)),
+        (bare(CHIEF), [disk(2, 37, keep=its(parted=True))], UndoChange(0)),
+        (bare(CHIEF), [bare(disk(2, 1, keep=its(original=True)))], UndoChange(0)),
+        (disk(1, 37, keep=its(proof=PROOF)), [bare(disk(2, 1, keep=its(original=True)))], UndoChange(0)),
     ],
     ids=[
         "alone",
@@ -501,7 +501,7 @@ UNSURE = replace(surveys.status(1, commit=21), revision=31)
     ],
 )
 def test_what_was_written_since_a_reset_is_read_from_the_members_that_it_has_made(
-    chief: NodeFacts, others: list[NodeFacts], change: Change
+    chief: NodeFacts, others: list[NodeFacts], change: UndoChange
 ) -> None:
     """Revision 30 was proven, and the log that was kept ends at 20."""
     seen = survey(chief, *others)
@@ -511,20 +511,20 @@ def test_what_was_written_since_a_reset_is_read_from_the_members_that_it_has_mad
 def test_nothing_was_written_to_a_copy_that_still_lies_ready() -> None:
     """An etcd that somebody started has begun anew in the survivor's emptied directory: that is no member that joined."""
     chief = disk(1, 1, keep=its(original=True, proof=PROOF, reset=True))
-    assert change_by(survey(chief), RUN, "reset", [chief]) == Change(0)
+    assert change_by(survey(chief), RUN, "reset", [chief]) == UndoChange(0)
 
 
 def test_a_run_that_began_as_a_repair_has_its_survivor_by_what_it_became() -> None:
     """Where quorum was lost under a repair, it goes on as a reset; who was away since says nothing of a survivor."""
-    early = bare(disk(2, 1, keep=replace(its(original=True), pin=Pin(RUN, "prod", "", "2026-01-01", "repair"))))
-    assert change_by(survey(early, CHIEF), RUN, "reset", [early, CHIEF]) == Change(5, 6)
+    early = bare(disk(2, 1, keep=replace(its(original=True), pin=RunManifest(RUN, "prod", "", "2026-01-01", "repair"))))
+    assert change_by(survey(early, CHIEF), RUN, "reset", [early, CHIEF]) == UndoChange(5, 6)
 
 
 def test_what_an_undo_has_begun_or_ended_is_not_called_nothing() -> None:
     """The proof is away: who was not reached yet may have what was written."""
     for parts, lost in (({}, 0), ({"undoing": True}, None), ({"undone": True}, None)):
         seen = survey(disk(1, 30, keep=its(original=True, **parts)), disk(2, 37, keep=its(no_data=True)))
-        assert change_by(seen, RUN, "reset", seen.nodes) == Change(lost)
+        assert change_by(seen, RUN, "reset", seen.nodes) == UndoChange(lost)
 
 
 BEHIND, BARE, EMPTY = "its log ends before", "it has no write", "it had no data"
@@ -584,11 +584,11 @@ def test_a_log_without_an_entry_is_behind_any_that_has_one(entries: int, first: 
 def test_where_the_best_log_does_not_tell_who_votes_nobody_is_called_forgetful() -> None:
     best = replace(part("original", 30, 40), voters=frozenset())
     seen = survey(disk(1, 30, keep=its(original=True, kept=(part("booted", 50, 50), best))), disk(2, 30), disk(3, 30))
-    assert who_starts(seen, RUN, seen.nodes) == Starting("etcd1")
+    assert who_starts(seen, RUN, seen.nodes) == StartOrder("etcd1")
 
 
 @pytest.mark.parametrize("keep", [None, its(undone=True)], ids=["no part in it", "put back already"])
-def test_nobody_follows_those_who_serve_without_what_is_put_back(keep: Keep | None) -> None:
+def test_nobody_follows_those_who_serve_without_what_is_put_back(keep: RunDir | None) -> None:
     """One that serves and is itself moved does not stay; one that is down leads nobody."""
     ahead = disk(1, 30, keep=its(original=True, kept=(part("original", 60, 60),)))
     behind = serves(2, 30, keep=keep)
@@ -597,7 +597,7 @@ def test_nobody_follows_those_who_serve_without_what_is_put_back(keep: Keep | No
     assert found.not_these["etcd1"].startswith("etcd2 serve without what etcd1 has")
     moved = replace(behind, keeps=(its(original=True, kept=(part("original", 30, 20),)),))
     for other in (moved, disk(2, 30, keep=keep)):
-        assert who_starts(survey(ahead, other, disk(3, 30, 60)), RUN, [ahead]) == Starting("etcd1")
+        assert who_starts(survey(ahead, other, disk(3, 30, 60)), RUN, [ahead]) == StartOrder("etcd1")
 
 
 FORCED = surveys.container("exited", id="f", forced=True)

@@ -9,7 +9,7 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.errors import Refused
-from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, KeptData, NodeFacts, Starter
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, KeptData, NodeFacts, Supervisor
 from fleetrecover.planning.undo import UndoPlan, make_undo
 from tests.fakes.logs import log
 from tests.fakes.nodes import Unit, fleeting, make_container
@@ -28,11 +28,11 @@ FLEETING = replace(fleeting(make_container(1, 3)), id=OWN.id)
 REMAKES, ATTACHES = Unit().starter, Unit(remakes=False).starter
 
 
-def held(unit: Starter) -> Starter:
+def held(unit: Supervisor) -> Supervisor:
     return replace(unit, held_by=RUN, was_active=unit.active)
 
 
-def host(*there: Container, number: int = 1, units: tuple[Starter, ...] = (), **more: Any) -> NodeFacts:
+def host(*there: Container, number: int = 1, units: tuple[Supervisor, ...] = (), **more: Any) -> NodeFacts:
     """One whose data the run has left in place, unless `more` says otherwise."""
     return node(number, log(number, [(2, 9)]), containers=there, starters=units, keeps=(kept(**more),))
 
@@ -112,7 +112,7 @@ def test_what_the_run_has_made_is_removed_and_nothing_that_only_bears_its_label(
         pytest.param(replace(ATTACHES, commands="docker start -a other"), True, id="the unit is another's"),
     ],
 )
-def test_what_did_not_run_before_is_stopped_unless_a_unit_has_started_it(unit: Starter, stopped: bool) -> None:
+def test_what_did_not_run_before_is_stopped_unless_a_unit_has_started_it(unit: Supervisor, stopped: bool) -> None:
     assert bool(fenced(undo(host(OWN, OTHER, units=(unit,), ran=frozenset())))) is stopped
 
 
@@ -151,7 +151,7 @@ def test_a_host_waits_for_the_first_though_not_all_of_its_containers_start() -> 
     [(ATTACHES, False), (replace(ATTACHES, active=False), True), (replace(ATTACHES, settings=False), True)],
     ids=["it is given back", "it did not run", "it cannot be held"],
 )
-def test_the_start_is_left_to_a_unit_that_will_be_started(unit: Starter, by_us: bool) -> None:
+def test_the_start_is_left_to_a_unit_that_will_be_started(unit: Supervisor, by_us: bool) -> None:
     assert back(undo(moved(OWN, units=(unit,)))) == [("etcd", "always", by_us)]
 
 
@@ -160,7 +160,7 @@ def test_the_start_is_left_to_a_unit_that_will_be_started(unit: Starter, by_us: 
     [(REMAKES, False), (replace(REMAKES, active=False), True), (ATTACHES, True)],
     ids=["it does", "it is not started", "it only starts one"],
 )
-def test_a_container_that_a_unit_makes_anew_is_not_lost(unit: Starter, lost: bool) -> None:
+def test_a_container_that_a_unit_makes_anew_is_not_lost(unit: Supervisor, lost: bool) -> None:
     assert undo(moved(units=(unit,))).gone == (("etcd1: container etcd",) if lost else ())
 
 
@@ -201,7 +201,7 @@ def test_the_unit_of_the_member_with_the_most_data_is_first_and_waited_for() -> 
 
 
 @pytest.mark.parametrize(("own", "unit"), [(FLEETING, REMAKES), (OWN, REMAKES), (OWN, ATTACHES)])
-def test_what_is_said_not_to_be_started_is_not_started_by_its_unit(own: Container, unit: Starter) -> None:
+def test_what_is_said_not_to_be_started_is_not_started_by_its_unit(own: Container, unit: Supervisor) -> None:
     """Though no data is moved there: given back, or never held, the unit would start what was just stopped."""
     plan = undo(empty(own, units=(held(unit),)))
     assert (list(plan.held_back), of_units(plan)) == ([("etcd1", "etcd")], [s.StopUnit])

@@ -7,20 +7,20 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.supervisors import cannot_hold, made_by_unit, names_of, units_of
 from fleetrecover.diagnosis.advice import no_container
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.rules.supervisors import UNIT_HELD, manager_findings
 from fleetrecover.errors import Refused
-from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Keep, NodeFacts, Survey
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, NodeFacts, RunDir, Survey
 from fleetrecover.planning import undo as u
 from fleetrecover.planning.fingerprint import basis, differences
 from fleetrecover.planning.guards import refusal
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
-from fleetrecover.planning.undo_safety import Starting
+from fleetrecover.planning.undo_safety import StartOrder
 from fleetrecover.planning.units import HOLD, RELEASE, TOUCHING, Units, unheld
 from fleetrecover.runtime import remakes
 from fleetrecover.steps.labels import headline, limit_of
@@ -55,7 +55,7 @@ def lost(unit: Unit = REMAKES, nodes: int = 3, wiped: int = 2, *without: str) ->
 
 
 def first_plan(fleet: FakeFleet) -> Plan:
-    _, plan = planned(fleet, Wish())
+    _, plan = planned(fleet, RecoverOptions())
     assert plan is not None
     return plan
 
@@ -88,7 +88,7 @@ def test_a_recovery_interrupted_anywhere_ends_with_the_units_as_they_were(
 ) -> None:
     """The fake fleet fails where data is touched beside a unit that runs, or that could start."""
     fleet = with_units(FakeFleet.broken(nodes, wiped, version=version), KINDS[kind])
-    assert interrupted_everywhere(fleet, Wish()) > 0
+    assert interrupted_everywhere(fleet, RecoverOptions()) > 0
     assert [node.unit for node in fleet.nodes] == [replace(KINDS[kind], was_active=KINDS[kind].active)] * nodes
     made = [node.made > 0 for node in fleet.nodes]
     assert made == [KINDS[kind] is REMAKES] * nodes, "who makes its container anew has done so, and proven that it can"
@@ -98,7 +98,7 @@ def test_a_recovery_interrupted_anywhere_ends_with_the_units_as_they_were(
 def test_what_is_destroyed_when_it_stops_has_a_twin_meanwhile(version: str) -> None:
     """A quadlet's container is there while it runs; wherever it ends, it is the unit's again, and nothing else is left."""
     fleet = with_units(FakeFleet.broken(3, 2, version=version), QUADLET)
-    assert interrupted_everywhere(fleet, Wish()) > 0
+    assert interrupted_everywhere(fleet, RecoverOptions()) > 0
     assert [(node.unit, [(c.name, c.vanishes) for c in node.containers]) for node in fleet.nodes] == [
         (replace(QUADLET, was_active=True), [("etcd", True)])
     ] * 3
@@ -121,7 +121,7 @@ def test_undo_after_every_effect_gives_the_units_back(unit: Unit, nodes: int, wi
     before = [(node.data, [c.name for c in node.containers]) for node in fleet.nodes]
     tried = 0
     for _ in range(9):
-        _, plan = planned(fleet, Wish())
+        _, plan = planned(fleet, RecoverOptions())
         if plan is None or plan.remedy is not Remedy.RESET:
             break
         for step in all_steps(plan):
@@ -165,13 +165,13 @@ def test_only_some_hosts_have_a_unit() -> None:
     fleet = lost(REMAKES, 3, 2, "n1", "n3")
     plan = first_plan(fleet)
     assert {step.node for step in plan.steps if isinstance(step, s.HoldUnit | s.StopUnit | s.ReleaseUnit)} == {"n2"}
-    assert_whole(fleet, finish(fleet, Wish())[0], Wish())
+    assert_whole(fleet, finish(fleet, RecoverOptions())[0], RecoverOptions())
 
 
 def test_a_member_that_serves_keeps_its_unit() -> None:
     """Repaired while quorum stands: only the host that is replaced is touched, and only its unit is held."""
     fleet = with_units(FakeFleet.broken(3), REMAKES)
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     third = fleet.node("n3")
     third.data, third.keeps = None, {}
     for node in fleet.nodes:
@@ -180,7 +180,7 @@ def test_a_member_that_serves_keeps_its_unit() -> None:
     plan = first_plan(fleet)
     assert plan.remedy is Remedy.REPAIR
     assert {step.node for step in plan.steps if isinstance(step, s.HoldUnit | s.ReleaseUnit)} == {"n3"}
-    assert_whole(fleet, finish(fleet, Wish())[0], Wish())
+    assert_whole(fleet, finish(fleet, RecoverOptions())[0], RecoverOptions())
     assert [node.made for node in fleet.nodes] == [*made[:2], made[2] + 1]
 
 
@@ -225,7 +225,7 @@ def test_what_was_left_out_is_given_back_without_waiting_for_it() -> None:
     assert crowded.data is not None
     full = replace(crowded, data=replace(crowded.data, inner=("member/wal is a mount point",)))
     survey = replace(survey, nodes=(*survey.nodes[:2], full))
-    plan = make_plan(survey, diagnose(survey, Wish()), Wish(), run=RUN, started="t")
+    plan = make_plan(survey, diagnose(survey, RecoverOptions()), RecoverOptions(), run=RUN, started="t")
     assert list(plan.left_out) == ["n3"]
     given = {step.node: step.waits for step in plan.steps if isinstance(step, s.ReleaseUnit)}
     assert given == {"n1": True, "n2": True, "n3": False}
@@ -257,7 +257,7 @@ def test_a_unit_that_cannot_be_held_refuses_the_plan_and_says_what_to_type(why: 
         [told] = [each for each in manager_findings(shut) if each.node == f"n{number + 1}"]
         assert (told.severity, reason in told.message) == (Severity.ERROR, True)
         with pytest.raises(Refused, match=r"etcd\.service") as caught:
-            make_plan(shut, diagnose(shut, Wish()), Wish(), run=RUN, started="t")
+            make_plan(shut, diagnose(shut, RecoverOptions()), RecoverOptions(), run=RUN, started="t")
         assert "systemctl disable --now etcd.service" in (caught.value.hint or "")
 
 
@@ -300,7 +300,7 @@ def test_a_second_starter_is_not_hidden_by_a_unit_that_can_be_held() -> None:
     nodes = (replace(survey.nodes[0], starters=(*survey.nodes[0].starters, CRON)), *survey.nodes[1:])
     both = replace(survey, nodes=nodes)
     with pytest.raises(Refused, match=r"/etc/cron\.d/etcd"):
-        make_plan(both, diagnose(both, Wish()), Wish(), run=RUN, started="t")
+        make_plan(both, diagnose(both, RecoverOptions()), RecoverOptions(), run=RUN, started="t")
 
 
 def test_a_unit_of_another_name_is_nobodys_business() -> None:
@@ -358,7 +358,7 @@ def test_a_host_that_is_away_is_neither_held_nor_given_back() -> None:
     survey = fleet.survey()
     away = replace(survey.nodes[3], starters=survey.nodes[0].starters)
     survey = replace(survey, nodes=(*survey.nodes[:3], away))
-    wish = Wish(dead=frozenset({"n4"}))
+    wish = RecoverOptions(dead=frozenset({"n4"}))
     plan = make_plan(survey, diagnose(survey, wish), wish, run=RUN, started="t")
     assert {step.node for step in plan.steps if isinstance(step, s.HoldUnit | s.ReleaseUnit)} == {"n1", "n2", "n3"}
 
@@ -438,17 +438,20 @@ def test_a_run_under_way_holds_its_unit_rightly() -> None:
 def test_a_container_that_its_unit_makes_anew_does_not_change_what_was_agreed_to() -> None:
     """A unit that crashes and restarts makes one with another id every few seconds."""
     survey = lost().survey()
-    plan = make_plan(survey, diagnose(survey, Wish()), Wish(), run=RUN, started="t")
+    plan = make_plan(survey, diagnose(survey, RecoverOptions()), RecoverOptions(), run=RUN, started="t")
     third = survey.nodes[2]
     anew = replace(third, containers=(replace(third.containers[0], id="anew"),))
     again = replace(survey, nodes=(*survey.nodes[:2], anew))
-    fresh = make_plan(again, diagnose(again, Wish()), Wish(), run=RUN, started="t")
+    fresh = make_plan(again, diagnose(again, RecoverOptions()), RecoverOptions(), run=RUN, started="t")
     assert differences(basis(survey, plan), basis(again, fresh)) == ()
     plain, other = (replace_starters(each) for each in (survey, again))
-    one, two = (make_plan(each, diagnose(each, Wish()), Wish(), run=RUN, started="t") for each in (plain, other))
+    one, two = (
+        make_plan(each, diagnose(each, RecoverOptions()), RecoverOptions(), run=RUN, started="t")
+        for each in (plain, other)
+    )
     assert differences(basis(plain, one), basis(other, two)), "without a unit, another id is another container"
     free = change(survey, 1, name="other.service")
-    held = make_plan(free, diagnose(free, Wish()), Wish(), run=RUN, started="t")
+    held = make_plan(free, diagnose(free, RecoverOptions()), RecoverOptions(), run=RUN, started="t")
     assert differences(basis(survey, plan), basis(free, held)), "which units are held is agreed to"
 
 
@@ -474,15 +477,15 @@ def test_the_words_say_what_becomes_of_the_unit(unit: Unit) -> None:
 def test_what_a_unit_has_started_since_is_no_work_of_the_run() -> None:
     for fleet, ours in ((lost(ATTACHES), False), (UndoFleet(FakeFleet.broken(3, 2).nodes), True)):
         seen = fleet.survey()
-        node, keep = seen.nodes[0], Keep(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", None)
+        node, keep = seen.nodes[0], RunDir(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", None)
         [own] = node.containers
         assert u.started(seen, node, keep, replace(own, state="running")) is ours
 
 
 def test_a_unit_that_is_stopped_is_not_let_go_where_its_etcd_is_not_to_start() -> None:
-    keep = Keep(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", None)
+    keep = RunDir(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", None)
     for unit, released in ((ATTACHES, True), (replace(ATTACHES, active=False), False)):
         seen = lost(unit).survey()
         node = replace(seen.nodes[0], keeps=(keep,))
-        found = u._release(seen, RUN, [node], Starting(None, {node.name: "it is behind"}))
+        found = u._release(seen, RUN, [node], StartOrder(None, {node.name: "it is behind"}))
         assert bool(found) is released

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import moves
 from fleetrecover.diagnosis.advice import set_aside
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -17,7 +17,7 @@ from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.config import EtcdConfig
-from fleetrecover.facts import Keep, Pin, Survey, WorkDir
+from fleetrecover.facts import RunDir, RunManifest, Survey, WorkDir
 from fleetrecover.planning import undo as u
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
@@ -41,8 +41,8 @@ def changed(seen: Survey, name: str, **data: Any) -> Survey:
     return replace(seen, nodes=tuple(one(node) for node in seen.nodes))
 
 
-def plan_of(seen: Survey, wish: Wish | None = None, work: WorkDir | None = None) -> Plan:
-    wish = wish or Wish()
+def plan_of(seen: Survey, wish: RecoverOptions | None = None, work: WorkDir | None = None) -> Plan:
+    wish = wish or RecoverOptions()
     return make_plan(seen, diagnose(seen, wish), wish, run=RUN, started="t", work=work)
 
 
@@ -95,8 +95,8 @@ def test_what_was_moved_aside_counts_as_before() -> None:
     """The size of a WAL that is kept is the run's to know, since there is none in place."""
     seen = lost(wal_size=0, wal_free=10**5 + SPACE_MARGIN - 1)
     one = seen.node("n1")
-    pin = Pin(RUN, "fake", "n1", "t", "reset")
-    keep = Keep(RUN, f"{DATA}.fleetrecover/{RUN}", pin, containers=True, original=True, bytes=10**6, wal_bytes=10**5)
+    pin = RunManifest(RUN, "fake", "n1", "t", "reset")
+    keep = RunDir(RUN, f"{DATA}.fleetrecover/{RUN}", pin, containers=True, original=True, bytes=10**6, wal_bytes=10**5)
     nodes = tuple(replace(n, keeps=(keep,)) if n is one else n for n in seen.nodes)
     with pytest.raises(Refused, match="n1: the copy of its WAL needs"):
         plan_of(replace(seen, nodes=nodes))
@@ -140,7 +140,7 @@ def test_a_new_member_needs_room_on_both() -> None:
         db: DbFacts = replace(database(10), size=size)
         nodes = tuple(replace(n, db=db) if n.name == "n1" else n for n in seen.nodes)
         seen = changed(replace(seen, nodes=nodes), "n2", **data)
-        plan = plan_of(seen, Wish(survivor="n1"))
+        plan = plan_of(seen, RecoverOptions(survivor="n1"))
         assert f"on the filesystem of {name}" in plan.left_out["n2"], plan.left_out
 
 
@@ -153,7 +153,7 @@ def test_a_full_filesystem_of_the_log_is_told() -> None:
 def test_parted_data_is_still_to_be_moved_by_an_undo() -> None:
     """The original is in place but for its log: that is not the end of it."""
     [one, *_] = FakeFleet.broken(1, wal=True).survey().nodes
-    keep = Keep(RUN, "/k/r1", None)
+    keep = RunDir(RUN, "/k/r1", None)
     assert not moves(one, keep) and moves(one, replace(keep, parted=True))
     seen = Survey(FakeFleet.broken(1).survey().fleet, (replace(one, keeps=(replace(keep, parted=True),)),), "t")
     assert u.remains(seen, RUN) == ["n1: the WAL of its data still lies aside, of run r1"]

@@ -13,16 +13,16 @@ import pytest
 from fleetrecover.cli import root
 from fleetrecover.cli.manpage import all_entries
 from fleetrecover.cli.subcommands.lab import status_document
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands.schedule import ScheduleStatus
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.diagnosis.verification import Check, Judgement
+from fleetrecover.diagnosis.verification import CheckResult, Verification
 from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.flows import offline
-from fleetrecover.flows.check import Cluster
+from fleetrecover.flows.check import ClusterRow
 from fleetrecover.flows.offline import SavedSurvey
-from fleetrecover.lab.drill import Proof
+from fleetrecover.lab.drill import DrillResult
 from fleetrecover.lab.fleet import HostStatus, LabStatus
 from fleetrecover.lab.practice import Score
 from fleetrecover.records.documents import (
@@ -34,11 +34,11 @@ from fleetrecover.records.documents import (
     survey_document,
 )
 from fleetrecover.records.journal import Journal
-from fleetrecover.records.results import Outcome, Report
+from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.report.checks import clusters_document
 from fleetrecover.report.events import LinedEvents, Lines
 from fleetrecover.report.snapshots import pruned_document, saved_document, schedule_document
-from fleetrecover.snapshots.save import Saved
+from fleetrecover.snapshots.save import SavedSnapshot
 from fleetrecover.steps import Fence
 from fleetrecover.survivor.choice import ProofKind
 from fleetrecover.util.text import dumps
@@ -64,9 +64,9 @@ def test_documents_of_drawn_worlds() -> None:
         check("saved-survey", json.loads(offline.text_of(each)))
         check("survey", shown(survey_document(each.survey)))
         try:
-            found, told = offline.concluded(each, Wish())
+            found, told = offline.concluded(each, RecoverOptions())
             check("diagnose", shown(diagnosis_document(found, told.diagnosis)))
-            found, diagnosis, plan = offline.plan_of(each, Wish(), run="r1", started="2026-01-01T00:00:00Z")
+            found, diagnosis, plan = offline.plan_of(each, RecoverOptions(), run="r1", started="2026-01-01T00:00:00Z")
         except FleetRecoverError as error:
             check("error", shown(error_document(error)))
             continue
@@ -77,10 +77,10 @@ def test_documents_of_drawn_worlds() -> None:
 
 
 def test_what_a_recovery_and_a_verification_print() -> None:
-    judgement = Judgement((Check("all voters", True, "3"),), ("a",), 7, True)
-    outcomes = (Outcome("Fence", "a", 0.1, "stopped", None), Outcome("Fence", "b", 0.1, "", Refused("no")))
+    judgement = Verification((CheckResult("all voters", True, "3"),), ("a",), 7, True)
+    outcomes = (StepResult("Fence", "a", 0.1, "stopped", None), StepResult("Fence", "b", 0.1, "", Refused("no")))
     for told in (judgement, None):
-        report = Report("r1", "recovered", Remedy.RESET, None, 7, 8, told, 1.5, 2.5, outcomes, {"c": "away"})
+        report = RecoveryReport("r1", "recovered", Remedy.RESET, None, 7, 8, told, 1.5, 2.5, outcomes, {"c": "away"})
         check("recover", shown(report_document(report)))
     rest = {"cluster": "prod", "verdict": Verdict.HEALTHY.value, "missing": [], "next": "Nothing to do."}
     check("verify", shown(judgement_document(judgement) | rest))
@@ -114,7 +114,7 @@ class Quiet:
 
 def test_events_of_a_plan(tmp_path: Path) -> None:
     found = FakeFleet.broken(3, wiped=2).survey()
-    plan = offline.plan_of(SavedSurvey(found), Wish(), run="r1", started="2026-01-01T00:00:00Z")[2]
+    plan = offline.plan_of(SavedSurvey(found), RecoverOptions(), run="r1", started="2026-01-01T00:00:00Z")[2]
     assert plan is not None
     lines = Lines(pytest.fail)
     lines.to_file(tmp_path / "l")
@@ -123,7 +123,7 @@ def test_events_of_a_plan(tmp_path: Path) -> None:
         events.stage_begins(stage)
         for step in stage.steps:
             events.step_begins(step)
-            events.step_ends(step, Outcome(type(step).__name__, step.node, 0.1, "done", None))
+            events.step_ends(step, StepResult(type(step).__name__, step.node, 0.1, "done", None))
     events.note("x")
     events.moved("db", 5)
     events.moved("db", 9, ended=True)
@@ -172,8 +172,8 @@ def test_what_a_command_prints_over_the_fakes(name: str) -> None:
 
 
 def test_what_the_rehearsals_and_an_estate_print() -> None:
-    report = Report("r1", "recovered", Remedy.RESET, None, 7, 8, None, 1.5, 2.5, ())
-    check("drill", shown(Proof(3, "3.4.23", ("etcd1",), 9, 9, 0, True, report).document))
+    report = RecoveryReport("r1", "recovered", Remedy.RESET, None, 7, 8, None, 1.5, 2.5, ())
+    check("drill", shown(DrillResult(3, "3.4.23", ("etcd1",), 9, 9, 0, True, report).document))
     for seconds in (None, 3.0):
         check("score", shown(Score(7, "x", seconds, 9, 8, 0, ((20, "recover"),), ("members: 2",)).document))
     host = HostStatus("etcd1", "node1", "10.0.0.1", None, "cut", "docker", False, "power is off", False)
@@ -181,14 +181,16 @@ def test_what_the_rehearsals_and_an_estate_print() -> None:
     status = shown(status_document(LabStatus("lab", "/l", "/l/hosts.toml", "3.4.23", True, hosts)))
     check("lab-status", status)
     assert [each["dockerd"] for each in status["hosts"]] == [False, True, False]
-    rows = [Cluster("a.toml", "a", 3, 0, "healthy"), Cluster("b.toml", "", 0, 3, error="no cluster")]
+    rows = [ClusterRow("a.toml", "a", 3, 0, "healthy"), ClusterRow("b.toml", "", 0, 3, error="no cluster")]
     check("clusters", shown(clusters_document(rows)))
 
 
 def test_what_snapshots_print() -> None:
     some: Any = SimpleNamespace
     content = some(revision=5, keys=3, size=4096, identity="a")
-    saved_one = Saved("sn", "etcd1", True, content, 99, "b", {"etcd1": "", "etcd2": "no room"}, None, "/s/sn.zip")
+    saved_one = SavedSnapshot(
+        "sn", "etcd1", True, content, 99, "b", {"etcd1": "", "etcd2": "no room"}, None, "/s/sn.zip"
+    )
     check("snapshot-save", shown(saved_document("prod", saved_one)))
     found = catalogue()
     check("snapshot-prune", shown(pruned_document("prod", some(rows=found.rows[:1], kept=found.rows[1:]))))

@@ -9,7 +9,7 @@ import pytest
 from fleetrecover.model import Fleet, Host
 from fleetrecover.remote.config import settings
 from fleetrecover.remote.config.resolve import Query, Resolved, ask_client
-from fleetrecover.remote.config.settings import Settings
+from fleetrecover.remote.config.settings import TargetResolver
 
 HOSTS = ("10.0.0.11", "10.0.0.12", "etcd-3.example.org", "etcd4")
 ODD = ("ETCD5", "fd00::6", "10.0.0.011", "10.7", "1234")
@@ -55,14 +55,14 @@ def test_what_comes_of_it_is_what_ssh_says(
 ) -> None:
     path = config(tmp_path, text)
     fleet = Fleet("c", tuple(Host(f"h{number}", name) for number, name in enumerate((*HOSTS, *ODD))))
-    ours = Settings(fleet, config=path)
+    ours = TargetResolver(fleet, config=path)
     found = [ours.target(host) for host in fleet.hosts]
     if text in ALIKE.values():
         assert asked == ["host", *ODD]
     else:
         assert set(HOSTS) <= set(asked)
     monkeypatch.setattr("fleetrecover.remote.config.parser.alike", lambda _: False)
-    each = Settings(fleet, config=path)
+    each = TargetResolver(fleet, config=path)
     assert found == [each.target(host) for host in fleet.hosts]
 
 
@@ -70,4 +70,4 @@ def test_a_wrong_line_is_told_with_the_hosts_name(tmp_path: Path) -> None:
     path = config(tmp_path, "Port many\n")
     fleet = Fleet("c", (Host("h", HOSTS[0]),))
     with pytest.raises(Exception, match=r"10\.0\.0\.11: ssh\(1\) refuses its configuration: .*line 1"):
-        Settings(fleet, config=path).target(fleet.hosts[0])
+        TargetResolver(fleet, config=path).target(fleet.hosts[0])

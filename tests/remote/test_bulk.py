@@ -19,7 +19,7 @@ from fleetrecover.model import Command, Fleet, Host
 from fleetrecover.remote import SshTransport
 from fleetrecover.remote.bulk import SMALL, BulkUnavailable, ProcessWire, RelayPipe, client_argv
 from fleetrecover.remote.config.resolve import find_client
-from fleetrecover.remote.config.settings import Settings, Target
+from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.openssh import OpenSshTransport
 from tests.remote.sshd import Sshd
 from tests.remote.test_script import left, running
@@ -33,7 +33,7 @@ HASH = hashlib.sha256(PAYLOAD).hexdigest()
 @contextmanager
 def transport(fleet: Fleet, client: str | None = None) -> Iterator[Any]:
     """What carries bulk data: Paramiko with a client beside it, without one (""), or ssh(1) for everything ("openssh")."""
-    settings = Settings(fleet, config="none")
+    settings = TargetResolver(fleet, config="none")
     if client == "openssh":
         with OpenSshTransport(fleet, settings=settings) as whole:
             yield whole

@@ -33,7 +33,7 @@ from fleetrecover.model import Command, Fleet, Host, SshSettings
 from fleetrecover.remote import SshTransport, fan_out
 from fleetrecover.remote.carrier import Carrier
 from fleetrecover.remote.config.resolve import find_client
-from fleetrecover.remote.config.settings import Settings
+from fleetrecover.remote.config.settings import TargetResolver
 from fleetrecover.remote.openssh import OpenSshTransport
 from tests.remote.sshd import Sshd, free_port, make_key, public
 from tests.remote.test_script import running
@@ -78,7 +78,7 @@ def kind(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Non
 @contextmanager
 def transport(fleet: Fleet, **options: object) -> Iterator[Carrier]:
     """A transport that reads nobody's ~/.ssh/config."""
-    settings = Settings(fleet, config="none")
+    settings = TargetResolver(fleet, config="none")
     carrier: Carrier
     if _KIND == "openssh":
         carrier = OpenSshTransport(fleet, settings=settings, **options)  # type: ignore[arg-type]

@@ -12,7 +12,7 @@ from fleetrecover.errors import HostKeyProblem, InputError
 from fleetrecover.model import Command, Fleet, Host
 from fleetrecover.remote import SshTransport, failures
 from fleetrecover.remote.config.resolve import Query, find_client
-from fleetrecover.remote.config.settings import Settings, Target
+from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.connection import KnownKeysOnly
 from fleetrecover.remote.failures import ShownKey
 from fleetrecover.remote.known_hosts import HostKey, Trust, fingerprint
@@ -212,7 +212,7 @@ def test_what_we_cannot_do_is_refused_before_anything_is_connected_to(tmp_path: 
     (tmp_path / "config").write_text(f"Host gate\n  {line}\n")
     for gateway in (None, "gate"):
         fleet = Fleet("t", (Host("etcd1", "127.0.0.1" if gateway else "gate", gateway=gateway),))
-        settings = Settings(fleet, config=str(tmp_path / "config"))
+        settings = TargetResolver(fleet, config=str(tmp_path / "config"))
         with SshTransport(fleet, settings=settings) as carrier, pytest.raises(InputError, match=line):
             carrier.batch(fleet.hosts[0], [Command("c", "true")])
 

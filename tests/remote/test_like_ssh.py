@@ -17,7 +17,7 @@ from fleetrecover.errors import RemoteError
 from fleetrecover.model import Command, Fleet, Host, SshSettings
 from fleetrecover.remote.carrier import Carrier
 from fleetrecover.remote.config.resolve import find_client
-from fleetrecover.remote.config.settings import Settings
+from fleetrecover.remote.config.settings import TargetResolver
 from fleetrecover.remote.connection import SshTransport
 from fleetrecover.remote.openssh import OpenSshTransport
 from tests.remote.agents import EcdsaToken, Ed25519Token, HardwareAgent, real_agent
@@ -363,7 +363,7 @@ def test_where_ssh_gets_in_we_get_in(
     config = config_for(place, rest)
     assert ssh_gets_in(config) is right, f"the case itself is wrong\n{config.read_text()}"
     fleet = Fleet("test", (Host("node", "node"),), SshSettings(connect_timeout=10))
-    settings = Settings(fleet, config=str(config))
+    settings = TargetResolver(fleet, config=str(config))
     for carrier in (SshTransport(fleet, settings=settings), OpenSshTransport(fleet, settings=settings)):
         said = we_get_in(carrier, fleet)
         assert (said == "in") is right, f"{type(carrier).__name__}: {said}\n{config.read_text()}\n{os.environ}"
@@ -381,7 +381,7 @@ def test_a_gateway_with_a_key_of_its_own(place: Place) -> None:
         keys = {"gateway": gateway, "gateway_key": other}
         ssh = SshSettings(user="root", port=place.server.port, key=own, known_hosts=known, **({} if per_host else keys))  # type: ignore[arg-type]
         fleet = Fleet("test", (Host("node", "127.0.0.1", **(keys if per_host else {})),), ssh)  # type: ignore[arg-type]
-        settings = Settings(fleet, config="none")
+        settings = TargetResolver(fleet, config="none")
         assert we_get_in(SshTransport(fleet, settings=settings), fleet) == "in"
         assert we_get_in(OpenSshTransport(fleet, settings=settings), fleet) == "in"
         bare = Fleet(
@@ -389,7 +389,7 @@ def test_a_gateway_with_a_key_of_its_own(place: Place) -> None:
             (Host("node", "127.0.0.1", gateway=gateway),),
             SshSettings(user="root", port=place.server.port, key=own, known_hosts=known),
         )
-        said = we_get_in(SshTransport(bare, settings=Settings(bare, config="none")), bare)
+        said = we_get_in(SshTransport(bare, settings=TargetResolver(bare, config="none")), bare)
         assert said.startswith("LoginFailed: node: its gateway 127.0.0.1: "), said
 
 
@@ -400,7 +400,7 @@ def test_the_inventory_counts_in_match_and_tokens(place: Place) -> None:
         f"Match user root\n IdentityFile {place.directory}/id_%r\n HostName 127.0.0.1\n UserKnownHostsFile {place.known()}\n"
     )
     fleet = Fleet("test", (Host("node", "node", user="root", port=place.server.port),))
-    assert we_get_in(SshTransport(fleet, settings=Settings(fleet, config=str(config))), fleet) == "in"
+    assert we_get_in(SshTransport(fleet, settings=TargetResolver(fleet, config=str(config))), fleet) == "in"
 
 
 def test_a_certificate_of_the_host_is_for_ssh_alone(place: Place, tmp_path: Path) -> None:
@@ -418,7 +418,7 @@ def test_a_certificate_of_the_host_is_for_ssh_alone(place: Place, tmp_path: Path
     place.stack.callback(server.stop)
     server.authorize(key)
     fleet = Fleet("test", (Host("node", "127.0.0.1"),), SshSettings("root", server.port, key, known))
-    settings = Settings(fleet, config="none")
+    settings = TargetResolver(fleet, config="none")
     said = we_get_in(SshTransport(fleet, settings=settings), fleet)
     assert "certificates of hosts cannot be checked here" in said
     assert we_get_in(OpenSshTransport(fleet, settings=settings), fleet) == "in"

@@ -25,7 +25,7 @@ from fleetrecover.errors import (
 from fleetrecover.model import Command, Fleet, Host, SshSettings
 from fleetrecover.remote import fan_out, open_transport
 from fleetrecover.remote.config.resolve import Query, find_client
-from fleetrecover.remote.config.settings import Settings, Target
+from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.connection import SshTransport
 from fleetrecover.remote.openssh import STRICT, OpenSshTransport, master_argv, session_argv, socket_directory
 from fleetrecover.remote.openssh_errors import explain
@@ -183,7 +183,7 @@ def test_old_algorithms_are_named_with_the_line_to_write() -> None:
 @pytest.fixture
 def carrier(sshd: Sshd) -> Iterator[tuple[OpenSshTransport, Fleet]]:
     fleet = sshd.fleet()
-    with OpenSshTransport(fleet, settings=Settings(fleet, config="none")) as found:
+    with OpenSshTransport(fleet, settings=TargetResolver(fleet, config="none")) as found:
         yield found, fleet
 
 
@@ -191,7 +191,7 @@ def carrier(sshd: Sshd) -> Iterator[tuple[OpenSshTransport, Fleet]]:
 @needs_client
 def test_nothing_is_left_behind(sshd: Sshd) -> None:
     fleet = sshd.fleet()
-    with OpenSshTransport(fleet, settings=Settings(fleet, config="none")) as carrier:
+    with OpenSshTransport(fleet, settings=TargetResolver(fleet, config="none")) as carrier:
         carrier.batch(fleet.hosts[0], [HELLO])
         directory = carrier._directory
         assert directory is not None and stat.S_IMODE(directory.stat().st_mode) == 0o700
@@ -247,7 +247,7 @@ def test_a_server_that_freezes_is_noticed(
         for pid in server.sessions():
             os.kill(pid, signal.SIGSTOP)
 
-    with OpenSshTransport(fleet, settings=Settings(fleet, config="none")) as carrier:
+    with OpenSshTransport(fleet, settings=TargetResolver(fleet, config="none")) as carrier:
         thread = threading.Thread(target=freeze)
         thread.start()
         with pytest.raises(OutcomeUnknown, match="the connection was lost while long was running"):
@@ -262,7 +262,7 @@ def test_one_host_that_is_silent_holds_up_nobody(sshd: Sshd) -> None:
     fleet = sshd.fleet(names=("a", "b"), connect_timeout=2.0)
     with socket.create_server(("127.0.0.1", 0)) as server:
         hosts = [*fleet.hosts, Host("silent", "127.0.0.1", port=server.getsockname()[1])]
-        with OpenSshTransport(fleet, settings=Settings(fleet, config="none")) as carrier:
+        with OpenSshTransport(fleet, settings=TargetResolver(fleet, config="none")) as carrier:
             outcome = fan_out(hosts, lambda host: carrier.batch(host, [HELLO])[0].text)
     assert isinstance(outcome.pop("silent"), Unreachable)
     assert outcome == dict.fromkeys("ab", "hello\n")
@@ -273,7 +273,7 @@ def test_one_host_that_is_silent_holds_up_nobody(sshd: Sshd) -> None:
 def test_known_hosts_that_cannot_be_read(sshd: Sshd, tmp_path: Path) -> None:
     fleet = sshd.fleet(known_hosts=tmp_path)
     with (
-        OpenSshTransport(fleet, settings=Settings(fleet, config="none")) as carrier,
+        OpenSshTransport(fleet, settings=TargetResolver(fleet, config="none")) as carrier,
         pytest.raises(HostKeyProblem) as caught,
     ):
         carrier.batch(fleet.hosts[0], [HELLO])
@@ -318,12 +318,12 @@ def test_openssh_6_6_by_ssh_itself(make_sshd: Callable[..., Sshd], tmp_path: Pat
     _, fleet = old_server(make_sshd, tmp_path, OLD_66)
     config = tmp_path / "config"
     config.write_text(ASKED_FOR)
-    settings = Settings(fleet, config=str(config))
+    settings = TargetResolver(fleet, config=str(config))
     with OpenSshTransport(fleet, settings=settings) as carrier:
         assert carrier.batch(fleet.hosts[0], [HELLO])[0].text == "hello\n"
     # without the lines, each refusal names the next one to write
     config.write_text("Host old\n HostName 127.0.0.1\n")
-    plain = Settings(fleet, config=str(config))
+    plain = TargetResolver(fleet, config=str(config))
     with OpenSshTransport(fleet, settings=plain) as carrier, pytest.raises(Unreachable) as caught:
         carrier.batch(fleet.hosts[0], [HELLO])
     assert "KexAlgorithms +diffie-hellman-group14-sha1" in str(caught.value.hint)
@@ -357,7 +357,7 @@ def test_what_the_library_still_speaks_with_old_servers(make_sshd: Callable[...,
     """As docs/ssh.md says: their key exchange, ciphers and MACs are spoken; with ed25519 keys all is well."""
     server = make_sshd(*lines)
     fleet = server.fleet()
-    with SshTransport(fleet, settings=Settings(fleet, config="none"), bulk_client="") as carrier:
+    with SshTransport(fleet, settings=TargetResolver(fleet, config="none"), bulk_client="") as carrier:
         assert carrier.batch(fleet.hosts[0], [HELLO])[0].text == "hello\n"
 
 
@@ -367,7 +367,7 @@ def test_openssh_7_4_by_both(make_sshd: Callable[..., Sshd], tmp_path: Path) -> 
     _, fleet = old_server(make_sshd, tmp_path, OLD_74)
     config = tmp_path / "config"
     config.write_text("Host old\n HostName 127.0.0.1\n")
-    settings = Settings(fleet, config=str(config))
+    settings = TargetResolver(fleet, config=str(config))
     for carrier in (SshTransport(fleet, settings=settings, bulk_client=""), OpenSshTransport(fleet, settings=settings)):
         with carrier:
             assert carrier.batch(fleet.hosts[0], [HELLO])[0].text == "hello\n"

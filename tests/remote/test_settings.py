@@ -7,7 +7,7 @@ import pytest
 from fleetrecover.errors import InputError
 from fleetrecover.model import Fleet, Host, SshSettings
 from fleetrecover.remote.config.resolve import find_client
-from fleetrecover.remote.config.settings import Settings, Target
+from fleetrecover.remote.config.settings import Target, TargetResolver
 
 _CLIENT = ""
 
@@ -27,7 +27,7 @@ def target(tmp_path: Path, config: str = "", *, ssh: SshSettings | None = None, 
     path.write_text(config)
     values = {"name": "etcd1", "address": "10.0.0.1", **host}
     fleet = Fleet("prod", (Host(**values),), ssh=ssh or SshSettings())  # type: ignore[arg-type]
-    return Settings(fleet, config=str(path), client=_CLIENT).target(fleet.hosts[0])
+    return TargetResolver(fleet, config=str(path), client=_CLIENT).target(fleet.hosts[0])
 
 
 def test_the_inventory_wins_over_the_config(tmp_path: Path) -> None:

@@ -19,7 +19,7 @@ from fleetrecover.errors import InputError
 from fleetrecover.flows.hosts import document, targets
 from fleetrecover.model import Fleet, Host
 from fleetrecover.remote.config.resolve import find_client
-from fleetrecover.remote.config.settings import Settings
+from fleetrecover.remote.config.settings import TargetResolver
 from fleetrecover.remote.config.tokens import home, login
 
 
@@ -243,7 +243,7 @@ def entry(directory: Path, case: Case, client: str) -> dict[str, Any]:
     config.write_bytes(case.config.replace("@HERE@", str(directory)).encode())
     (directory / "part").write_text("User included\n")
     fleet = Fleet("c", (Host("h", case.host, **case.inventory),))
-    shown = json.dumps(document(fleet, targets(fleet, Settings(fleet, config=str(config), client=client))))
+    shown = json.dumps(document(fleet, targets(fleet, TargetResolver(fleet, config=str(config), client=client))))
     found: dict[str, Any] = json.loads(shown.replace(f"{home()}/", "~/"))["hosts"][0]
     found["known_hosts"] = [path for path in found["known_hosts"] if not path.startswith("/etc/")]
     return found
@@ -334,7 +334,7 @@ def test_a_file_that_is_named_and_is_not_there(tmp_path: Path) -> None:
     fleet = Fleet("c", (Host("h", "e"),))
     for client in {find_client(), ""}:
         with pytest.raises(InputError, match="no-such-file"):
-            targets(fleet, Settings(fleet, config=str(tmp_path / "no-such-file"), client=client))
+            targets(fleet, TargetResolver(fleet, config=str(tmp_path / "no-such-file"), client=client))
 
 
 @pytest.mark.parametrize(
@@ -383,7 +383,7 @@ def test_each_destination_is_asked_for_once_and_all_at_the_same_time(tmp_path: P
     stub.write_text(STUB.format(log=log, here=here, count=12, ssh=find_client()))
     stub.chmod(0o755)
     fleet = Fleet("c", tuple(Host(f"h{n}", f"10.0.0.{n}", gateway="jump") for n in range(1, 13)))
-    settings = Settings(fleet, config="none", client=str(stub))
+    settings = TargetResolver(fleet, config="none", client=str(stub))
     for _ in range(2):
         assert len(targets(fleet, settings)) == 12
     asked = log.read_text().splitlines()
@@ -415,9 +415,9 @@ def test_nothing_but_the_named_file_is_read(tmp_path: Path, monkeypatch: pytest.
     config.write_text("Port 7\n")
     monkeypatch.setenv("FLEETRECOVER_SSH_CONFIG", str(config))
     fleet = Fleet("c", (Host("h", "e"),))
-    settings = Settings(fleet)
+    settings = TargetResolver(fleet)
     assert settings.config == str(config)
     assert targets(fleet, settings)[0][1].port == 7
     monkeypatch.delenv("FLEETRECOVER_SSH_CONFIG")
-    assert Settings(fleet).config is None
+    assert TargetResolver(fleet).config is None
     assert shutil.which("ssh") in (None, settings.client)

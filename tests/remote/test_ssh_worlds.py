@@ -14,7 +14,7 @@ from fleetrecover.errors import InputError
 from fleetrecover.flows.hosts import document, targets
 from fleetrecover.model import Fleet, Host
 from fleetrecover.remote.config.resolve import find_client
-from fleetrecover.remote.config.settings import Settings
+from fleetrecover.remote.config.settings import TargetResolver
 from tests.remote.ssh_worlds import World, make
 
 pytestmark = [pytest.mark.skipif(not find_client(), reason="needs the ssh client: it is the judge"), pytest.mark.long]
@@ -115,7 +115,7 @@ def got(world: World, config: Path, client: str) -> dict[str, Any] | InputError:
     host = Host("h", world.host, user=world.user, port=world.port, gateway=world.gateway)
     fleet = Fleet("c", (host,))
     try:
-        [entry] = document(fleet, targets(fleet, Settings(fleet, config=str(config), client=client)))["hosts"]
+        [entry] = document(fleet, targets(fleet, TargetResolver(fleet, config=str(config), client=client)))["hosts"]
     except InputError as error:
         return error
     del entry["name"], entry["agent"]

@@ -10,7 +10,7 @@ import pytest
 
 from fleetrecover.errors import HostKeyProblem
 from fleetrecover.model import Fleet, Host, SshSettings
-from fleetrecover.remote.config.settings import Settings, Target
+from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.connection import KnownKeysOnly, SshTransport
 from fleetrecover.remote.known_hosts import KnownHosts
 from fleetrecover.remote.login import Login
@@ -32,7 +32,7 @@ def target(tmp_path: Path) -> Target:
     fleet = Fleet(
         "prod", (Host("etcd1", "10.0.0.1"),), SshSettings(user="root", port=22, known_hosts=tmp_path / "known_hosts")
     )
-    return Settings(fleet).target(fleet.hosts[0])
+    return TargetResolver(fleet).target(fleet.hosts[0])
 
 
 def policy(tmp_path: Path, text: str) -> KnownKeysOnly:

@@ -6,7 +6,7 @@ import pytest
 
 from fleetrecover.checks.table import ALL, check_all
 from fleetrecover.facts import Problem
-from fleetrecover.flows.check import Cluster
+from fleetrecover.flows.check import ClusterRow
 from fleetrecover.report.checks import check_document, print_check, print_clusters
 from tests.checks.test_checks import asked, observed
 from tests.diagnosis.test_verification import changed, whole
@@ -31,11 +31,11 @@ def test_one_line_a_check_and_the_answer_last(width: int) -> None:
 @pytest.mark.parametrize("width", [80, 100, 160])
 def test_a_row_a_cluster(width: int) -> None:
     rows = [
-        Cluster("a.toml", "alpha", 3, 0, "healthy"),
-        Cluster(
+        ClusterRow("a.toml", "alpha", 3, 0, "healthy"),
+        ClusterRow(
             "b.toml", "beta", 3, 11, "quorum-lost", 4, 2, "no member has a leader, and all 3 voters are accounted for"
         ),
-        Cluster("c.toml", "c", 0, 3, error="c.toml: [[hosts]] is missing"),
+        ClusterRow("c.toml", "c", 0, 3, error="c.toml: [[hosts]] is missing"),
     ]
     screen = Screen(width)
     print_clusters(screen.out, rows)

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.report import console
@@ -51,8 +51,8 @@ def test_what_the_operator_himself_has_chosen_to_lose() -> None:
 
 def test_a_repair_names_nobody_and_loses_nothing() -> None:
     down = changed(whole(), "n3", status=None, containers=())
-    diagnosis = diagnose(down, Wish())
-    plan = make_plan(down, diagnosis, Wish(), run=RUN, started="2026-01-02T12:00:00Z")
+    diagnosis = diagnose(down, RecoverOptions())
+    plan = make_plan(down, diagnosis, RecoverOptions(), run=RUN, started="2026-01-02T12:00:00Z")
     told = dict(last_word(down, diagnosis, plan))
     assert told["Verdict"] == "degraded: 2 of 3 hosts serve"
     assert (told["Survivor"], told["May be lost"]) == ("none is needed: nothing is reset", "nothing")
@@ -61,7 +61,7 @@ def test_a_repair_names_nobody_and_loses_nothing() -> None:
 
 def test_a_member_that_serves_and_is_stopped_is_named() -> None:
     survey = whole()
-    diagnosis = diagnose(survey, Wish())
+    diagnosis = diagnose(survey, RecoverOptions())
     _, _, plan = fleet(5)
     part = plan.stages[0]
     fences = [step for step in part.steps if isinstance(step, Fence)]

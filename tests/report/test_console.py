@@ -10,16 +10,16 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Diagnosis
-from fleetrecover.diagnosis.verification import Check, Judgement
+from fleetrecover.diagnosis.verification import CheckResult, Verification
 from fleetrecover.facts import Problem, Survey
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.records.journal import PastRun
-from fleetrecover.records.results import Outcome, Report
+from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.report import console, runs, timeline
 from fleetrecover.report import diagnosis as judging
 from fleetrecover.report.tables import Column, Row, arrange, print_table, prose, wrapped
@@ -75,7 +75,7 @@ def fleet(nodes: int, *, away: int = 1) -> tuple[Survey, Diagnosis, Plan]:
         for node in survey.nodes
     )
     survey = replace(survey, nodes=gone)
-    wish = Wish(frozenset(node.name for node in gone if not node.reachable))
+    wish = RecoverOptions(frozenset(node.name for node in gone if not node.reachable))
     judged = diagnose(survey, wish)
     return survey, judged, make_plan(survey, judged, wish, run=RUN, started="", tool="")
 
@@ -211,7 +211,7 @@ def test_the_plan_calls_a_step_what_the_story_calls_it() -> None:
     events = console.ConsoleEvents(SafeConsole(file=told, width=160), survey.fleet, verbose=True)
     for step in plan.steps:
         events.step_begins(step)
-        events.step_ends(step, Outcome(type(step).__name__, step.node, 0.1))
+        events.step_ends(step, StepResult(type(step).__name__, step.node, 0.1))
         name = step.words
         assert f". {step.node}: {name}" in screen.text
         assert f"✓ {step.node}: {name} (0.1 s)" in told.getvalue()
@@ -221,11 +221,11 @@ def test_the_plan_calls_a_step_what_the_story_calls_it() -> None:
 # --- checks, reports, runs ---
 
 
-def judgement(*bad: str) -> Judgement:
+def judgement(*bad: str) -> Verification:
     names = ("members", "healthy", "one cluster", "same content", "revision", "no alarm", "no force flag")
     more = ("restart policies", "no second container", "no returned member")
-    return Judgement(
-        tuple(Check(n, n not in bad, "what was found") for n in (*names, *more)), ("n1",), 5, hash_equal=True
+    return Verification(
+        tuple(CheckResult(n, n not in bad, "what was found") for n in (*names, *more)), ("n1",), 5, hash_equal=True
     )
 
 
@@ -243,9 +243,9 @@ def test_every_check_that_is_bad_says_what_to_type() -> None:
     assert "→" not in good.text and good.text.count("  ok  ") == len(names)
 
 
-def report(*steps: str) -> Report:
-    outcomes = tuple(Outcome(step, "n1", 0.1) for step in steps)
-    return Report(RUN, "recovered", Remedy.START, None, 5, 5, judgement(), 1.0, 2.0, outcomes)
+def report(*steps: str) -> RecoveryReport:
+    outcomes = tuple(StepResult(step, "n1", 0.1) for step in steps)
+    return RecoveryReport(RUN, "recovered", Remedy.START, None, 5, 5, judgement(), 1.0, 2.0, outcomes)
 
 
 def test_nothing_is_said_to_be_kept_where_nothing_is() -> None:

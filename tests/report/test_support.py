@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.cli import root
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.records.documents import diagnosis_document, plan_document
@@ -26,8 +26,8 @@ def test_an_archive_of_a_run(
     monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path / "state"))
     monkeypatch.chdir(tmp_path)
     found = telling()
-    told = diagnose(found, Wish())
-    plan = make_plan(found, told, Wish(), run=RUN, started="2026-01-01T00:00:00Z", tool="t")
+    told = diagnose(found, RecoverOptions())
+    plan = make_plan(found, told, RecoverOptions(), run=RUN, started="2026-01-01T00:00:00Z", tool="t")
     journal = Journal.open("prod", RUN)
     journal.write(
         "begin",

@@ -11,7 +11,7 @@ import pytest
 from fleetrecover.report import html, markdown
 from fleetrecover.report.summary import kept, members, summary
 from fleetrecover.report.svg import GAP, placed
-from fleetrecover.report.timeline import Story, tell
+from fleetrecover.report.timeline import Timeline, tell
 from fleetrecover.steps.labels import name_of
 from tests.report.test_timeline import KILLED, NASTY, RESUMED, begin
 
@@ -212,7 +212,7 @@ def test_what_is_kept_until_it_is_removed() -> None:
 
 
 def test_the_ticket_has_each_step_and_nothing_in_it_is_a_mark() -> None:
-    nasty: Story = tell(NASTY, NASTY, [*WHOLE[:-1], *step(20, "Join", "etcd2", 1.0, error=f"a|b\n# {NASTY}")])
+    nasty: Timeline = tell(NASTY, NASTY, [*WHOLE[:-1], *step(20, "Join", "etcd2", 1.0, error=f"a|b\n# {NASTY}")])
     text = markdown.render(nasty)
     rows = [line for line in text.splitlines() if line.startswith("| etcd")]
     assert len(rows) == 5 + len(kept(nasty))

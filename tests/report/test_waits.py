@@ -11,7 +11,7 @@ from fleetrecover import limits
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import Unreachable
 from fleetrecover.model import Command, Fleet, Host, Result
-from fleetrecover.records.results import Outcome
+from fleetrecover.records.results import StepResult
 from fleetrecover.report.console import ConsoleEvents
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.report.waits import PatientTransport, Waits
@@ -81,7 +81,7 @@ def test_a_step_says_what_is_waited_for_where_and_how_long_at_most(step: Any, li
     events.step_begins(step)
     assert told.after(limits.TELL_AFTER) == [f"   … etcd1: {line}"]
     assert out.getvalue() == ""
-    events.step_ends(step, Outcome(type(step).__name__, "etcd1", 2.5, "done so"))
+    events.step_ends(step, StepResult(type(step).__name__, "etcd1", 2.5, "done so"))
     assert out.getvalue() == f"   ✓ etcd1: {line.partition(',')[0]} (2.5 s): done so\n"
     assert told.waits.steps() == ()
 

@@ -7,13 +7,13 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.run_ids import LAST, match_run
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.errors import InputError
-from fleetrecover.facts import Keep, Pin, Survey
+from fleetrecover.facts import RunDir, RunManifest, Survey
 from fleetrecover.planning.conclusion import absent, what_next
 from fleetrecover.report.console import print_nothing_to_do
 from fleetrecover.report.diagnosis import choice_lines, print_diagnosis, print_finding
@@ -26,26 +26,26 @@ from tests.fakes.restore import broken as restoring
 from tests.report.test_console import Screen
 
 
-def next_of(survey: Survey, wish: Wish) -> str:
+def next_of(survey: Survey, wish: RecoverOptions) -> str:
     return what_next(diagnose(survey, wish), absent(survey), len(survey.nodes))
 
 
 def test_the_next_command_has_what_was_said_already() -> None:
     """Typed without it, it is refused, or another one survives."""
     lost = FakeFleet.broken(3, wiped=1, dead=1).survey()
-    assert next_of(lost, Wish(frozenset({"n3"}))).count("--dead n3`") == 2
-    assert "`fleetrecover recover --dead n3`" in str(diagnose(lost, Wish()).cause)
+    assert next_of(lost, RecoverOptions(frozenset({"n3"}))).count("--dead n3`") == 2
+    assert "`fleetrecover recover --dead n3`" in str(diagnose(lost, RecoverOptions()).cause)
     shorter = FakeFleet.broken(3, wiped=1).survey()
     assert "`fleetrecover recover --survivor n2` will recover the cluster from n2" in next_of(
-        shorter, Wish(survivor="n2")
+        shorter, RecoverOptions(survivor="n2")
     )
-    assert "`fleetrecover recover` starts" in next_of(shorter, Wish())
+    assert "`fleetrecover recover` starts" in next_of(shorter, RecoverOptions())
 
 
 def test_those_who_are_dead_already_stay_so_in_the_hint() -> None:
     """The one who is told to declare n4 dead, too, must not take n5's word back by that."""
     survey = FakeFleet.broken(5, wiped=1, dead=2).survey()
-    cause = diagnose(survey, Wish(frozenset({"n5"}))).cause
+    cause = diagnose(survey, RecoverOptions(frozenset({"n5"}))).cause
     assert cause is not None and "`fleetrecover recover --dead n5 --dead n4`" in cause.advice
 
 
@@ -60,22 +60,22 @@ def test_a_restore_is_finished_by_the_restore_alone(stage: str) -> None:
         if part.name == stage:
             break
         fleet.do(part.steps)
-    told = diagnose(fleet.survey(), Wish())
+    told = diagnose(fleet.survey(), RecoverOptions())
     assert (told.remedy, told.verdict.value) == (Remedy.BLOCKED, OPEN[stage])
     assert told.cause is not None and "the same `fleetrecover snapshot restore` again" in told.cause.advice
     assert "`fleetrecover recover`" not in " ".join(finding.advice for finding in told.findings)
     if stage == "kubernetes":
-        assert "snapshot restore" in next_of(fleet.survey(), Wish())
+        assert "snapshot restore" in next_of(fleet.survey(), RecoverOptions())
 
 
 def test_a_run_that_is_being_undone_is_not_offered_to_be_cleaned() -> None:
     survey = FakeFleet.broken(3).survey()
-    pin = Pin("r1", "fake", "n1", "2026-01-01T00:00:00Z", "reset")
-    kept = Keep("r1", "/var/lib/etcd.fleetrecover/r1", pin, finished=True, bytes=10**6)
+    pin = RunManifest("r1", "fake", "n1", "2026-01-01T00:00:00Z", "reset")
+    kept = RunDir("r1", "/var/lib/etcd.fleetrecover/r1", pin, finished=True, bytes=10**6)
 
-    def codes(*keeps: Keep) -> set[str]:
+    def codes(*keeps: RunDir) -> set[str]:
         nodes = tuple(replace(node, keeps=(keep,)) for node, keep in zip(survey.nodes, keeps, strict=True))
-        return {finding.code for finding in diagnose(replace(survey, nodes=nodes), Wish()).findings}
+        return {finding.code for finding in diagnose(replace(survey, nodes=nodes), RecoverOptions()).findings}
 
     assert "kept-data" in codes(kept, kept, kept)
     assert "kept-data" not in codes(replace(kept, undoing=True, finished=False), kept, kept)
@@ -114,7 +114,7 @@ def test_one_waits_has_and_several_have() -> None:
 
 def test_what_blocks_is_not_told_twice() -> None:
     survey = FakeFleet.broken(3).survey()
-    told = diagnose(survey, Wish())
+    told = diagnose(survey, RecoverOptions())
     same = [
         Finding(Severity.ERROR, node, "x", "n1: a pod", "stop the kubelet" if not node else "") for node in ("n1", None)
     ]
@@ -137,7 +137,7 @@ def test_a_node_is_named_once() -> None:
 
 def test_no_plan_of_an_ill_cluster_says_what_waits() -> None:
     survey = FakeFleet.broken(3).survey()
-    told = replace(diagnose(survey, Wish()), remedy=Remedy.NONE, verdict=Verdict.DEGRADED, why="n3 is away")
+    told = replace(diagnose(survey, RecoverOptions()), remedy=Remedy.NONE, verdict=Verdict.DEGRADED, why="n3 is away")
     waits = Finding(Severity.WARNING, "n3", "member-unhealthy", "n3 is away", "bring n3 back", waits=True)
     screen = Screen(100)
     print_nothing_to_do(screen.out, survey, replace(told, findings=(waits,)))

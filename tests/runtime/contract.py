@@ -13,7 +13,7 @@ from fleetrecover.commands.probes import data_listing
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import Container, Definition, Role
 from fleetrecover.model import Command, Result
-from fleetrecover.runtime import Runtime, State
+from fleetrecover.runtime import InstanceState, Runtime
 
 RUN, OTHER = "r20270101T000000Z-0001", "r20270101T000000Z-0002"
 
@@ -85,8 +85,8 @@ class Node:
     def all(self) -> tuple[Container, ...]:
         return self.rt.instances(self.read(self.rt.listing("etcd")), self.read)
 
-    def state(self, name: str) -> State | None:
-        found: State | None = self.read(self.rt.state(name))
+    def state(self, name: str) -> InstanceState | None:
+        found: InstanceState | None = self.read(self.rt.state(name))
         return found
 
     def quiet(self, data: str) -> bool:

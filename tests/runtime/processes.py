@@ -22,7 +22,7 @@ from fleetrecover.docker.spec import ContainerSpec, container_spec
 from fleetrecover.errors import Unsupported
 from fleetrecover.facts import RUN_LABEL, Container, Definition
 from fleetrecover.model import Command
-from fleetrecover.runtime import Defined, Listed, State
+from fleetrecover.runtime import Defined, InstanceState, Listed
 from fleetrecover.runtime.base import Read
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
 from fleetrecover.runtime.container_facts import defined_by
@@ -114,11 +114,11 @@ class Processes(ContainerDefinitions):
     def helpers(self, listed: Listed) -> tuple[tuple[str, str], ...]:
         return ()
 
-    def state(self, name: str) -> Probe[State | None]:
-        def found(listed: Listed) -> State | None:
+    def state(self, name: str) -> Probe[InstanceState | None]:
+        def found(listed: Listed) -> InstanceState | None:
             rows = [row for row in listed.rows if row["name"] == name]
             return (
-                State(rows[0]["id"], rows[0]["status"], dict(_spec(rows[0]["run"]).labels).get(RUN_LABEL))
+                InstanceState(rows[0]["id"], rows[0]["status"], dict(_spec(rows[0]["run"]).labels).get(RUN_LABEL))
                 if rows
                 else None
             )

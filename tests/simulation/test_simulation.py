@@ -13,7 +13,7 @@ import pytest
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.wal import read_log
 from fleetrecover.survivor import candidates, choice, electorates
-from fleetrecover.survivor.electorates import Decided, Electorates
+from fleetrecover.survivor.electorates import Committed, Electorates
 from tests.simulation import judge
 from tests.simulation.disks import written
 from tests.simulation.judge import Count, history
@@ -114,7 +114,7 @@ def test_the_model_finds_the_fault_of_believing_a_snapshot(monkeypatch: pytest.M
     """Nobody knows who voted before, and it is called complete all the same."""
     whole = electorates.decided
 
-    def sure(logs: list[Log]) -> Decided:
+    def sure(logs: list[Log]) -> Committed:
         return replace(whole(logs), unknown="")
 
     monkeypatch.setattr(choice, "decided", sure)

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover import errors
-from fleetrecover.cli.manpage import Entry, all_entries
+from fleetrecover.cli.manpage import ManualEntry, all_entries
 from tests.report.browser import browser
 
 pytestmark = pytest.mark.long
@@ -39,7 +39,7 @@ def commands(text: str) -> Iterator[str]:
         yield found[1].strip()
 
 
-def problem(words: list[str], entries: dict[str, Entry]) -> str:
+def problem(words: list[str], entries: dict[str, ManualEntry]) -> str:
     """Why the parser would not take a command line; empty where it would."""
     names = [word for word in words if not word.startswith("-")]
     path = next((each for each in (" ".join(names[:2]), " ".join(names[:1])) if each in entries), None)

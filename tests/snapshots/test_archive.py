@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from fleetrecover.errors import FormatError, InputError
 from fleetrecover.snapshots import archive
-from fleetrecover.snapshots.archive import Kind, check_name, pack, recognise, unpack
+from fleetrecover.snapshots.archive import ArchiveKind, check_name, pack, recognise, unpack
 from tests.snapshots.files import rke_zip, snapshot, zip_of
 
 WHOLE = snapshot()
@@ -28,17 +28,17 @@ def take(data: bytes, name: str = NAME, limit: int = archive.MAX_SIZE) -> tuple[
 @pytest.mark.parametrize(
     ("data", "name", "kind"),
     [
-        (WHOLE, NAME, Kind.BARE),
-        (WHOLE[:-32], "db", Kind.RAW),
-        (rke_zip(NAME, WHOLE), f"{NAME}.zip", Kind.ZIP),
-        (rke_zip("c-abcde-rl-x", WHOLE), "c-abcde-rl-x.gz", Kind.GZ_ZIP),
-        (zip_of((NAME, WHOLE)), f"{NAME}.zip", Kind.ZIP),
-        (zip_of((f"backup/{NAME}", WHOLE), method=zipfile.ZIP_STORED), f"{NAME}.zip", Kind.ZIP),
-        (gzip.compress(WHOLE), f"{NAME}.gz", Kind.GZIP),
+        (WHOLE, NAME, ArchiveKind.BARE),
+        (WHOLE[:-32], "db", ArchiveKind.RAW),
+        (rke_zip(NAME, WHOLE), f"{NAME}.zip", ArchiveKind.ZIP),
+        (rke_zip("c-abcde-rl-x", WHOLE), "c-abcde-rl-x.gz", ArchiveKind.GZ_ZIP),
+        (zip_of((NAME, WHOLE)), f"{NAME}.zip", ArchiveKind.ZIP),
+        (zip_of((f"backup/{NAME}", WHOLE), method=zipfile.ZIP_STORED), f"{NAME}.zip", ArchiveKind.ZIP),
+        (gzip.compress(WHOLE), f"{NAME}.gz", ArchiveKind.GZIP),
     ],
     ids=range(7),
 )
-def test_every_kind_gives_the_database(data: bytes, name: str, kind: Kind) -> None:
+def test_every_kind_gives_the_database(data: bytes, name: str, kind: ArchiveKind) -> None:
     done, out = take(data, name)
     assert done.kind is kind
     assert out in (WHOLE, WHOLE[:-32])
@@ -110,7 +110,10 @@ def test_what_we_pack_is_what_rke_looks_for() -> None:
         assert entry.compress_type == zipfile.ZIP_DEFLATED
         assert entry.external_attr >> 16 == 0o100600
         assert made.read(entry) == WHOLE
-    assert take(sink.getvalue(), f"{NAME}.zip") == (archive.Unpacked(Kind.ZIP, len(WHOLE), f"/backup/{NAME}"), WHOLE)
+    assert take(sink.getvalue(), f"{NAME}.zip") == (
+        archive.Unpacked(ArchiveKind.ZIP, len(WHOLE), f"/backup/{NAME}"),
+        WHOLE,
+    )
 
 
 def test_a_renamed_zip_is_noted() -> None:
@@ -143,4 +146,4 @@ def test_names_that_can_be_given(name: str) -> None:
 
 
 def test_recognise_needs_only_the_head() -> None:
-    assert recognise(WHOLE[:128], len(WHOLE), "x") is Kind.BARE
+    assert recognise(WHOLE[:128], len(WHOLE), "x") is ArchiveKind.BARE

@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.errors import InputError, Refused
-from fleetrecover.snapshots.archive import Kind
+from fleetrecover.snapshots.archive import ArchiveKind
 from fleetrecover.snapshots.catalogue import (
-    Best,
     Catalogue,
-    Found,
-    State,
+    LatestData,
+    SnapshotCopy,
+    SnapshotState,
     make_catalogue,
     named_time,
     select,
@@ -25,21 +25,23 @@ from fleetrecover.snapshots.prune import superfluous
 from tests.snapshots.files import rke_zip, snapshot
 
 
-def found(node: str | None, name: str, identity: str, revision: int | None, **more: object) -> Found:
-    base = Found(node, f"/s/{name}", name, 100, 0.0, State.WHOLE, Kind.ZIP, identity, 1000, revision)
+def found(node: str | None, name: str, identity: str, revision: int | None, **more: object) -> SnapshotCopy:
+    base = SnapshotCopy(
+        node, f"/s/{name}", name, 100, 0.0, SnapshotState.WHOLE, ArchiveKind.ZIP, identity, 1000, revision
+    )
     return replace(base, **more)  # type: ignore[arg-type]
 
 
-BEST = Best("etcd1", 100, datetime(2020, 1, 3, tzinfo=UTC))
+BEST = LatestData("etcd1", 100, datetime(2020, 1, 3, tzinfo=UTC))
 FILES = (
     found("etcd1", "2020-01-01T00:00:00Z_etcd.zip", "a" * 64, 10),
     found("etcd2", "2020-01-01T00:00:00Z_etcd.zip", "b" * 64, 12),
     found("etcd3", "2020-01-01T00:00:00Z_etcd.zip", "b" * 64, 12),
     found("etcd1", "2020-01-02T00:00:00Z_etcd.zip", "c" * 64, 90),
     found(None, "copy-of-2020-01-02T00:00:00Z", "c" * 64, 90, mtime=2e9),
-    found("etcd2", "2020-01-02T12:00:00Z_etcd.zip", "d" * 64, 95, state=State.DAMAGED, reason="cut"),
-    found("etcd3", "odd", "", None, state=State.UNREADABLE, kind=None, reason="empty"),
-    found("etcd3", "odd2", "", None, state=State.UNREADABLE, kind=None, reason="empty"),
+    found("etcd2", "2020-01-02T12:00:00Z_etcd.zip", "d" * 64, 95, state=SnapshotState.DAMAGED, reason="cut"),
+    found("etcd3", "odd", "", None, state=SnapshotState.UNREADABLE, kind=None, reason="empty"),
+    found("etcd3", "odd2", "", None, state=SnapshotState.UNREADABLE, kind=None, reason="empty"),
 )
 
 
@@ -89,7 +91,7 @@ def test_select() -> None:
 
 def test_what_recover_says() -> None:
     assert snapshot_finding(make_catalogue(FILES, BEST), log_readable=True) is None
-    ahead = snapshot_finding(make_catalogue(FILES, Best("etcd1", 50, None)), log_readable=True)
+    ahead = snapshot_finding(make_catalogue(FILES, LatestData("etcd1", 50, None)), log_readable=True)
     assert ahead is not None
     assert ahead.code == "snapshot-ahead"
     assert "40 revisions ahead" in ahead.message
@@ -124,12 +126,12 @@ def test_a_directory_here(tmp_path: Path) -> None:
     (tmp_path / "link").symlink_to(tmp_path / "bare")
     by_name = {file.name: file for file in list_local(tmp_path)}
     assert set(by_name) == {"a.zip", "bare", "flipped", "cut", "empty", "raw", "link"}
-    assert by_name["a.zip"].state is by_name["bare"].state is by_name["link"].state is State.WHOLE
+    assert by_name["a.zip"].state is by_name["bare"].state is by_name["link"].state is SnapshotState.WHOLE
     assert by_name["a.zip"].identity == by_name["bare"].identity == by_name["raw"].identity
-    assert by_name["flipped"].state in (State.DAMAGED, State.UNREADABLE)
-    assert by_name["cut"].state is State.UNREADABLE
+    assert by_name["flipped"].state in (SnapshotState.DAMAGED, SnapshotState.UNREADABLE)
+    assert by_name["cut"].state is SnapshotState.UNREADABLE
     assert by_name["empty"].reason == "the file is empty"
-    assert by_name["raw"].state is State.UNCHECKED
+    assert by_name["raw"].state is SnapshotState.UNCHECKED
     assert by_name["bare"].keys == 10
     made = make_catalogue(by_name.values())
     assert len(made.rows) == 5

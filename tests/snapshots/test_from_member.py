@@ -10,8 +10,8 @@ import pytest
 
 from fleetrecover.errors import InputError, Refused, Undetermined
 from fleetrecover.facts import Problem
-from fleetrecover.snapshots.catalogue import State
-from fleetrecover.snapshots.from_member import OfMembers, named_member
+from fleetrecover.snapshots.catalogue import SnapshotState
+from fleetrecover.snapshots.from_member import MemberFetcher, named_member
 from fleetrecover.snapshots.transfer import silent
 from tests.etcd.writers import etcd_db
 from tests.fakes.local import LocalTransport
@@ -22,10 +22,10 @@ SEEN = survey(node(1), node(2))
 
 
 @pytest.fixture
-def members(tmp_path: Path) -> OfMembers:
+def members(tmp_path: Path) -> MemberFetcher:
     """Whose nodes are this machine; what is fetched lies in `here`."""
     (tmp_path / "here").mkdir()
-    return OfMembers(SEEN, LocalTransport(), tmp_path / "here", silent)
+    return MemberFetcher(SEEN, LocalTransport(), tmp_path / "here", silent)
 
 
 def lying(tmp_path: Path, data: bytes) -> str:
@@ -39,15 +39,18 @@ def lying(tmp_path: Path, data: bytes) -> str:
 @pytest.mark.parametrize(
     "data", [etcd_db(10), snapshot(10)], ids=["as etcd has it", "a snapshot that was copied into place"]
 )
-def test_it_gets_its_checksum_and_nothing_changes_there(members: OfMembers, tmp_path: Path, data: bytes) -> None:
+def test_it_gets_its_checksum_and_nothing_changes_there(members: MemberFetcher, tmp_path: Path, data: bytes) -> None:
     path = lying(tmp_path, data)
     found = members.database("etcd1", path)
-    assert (found.content.state, found.content.identity) == (State.WHOLE, hashlib.sha256(etcd_db(10)).hexdigest())
+    assert (found.content.state, found.content.identity) == (
+        SnapshotState.WHOLE,
+        hashlib.sha256(etcd_db(10)).hexdigest(),
+    )
     assert found.path.read_bytes() == snapshot(10)
     assert Path(path).read_bytes() == data
 
 
-def test_what_is_away_is_not_said_to_be_gone(members: OfMembers, tmp_path: Path) -> None:
+def test_what_is_away_is_not_said_to_be_gone(members: MemberFetcher, tmp_path: Path) -> None:
     away = replace(node(1), reachable=False, problem=Problem("unreachable", "etcd1: did not answer"))
     with pytest.raises(Undetermined, match="etcd1: did not answer; nothing was changed"):
         replace(members, survey=survey(away)).database("etcd1", lying(tmp_path, etcd_db(3)))
@@ -55,7 +58,7 @@ def test_what_is_away_is_not_said_to_be_gone(members: OfMembers, tmp_path: Path)
         members.database("etcd1", "/no/member/snap/db")
 
 
-def test_what_is_no_database_is_refused_with_what_to_do(members: OfMembers, tmp_path: Path) -> None:
+def test_what_is_no_database_is_refused_with_what_to_do(members: MemberFetcher, tmp_path: Path) -> None:
     with pytest.raises(Refused, match="could not be read") as told:
         members.database("etcd1", lying(tmp_path, bytes(8192)))
     assert "docker stop" in (told.value.hint or "")

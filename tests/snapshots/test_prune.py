@@ -18,7 +18,7 @@ from fleetrecover.cli.subcommands import snapshot
 from fleetrecover.commands.schedule import PREFIX
 from fleetrecover.errors import Refused
 from fleetrecover.snapshots import prune as flow
-from fleetrecover.snapshots.catalogue import Catalogue, Found, State, make_catalogue
+from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotState, make_catalogue
 from fleetrecover.snapshots.prune import Pruning, automatic, points_in_time, superfluous
 from tests.fakes.surveys import node, status, survey
 from tests.odd import SEED
@@ -28,9 +28,9 @@ NOW = START + timedelta(days=400)
 HOURS = 3600
 
 
-def file(node: str, name: str, identity: str = "", state: State = State.WHOLE) -> Found:
+def file(node: str, name: str, identity: str = "", state: SnapshotState = SnapshotState.WHOLE) -> SnapshotCopy:
     """A whole snapshot; its content is its own if not said otherwise."""
-    return Found(node, f"/s/{name}", name, 100, 0.0, state, identity=identity or f"{node} {name}", revision=1)
+    return SnapshotCopy(node, f"/s/{name}", name, 100, 0.0, state, identity=identity or f"{node} {name}", revision=1)
 
 
 def scheduled(seconds: float) -> str:
@@ -109,10 +109,10 @@ def test_the_newest_is_never_superfluous(keep: int) -> None:
 
 
 def test_the_newest_whole_one_stays_though_a_damaged_one_is_newer() -> None:
-    made = make_catalogue([file("etcd1", scheduled(0)), file("etcd1", scheduled(HOURS), state=State.DAMAGED)])
+    made = make_catalogue([file("etcd1", scheduled(0)), file("etcd1", scheduled(HOURS), state=SnapshotState.DAMAGED)])
     found = superfluous(made, 1, 0, NOW, HOURS)
     assert not found.rows
-    assert [row.state for row in found.kept] == [State.WHOLE], "damaged ones are left alone"
+    assert [row.state for row in found.kept] == [SnapshotState.WHOLE], "damaged ones are left alone"
 
 
 @pytest.mark.parametrize(
@@ -196,7 +196,7 @@ def prune(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -
         def __exit__(self, *_: object) -> None:
             return None
 
-    monkeypatch.setattr(snapshot, "reached", Reached)
+    monkeypatch.setattr(snapshot, "open_fleet", Reached)
     monkeypatch.setattr(flow, "plan", lambda *_: plan)
     monkeypatch.setattr(flow, "apply", lambda _fleet, _transport, pruning: removed.append(pruning))
     monkeypatch.setattr(settings, "json", False)

@@ -10,13 +10,13 @@ from typing import Any
 import pytest
 
 from fleetrecover.errors import FormatError, InputError, Refused
-from fleetrecover.facts import Keep, Survey
-from fleetrecover.flows.restore import Means, Wanted, _Looker
+from fleetrecover.facts import RunDir, Survey
+from fleetrecover.flows.restore import RestoreEnvironment, RestoreOptions, _Looker
 from fleetrecover.report.snapshots import print_saved, saved_document
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.snapshots.catalogue import make_catalogue, named_time, select
 from fleetrecover.snapshots.listing import local_file, named_by_path
-from fleetrecover.snapshots.save import Saved
+from fleetrecover.snapshots.save import SavedSnapshot
 from tests.fakes.surveys import node, survey
 from tests.fakes.transport import FakeTransport
 from tests.snapshots.test_prune import file
@@ -105,7 +105,9 @@ def test_a_save_says_host_and_path(capsys: pytest.CaptureFixture[str]) -> None:
     from types import SimpleNamespace
 
     content: Any = SimpleNamespace(revision=5, keys=3, size=4096, identity="a")
-    saved = Saved("sn", "etcd1", True, content, 99, "b", {"etcd1": "", "etcd2": "no room"}, None, f"{DIRECTORY}/sn.zip")
+    saved = SavedSnapshot(
+        "sn", "etcd1", True, content, 99, "b", {"etcd1": "", "etcd2": "no room"}, None, f"{DIRECTORY}/sn.zip"
+    )
     print_saved(SafeConsole(highlight=False, width=200), saved)
     out = capsys.readouterr().out
     assert f"etcd1:{DIRECTORY}/sn.zip" in out
@@ -130,13 +132,13 @@ def looker(files: dict[str, str], like: Path | None = None) -> tuple[_Looker, No
     """One that finds these contents of containers.json by node."""
     notes: Any = Notes()
     transport = FakeTransport({name: {"file": text} for name, text in files.items()})
-    means = Means(survey().fleet, transport, notes, lambda *_: None)
-    return _Looker(means, Wanted("x", like=like), Path("/nowhere")), notes
+    means = RestoreEnvironment(survey().fleet, transport, notes, lambda *_: None)
+    return _Looker(means, RestoreOptions("x", like=like), Path("/nowhere")), notes
 
 
 def kept(number: int, *runs: str) -> Any:
     """A node without containers where these runs have kept what they found."""
-    keeps = tuple(Keep(run, f"/var/lib/etcd.fleetrecover/{run}", None, containers=True) for run in runs)
+    keeps = tuple(RunDir(run, f"/var/lib/etcd.fleetrecover/{run}", None, containers=True) for run in runs)
     return node(number, containers=(), keeps=keeps)
 
 

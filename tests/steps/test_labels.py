@@ -7,18 +7,18 @@ from collections.abc import Iterator
 import pytest
 
 from fleetrecover import limits
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.run_ids import ENOUGH, LAST, match_run, nearest
 from fleetrecover.cluster.runs import closed_runs, find_run
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import InputError, Undetermined
-from fleetrecover.facts import Keep, Pin, Problem
+from fleetrecover.facts import Problem, RunDir, RunManifest
 from fleetrecover.flows import single_step
 from fleetrecover.model import Fleet
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.remote.retry import MEMBER_ADD_POLICY, PROMOTE_POLICY
-from fleetrecover.steps import Deeds, EnsureImage, MarkUndone, OwnAffair, SendSnapshot, Step
+from fleetrecover.steps import ActionStep, EnsureImage, MarkUndone, OwnAffair, SendSnapshot, Step
 from fleetrecover.steps.labels import kinds, limit_of, name_of
 from fleetrecover.util.text import counted
 from tests.fakes.nodes import FakeFleet
@@ -38,8 +38,8 @@ def test_every_step_explains_itself_and_a_task_of_fab_is_one_that_exists() -> No
     for kind in kinds():
         assert kind.explain is not Step.explain, kind
         assert set(kind.tasks) <= set(single_step.TASKS), kind
-        if issubclass(kind, Deeds):
-            assert kind.actions is not Deeds.actions and kind.told is not Deeds.told, kind
+        if issubclass(kind, ActionStep):
+            assert kind.actions is not ActionStep.actions and kind.told is not ActionStep.told, kind
 
 
 def plans() -> Iterator[tuple[Fleet, Plan]]:
@@ -47,8 +47,8 @@ def plans() -> Iterator[tuple[Fleet, Plan]]:
         for wiped in range(nodes):
             for version in ("3.3.25", "3.4.23"):
                 survey = FakeFleet.broken(nodes, wiped=wiped, version=version).survey()
-                judged = diagnose(survey, Wish())
-                yield survey.fleet, make_plan(survey, judged, Wish(), run="r1", started="", tool="")
+                judged = diagnose(survey, RecoverOptions())
+                yield survey.fleet, make_plan(survey, judged, RecoverOptions(), run="r1", started="", tool="")
 
 
 def test_every_step_of_every_plan_has_a_limit_and_a_task_of_fab() -> None:
@@ -134,12 +134,12 @@ def test_the_nearest_is_the_one_that_ends_like_it_and_of_equals_the_youngest() -
     assert nearest("xxxx", RUNS) == tuple(reversed(RUNS[2:]))
 
 
-def keep(run: str, **more: bool) -> Keep:
-    return Keep(run, "/keep", Pin(run, "prod", "etcd1", "2026", "reset"), **more)  # type: ignore[arg-type]
+def keep(run: str, **more: bool) -> RunDir:
+    return RunDir(run, "/keep", RunManifest(run, "prod", "etcd1", "2026", "reset"), **more)  # type: ignore[arg-type]
 
 
 def test_the_last_run_is_the_youngest_that_is_not_undone_and_closed_ones_are_over() -> None:
-    trial = Keep("trial-9", "/keep", None)
+    trial = RunDir("trial-9", "/keep", None)
     first, second = (
         node(1, keeps=(keep("r1", finished=True), keep("r2"), trial)),
         node(2, keeps=(keep("r3", undone=True),)),

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from fleetrecover.cluster.runs import evidence_moved
 from fleetrecover.errors import RemoteError
-from fleetrecover.facts import RESET, RESTORE, Keep, NodeFacts, Pin
+from fleetrecover.facts import RESET, RESTORE, NodeFacts, RunDir, RunManifest
 from fleetrecover.survey.collect import REREADS, just_started, read_again, read_early
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, status, survey
@@ -100,7 +100,7 @@ def test_one_segment_at_a_time_is_asked_for_and_held() -> None:
     """A node's whole log at once would be as much memory as the node likes."""
     from fleetrecover.commands.probes import WalFile
     from fleetrecover.model import Command, Host, Result
-    from fleetrecover.survey.reader import Reader
+    from fleetrecover.survey.reader import NodeReader
     from fleetrecover.survey.wal import read_remote_log
     from tests.etcd.writers import WalWriter, put
     from tests.fakes.transport import FakeTransport, Reply
@@ -123,7 +123,7 @@ def test_one_segment_at_a_time_is_asked_for_and_held() -> None:
         data = next(data for name, data in files.items() if name in command.script)
         return Reply(data, f"{len(data)} {len(data)} raw\n".encode())
 
-    reader = Reader(Host("etcd1", "10.0.0.1"), Counting({"etcd1": {"wal-file": answer}}))
+    reader = NodeReader(Host("etcd1", "10.0.0.1"), Counting({"etcd1": {"wal-file": answer}}))
     listing = [WalFile(f"/d/member/wal/{name}", len(data)) for name, data in files.items()]
     assert read_remote_log(reader, listing).last.index == 29
     assert len(files) == 3
@@ -134,8 +134,8 @@ def test_restored_data_in_place_is_what_is_read_on_the_host_that_gave_the_snapsh
     """Else the undo counts what its original had beyond the snapshot as written since the restore."""
 
     def moved(name: str, kind: str) -> bool:
-        pin = Pin("r1", "prod", "etcd1", "2026-12-18", kind)
-        return evidence_moved(node(int(name[-1]), log(1, [(1, 3)])), Keep("r1", "/d/r1", pin, original=True))
+        pin = RunManifest("r1", "prod", "etcd1", "2026-12-18", kind)
+        return evidence_moved(node(int(name[-1]), log(1, [(1, 3)])), RunDir("r1", "/d/r1", pin, original=True))
 
     assert [moved("etcd1", RESTORE), moved("etcd2", RESTORE)] == [False, False]
     assert [moved("etcd1", RESET), moved("etcd2", RESET)] == [True, False], "a reset's copy is proven first"

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands import probes
 from fleetrecover.commands.probes import DataListing
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -267,16 +267,16 @@ def broken(wiped: int, **config: Any) -> Survey:
 def test_a_reset_is_refused_by_name_and_a_start_is_not(config: dict[str, Any], said: str) -> None:
     lost, enough = broken(2, **config), broken(1, **config)
     with pytest.raises(Unsupported, match=said) as caught:
-        make_plan(lost, diagnose(lost, Wish()), Wish(), run="r1", started="t")
+        make_plan(lost, diagnose(lost, RecoverOptions()), RecoverOptions(), run="r1", started="t")
     assert caught.value.hint
-    plan = make_plan(enough, diagnose(enough, Wish()), Wish(), run="r1", started="t")
+    plan = make_plan(enough, diagnose(enough, RecoverOptions()), RecoverOptions(), run="r1", started="t")
     assert plan.remedy is Remedy.START
 
 
 def test_a_start_is_refused_where_a_script_comes_before_etcd() -> None:
     seen = broken(1, opaque="/run.sh", scripted=True)
     with pytest.raises(Refused, match=r"n1: the command '/run.sh' of container etcd does not start etcd itself"):
-        make_plan(seen, diagnose(seen, Wish()), Wish(), run="r1", started="t")
+        make_plan(seen, diagnose(seen, RecoverOptions()), RecoverOptions(), run="r1", started="t")
 
 
 # --- run-config ---

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.etcd.log import V2Left
 from fleetrecover.facts import Certificate, FileFault, Problem, Survey
@@ -18,7 +18,7 @@ from fleetrecover.survey.verify import reads_all
 from tests.fakes.nodes import FakeFleet
 from tests.planning.methods.test_reseed import ALL, UNIT, changed, database, log
 
-RESET = Wish(method="reset")
+RESET = RecoverOptions(method="reset")
 GOOD = Certificate("/c.pem", "", "", "", False, (), None, None)
 
 
@@ -29,7 +29,7 @@ def broken(version: str = "3.5.16") -> Survey:
     return database(seen, members=chief.configuration_at_end.members)
 
 
-def planned(seen: Survey, wish: Wish = ALL) -> Plan:
+def planned(seen: Survey, wish: RecoverOptions = ALL) -> Plan:
     return make_plan(seen, diagnose(seen, wish), wish, run="r1", started="now")
 
 
@@ -37,7 +37,7 @@ def planned(seen: Survey, wish: Wish = ALL) -> Plan:
     ("version", "wish", "reads"),
     [("3.4.23", ALL, False), ("3.4.23", RESET, False), ("3.5.16", ALL, False), ("3.5.16", RESET, True)],
 )
-def test_only_joins_leave_something_in_a_database(version: str, wish: Wish, reads: bool) -> None:
+def test_only_joins_leave_something_in_a_database(version: str, wish: RecoverOptions, reads: bool) -> None:
     seen = changed(broken(version), "n2", certificates=(GOOD,))
     assert reads_all(seen, planned(seen, wish)) is reads
 

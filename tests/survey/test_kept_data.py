@@ -11,9 +11,9 @@ import pytest
 
 from fleetrecover.cluster.lineage import ahead_of_serving
 from fleetrecover.errors import FleetRecoverError, OddAnswer, Refused
-from fleetrecover.facts import Keep, KeptData, NodeFacts, Survey
+from fleetrecover.facts import KeptData, NodeFacts, RunDir, Survey
 from fleetrecover.model import Command, Host, Result
-from fleetrecover.planning.clean import Loss, check_kept
+from fleetrecover.planning.clean import AcceptedLoss, check_kept
 from fleetrecover.survey.kept_data import look_at_kept
 from tests.etcd.writers import DbWriter, revision
 from tests.fakes.nodes import CLUSTER
@@ -49,7 +49,7 @@ class Fleet:
     def look(self, *more: NodeFacts, cluster: int = CLUSTER, transport: Local | None = None) -> Survey:
         said = replace(status(1, healthy=True, leader=1, commit=99), revision=11, cluster_id=cluster)
         serves = served_from(self.serving.parent, node(1, None, status=said))
-        keeps = (Keep(RUN, str(self.keep), None, original=True),)
+        keeps = (RunDir(RUN, str(self.keep), None, original=True),)
         return look_at_kept(survey(serves, *more, node(2, None, keeps=keeps)), transport or Local(), RUN)  # type: ignore[arg-type]
 
     def differs(self, **more: object) -> int | None:
@@ -71,7 +71,7 @@ def test_data_that_is_in_what_serves_may_go(fleet: Fleet) -> None:
     assert fleet.differs() is None
     fleet.write(fleet.serving, WRITES | {12: b"since"})
     assert fleet.differs() is None
-    check_kept(fleet.look(), RUN, Loss())
+    check_kept(fleet.look(), RUN, AcceptedLoss())
 
 
 def test_another_write_at_the_same_revision_is_seen_and_nothing_is_removed(fleet: Fleet) -> None:
@@ -82,8 +82,8 @@ def test_another_write_at_the_same_revision_is_seen_and_nothing_is_removed(fleet
         f"etcd2: {fleet.keep}/original: what serves has another write at its revision 9",
     )
     with pytest.raises(Refused, match="it cannot be told whether what is kept is ahead of what serves"):
-        check_kept(fleet.look(), RUN, Loss())
-    check_kept(fleet.look(), RUN, Loss(unknown=True))
+        check_kept(fleet.look(), RUN, AcceptedLoss())
+    check_kept(fleet.look(), RUN, AcceptedLoss(unknown=True))
 
 
 def test_what_a_compaction_has_taken_away_tells_nothing(fleet: Fleet) -> None:

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.apply.lease import Holder, NodeHold
+from fleetrecover.apply.lease import LeaseHolder, NodeLease
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.commands import actions
 from fleetrecover.commands.probes import machine
@@ -17,7 +17,7 @@ from fleetrecover.remote import fan_out, look_at
 from fleetrecover.snapshots import schedule
 from fleetrecover.snapshots.listing import list_snapshots
 from fleetrecover.survey.collect import take_survey
-from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.verify import verify
 from tests.fakes.transport import FakeTransport, failed
 from tests.survey.builders import INSPECT, odd, sound
@@ -113,7 +113,7 @@ def test_a_fault_of_ours_in_reading_is_one_nodes_and_in_writing_it_ends_the_comm
 
 
 def test_a_readers_error_is_a_remote_one_with_the_node_and_the_probe() -> None:
-    reader = Reader(HOSTS[1], fleet_with({"*": failed(3, "no luck")}))
+    reader = NodeReader(HOSTS[1], fleet_with({"*": failed(3, "no luck")}))
     with pytest.raises(FormatError, match="etcd2: machine: exit code 3: no luck") as caught:
         reader.read(machine())
     assert isinstance(caught.value, RemoteError)
@@ -124,10 +124,10 @@ def test_a_hold_that_cannot_be_looked_at_changes_nothing() -> None:
     """Somebody holds etcd2, and what it says of the holder cannot be read: it is not broken, and etcd1 is let go."""
     nodes = take_survey(FLEET, fleet_with(sound(2))).nodes
     transport = fleet_with({"take-hold": actions.HELD, "*": "[" * 999})
-    holder = Holder("t", "r1", "me", "here", 1, "1", "now")
+    holder = LeaseHolder("t", "r1", "me", "here", 1, "1", "now")
     with (
         pytest.raises(Undetermined, match="nothing was changed"),
-        NodeHold(transport, nodes, lambda node: run_paths(node, "r1"), holder, sleep=lambda _: None),
+        NodeLease(transport, nodes, lambda node: run_paths(node, "r1"), holder, sleep=lambda _: None),
     ):
         pytest.fail("it was entered")
     assert "break-hold" not in transport.names("etcd2")

@@ -13,7 +13,7 @@ from fleetrecover.commands.probes import WalFile
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.remote.bulk import ProcessWire
 from fleetrecover.remote.conversation import Conversation
-from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
 from tests.etcd.writers import WalWriter, put
 from tests.fakes.local import LocalTransport
@@ -41,7 +41,7 @@ def test_a_segment_is_held_once(tmp_path: Path) -> None:
     files = [WalFile(str(tmp_path / name), (tmp_path / name).write_bytes(data)) for name, data in writer.done()]
     tracemalloc.start()
     try:
-        log = read_remote_log(Reader(Host("etcd1", "10.0.0.1"), Conversing()), files)
+        log = read_remote_log(NodeReader(Host("etcd1", "10.0.0.1"), Conversing()), files)
         _, peak = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()

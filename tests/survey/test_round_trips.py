@@ -14,7 +14,7 @@ import pytest
 from fleetrecover.facts import Survey
 from fleetrecover.model import Command, Fleet, Host
 from fleetrecover.survey.collect import begin_survey, take_survey
-from fleetrecover.survey.reader import Memory
+from fleetrecover.survey.reader import ReadCache
 from tests.etcd.writers import WalWriter, etcd_db, put
 from tests.fakes.counting import Counting, in_series
 from tests.fakes.transport import Answer, FakeTransport, Reply
@@ -68,7 +68,7 @@ def look(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Look:
         document = inspected("etcd", "--data-dir=/data", binds={str(member(number).parent): "/data"})
         nodes[host.name] = {**sound(number), "containers": json.dumps([document]), **dict.fromkeys(HERE, run)}
 
-    def take(*, serves: bool = False, memory: Memory | None = None) -> tuple[Survey, tuple[str, ...]]:
+    def take(*, serves: bool = False, memory: ReadCache | None = None) -> tuple[Survey, tuple[str, ...]]:
         for number, answers in enumerate(nodes.values(), 1):
             document = json.loads(answers["containers"])
             document[0]["State"]["Status"] = "running" if serves else "exited"
@@ -92,7 +92,7 @@ def test_a_survey_is_four_conversations_one_after_another(look: Look, serves: bo
 
 @pytest.mark.long
 def test_what_has_not_changed_is_not_read_again(look: Look, tmp_path: Path) -> None:
-    memory = Memory()
+    memory = ReadCache()
     first, _ = look(memory=memory)
     again, waited = look(memory=memory)
     for before, now in zip(first.nodes, again.nodes, strict=True):
@@ -110,7 +110,7 @@ def test_what_has_not_changed_is_not_read_again(look: Look, tmp_path: Path) -> N
 
 def test_a_survey_that_was_begun_is_the_next_one() -> None:
     """The rest of the program is imported meanwhile. The one after it asks anew."""
-    fleet, memory = Fleet("prod", HOSTS), Memory()
+    fleet, memory = Fleet("prod", HOSTS), ReadCache()
     transport = FakeTransport({host.name: sound(number) for number, host in enumerate(HOSTS, 1)})
     begin_survey(fleet, transport, memory)
     assert [node.reachable for node in take_survey(fleet, transport, memory=memory).nodes] == [True] * 3

@@ -11,7 +11,7 @@ import pytest
 from fleetrecover.diagnosis.verification import judge, whole_fleet
 from fleetrecover.facts import Proof, Survey
 from fleetrecover.model import Command, Host, Result
-from fleetrecover.survey.reader import Memory
+from fleetrecover.survey.reader import ReadCache
 from fleetrecover.survey.verify import foretell, take_hashes
 from tests.diagnosis.test_verification import whole
 
@@ -112,7 +112,7 @@ def test_a_compacted_revision_is_hashed_while_it_is_the_present_one(surveyed: in
 
 @pytest.mark.parametrize(("surveyed", "more"), [(41, 0), (40, 3)])
 def test_hashes_come_with_the_look_unless_something_was_written_meanwhile(surveyed: int, more: int) -> None:
-    survey, memory = seen(dict.fromkeys(REVISIONS, surveyed)), Memory()
+    survey, memory = seen(dict.fromkeys(REVISIONS, surveyed)), ReadCache()
     etcds: Any = Etcds(dict.fromkeys(REVISIONS, 41))
     foretell(memory, survey, list(REVISIONS))
     for node in survey.nodes:

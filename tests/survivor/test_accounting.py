@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from fleetrecover.cluster.members import homes_of, seats_of
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.rules.reachability import mute_finding
 from fleetrecover.facts import NodeFacts, Problem
 from fleetrecover.model import Host
@@ -73,7 +73,7 @@ def test_nobody_answers_for_the_voters_of_what_was_begun_anew() -> None:
         node(1, log(1, [(2, 20)]), containers=(container("exited"),)), node(2, empty, containers=(container("exited"),))
     )
     known = seats_of(there, configuration((1, 2, 3)))
-    assert [seat.id for seat in accounting.accountable(there, Wish(), known)] == [1, 2, 3]
+    assert [seat.id for seat in accounting.accountable(there, RecoverOptions(), known)] == [1, 2, 3]
 
 
 def test_who_runs_as_the_member_that_it_is() -> None:
@@ -107,7 +107,9 @@ def test_a_log_is_no_evidence_for_each_reason_alone() -> None:
         node(4, log(4, [(2, 20)]), db=database(9, applied=21)),
         node(5, log(5, [(2, 20)])),
     )
-    found = {each.host: (each.honest, each.usable) for each in candidates_of(there, Wish(frozenset({"etcd5"})))}
+    found = {
+        each.host: (each.honest, each.usable) for each in candidates_of(there, RecoverOptions(frozenset({"etcd5"})))
+    }
     assert found == {
         "etcd1": (True, True),
         "etcd2": (False, True),
@@ -132,13 +134,13 @@ def test_a_removed_member_whose_disk_is_at_hand_lives_on_no_silent_host() -> Non
     there = survey(
         *(node(n, log(member, [(2, 20)], voters=(1,), removed=(7,))) for n, member in ((1, 1), (2, 7))), off(3)
     )
-    assert accounting.unaccounted(there, Wish(), seats_of(there, configuration((1,)))) == ()
+    assert accounting.unaccounted(there, RecoverOptions(), seats_of(there, configuration((1,)))) == ()
 
 
 def test_nor_does_one_whose_host_is_known_though_the_inventory_has_other_addresses() -> None:
     removing = log(1, [(2, 20)], voters=(1, 2), voters_at_end=(1,), removed=(2,))
     there = survey(node(1, removing, containers=(make_container(8, 3),)), node(2), off(3))
-    assert accounting.unaccounted(there, Wish(), seats_of(there, configuration((1,)))) == ()
+    assert accounting.unaccounted(there, RecoverOptions(), seats_of(there, configuration((1,)))) == ()
 
 
 def test_where_voters_belong_whose_addresses_the_inventory_has_not() -> None:

@@ -11,7 +11,7 @@ from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.rules.replicas import choice_findings
 from fleetrecover.facts import NodeFacts, Problem, Survey
 from fleetrecover.survivor import evidence
-from fleetrecover.survivor.candidates import LOG_LOST, Aside
+from fleetrecover.survivor.candidates import LOG_LOST, Disqualified
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind
 from tests.cluster.builders import keep
 from tests.fakes.logs import log
@@ -75,7 +75,7 @@ def test_a_log_that_is_set_aside_is_told_with_what_becomes_of_it() -> None:
     damaged = survey(node(1, log(1, [(2, 20)]), db_problem=Problem("corrupt", "a page is cut off")))
 
     def told(code: str, there: Survey = there) -> tuple[Severity, str, str]:
-        [found] = choice_findings(there, NoChoice("none", aside=(Aside("etcd1", code, "it is so"),)))
+        [found] = choice_findings(there, NoChoice("none", aside=(Disqualified("etcd1", code, "it is so"),)))
         assert (found.node, found.code) == ("etcd1", code)
         return found.severity, found.message, found.advice
 

@@ -13,7 +13,7 @@ from fleetrecover.etcd.wal import read_log
 from fleetrecover.survivor import electorates as module
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, ProofKind, choose_survivor
-from fleetrecover.survivor.electorates import Decided, before_last_change, decided, electorates
+from fleetrecover.survivor.electorates import Committed, before_last_change, decided, electorates
 from tests.etcd.writers import WalWriter, add, cluster, conf_change, snap
 from tests.fakes.logs import candidate, log
 
@@ -227,4 +227,4 @@ def test_lacking() -> None:
     assert lacks(log(2, [(2, 10), (3, 4)]), top, 15)
     assert lacks(log(2, [(2, 20)]), top, 15)
     assert not lacks(log(2, [(3, 5)], first=17, snapshot=(3, 16)), top, 15)
-    assert Decided(top, 15, ()).held_by(top)
+    assert Committed(top, 15, ()).held_by(top)

@@ -13,12 +13,12 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from cryptography.x509.oid import NameOID
 
 from fleetrecover.cluster.certificates import read_certificate
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands import evidence
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.facts import Certificate, PeerPort, Sign
+from fleetrecover.facts import Certificate, LastWrite, PeerPort
 from fleetrecover.model import Result
 from fleetrecover.survivor.choice import ProofKind
 from fleetrecover.survivor.evidence import may_be_electing
@@ -48,7 +48,7 @@ def test_emptied_members_that_serve_are_not_repaired_over_the_one_with_data() ->
         )
         for n in (2, 3)
     ]
-    found = diagnose(survey(full, *empty), Wish())
+    found = diagnose(survey(full, *empty), RecoverOptions())
     assert (found.verdict, found.remedy) == (Verdict.UNDETERMINED, Remedy.BLOCKED)
     assert found.findings[0].code == "forgotten"
 
@@ -64,12 +64,12 @@ def test_a_member_that_is_behind_a_living_cluster_is_only_ill() -> None:
         )
         for n in (2, 3)
     ]
-    assert diagnose(survey(behind, *living), Wish()).verdict is Verdict.DEGRADED
+    assert diagnose(survey(behind, *living), RecoverOptions()).verdict is Verdict.DEGRADED
 
 
 def test_a_quorum_that_agrees_on_a_leader_is_slow_and_not_lost() -> None:
     nodes = [node(n, log(n, [(2, 20)]), status=status(n, leader=1)) for n in (1, 2)]
-    found = diagnose(survey(*nodes, node(3, containers=(container("exited"),))), Wish())
+    found = diagnose(survey(*nodes, node(3, containers=(container("exited"),))), RecoverOptions())
     assert (found.verdict, found.remedy) == (Verdict.UNDETERMINED, Remedy.BLOCKED)
     assert "slow" in codes(found)
 
@@ -97,7 +97,7 @@ class TestEmptied:
 
     def test_it_proves_nothing(self) -> None:
         full, emptied = log(1, [(1, 3), (2, 900)], commit=900), log(2, [(1, 3)], commit=3, term=2)
-        found = diagnose(survey(node(1, full), node(2, emptied), node(3, containers=())), Wish())
+        found = diagnose(survey(node(1, full), node(2, emptied), node(3, containers=())), RecoverOptions())
         assert found.choice is not None
         assert (found.choice.proof, found.choice.logs_read) == (ProofKind.BEST, 1)
         assert [(aside.host, aside.code) for aside in found.choice.aside] == [("etcd2", "newborn")]
@@ -108,14 +108,14 @@ class TestEmptied:
         shorter = node(2, log(2, [(1, 5), (2, 890)], commit=880, voters=FIVE))
         emptied = node(3, log(3, [(1, 5)], commit=5, term=3, voters=FIVE))
         gone = [node(n, containers=(container("exited"),)) for n in (4, 5)]
-        found = diagnose(survey(full, shorter, emptied, *gone), Wish())
+        found = diagnose(survey(full, shorter, emptied, *gone), RecoverOptions())
         assert (found.remedy, found.startable) == (Remedy.RESET, ("etcd1", "etcd2"))
         assert found.choice is not None
         assert found.choice.survivor == "etcd1"
 
     def test_where_nobody_knows_more_they_are_a_cluster_that_has_just_begun(self) -> None:
         young = [node(n, log(n, [(1, 3)], commit=3)) for n in (1, 2, 3)]
-        assert diagnose(survey(*young), Wish()).remedy is Remedy.START
+        assert diagnose(survey(*young), RecoverOptions()).remedy is Remedy.START
 
 
 # --- how much may be missing ---
@@ -123,15 +123,15 @@ class TestEmptied:
 
 def test_how_much_a_missing_member_may_hold_is_told_in_seconds_and_writes() -> None:
     signs = (
-        Sign("0000000000000000-0000000000000000.wal", NOON - 300),
-        Sign("0000000000000001-0000000000000065.wal", NOON - 100),
-        Sign("db", NOON - 100),
+        LastWrite("0000000000000000-0000000000000000.wal", NOON - 300),
+        LastWrite("0000000000000001-0000000000000065.wal", NOON - 100),
+        LastWrite("db", NOON - 100),
     )
     survivor = node(1, log(1, [(2, 500)]), signs=signs, containers=(container("exited"),))
     ended = container("exited", finished_at="2026-01-02T11:58:50.5Z")
     found = diagnose(
         survey(survivor, node(2, containers=(ended,)), node(3, reachable=False, cli_version=None, containers=())),
-        Wish(frozenset({"etcd3"})),
+        RecoverOptions(frozenset({"etcd3"})),
     )
     assert found.choice is not None
     told = found.choice.may_miss
@@ -144,16 +144,16 @@ def test_how_much_a_missing_member_may_hold_is_told_in_seconds_and_writes() -> N
 
 def test_what_is_started_again_on_an_emptied_disk_is_no_sign_of_the_data_that_was_there() -> None:
     survivor = node(1, log(1, [(2, 500)]), containers=(container("exited"),))
-    fresh = node(2, containers=(container("restarting"),), signs=(Sign("db", NOON),))
+    fresh = node(2, containers=(container("restarting"),), signs=(LastWrite("db", NOON),))
     gone = node(3, reachable=False, cli_version=None, containers=())
-    found = diagnose(survey(survivor, fresh, gone), Wish(frozenset({"etcd3"})))
+    found = diagnose(survey(survivor, fresh, gone), RecoverOptions(frozenset({"etcd3"})))
     assert found.choice is not None
     assert found.choice.may_miss[0].startswith("etcd2, etcd3 may hold more, and nothing here tells how much")
 
 
 def test_nothing_may_be_missing_where_it_is_proven() -> None:
     nodes = [node(n, log(n, [(2, 20)]), containers=(container("exited"),)) for n in (1, 2)]
-    found = diagnose(survey(*nodes, node(3, containers=(container("exited"),))), Wish())
+    found = diagnose(survey(*nodes, node(3, containers=(container("exited"),))), RecoverOptions())
     assert found.choice is not None and found.choice.may_miss == ()
 
 
@@ -171,7 +171,7 @@ def healthy(number: int, **more: object) -> object:
 
 
 def judged(**more: object) -> Diagnosis:
-    return diagnose(survey(healthy(1), healthy(2), healthy(3, **more)), Wish())  # type: ignore[arg-type]
+    return diagnose(survey(healthy(1), healthy(2), healthy(3, **more)), RecoverOptions())  # type: ignore[arg-type]
 
 
 def certificate(**more: object) -> Certificate:
@@ -247,7 +247,7 @@ def test_certificates_are_read_and_compared_without_the_private_key() -> None:
 
 def test_probes_take_what_they_know() -> None:
     signs = evidence.signs("/var/lib/etcd/member")
-    assert signs.parse(Result(signs.command, 0, b"100 db\njunk\n", b"")) == (Sign("db", 100),)
+    assert signs.parse(Result(signs.command, 0, b"100 db\njunk\n", b"")) == (LastWrite("db", 100),)
     ports = evidence.ports([("etcd2", "10.0.0.2", 2380)])
     assert ports.parse(Result(ports.command, 0, b"0 silent\n", b"")) == (PeerPort("etcd2", "10.0.0.2", 2380, "silent"),)
 
@@ -266,6 +266,6 @@ def test_ports_are_tried_by_a_real_shell() -> None:
 def test_the_last_sign_is_told_in_our_time_not_in_the_hosts() -> None:
     """A clock that is ten minutes ahead makes nobody live ten minutes longer."""
     ended = container("exited", finished_at="2026-01-02T11:30:00Z")
-    seen = node(1, containers=(ended,), clock_offset=600.0, signs=(Sign("db", 1),))
+    seen = node(1, containers=(ended,), clock_offset=600.0, signs=(LastWrite("db", 1),))
     moment, what = last_sign(survey(seen), seen) or (0.0, "")
     assert (moment, what) == (seconds("2026-01-02T11:20:00Z"), "its container ended")

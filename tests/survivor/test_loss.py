@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.members import Seat
-from fleetrecover.facts import NodeFacts, Sign
+from fleetrecover.cluster.members import ClusterMember
+from fleetrecover.facts import LastWrite, NodeFacts
 from fleetrecover.survivor.choice import Choice, ProofKind
 from fleetrecover.survivor.loss import entries_per_second, last_entry, last_sign, may_miss
 from fleetrecover.util.timestamps import seconds
@@ -17,11 +17,11 @@ from tests.fakes.surveys import container, node, survey
 from tests.survivor.test_evidence import NOON
 
 WAL, NEXT = "0000000000000000-0000000000000000.wal", "0000000000000001-0000000000000065.wal"
-SIGNS = (Sign(WAL, NOON - 300), Sign(NEXT, NOON - 100), Sign("db", NOON - 100))
+SIGNS = (LastWrite(WAL, NOON - 300), LastWrite(NEXT, NOON - 100), LastWrite("db", NOON - 100))
 """Entry 101 was reached five minutes ago, and the last one 200 s later."""
 
 
-def chief(*signs: Sign, **more: Any) -> NodeFacts:
+def chief(*signs: LastWrite, **more: Any) -> NodeFacts:
     return node(1, log(1, [(2, 500)], term=more.pop("term", None)), signs=signs, containers=(), **more)
 
 
@@ -36,7 +36,7 @@ def gone(number: int) -> NodeFacts:
 def told(survivor: NodeFacts, *missing: NodeFacts, voters: int = 3, proof: ProofKind = ProofKind.BEST) -> list[str]:
     names = tuple(each.name for each in missing)
     choice = Choice("etcd1", "", proof, 2, 1, voters, names, ("etcd1",))
-    seats = [Seat(number, name, (), False, name) for number, name in enumerate(names, 2)]
+    seats = [ClusterMember(number, name, (), False, name) for number, name in enumerate(names, 2)]
     return list(may_miss(choice, survey(survivor, *missing), seats))
 
 
@@ -74,7 +74,7 @@ AFTER, BEFORE = "2026-01-02T11:58:21Z", "2026-01-02T11:58:20Z"
     ],
 )
 def test_each_member_without_a_log_is_told_with_its_last_sign_of_life(
-    signs: tuple[Sign, ...], missing: NodeFacts, says: str
+    signs: tuple[LastWrite, ...], missing: NodeFacts, says: str
 ) -> None:
     [sentence] = told(chief(*signs), missing)
     assert says in sentence
@@ -117,14 +117,14 @@ def test_elections_that_nobody_won_make_the_last_write_older(term: int, says: st
     ("signs", "rate"),
     [
         (SIGNS, 399 / 200),
-        ((*SIGNS, Sign("0000000000000002-000000000000012c.snap", NOON - 110)), 399 / 200),
-        ((*SIGNS[1:], Sign("0000000000000002-000000000000012c.snap", NOON - 110)), 200 / 10),
-        ((*SIGNS[1:], Sign("0000000000000002-000000000000012c.snap", NOON - 109)), None),
-        ((*SIGNS[1:], Sign("0000000000000002-00000000000001f4.snap", NOON - 200)), None),
-        ((*SIGNS[1:], Sign("0000000000000002-00000000000001f3.snap", NOON - 200)), 1 / 100),
-        ((*SIGNS, Sign("0000000000000000-0000000000000064.snap", NOON - 200)), 399 / 200),
-        ((*SIGNS[1:], Sign("000000000000012c.snap.db", NOON - 200), Sign("tmp.snap", NOON - 200)), None),
-        ((Sign("0000000000000002-000000000000012c.snap", NOON - 200),), None),
+        ((*SIGNS, LastWrite("0000000000000002-000000000000012c.snap", NOON - 110)), 399 / 200),
+        ((*SIGNS[1:], LastWrite("0000000000000002-000000000000012c.snap", NOON - 110)), 200 / 10),
+        ((*SIGNS[1:], LastWrite("0000000000000002-000000000000012c.snap", NOON - 109)), None),
+        ((*SIGNS[1:], LastWrite("0000000000000002-00000000000001f4.snap", NOON - 200)), None),
+        ((*SIGNS[1:], LastWrite("0000000000000002-00000000000001f3.snap", NOON - 200)), 1 / 100),
+        ((*SIGNS, LastWrite("0000000000000000-0000000000000064.snap", NOON - 200)), 399 / 200),
+        ((*SIGNS[1:], LastWrite("000000000000012c.snap.db", NOON - 200), LastWrite("tmp.snap", NOON - 200)), None),
+        ((LastWrite("0000000000000002-000000000000012c.snap", NOON - 200),), None),
         ((), None),
     ],
     ids=[
@@ -140,7 +140,9 @@ def test_elections_that_nobody_won_make_the_last_write_older(term: int, says: st
         "no signs",
     ],
 )
-def test_how_fast_a_log_grew_is_told_by_the_names_of_its_files(signs: tuple[Sign, ...], rate: float | None) -> None:
+def test_how_fast_a_log_grew_is_told_by_the_names_of_its_files(
+    signs: tuple[LastWrite, ...], rate: float | None
+) -> None:
     for offset in (None, 3600.0):
         assert entries_per_second(chief(*signs, clock_offset=offset)) == rate
     assert entries_per_second(node(1, signs=signs)) is None
@@ -148,19 +150,19 @@ def test_how_fast_a_log_grew_is_told_by_the_names_of_its_files(signs: tuple[Sign
 
 def test_the_last_entry_is_as_old_as_the_older_of_log_and_database() -> None:
     """A member without a leader writes its log at every election, and one that compacts its database."""
-    both = Sign(NEXT, NOON - 5), Sign("db", NOON - 100)
+    both = LastWrite(NEXT, NOON - 5), LastWrite("db", NOON - 100)
     assert last_entry(chief(*both)) == NOON - 100
     assert last_entry(chief(both[0])) == NOON - 5
     assert last_entry(chief(*both, clock_offset=7.0)) == NOON - 107
-    assert last_entry(chief(Sign("lock", NOON))) is None
+    assert last_entry(chief(LastWrite("lock", NOON))) is None
 
 
 def test_a_container_that_runs_lives_now_unless_its_disk_is_empty() -> None:
-    runs = node(2, signs=(Sign(WAL, NOON - 9), Sign("db", NOON - 9)))
+    runs = node(2, signs=(LastWrite(WAL, NOON - 9), LastWrite("db", NOON - 9)))
     assert last_sign(survey(runs), runs) == (NOON, "its container runs")
-    emptied = node(2, signs=(Sign("db", NOON - 9),))
+    emptied = node(2, signs=(LastWrite("db", NOON - 9),))
     assert last_sign(survey(emptied), emptied) is None
-    unread = node(2, signs=(Sign("db", NOON - 9),), data=None)
+    unread = node(2, signs=(LastWrite("db", NOON - 9),), data=None)
     assert last_sign(survey(unread), unread) == (NOON, "its container runs")
     assert emptied.data is not None
     closed = replace(emptied, data=replace(emptied.data, forbidden="/var/lib/etcd/member"))
@@ -171,7 +173,7 @@ def test_the_last_sign_is_the_youngest_by_our_clock() -> None:
     stopped = container("exited", finished_at="2026-01-02T11:59:50Z")
     for behind, what in ((9, "its file db was written"), (11, "its container ended")):
         for offset in (0.0, 5.0):
-            seen = node(2, signs=(Sign("db", NOON - behind),), containers=(stopped,), clock_offset=offset)
+            seen = node(2, signs=(LastWrite("db", NOON - behind),), containers=(stopped,), clock_offset=offset)
             assert last_sign(survey(seen), seen) == (NOON - min(behind, 10) - offset, what)
 
 

@@ -10,7 +10,7 @@ import pytest
 
 import fleetrecover.survivor.startable as module
 from fleetrecover.cluster.members import seats_of
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.quorum_lost import waits_for_files
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
@@ -40,7 +40,7 @@ def ready(*nodes: NodeFacts, aside: Sequence[str] = (), dead: Sequence[str] = ()
     looked = survey(*nodes)
     best = next(each.log for each in nodes if each.log is not None)
     known = seats_of(looked, best.configuration_at_end)
-    return startable(looked, Wish(frozenset(dead)), known, frozenset(aside))
+    return startable(looked, RecoverOptions(frozenset(dead)), known, frozenset(aside))
 
 
 def three(**more: Any) -> list[NodeFacts]:
@@ -48,7 +48,7 @@ def three(**more: Any) -> list[NodeFacts]:
 
 
 def judged(*nodes: NodeFacts, dead: Sequence[str] = ()) -> Diagnosis:
-    return diagnose(survey(*nodes), Wish(frozenset(dead)))
+    return diagnose(survey(*nodes), RecoverOptions(frozenset(dead)))
 
 
 def test_sound_voters_in_their_place_can_be_started() -> None:
@@ -73,14 +73,14 @@ def test_another_members_data_in_its_place_is_not_started() -> None:
     known = tuple(
         replace(seat, host=f"etcd{seat.id}") for seat in seats_of(looked, log(1, [(2, 20)]).configuration_at_end)
     )
-    assert startable(looked, Wish(), known) == ("etcd1",)
+    assert startable(looked, RecoverOptions(), known) == ("etcd1",)
 
 
 @pytest.mark.parametrize(("applied", "expected"), [(19, True), (20, True), (21, False)])
 def test_a_database_ahead_of_its_log_is_neither_started_nor_evidence(applied: int, expected: bool) -> None:
     nodes = three(db=database(applied))
     assert ("etcd2" in ready(*nodes)) is expected
-    found = {each.host: each for each in candidates_of(survey(*nodes), Wish())}
+    found = {each.host: each for each in candidates_of(survey(*nodes), RecoverOptions())}
     assert (found["etcd2"].usable, found["etcd2"].honest) == (expected, expected)
 
 
@@ -114,9 +114,9 @@ def test_such_a_member_can_be_declared_dead_where_it_is_no_host() -> None:
     one, two = stopped(1, removing(1)), stopped(2, log(2, [(2, 19)], voters=FOUR))
     looked = survey(one, two, stopped(3))
     known = seats_of(looked, removing(1).configuration_at_end)
-    assert unaccounted(looked, Wish(), known) == ("etcd4",)
-    assert unaccounted(looked, Wish(frozenset({"4"})), known) == ()
-    assert diagnose(looked, Wish(frozenset({"etcd4"}))).remedy is Remedy.RESET
+    assert unaccounted(looked, RecoverOptions(), known) == ("etcd4",)
+    assert unaccounted(looked, RecoverOptions(frozenset({"4"})), known) == ()
+    assert diagnose(looked, RecoverOptions(frozenset({"etcd4"}))).remedy is Remedy.RESET
 
 
 # --- its own configuration ---
@@ -134,10 +134,10 @@ def test_whoever_alone_has_a_quorum_by_its_own_log_is_not_started_beside_others(
     known = tuple(replace(seat, host=f"etcd{seat.id}") for seat in known)
     alone = stopped(1, holding((1,), (1,)))
     stranger = stopped(1, holding((2, 3), (1, 2, 3)))
-    assert startable(survey(stranger, *others), Wish(), known) == ("etcd2", "etcd3")
+    assert startable(survey(stranger, *others), RecoverOptions(), known) == ("etcd2", "etcd3")
     minority = stopped(1, holding((1, 8, 9), (1, 2, 3)))
-    assert startable(survey(minority, *others), Wish(), known) == ("etcd2", "etcd3")
-    assert startable(survey(alone, *others), Wish(), known) == ("etcd2", "etcd3")
+    assert startable(survey(minority, *others), RecoverOptions(), known) == ("etcd2", "etcd3")
+    assert startable(survey(alone, *others), RecoverOptions(), known) == ("etcd2", "etcd3")
 
 
 def test_forgetful_disks_are_not_started_with_the_one_that_knows_more() -> None:
@@ -179,4 +179,4 @@ def test_whose_files_are_waited_for(
     monkeypatch.setattr(module, "blocked_by_files", lambda _, hosts, *rest: hosts)
     there = survey(*three())
     known = seats_of(there, configuration((1, 2, 3)))
-    assert waits_for_files(there, Wish(survivor=survivor), known, frozenset(), SOUND, [], None) == asked
+    assert waits_for_files(there, RecoverOptions(survivor=survivor), known, frozenset(), SOUND, [], None) == asked

@@ -15,7 +15,7 @@ from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.runtime import Listed
 from fleetrecover.runtime.systemd import Systemd
-from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.reader import NodeReader
 from tests.commands.shells import EACH_SHELL, program, run
 from tests.systemd.test_settings import found, part
 
@@ -104,7 +104,7 @@ def server(root, files, flags="", *lines):
 
     def read(probe):
         done = run(["sh"], replace(probe.command, script=probe.command.script.replace("/etc/rancher", str(root))))
-        return Reader(Host("n1", "10.0.0.1"), None).parse(
+        return NodeReader(Host("n1", "10.0.0.1"), None).parse(
             probe, Result(probe.command, done.returncode, done.stdout, b"")
         )
 

@@ -20,7 +20,7 @@ from fleetrecover.etcd import wal
 from fleetrecover.etcd.membership import MAX_STORE, members_from_v2store
 from fleetrecover.etcd.wal import Needed
 from fleetrecover.model import Host, Result
-from fleetrecover.survey.reader import Reader
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import check_log_size
 from fleetrecover.util import parsing
 from fleetrecover.util.parsing import load_json, understood, unzipped
@@ -202,7 +202,7 @@ class TestLogSize:
     ],
 )
 def test_data_that_was_cut_off_is_in_no_message(probe: Probe[object], code: int) -> None:
-    reader = Reader(Host("etcd1", "10.0.0.1"), FakeTransport({}))
+    reader = NodeReader(Host("etcd1", "10.0.0.1"), FakeTransport({}))
     _, problem = reader.attempt(probe, Result(probe.command, code, b"a secret", b""))
     assert problem is not None and f"exit code {code}" in problem.message and "secret" not in problem.message
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.apply.lease import Holder, NodeHold
+from fleetrecover.apply.lease import LeaseHolder, NodeLease
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
 from fleetrecover.cluster.run_ids import run_paths
@@ -145,7 +145,7 @@ def test_one_that_is_ignored_stays_so_and_the_second_one_interrupts_nothing() ->
 def test_the_nodes_are_let_go() -> None:
     nodes = [node(1), node(2)]
     transport = FakeTransport({name: {"*": b""} for name in ("etcd1", "etcd2")})
-    hold = NodeHold(transport, nodes, lambda n: run_paths(n, "r1"), Holder("t", "r1", "w", "h", 1, "1", "now"))
+    hold = NodeLease(transport, nodes, lambda n: run_paths(n, "r1"), LeaseHolder("t", "r1", "w", "h", 1, "1", "now"))
     heed_signals()
     with pytest.raises(Terminated), hold:
         signal.raise_signal(signal.SIGTERM)

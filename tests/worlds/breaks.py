@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 from dataclasses import dataclass, replace
 
-from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Pin, Role
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role, RunManifest
 from tests.worlds.disks import ADD, EMPTY, WRITE, Disk, Entry
 from tests.worlds.history import History
 from tests.worlds.hosts import Host, Kept, own_container
@@ -176,7 +176,7 @@ def leave_joiner(host: Host, own: object) -> None:
     joiner = replace(
         container, id=f"joiner{host.number}", labels=labels, restart_policy="no", created="2026-01-01T00:00:01Z"
     )
-    pin = Pin(OLD_RUN, "world", "", "2025-12-31T00:00:00Z", "repair")
+    pin = RunManifest(OLD_RUN, "world", "", "2025-12-31T00:00:00Z", "repair")
     names, policies = {container.id: "etcd"}, {container.id: "always"}
     host.kept[OLD_RUN] = Kept(pin, True, policies, names, frozenset({container.id}), host.disk is None)
     host.containers = [aside, joiner]

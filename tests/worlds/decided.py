@@ -16,7 +16,7 @@ from typing import Any
 
 from fleetrecover import __version__
 from fleetrecover.diagnosis.result import Diagnosis
-from fleetrecover.diagnosis.verification import Judgement
+from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.planning.plan import Plan
 from fleetrecover.steps import Stage
 from tests.worlds.breaks import draw
@@ -119,6 +119,6 @@ def _plain(value: Any) -> Any:
     return sorted(value) if isinstance(value, frozenset) else vars(value)
 
 
-def _judgement(judged: Judgement) -> str:
+def _judgement(judged: Verification) -> str:
     bad = [check.name for check in judged.checks if not check.ok]
     return f"  revision {judged.revision}; {'not ok: ' + ', '.join(bad) if bad else 'all ok'}"

@@ -16,19 +16,19 @@ from fleetrecover.facts import (
     Container,
     DataDir,
     EtcdStatus,
-    Keep,
     LiveMember,
     NodeFacts,
-    Pin,
     Problem,
     Proof,
+    RunDir,
+    RunManifest,
     settle,
 )
 from fleetrecover.model import Host as Address
 from tests.fakes.nodes import DATA, address, make_container
 from tests.worlds.disks import Disk, member_name
 
-_KEEP_FIELDS = frozenset(each.name for each in fields(Keep))
+_KEEP_FIELDS = frozenset(each.name for each in fields(RunDir))
 KEEP_ROOT = DATA + ".fleetrecover"
 FREE = 10**10
 
@@ -77,7 +77,7 @@ class Process:
 class Kept:
     """One run's directory. `parts` are data directories by the name of the part."""
 
-    pin: Pin | None = None
+    pin: RunManifest | None = None
     recorded: bool = False
     policies: dict[str, str] = field(default_factory=dict)
     names: dict[str, str] = field(default_factory=dict)
@@ -94,14 +94,14 @@ class Kept:
     def copy(self) -> Kept:
         return replace(self, policies=dict(self.policies), names=dict(self.names), parts=dict(self.parts))
 
-    def facts(self, run: str) -> Keep:
+    def facts(self, run: str) -> RunDir:
         """As a survey shows it."""
         parts = self.parts
         known: dict[str, Any] = {
             "undoing": self.undoing and not self.undone,
             "withdrawn": tuple(name for name in parts if name.startswith("withdrawn")),
         }
-        return Keep(
+        return RunDir(
             run=run,
             path=RunPaths(KEEP_ROOT, run).root,
             pin=self.pin,

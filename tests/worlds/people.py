@@ -32,7 +32,7 @@ from tests.worlds.world import Hazard, World
 
 NAMES: dict[int, str] = {}
 """What the inventory calls the hosts now, by number."""
-DONE: list[fleetrecover.flows.undo.Undone] = []
+DONE: list[fleetrecover.flows.undo.UndoReport] = []
 """What the last undo said."""
 
 
@@ -46,7 +46,7 @@ def renaming() -> Iterator[None]:
     """While this lasts hosts are called as NAMES says, and undo's results are remembered."""
     name, at, undo = Host.name, hosts_of.host_address, fleetrecover.flows.undo.undo
 
-    def undone(*words: object) -> fleetrecover.flows.undo.Undone:
+    def undone(*words: object) -> fleetrecover.flows.undo.UndoReport:
         DONE[:] = [undo(*words)]  # type: ignore[arg-type]
         return DONE[0]
 

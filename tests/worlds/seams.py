@@ -23,17 +23,17 @@ import fleetrecover.report.console
 import fleetrecover.snapshots.advice
 import fleetrecover.survey.verify
 from fleetrecover.cluster.lineage import last_written_term
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.run_ids import as_called_here
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis
-from fleetrecover.diagnosis.verification import Hashes, Judgement
+from fleetrecover.diagnosis.verification import Hashes, Verification
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import RESEED, NodeFacts, Proof, Survey
-from fleetrecover.planning.clean import Loss
+from fleetrecover.planning.clean import AcceptedLoss
 from fleetrecover.planning.plan import Plan
-from fleetrecover.records.results import Report
-from fleetrecover.survey.reader import Memory
+from fleetrecover.records.results import RecoveryReport
+from fleetrecover.survey.reader import ReadCache
 from fleetrecover.survivor.choice import Choice
 from tests.worlds.disks import WRITE, Disk, db_of, log_of
 from tests.worlds.hands import Hands
@@ -51,8 +51,8 @@ class Command:
     whatever: bool = False
 
     @property
-    def wish(self) -> Wish:
-        return Wish(dead=self.dead, survivor=self.survivor)
+    def wish(self) -> RecoverOptions:
+        return RecoverOptions(dead=self.dead, survivor=self.survivor)
 
     def __str__(self) -> str:
         words = [self.verb, *([self.run] if self.run else []), *(f"--dead {name}" for name in sorted(self.dead))]
@@ -70,8 +70,8 @@ class Answer:
     hints: list[tuple[str, str | None, str]] = field(default_factory=list)  # (text, host, finding code)
     diagnoses: list[Diagnosis] = field(default_factory=list)
     plans: list[Plan] = field(default_factory=list)
-    judgement: Judgement | None = None
-    report: Report | None = None
+    judgement: Verification | None = None
+    report: RecoveryReport | None = None
     verdict: str = ""
     crash: str = ""
 
@@ -311,7 +311,7 @@ def _means(world: World, answer: Answer) -> Any:
         sleep=_no_sleep,
         clock=lambda: 0.0,
         command="recover",
-        memory=Memory(),
+        memory=ReadCache(),
         unasked=False,
     )
 
@@ -338,7 +338,7 @@ def _recover(world: World, command: Command, answer: Answer) -> None:
 
 
 def _verify(world: World, command: Command, answer: Answer) -> None:
-    survey, wish = fleetrecover.flows.observe.survey_for(world.fleet, world, Wish(), _no_sleep)
+    survey, wish = fleetrecover.flows.observe.survey_for(world.fleet, world, RecoverOptions(), _no_sleep)
     told = fleetrecover.flows.observe.concluded(survey, diagnose(survey, wish), world, wish)
     answer.judgement, answer.verdict, answer.code = told.judgement, told.verdict.value, told.exit_code
     answer.message = told.diagnosis.why
@@ -346,7 +346,9 @@ def _verify(world: World, command: Command, answer: Answer) -> None:
 
 
 def _undo(world: World, command: Command, answer: Answer) -> None:
-    done = fleetrecover.flows.undo.undo(_means(world, answer), command.run or "", Loss(unknown=command.whatever))
+    done = fleetrecover.flows.undo.undo(
+        _means(world, answer), command.run or "", AcceptedLoss(unknown=command.whatever)
+    )
     answer.message = "; ".join([done.outcome, *getattr(done, "notes", ())])
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.instances import renamed
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.facts import RUN_LABEL
 from tests.worlds.breaks import lay_disks
@@ -140,7 +140,7 @@ def test_a_run_of_names_that_then_votes_says_so() -> None:
 
 def test_one_with_the_force_flag_is_rebuilt_not_renamed() -> None:
     made = world("etcd-old", forced=True)
-    found = diagnose(made.survey(), Wish())
+    found = diagnose(made.survey(), RecoverOptions())
     assert found.remedy is Remedy.REPAIR
     [advice] = [each.advice for each in found.findings if each.code == "force-flag"]
     assert advice == "`fleetrecover recover` takes it away"

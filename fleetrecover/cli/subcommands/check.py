@@ -8,7 +8,7 @@ from typing import Annotated
 
 import typer
 
-from fleetrecover.cli.context import print_json, reached, say, settings
+from fleetrecover.cli.context import open_fleet, print_json, say, settings
 from fleetrecover.errors import UsageError
 
 app = typer.Typer()
@@ -49,7 +49,7 @@ def _single(without: str | None, prometheus: Path | None) -> int:
     from fleetrecover.report.metrics import Metrics
 
     metrics = Metrics()
-    with reached() as (fleet, transport):
+    with open_fleet() as (fleet, transport):
         report = work(fleet, transport, without)
     metrics.add(report)
     _write(metrics.text(), prometheus)

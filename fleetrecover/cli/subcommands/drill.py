@@ -7,8 +7,8 @@ from typing import Annotated
 
 import typer
 
-from fleetrecover.cli.context import means, print_json, reached, say, settings
-from fleetrecover.cli.params import Binaries, Interactive, Method, Seed, wish_of
+from fleetrecover.cli.context import environment, open_fleet, print_json, say, settings
+from fleetrecover.cli.params import Binaries, Interactive, Method, Seed, recover_options
 from fleetrecover.cli.root import app
 from fleetrecover.errors import UsageError
 
@@ -34,7 +34,7 @@ def drill(
     from fleetrecover.flows.recover import recover as run
     from fleetrecover.lab import drill as rehearsal
     from fleetrecover.lab.packages import version_of
-    from fleetrecover.records.results import Report
+    from fleetrecover.records.results import RecoveryReport
 
     if seed is not None and not interactive:
         raise UsageError("--seed says what breaks, and is for --interactive", hint="fleetrecover drill --interactive")
@@ -42,10 +42,10 @@ def drill(
         rehearsal.check_root()
         practise(seed, nodes=nodes, version=version_of(etcd, etcd_binaries), name=name, keep=keep)
 
-    def bring_back(inventory: Path, cluster: str) -> Report:
+    def bring_back(inventory: Path, cluster: str) -> RecoveryReport:
         settings.inventory = inventory
-        with reached() as (fleet, transport):
-            return run(means(fleet, transport, cluster, "drill"), wish_of(None, None, None, method))
+        with open_fleet() as (fleet, transport):
+            return run(environment(fleet, transport, cluster, "drill"), recover_options(None, None, None, method))
 
     rehearsal.check_root()
     proof = rehearsal.drill(
@@ -74,7 +74,7 @@ def practise(seed: int | None, *, nodes: int, version: str, name: str, keep: boo
 
     def left(inventory: Path) -> list[str]:
         settings.inventory = inventory
-        with reached() as (fleet, transport):
+        with open_fleet() as (fleet, transport):
             return [f"{check.name}: {check.detail}" for check in judged(fleet, transport)[1].checks if not check.ok]
 
     score = run(say, left, seed=seed, nodes=nodes, version=version, name=name, keep=keep)

@@ -14,7 +14,7 @@ import typer
 from rich.cells import cell_len, set_cell_size
 
 import fleetrecover.lab as rehearsal
-from fleetrecover.cli.group import Group
+from fleetrecover.cli.group import CommandGroup
 from fleetrecover.errors import UsageError
 from fleetrecover.lab.breaks import BREAKAGES
 from fleetrecover.lab.layout import MAX_NODES
@@ -30,7 +30,7 @@ app = typer.Typer(
     pretty_exceptions_enable=False,
     add_completion=False,
     no_args_is_help=True,
-    cls=Group,
+    cls=CommandGroup,
 )
 
 Name = Annotated[str, typer.Option("--name", help="The lab's name; several can live side by side.")]

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from fleetrecover.cli.context import ask, means, print_json, reached, say, settings
-from fleetrecover.cli.params import Dead, From, Method, Survivor, WorkDir, WritableFirst, Yes, wish_of
+from fleetrecover.cli.context import ask, environment, open_fleet, print_json, say, settings
+from fleetrecover.cli.params import Dead, From, Method, Survivor, WorkDir, WritableFirst, Yes, recover_options
 from fleetrecover.cli.root import app
 from fleetrecover.errors import UsageError
 from fleetrecover.util.text import counted
@@ -41,7 +41,7 @@ def survey(
 
     if redact and save is None:
         raise UsageError("--redact goes with --save FILE", hint="fleetrecover survey --save FILE --redact")
-    with reached() as (fleet, transport):
+    with open_fleet() as (fleet, transport):
         if save is None:
             found = take_survey(fleet, transport)
         else:
@@ -69,15 +69,15 @@ def diagnose(
 
         if trial:
             raise UsageError("--trial boots copies on the nodes, and --from asks no node", hint="leave one of them out")
-        raise typer.Exit(diagnose_file(origin, wish_of(dead, survivor)))
+        raise typer.Exit(diagnose_file(origin, recover_options(dead, survivor)))
     from fleetrecover.diagnosis.diagnose import diagnose as judge
     from fleetrecover.flows.observe import concluded, survey_for
     from fleetrecover.records.documents import diagnosis_document
     from fleetrecover.report.diagnosis import print_diagnosis
     from fleetrecover.snapshots.advice import advised
 
-    with reached() as (fleet, transport):
-        found, wish = survey_for(fleet, transport, wish_of(dead, survivor))
+    with open_fleet() as (fleet, transport):
+        found, wish = survey_for(fleet, transport, recover_options(dead, survivor))
         diagnosis = concluded(found, judge(found, wish), transport, wish).diagnosis
         diagnosis = advised(fleet, transport, found, diagnosis)
         trials = tried(found, diagnosis, transport) if trial else []
@@ -122,14 +122,14 @@ def plan(
     from fleetrecover.report.console import print_nothing_to_do, print_plan
     from fleetrecover.util.files import write_private
 
-    wish = wish_of(dead, survivor, work_dir, method, writable_first=writable_first)
+    wish = recover_options(dead, survivor, work_dir, method, writable_first=writable_first)
     if origin is not None:
         from fleetrecover.cli.offline import plan_file
 
         found, diagnosis, made = plan_file(origin, wish)
     else:
-        with reached() as (fleet, transport):
-            found, diagnosis, made = look(means(fleet, transport, None), wish)
+        with open_fleet() as (fleet, transport):
+            found, diagnosis, made = look(environment(fleet, transport, None), wish)
     if made is None:
         if settings.json:
             nothing: list[str] = []
@@ -176,19 +176,19 @@ def recover(
         if method == "auto":
             method = agreed.method or method  # it was agreed to with the plan
         writable_first = writable_first or agreed.writable_first
-    with reached() as (fleet, transport):
+    with open_fleet() as (fleet, transport):
         from fleetrecover.survey.collect import begin_survey
-        from fleetrecover.survey.reader import Memory
+        from fleetrecover.survey.reader import ReadCache
 
-        memory = Memory()
+        memory = ReadCache()
         begin_survey(fleet, transport, memory)
         # imported while the nodes answer
-        wish = wish_of(dead, survivor, work_dir, method, writable_first=writable_first)
+        wish = recover_options(dead, survivor, work_dir, method, writable_first=writable_first)
         from fleetrecover.flows.recover import recover as run
         from fleetrecover.records.documents import report_document
         from fleetrecover.report.console import print_report
 
-        report = run(means(fleet, transport, yes, memory=memory), wish, agreed=agreed)
+        report = run(environment(fleet, transport, yes, memory=memory), wish, agreed=agreed)
     if settings.json:
         print_json(report_document(report))
     else:
@@ -199,14 +199,14 @@ def recover(
 @app.command()
 def verify() -> None:
     """Is the cluster whole, and is nothing left over that will hurt later; read only. Exit code 0, or diagnose's."""
-    from fleetrecover.cluster.options import Wish
+    from fleetrecover.cluster.options import RecoverOptions
     from fleetrecover.diagnosis.diagnose import diagnose as judge
     from fleetrecover.flows.observe import concluded, survey_for
     from fleetrecover.records.documents import judgement_document
     from fleetrecover.report.console import print_verified
 
-    with reached() as (fleet, transport):
-        found, wish = survey_for(fleet, transport, Wish())
+    with open_fleet() as (fleet, transport):
+        found, wish = survey_for(fleet, transport, RecoverOptions())
         told = concluded(found, judge(found, wish), transport, wish)
     if settings.json:
         rest = {"cluster": fleet.cluster, "verdict": told.verdict.value, "missing": list(told.missing)}
@@ -240,9 +240,9 @@ def step(
         print_steps(settings.err, f"fab {task}, of run {plan.run}: {diagnosis.verdict.value}", chosen, survey.fleet)
         ask(survey.fleet.cluster, yes)
 
-    with reached() as (fleet, transport):
-        with_words = replace(means(fleet, transport, yes, task), confirm=confirm)
-        outcomes = do_next(with_words, wish_of(dead, survivor, method="reset"), task, host)
+    with open_fleet() as (fleet, transport):
+        with_words = replace(environment(fleet, transport, yes, task), confirm=confirm)
+        outcomes = do_next(with_words, recover_options(dead, survivor, method="reset"), task, host)
     if settings.json:
         from fleetrecover.records.documents import outcome_document
 

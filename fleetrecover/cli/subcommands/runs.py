@@ -10,7 +10,7 @@ from typing import Annotated, Any
 
 import typer
 
-from fleetrecover.cli.context import ask, planned, print_json, reached, say, settings
+from fleetrecover.cli.context import ask, open_fleet, planned, print_json, say, settings
 from fleetrecover.cli.params import Yes
 from fleetrecover.cli.root import app
 from fleetrecover.cluster.run_ids import LAST
@@ -47,7 +47,7 @@ def undo(
 
     wanted = _one(run, LAST if last else None, "--last")
     accepted = _accepted(accept_loss)
-    with reached() as (fleet, transport):
+    with open_fleet() as (fleet, transport):
         done = work(_means(fleet, transport, yes), wanted, accepted)
     if settings.json:
         print_json(_document(done))
@@ -78,7 +78,7 @@ def clean(
 
     wanted = _one(run, "" if finished else None, "--finished")
     accepted = _accepted(accept_loss)
-    with reached() as (fleet, transport):
+    with open_fleet() as (fleet, transport):
         runs = [wanted] if wanted else _closed(fleet, transport)
         means = _means(fleet, transport, yes, of=runs)
         done: list[Any] = []
@@ -155,20 +155,20 @@ def report(
 
 def _accepted(told: str | None) -> Any:
     """What `--accept-loss` says. Raises UsageError."""
-    from fleetrecover.planning.clean import Loss
+    from fleetrecover.planning.clean import AcceptedLoss
 
     if told is None:
-        return Loss()
+        return AcceptedLoss()
     if told == "unknown":
-        return Loss(unknown=True)
+        return AcceptedLoss(unknown=True)
     if told.isascii() and told.isdigit():
-        return Loss(most=int(told))
+        return AcceptedLoss(most=int(told))
     raise UsageError(f"--accept-loss {told}: give a number of revisions, or the word unknown")
 
 
 def _means(fleet: Any, transport: Any, yes: str | None, of: Sequence[str] = ()) -> Any:
     """What undo and clean need. One answer confirms all runs `of` a clean, so all that they remove is shown before it."""
-    from fleetrecover.flows.undo import Means
+    from fleetrecover.flows.undo import UndoEnvironment
     from fleetrecover.planning.clean import to_remove
 
     agreed: dict[str, Any] = {}
@@ -186,7 +186,7 @@ def _means(fleet: Any, transport: Any, yes: str | None, of: Sequence[str] = ()) 
         ask(plan.cluster, yes)
         agreed.update({each.run: each for each in plans})
 
-    return Means(fleet, transport, settings.events(fleet), confirm)
+    return UndoEnvironment(fleet, transport, settings.events(fleet), confirm)
 
 
 def _show_undo(survey: Any, plan: Any) -> None:

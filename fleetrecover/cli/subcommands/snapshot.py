@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from fleetrecover.cli.context import ask, planned, print_json, reached, say, settings
-from fleetrecover.cli.group import Group
+from fleetrecover.cli.context import ask, open_fleet, planned, print_json, say, settings
+from fleetrecover.cli.group import CommandGroup
 from fleetrecover.cli.params import Dead, Yes
 from fleetrecover.errors import Degraded, Refused, Undetermined, UsageError
 from fleetrecover.util.text import counted
@@ -24,7 +24,7 @@ app = typer.Typer(
     pretty_exceptions_enable=False,
     add_completion=False,
     no_args_is_help=True,
-    cls=Group,
+    cls=CommandGroup,
 )
 
 Local = Annotated[Path | None, typer.Option("--local", metavar="DIR", help="Look in this directory here, too.")]
@@ -59,7 +59,7 @@ def list_(
     from fleetrecover.snapshots.listing import list_snapshots
     from fleetrecover.survey.collect import take_survey
 
-    with reached() as (fleet, transport):
+    with open_fleet() as (fleet, transport):
         survey = take_survey(fleet, transport) if loss else None
         found = list_snapshots(fleet, transport, local, survey=survey, progress=progress)
     if settings.json:
@@ -84,7 +84,7 @@ def save(
     from fleetrecover.report.snapshots import print_saved, saved_document
     from fleetrecover.snapshots.save import save as take
 
-    with reached() as (fleet, transport):
+    with open_fleet() as (fleet, transport):
         events = settings.events(fleet)
         saved = take(fleet, transport, events, name, fetch_to=fetch, progress=progress)
     if settings.json:
@@ -118,19 +118,19 @@ def restore(
     ] = None,
 ) -> None:
     """Restore a snapshot on all nodes, proven first in quarantine. The same command again resumes."""
-    from fleetrecover.flows.restore import Means, Wanted
+    from fleetrecover.flows.restore import RestoreEnvironment, RestoreOptions
     from fleetrecover.flows.restore import restore as run
     from fleetrecover.report.snapshots import print_restore_plan, print_restored, restored_document
 
-    with reached() as (fleet, transport):
+    with open_fleet() as (fleet, transport):
 
         def confirm(survey: Any, plan: Any) -> None:
             print_restore_plan(settings.err, survey, plan, commands=settings.verbose)
             planned(plan)
             ask(fleet.cluster, yes)
 
-        means = Means(fleet, transport, settings.events(fleet), confirm, progress)
-        report = run(means, Wanted(snapshot, frozenset(dead or ()), local, replace_living, like, other_cluster))
+        means = RestoreEnvironment(fleet, transport, settings.events(fleet), confirm, progress)
+        report = run(means, RestoreOptions(snapshot, frozenset(dead or ()), local, replace_living, like, other_cluster))
     if settings.json:
         print_json(restored_document(fleet.cluster, report))
     else:
@@ -150,7 +150,7 @@ def schedule(
     from fleetrecover.snapshots import schedule as flow
 
     wanted = Schedule(seconds(every, "--every"), keep, seconds(keep_for, "--for") if keep_for else 0)
-    with reached() as (fleet, transport):
+    with open_fleet() as (fleet, transport):
         events = settings.events(fleet)
         found = flow.schedule(fleet, transport, events, wanted)
     _show_schedule(fleet.cluster, found)
@@ -161,7 +161,7 @@ def unschedule() -> None:
     """Take the schedule away from every node; the snapshots stay."""
     from fleetrecover.snapshots import schedule as flow
 
-    with reached() as (fleet, transport):
+    with open_fleet() as (fleet, transport):
         found = flow.unschedule(fleet, transport)
     _show_schedule(fleet.cluster, found)
 
@@ -171,7 +171,7 @@ def status() -> None:
     """What every node has scheduled and what came of it; read only. Exit code 10 where a schedule fails, 12 unknown."""
     from fleetrecover.snapshots import schedule as flow
 
-    with reached() as (fleet, transport):
+    with open_fleet() as (fleet, transport):
         found = flow.status(fleet, transport)
     _show_schedule(fleet.cluster, found)
     if all(row.status is None for row in found):
@@ -203,7 +203,7 @@ def prune(
     from fleetrecover.report.snapshots import print_pruned, print_pruning, pruned_document
     from fleetrecover.snapshots import prune as flow
 
-    with reached() as (fleet, transport):
+    with open_fleet() as (fleet, transport):
         plan = flow.plan(fleet, transport, keep, seconds(keep_for, "--for") if keep_for else 0, progress)
         plan = plan.with_named() if by_hand else plan
         if plan.ahead:

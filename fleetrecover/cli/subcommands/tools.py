@@ -8,7 +8,7 @@ from typing import Annotated
 
 import typer
 
-from fleetrecover.cli.context import print_json, reached, settings
+from fleetrecover.cli.context import open_fleet, print_json, settings
 from fleetrecover.cli.root import app
 
 
@@ -27,7 +27,7 @@ def run_config(
     from fleetrecover.flows.run_config import read_config
     from fleetrecover.report.tables import prose
 
-    with reached(host) as (fleet, transport):
+    with open_fleet(host) as (fleet, transport):
         found = read_config(fleet, transport, host, container)
     if settings.json:
         print_json(

@@ -6,17 +6,17 @@ from collections import defaultdict
 from collections.abc import Callable, Hashable, Sequence
 from itertools import combinations
 
-from fleetrecover.cluster.histories import Side, as_they_serve, best_side, by_cluster
+from fleetrecover.cluster.histories import History, as_they_serve, best_side, by_cluster
 from fleetrecover.cluster.lineage import restores
 from fleetrecover.cluster.members import addresses_of, host_of_url, own_id
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.replica import cluster_of, contradict, exclude, never_written, revision_of
+from fleetrecover.cluster.replica import cluster_of, contradict, diverged, is_empty, revision_of
 from fleetrecover.cluster.runs import lies_aside
 from fleetrecover.diagnosis.advice import on_hosts, set_aside
 from fleetrecover.diagnosis.data_advice import from_database, go_on_from, go_on_serving, move_away, way_out
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.etcd.membership import hex_id
-from fleetrecover.facts import Keep, NodeFacts, Survey
+from fleetrecover.facts import NodeFacts, RunDir, Survey
 
 EMPTY = "nothing-written"
 LESS = "less-than-before"
@@ -37,13 +37,13 @@ def emptied(survey: Survey, live: Sequence[NodeFacts]) -> Finding | None:
             "lost since, or an older snapshot was restored by hand"
         )
         return Finding(Severity.WARNING, None, LESS, message, f"{restore}; clean no run before")
-    if all(never_written(node) for node in live):
+    if all(is_empty(node) for node in live):
         message = f"the cluster that {names} {verb} is empty: nothing was ever written to it"
         return Finding(Severity.INFO, None, EMPTY, message, f"if it is not new: {restore}")
     return None
 
 
-def _last_run(survey: Survey) -> Keep | None:
+def _last_run(survey: Survey) -> RunDir | None:
     """The youngest reset or restore that was finished and not taken back, as the node says that has its proof."""
     keeps = [keep for node in survey.nodes for keep in node.keeps if keep.pin and keep.pin.kind != Remedy.REPAIR]
     over = [keep for keep in keeps if keep.finished and not keep.undone]
@@ -88,12 +88,12 @@ def _compared(survey: Survey, one: NodeFacts, other: NodeFacts) -> Finding | Non
     return _found(other, message, f"{advice}; if they are two machines, {_copy_away(survey, one, other)}")
 
 
-def _sides(survey: Survey, one: NodeFacts, other: NodeFacts) -> tuple[Side, ...]:
+def _sides(survey: Survey, one: NodeFacts, other: NodeFacts) -> tuple[History, ...]:
     """The histories of the two, each with whoever can be of that one alone, so that all is decided at once."""
     rest = [n for n in survey.nodes if n.log is not None and n not in (one, other) and cluster_of(n) == cluster_of(one)]
     beside: dict[tuple[bool, bool], list[str]] = defaultdict(list)  # by whether it excludes the one, and the other
     for node in rest:
-        beside[exclude(node, one), exclude(node, other)].append(node.name)
+        beside[diverged(node, one), diverged(node, other)].append(node.name)
     alone = [(name,) for name in beside[True, True]]
     return by_cluster(survey, ((one.name, *beside[False, True]), (other.name, *beside[True, False]), *alone))
 
@@ -149,7 +149,7 @@ def _ahead(one: NodeFacts, other: NodeFacts) -> NodeFacts | None:
     """Who of the two has what the other lacks, by their logs; None where neither has, or one cannot be read."""
     if one.log is None or other.log is None or one.log.last == other.log.last:
         return None
-    empty = never_written(one), never_written(other)
+    empty = is_empty(one), is_empty(other)
     if empty[0] != empty[1]:
         return other if empty[0] else one
     return one if one.log.last > other.log.last else other
@@ -190,8 +190,8 @@ def beyond_finding(survey: Survey, better: Sequence[NodeFacts], survivor: str | 
 
     `survivor` is the host that the operator has named: on the side that is behind, it would be begun with again.
     """
-    live = Side(as_they_serve(survey))
-    other = Side(tuple(better))
+    live = History(as_they_serve(survey))
+    other = History(tuple(better))
     verb = "serves" if len(live.nodes) == 1 else "serve"
     where = f"data of {other.names}, which a run keeps," if any(map(lies_aside, better)) else f"{other.names}'s data"
     message = (
@@ -206,18 +206,18 @@ def beyond_finding(survey: Survey, better: Sequence[NodeFacts], survivor: str | 
     return Finding(Severity.ERROR, better[0].name, "forgotten", message, advice)
 
 
-def two_histories(survey: Survey, sides: Sequence[Side], reason: str = "") -> Finding:
+def two_histories(survey: Survey, sides: Sequence[History], reason: str = "") -> Finding:
     """That there are several histories and none may be chosen by us: all sides, which is ahead, and what to type."""
     return Finding(Severity.ERROR, None, "contradiction", histories_told(sides, reason), way_out(survey, sides))
 
 
-def histories_told(sides: Sequence[Side], reason: str = "") -> str:
+def histories_told(sides: Sequence[History], reason: str = "") -> str:
     """That the sides exclude each other, each with what it has, and which is ahead."""
     why = f" ({reason})" if reason else ""
     return f"there are {len(sides)} histories that exclude each other: {_both(sides)}{why}"
 
 
-def two_clusters(survey: Survey, sides: Sequence[Side]) -> Finding:
+def two_clusters(survey: Survey, sides: Sequence[History]) -> Finding:
     """The same for nodes that belong to different clusters. After a restore neither is ahead: what was there before is no part
     of what was begun with, and revisions may have been raised.
     """
@@ -232,7 +232,7 @@ def two_clusters(survey: Survey, sides: Sequence[Side]) -> Finding:
     return Finding(Severity.ERROR, None, "two-clusters", message, advice)
 
 
-def _both(sides: Sequence[Side], *, cluster: bool = False, level: bool = False) -> str:
+def _both(sides: Sequence[History], *, cluster: bool = False, level: bool = False) -> str:
     best = None if level else best_side(sides)
     told = "; ".join(side.told(cluster=cluster) for side in sides)
     return told + (f"; ahead: {best.names}" if best is not None else "; none is ahead of the other")

@@ -17,16 +17,16 @@ from fleetrecover.cluster.instances import (
     unclear,
     wanted_name,
 )
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.supervisors import made_anew
 from fleetrecover.diagnosis.advice import engine_advice, no_container, on_host
 from fleetrecover.diagnosis.finding import AUTO_REMOVE, Finding, Severity
 from fleetrecover.diagnosis.rules.supervisors import manager_findings
-from fleetrecover.facts import FORBIDDEN, IN_CONTAINER, Container, NodeFacts, StarterKind, Survey
+from fleetrecover.facts import FORBIDDEN, IN_CONTAINER, Container, NodeFacts, SupervisorKind, Survey
 from fleetrecover.runtime import KINDS, kind_of, named_by_unit, runtime_of
 
 
-def node_findings(survey: Survey, wish: Wish) -> list[Finding]:
+def node_findings(survey: Survey, wish: RecoverOptions) -> list[Finding]:
     """What is wrong with each: why it cannot be reached, or what is there."""
     found: list[Finding] = []
     for node in survey.nodes:
@@ -196,7 +196,7 @@ def node_kinds(survey: Survey) -> list[Finding]:
 def other_runtime(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """That the inventory says that something runs etcd there which does not, or that is not built."""
     runtime = kind_of(survey.fleet, node.host)
-    running = next((each.name for each in node.starters if each.kind is StarterKind.ENGINE), None)
+    running = next((each.name for each in node.starters if each.kind is SupervisorKind.ENGINE), None)
     same = (runtime, posixpath.basename(runtime_of(survey.fleet, node.host).cli))  # podman is one kind with docker
     # what runs may be ours: beside CRI-O that is podman's
     if running not in (None, *same) and all(each.role is not None and not each.running for each in node.containers):

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from fleetrecover.cluster.members import Seat, followers, following, leading, old_quorum, returned_members
-from fleetrecover.cluster.options import Wish
-from fleetrecover.cluster.placement import Misplaced, displaced, misplaced, on_a_detour
+from fleetrecover.cluster.members import ClusterMember, followers, following, leading, old_quorum, returned_members
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.placement import MisplacedMember, displaced, misplaced, on_a_detour
 from fleetrecover.diagnosis.advice import alarm_advice, to_give_url, to_stop
 from fleetrecover.diagnosis.finding import AUTH, Finding, Severity
 from fleetrecover.diagnosis.rules.reachability import missed, outside
@@ -34,7 +34,7 @@ def authentication(survey: Survey) -> Iterator[Finding]:
         )
 
 
-def other_quorum(survey: Survey, known: Sequence[Seat]) -> Finding | None:
+def other_quorum(survey: Survey, known: Sequence[ClusterMember]) -> Finding | None:
     """That a node which is no member of what serves names another leader: a second cluster may serve beside; None if not."""
     seated = {seat.id for seat in known}
     leaders = leading(survey)
@@ -54,7 +54,7 @@ def other_quorum(survey: Survey, known: Sequence[Seat]) -> Finding | None:
     return None
 
 
-def led_finding(survey: Survey, known: Sequence[Seat]) -> Finding | None:
+def led_finding(survey: Survey, known: Sequence[ClusterMember]) -> Finding | None:
     """That a leader is named, by whom, and what to look at; None where nobody names one."""
     says = followers(survey)
     if not says:
@@ -78,7 +78,7 @@ def led_finding(survey: Survey, known: Sequence[Seat]) -> Finding | None:
     return Finding(Severity.ERROR, first.name, "slow", message, advice)
 
 
-def misplaced_finding(survey: Survey, one: Misplaced) -> Finding:
+def misplaced_finding(survey: Survey, one: MisplacedMember) -> Finding:
     """That a member runs on another host than its peer URL names, and how it gets the right one."""
     urls, named = ", ".join(one.seat.peer_urls), ", ".join(one.named)
     advice = "`fleetrecover recover` gives it the peer URL of its host"
@@ -94,7 +94,9 @@ def misplaced_finding(survey: Survey, one: Misplaced) -> Finding:
     return Finding(Severity.WARNING, one.host, "wrong-host", message, advice)
 
 
-def membership_findings(survey: Survey, live: Sequence[NodeFacts], known: Sequence[Seat], wish: Wish) -> list[Finding]:
+def membership_findings(
+    survey: Survey, live: Sequence[NodeFacts], known: Sequence[ClusterMember], wish: RecoverOptions
+) -> list[Finding]:
     found: list[Finding] = []
     healthy = {node.name for node in live}
     seated = {seat.host for seat in known}
@@ -124,13 +126,13 @@ def membership_findings(survey: Survey, live: Sequence[NodeFacts], known: Sequen
     return found + _alarm_findings(survey, known)
 
 
-def _displaced_finding(seat: Seat) -> Finding:
+def _displaced_finding(seat: ClusterMember) -> Finding:
     urls = ", ".join(seat.peer_urls)
     message = f"{seat.called} runs nowhere: another one serves at its peer URL {urls}, and no host has its data"
     return Finding(Severity.WARNING, None, "member-gone", message, "`fleetrecover recover` removes it")
 
 
-def returned_findings(survey: Survey, wish: Wish, known: Sequence[Seat]) -> list[Finding]:
+def returned_findings(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMember]) -> list[Finding]:
     """Members that were left behind and are there again with their old data."""
     if not known:
         return []
@@ -147,7 +149,7 @@ def returned_findings(survey: Survey, wish: Wish, known: Sequence[Seat]) -> list
     return found
 
 
-def _alarm_findings(survey: Survey, known: Sequence[Seat]) -> list[Finding]:
+def _alarm_findings(survey: Survey, known: Sequence[ClusterMember]) -> list[Finding]:
     """One for each kind of alarm: every member tells of those of all."""
     asked = next((node for node in survey.nodes if node.alarms), None)
     if asked is None:

@@ -10,8 +10,8 @@ from collections.abc import Iterable, Sequence
 from shlex import quote
 
 from fleetrecover.cluster.declared_dead import answers, living_dead, resolved, word_for
-from fleetrecover.cluster.members import Seat, leading, seats, voting
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.members import ClusterMember, leading, seats, voting
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.advice import by_etcdctl, engine_advice, to_stop
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.errors import InputError, Refused
@@ -24,7 +24,7 @@ from fleetrecover.runtime import runtime_of
 def away_finding(
     survey: Survey,
     labels: Sequence[str],
-    known: Sequence[Seat],
+    known: Sequence[ClusterMember],
     so: str = "",
     *,
     dead: frozenset[str] = frozenset(),
@@ -34,7 +34,7 @@ def away_finding(
 
     `so` replaces the sentence that says what of it; `command` is what goes on once they are declared dead, beside `dead`.
     """
-    of: dict[str, Seat | NodeFacts] = {seat.by_id: seat for seat in known}
+    of: dict[str, ClusterMember | NodeFacts] = {seat.by_id: seat for seat in known}
     of |= {seat.label: seat for seat in reversed(known)}  # of two with one name the first has it
     of |= {node.name: node for node in survey.nodes}
     hosts = [host for label in labels if (host := _host(survey, label, of.get(label))) is not None]
@@ -64,7 +64,7 @@ def _maybe(survey: Survey, node: NodeFacts, lost: Sequence[str]) -> str:
     return f"{back}: {' or '.join(lost)} may be what it holds"
 
 
-def missed(survey: Survey, seat: Seat, dead: frozenset[str]) -> Finding | None:
+def missed(survey: Survey, seat: ClusterMember, dead: frozenset[str]) -> Finding | None:
     """That a member of what serves is out of our reach and not declared dead: nothing mends it before somebody acts."""
     if seat.among(dead):
         return None
@@ -123,7 +123,7 @@ def silent_survivor(survey: Survey, node: NodeFacts, otherwise: str) -> Finding:
     return Finding(Severity.ERROR, node.name, "no-survivor", message, f"{back}; or {otherwise}")
 
 
-def _host(survey: Survey, label: str, found: Seat | NodeFacts | None) -> NodeFacts | None:
+def _host(survey: Survey, label: str, found: ClusterMember | NodeFacts | None) -> NodeFacts | None:
     if isinstance(found, NodeFacts):
         return found
     name = found.host if found is not None else None
@@ -160,7 +160,11 @@ class Again:
 
 
 def _advice(
-    survey: Survey, labels: Sequence[str], hosts: Sequence[NodeFacts], of: dict[str, Seat | NodeFacts], again: Again
+    survey: Survey,
+    labels: Sequence[str],
+    hosts: Sequence[NodeFacts],
+    of: dict[str, ClusterMember | NodeFacts],
+    again: Again,
 ) -> str:
     alive = [node for node in hosts if answers(node)]
     silent = [node for node in hosts if not answers(node)]
@@ -201,14 +205,14 @@ def _advice(
     return "; ".join(told)
 
 
-def _nobody_answers(label: str, found: Seat | NodeFacts | None, alive: Sequence[NodeFacts]) -> bool:
-    name = found.host if isinstance(found, Seat) else label
+def _nobody_answers(label: str, found: ClusterMember | NodeFacts | None, alive: Sequence[NodeFacts]) -> bool:
+    name = found.host if isinstance(found, ClusterMember) else label
     return name not in {node.name for node in alive}
 
 
-def _word(survey: Survey, label: str, found: Seat | NodeFacts | None) -> str:
+def _word(survey: Survey, label: str, found: ClusterMember | NodeFacts | None) -> str:
     """What to type for it: a member that is no host has a name, else its id."""
-    if isinstance(found, Seat):
+    if isinstance(found, ClusterMember):
         return word_for(survey, found)
     return label
 
@@ -233,7 +237,7 @@ def mute_finding(survey: Survey, mute: Sequence[str]) -> Finding:
     return Finding(Severity.ERROR, chief.name, "not-asked", message, advice)
 
 
-def check_wish(survey: Survey, wish: Wish, known: Sequence[Seat]) -> None:
+def check_wish(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMember]) -> None:
     """Raise InputError for a name in the wish that is neither a host nor a member; where no member is known, none is refused."""
     hosts = {node.name for node in survey.nodes}
     members = {seat.name for seat in known if seat.name} | {hex_id(seat.id) for seat in known}
@@ -253,7 +257,7 @@ def check_wish(survey: Survey, wish: Wish, known: Sequence[Seat]) -> None:
         raise InputError(f"{wish.survivor} cannot be both --survivor and --dead")
 
 
-def refuse_living_dead(survey: Survey, wish: Wish) -> None:
+def refuse_living_dead(survey: Survey, wish: RecoverOptions) -> None:
     """Raise Refused where a host that was declared dead answers, with what its log has that the others lack."""
     alive = living_dead(survey, wish)
     if not alive or wish.survivor in resolved(survey, wish).dead:
@@ -268,7 +272,7 @@ def refuse_living_dead(survey: Survey, wish: Wish) -> None:
     )
 
 
-def _told(survey: Survey, node: NodeFacts, wish: Wish) -> str:
+def _told(survey: Survey, node: NodeFacts, wish: RecoverOptions) -> str:
     if node.healthy:
         return f"{node.name} answers SSH, and its etcd is healthy"
     if not node.reachable:
@@ -283,7 +287,7 @@ def _message(node: NodeFacts, problem: Problem | None) -> str:
     return problem.message.removeprefix(f"{node.name}: ") if problem is not None else "no answer"
 
 
-def _lead(survey: Survey, node: NodeFacts, wish: Wish) -> str:
+def _lead(survey: Survey, node: NodeFacts, wish: RecoverOptions) -> str:
     """What its log has beyond the best of the others, in words; nothing where it has none that can be read."""
     if node.log is None:
         return ""

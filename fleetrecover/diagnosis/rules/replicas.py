@@ -9,34 +9,34 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from fleetrecover.cluster.histories import Side
+from fleetrecover.cluster.histories import History
 from fleetrecover.cluster.instances import noun_for, own_container
 from fleetrecover.cluster.lineage import partings
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import (
     contradict,
     in_the_log_alone,
     is_ahead,
-    never_written,
+    is_empty,
     revision_of,
     unlogged,
     without_database,
 )
-from fleetrecover.cluster.runs import OpenRun
+from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.cluster.versions import version_of
 from fleetrecover.diagnosis.advice import no_container
 from fleetrecover.diagnosis.data_advice import everybody_from_it, left_by_runs, made_anew, restored
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import FORBIDDEN, IN_CONTAINER, RESEED, NodeFacts, Survey
-from fleetrecover.survivor.candidates import LOG_LOST, Aside
+from fleetrecover.survivor.candidates import LOG_LOST, Disqualified
 from fleetrecover.survivor.choice import Choice, NoChoice
 from fleetrecover.util.text import counted
 
 MORE_DATA = "richer-disk"
 
 
-def beyond_choice(survey: Survey, wish: Wish, choice: Choice) -> Finding | None:
+def beyond_choice(survey: Survey, wish: RecoverOptions, choice: Choice) -> Finding | None:
     """That disks at hand have more than the one that would survive; None where none has, or the survivor was named."""
     if wish.survivor is not None:
         return None
@@ -49,7 +49,7 @@ def beyond_choice(survey: Survey, wish: Wish, choice: Choice) -> Finding | None:
 def _kept_by_a_run(survey: Survey, chief: NodeFacts) -> Finding | None:
     """That a run which is over had gone on from more than the best that can survive now has, and that it keeps that."""
     revision = revision_of(chief)
-    if chief.log is None or revision is None or not Side((chief,)).exact:
+    if chief.log is None or revision is None or not History((chief,)).exact:
         return None  # its log may have more than its database says
     further = {p.run: p.revision for p in partings(survey, chief.log.cluster_id) if p.revision > revision}
     there = left_by_runs(survey, further)
@@ -64,7 +64,7 @@ def _kept_by_a_run(survey: Survey, chief: NodeFacts) -> Finding | None:
     return Finding(Severity.ERROR, chief.name, MORE_DATA, message, advice)
 
 
-def _unread_disk(survey: Survey, wish: Wish) -> list[NodeFacts]:
+def _unread_disk(survey: Survey, wish: RecoverOptions) -> list[NodeFacts]:
     """Those whose database can be read, and whose log cannot, or ends before what that has applied."""
     return [
         n
@@ -77,7 +77,7 @@ def _unread_disk(survey: Survey, wish: Wish) -> list[NodeFacts]:
 
 def _finding(survey: Survey, found: Sequence[NodeFacts], chief: NodeFacts) -> Finding:
     names = ", ".join(node.name for node in found)
-    mine, theirs = Side((chief,)).told(), "; ".join(Side((node,)).told() for node in found)
+    mine, theirs = History((chief,)).told(), "; ".join(History((node,)).told() for node in found)
     message = (
         f"{chief.name} is the best that can survive, but {names}'s data has what was decided or written and is not there: "
         f"{theirs}; {mine}"
@@ -100,7 +100,7 @@ def _finding(survey: Survey, found: Sequence[NodeFacts], chief: NodeFacts) -> Fi
     return Finding(Severity.ERROR, best.name, MORE_DATA, message, advice)
 
 
-def best_database(survey: Survey, wish: Wish) -> NodeFacts | None:
+def best_database(survey: Survey, wish: RecoverOptions) -> NodeFacts | None:
     """Where nobody can survive, whose database has most; None where none has anything of a client.
 
     A learner, or one that was removed, has the data, too, though no reset can go on from its log.
@@ -111,7 +111,7 @@ def best_database(survey: Survey, wish: Wish) -> NodeFacts | None:
     return max(there, key=lambda node: node.db.revision if node.db else 0, default=None)
 
 
-def beyond_pinned(survey: Survey, wish: Wish, run: OpenRun) -> Finding | None:
+def beyond_pinned(survey: Survey, wish: RecoverOptions, run: ActiveRun) -> Finding | None:
     """That a run goes on with a disk that lacks what another host knows to be decided, or on which nothing was ever written.
 
     That host was away when the run began, and is back. What the run itself has set aside was settled then.
@@ -123,12 +123,12 @@ def beyond_pinned(survey: Survey, wish: Wish, run: OpenRun) -> Finding | None:
     if not found:
         return None
     names = ", ".join(node.name for node in found)
-    lacks = "on whose disk nothing was ever written" if never_written(chief) else "whose disk lacks what was decided"
+    lacks = "on whose disk nothing was ever written" if is_empty(chief) else "whose disk lacks what was decided"
     if all(node.log is not None and contradict(node.log, chief.log) for node in found):
         lacks = "whose disk is of another history"
     message = (
         f"run {run.run} has chosen {run.survivor}, {lacks}, and {names}'s data is here now: "
-        f"{'; '.join(Side((node,)).told() for node in found)}"
+        f"{'; '.join(History((node,)).told() for node in found)}"
     )
     advice = (
         f"`fleetrecover undo {run.run}`, then `fleetrecover recover` goes on from the data of {found[0].name}; to give that up: "
@@ -137,7 +137,7 @@ def beyond_pinned(survey: Survey, wish: Wish, run: OpenRun) -> Finding | None:
     return Finding(Severity.ERROR, found[0].name, MORE_DATA, message, advice)
 
 
-def _of_run(node: NodeFacts, chief: NodeFacts, run: OpenRun) -> bool:
+def _of_run(node: NodeFacts, chief: NodeFacts, run: ActiveRun) -> bool:
     """Whether it is what the run has made of its survivor's data, put in place by hand, and nothing was written since."""
     if run.method != RESEED or node.keep(run.run) is None or node.log is None or chief.log is None:
         return False
@@ -145,14 +145,14 @@ def _of_run(node: NodeFacts, chief: NodeFacts, run: OpenRun) -> bool:
     return made and (node.log.last_write or 0) <= chief.log.last.index
 
 
-def _full(node: NodeFacts, chief: NodeFacts, run: OpenRun) -> bool:
+def _full(node: NodeFacts, chief: NodeFacts, run: ActiveRun) -> bool:
     keep = node.keep(run.run)
     settled = keep is not None and bool(keep.original)
-    if settled or _of_run(node, chief, run) or node.log is None or chief.log is None or never_written(node):
+    if settled or _of_run(node, chief, run) or node.log is None or chief.log is None or is_empty(node):
         return False
     if node.log.cluster_id != chief.log.cluster_id:
         return False
-    return never_written(chief) or node.log.commit > chief.log.last.index or contradict(node.log, chief.log)
+    return is_empty(chief) or node.log.commit > chief.log.last.index or contradict(node.log, chief.log)
 
 
 # A database that holds writes which its own log does not tell of: nobody who joins would ever get them.
@@ -210,7 +210,7 @@ LOOKED_AT = frozenset({"missing", "corrupt", FORBIDDEN, IN_CONTAINER})
 """Kinds of problems after which it is known what is there, or which have a finding of their own."""
 
 
-def unread_finding(survey: Survey, wish: Wish, survivor: str) -> Finding | None:
+def unread_finding(survey: Survey, wish: RecoverOptions, survivor: str) -> Finding | None:
     """That nobody has seen what lies on some hosts, so that a reset may throw the better data out; None where all was seen.
 
     With `--survivor` it was said who is to survive all the same.
@@ -293,7 +293,7 @@ def _may_have_skipped(survey: Survey, survivor: str) -> list[Finding]:
     return [Finding(Severity.WARNING, survivor, "may-have-skipped", message, advice)]
 
 
-def _aside_finding(survey: Survey, aside: Aside) -> Finding:
+def _aside_finding(survey: Survey, aside: Disqualified) -> Finding:
     severity = Severity.WARNING if aside.code not in _ASIDE_PLAIN else Severity.INFO
     what, advice = _ASIDE.get(aside.code, ("", ""))
     if aside.code == "no-database":

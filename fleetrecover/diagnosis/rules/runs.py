@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Protocol
 
-from fleetrecover.cluster.members import Seat
-from fleetrecover.cluster.runs import OpenRun
+from fleetrecover.cluster.members import ClusterMember
+from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.finding import HALF_UNDONE, Finding, Severity
 from fleetrecover.diagnosis.result import Diagnosis, blocked
 from fleetrecover.facts import RESTORE, Survey
@@ -44,7 +44,7 @@ def half_undone(survey: Survey) -> Finding | None:
     )
 
 
-def run_finding(run: OpenRun, *, able: bool = True, undoable: bool = True) -> Finding:
+def run_finding(run: ActiveRun, *, able: bool = True, undoable: bool = True) -> Finding:
     """That a run is open. `able`: it can be finished, which one without its survivor, or without any log, cannot."""
     begun = run.started[:19].replace("T", " ")
     again = "`fleetrecover recover`" if run.kind != RESTORE else "the same `fleetrecover snapshot restore` again"
@@ -76,7 +76,7 @@ def stale_findings(survey: Survey) -> list[Finding]:
     return found
 
 
-def restore_open(run: OpenRun | None, known: tuple[Seat, ...], found: list[Finding]) -> Diagnosis | None:
+def restore_open(run: ActiveRun | None, known: tuple[ClusterMember, ...], found: list[Finding]) -> Diagnosis | None:
     """That nothing can be recovered while a snapshot is being restored, and what to do; None where none is."""
     told = restore_under_way(run) if run is not None else None
     if told is None:
@@ -111,7 +111,7 @@ def backup_findings(survey: Survey) -> Iterator[Finding]:
     )
 
 
-def restore_under_way(run: OpenRun) -> tuple[str, str] | None:
+def restore_under_way(run: ActiveRun) -> tuple[str, str] | None:
     """For `recover`: nothing but finishing a restore or taking it back is safe. Why, and what to do; None where none is open.
 
     Before data is moved, and after it serves again, what lives by etcd is stopped: only the restore knows what to start again.

@@ -16,7 +16,7 @@ from fleetrecover.commands.shell import quote
 from fleetrecover.commands.units import drop_in
 from fleetrecover.diagnosis.advice import by_unit, on_host
 from fleetrecover.diagnosis.finding import Finding, Severity
-from fleetrecover.facts import Container, NodeFacts, Starter, StarterKind, Survey
+from fleetrecover.facts import Container, NodeFacts, Supervisor, SupervisorKind, Survey
 from fleetrecover.runtime import Manager, managers_of, on_again
 
 UNIT_HELD = "unit-held"
@@ -60,7 +60,7 @@ def manager_finding(survey: Survey, node: NodeFacts, container: Container, manag
 def _switched_off(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Lines of cron's that were made comments so that the node could be recovered, where that is over."""
     for starter in node.starters:
-        if starter.kind is StarterKind.CRON and not starter.enabled and node.healthy:
+        if starter.kind is SupervisorKind.CRON and not starter.enabled and node.healthy:
             yield Finding(
                 Severity.INFO,
                 node.name,
@@ -94,7 +94,7 @@ def unit_findings(survey: Survey, node: NodeFacts) -> list[Finding]:
     return [_own_unit_finding(survey, node, starter) for starter in own_units(node)]
 
 
-def _own_unit_finding(survey: Survey, node: NodeFacts, starter: Starter) -> Finding:
+def _own_unit_finding(survey: Survey, node: NodeFacts, starter: Supervisor) -> Finding:
     when = "runs now" if starter.active else "is started at boot"
     beside = (
         f"an etcd beside the {noun_for(survey, node)}'s"

@@ -15,8 +15,17 @@ from typing import Any
 from fleetrecover.errors import InputError
 from fleetrecover.inventory.ansible.files import secret
 from fleetrecover.inventory.ansible.groups import Groups
-from fleetrecover.inventory.ansible.ssh_options import SshWords, read_words
-from fleetrecover.inventory.draft import Draft, Row, cluster_name, gateway_of, port_of, renamed, text_of, unique_name
+from fleetrecover.inventory.ansible.ssh_options import SshOptions, read_words
+from fleetrecover.inventory.draft import (
+    Draft,
+    HostRow,
+    cluster_name,
+    gateway_of,
+    port_of,
+    renamed,
+    text_of,
+    unique_name,
+)
 from fleetrecover.inventory.spelling import VERY_NEAR, near_words, nearest
 from fleetrecover.util.text import words
 
@@ -190,7 +199,7 @@ def _bastion(groups: Groups, source: Path) -> _Bastion | None:
     return _Bastion(gateway, key, names[0], [f"the jump host {gateway} is the group {BASTION}'s", *more, *host.notes])
 
 
-def _row(host: _Host, name: str, bastion: _Bastion | None) -> Row:
+def _row(host: _Host, name: str, bastion: _Bastion | None) -> HostRow:
     address = host.text("ansible_ssh_host", "ansible_host") or host.name
     inner = host.text("access_ip", "ip") or address
     words = _arguments(host)
@@ -200,7 +209,7 @@ def _row(host: _Host, name: str, bastion: _Bastion | None) -> Row:
     if gateway is None and bastion is not None and bastion.name != host.name:
         gateway, gateway_key = bastion.gateway, bastion.key
     _further_notes(host, words)
-    return Row(
+    return HostRow(
         name=name,
         address=address.strip("[]"),
         etcd_address=inner if inner != address else None,
@@ -212,9 +221,9 @@ def _row(host: _Host, name: str, bastion: _Bastion | None) -> Row:
     )
 
 
-def _arguments(host: _Host) -> SshWords:
+def _arguments(host: _Host) -> SshOptions:
     """What the words for ssh(1) say: each variable's, the first that says something counting, as for ssh itself."""
-    found = SshWords()
+    found = SshOptions()
     for variable in SSH_ARGUMENTS:
         text = host.text(variable)
         if text is None:
@@ -233,7 +242,7 @@ def _arguments(host: _Host) -> SshWords:
     return found
 
 
-def _further_notes(host: _Host, words: SshWords) -> None:
+def _further_notes(host: _Host, words: SshOptions) -> None:
     """What hosts.toml has no key for, and what to do about it."""
     if words.left:
         where = (

@@ -51,7 +51,7 @@ NO_CHECK = ("no", "off", "accept-new", "ask", "/dev/null", "none")
 
 
 @dataclass
-class SshWords:
+class SshOptions:
     """What some words for ssh(1) say. `left`: those that hosts.toml has no key for; `unchecked`: they turn host keys off."""
 
     gateway: str | None = None
@@ -64,9 +64,9 @@ class SshWords:
     unchecked: bool = False
 
 
-def read_words(text: str) -> SshWords:
+def read_words(text: str) -> SshOptions:
     """Read them as ssh does: for each thing the first that is said counts. Raises ValueError where a quote is not closed."""
-    found = SshWords()
+    found = SshOptions()
     for letter, value in _options(shlex.split(text)):
         if letter == "o":
             _keyword(found, value)
@@ -98,7 +98,7 @@ def _options(words: Sequence[str]) -> Iterator[tuple[str, str]]:
                 yield letter, ""
 
 
-def _keyword(found: SshWords, text: str) -> None:
+def _keyword(found: SshOptions, text: str) -> None:
     match = re.match(r"\s*([A-Za-z0-9]+)\s*(?:=|\s)\s*(.*)$", text, re.S)
     if match is None:
         found.left.append(f"-o {text}")
@@ -121,13 +121,13 @@ def _keyword(found: SshWords, text: str) -> None:
         found.left.append(f"-o {text}")
 
 
-def _jump(found: SshWords, value: str) -> None:
+def _jump(found: SshOptions, value: str) -> None:
     if value.lower() == "none" or found.gateway is not None:
         return
     found.gateway = value
 
 
-def _command(found: SshWords, value: str) -> None:
+def _command(found: SshOptions, value: str) -> None:
     """`ssh … -W %h:%p … [user@]host` is a jump host; another command is left over."""
     if value.lower() == "none" or found.gateway is not None:
         return

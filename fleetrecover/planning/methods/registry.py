@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from fleetrecover.cluster.members import quorum
-from fleetrecover.cluster.options import AUTO, Wish
-from fleetrecover.cluster.runs import OpenRun
+from fleetrecover.cluster.options import AUTO, RecoverOptions
+from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, RESET
 from fleetrecover.frozen import frozen
-from fleetrecover.planning.methods.reseed_preflight import Refusal, Reseeding, told
+from fleetrecover.planning.methods.reseed_preflight import Refusal, ReseedSpec, told
 from fleetrecover.planning.plan import Method
 
 METHODS = (AUTO, RESEED, RESET)
@@ -18,7 +18,7 @@ METHODS = (AUTO, RESEED, RESET)
 
 
 @frozen
-class Ways:
+class TimeEstimates:
     """The ways back for a database of so many bytes that so many hosts are to have; `log` is what lies beside it, bytes.
 
     A reseed gives everybody both; after a reset etcd sends who joins the database alone.
@@ -33,22 +33,22 @@ class Ways:
         return self.size + self.log
 
     @property
-    def reset(self) -> Times:
+    def reset(self) -> TimeEstimate:
         """The survivor alone, and the others join it, one after the other."""
         begun, others = RESET_SECONDS + self._all / DISK, self.hosts - 1
-        return Times(begun, begun + others * JOINED + others * self.size / NETWORK)
+        return TimeEstimate(begun, begun + others * JOINED + others * self.size / NETWORK)
 
     @property
-    def reseed(self) -> Times:
+    def reseed(self) -> TimeEstimate:
         """All get the data, and start."""
         whole = RESEEDED + self._all / DISK + (self.hosts - 1) * self._all / NETWORK
-        return Times(whole, whole)
+        return TimeEstimate(whole, whole)
 
     @property
-    def quorum_first(self) -> Times:
+    def quorum_first(self) -> TimeEstimate:
         """A reseed whose quorum starts before the others have the data."""
         begun = RESEEDED + self._all / DISK + (quorum(self.hosts) - 1) * self._all / NETWORK
-        return Times(begun, self.reseed.whole)
+        return TimeEstimate(begun, self.reseed.whole)
 
     @property
     def large(self) -> bool:
@@ -66,15 +66,15 @@ class Ways:
         )
 
 
-SMALL = Ways(0, 1)
+SMALL = TimeEstimates(0, 1)
 """Where the size of the data is not known, or does not matter."""
 
 
 def method_of(
-    wish: Wish,
-    run: OpenRun | None,
-    reseeding: Reseeding | Sequence[Refusal],
-    ways: Ways = SMALL,
+    wish: RecoverOptions,
+    run: ActiveRun | None,
+    reseeding: ReseedSpec | Sequence[Refusal],
+    ways: TimeEstimates = SMALL,
     within: str = "",
 ) -> Method:
     """The method of a plan that resets or reseeds. `run` is the one under way, if this plan goes on with it.
@@ -95,11 +95,11 @@ def method_of(
         return _within(within, wish, reseeding)
     if wish.method != AUTO:
         return Method(wish.method, "asked for with --method")
-    if run is not None and run.method == RESEED and isinstance(reseeding, Reseeding):
+    if run is not None and run.method == RESEED and isinstance(reseeding, ReseedSpec):
         return Method(RESEED, f"run {run.run} has begun with it")
     if wish.work_dir is not None:
         return Method(RESET, "--work-dir is its own")
-    if not isinstance(reseeding, Reseeding):
+    if not isinstance(reseeding, ReseedSpec):
         return Method(RESET, f"the way of the runbook; it cannot be reseeded: {told(reseeding)}")
     if wish.writable_first:
         return Method(RESEED, "a quorum starts first, as asked for with --writable-first")
@@ -108,14 +108,14 @@ def method_of(
     return Method(RESEED, "every member stays who it is, and nobody has to join; the runbook's way: --method reset")
 
 
-def _within(within: str, wish: Wish, reseeding: Reseeding | Sequence[Refusal]) -> Method:
+def _within(within: str, wish: RecoverOptions, reseeding: ReseedSpec | Sequence[Refusal]) -> Method:
     """Servers that join by themselves alone would leave one that was reset without them, and it would wait for their votes."""
     if wish.method != AUTO or wish.work_dir is not None:
         raise Refused(
             f"{within}'s servers join by themselves alone, so a reset could bring none in; nothing was changed",
             hint="without --method and --work-dir each is given the data under its own member id",
         )
-    if not isinstance(reseeding, Reseeding):
+    if not isinstance(reseeding, ReseedSpec):
         raise Refused(
             f"{within}'s servers cannot be reseeded, and nothing else can be done for them here: {told(reseeding)}; nothing was "
             "changed",
@@ -143,7 +143,7 @@ JOINED = 4.0
 
 
 @frozen
-class Times:
+class TimeEstimate:
     """Seconds from the first change until writes are taken, and until every host serves."""
 
     writable: float

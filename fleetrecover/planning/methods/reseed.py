@@ -22,12 +22,12 @@ from typing import TYPE_CHECKING
 
 from fleetrecover.cluster.distributions import foreign_bootstrap
 from fleetrecover.cluster.instances import called, noun_for, own_container, standing_container, true_policy
-from fleetrecover.cluster.members import Seat, quorum, seats_of
+from fleetrecover.cluster.members import ClusterMember, quorum, seats_of
 from fleetrecover.cluster.versions import version_of
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Definition, NodeFacts, Proof, Role
 from fleetrecover.planning.election import alone, candidate
-from fleetrecover.planning.methods.reseed_preflight import Heir, Reseeding, built, need, told
+from fleetrecover.planning.methods.reseed_preflight import ReseedSpec, SeedTarget, built, need, told
 from fleetrecover.planning.ownership import data_owner
 from fleetrecover.steps import (
     AdoptSeed,
@@ -71,11 +71,11 @@ class ReseedStages:
         self.survey = maker.survey
         self.chief = self.survey.node(survivor)
 
-    def stages(self, found: Reseeding | tuple[Refusal, ...]) -> tuple[list[Stage | None], list[str]]:
+    def stages(self, found: ReseedSpec | tuple[Refusal, ...]) -> tuple[list[Stage | None], list[str]]:
         """The stages, and the hosts that come in afterwards, one at a time, when quorum stands. Raises Refused."""
         if self.maker.adopted(self.chief):
             return self.go_on()
-        if not isinstance(found, Reseeding):
+        if not isinstance(found, ReseedSpec):
             raise refuse(found)
         self.tell()
         begin, wait = self.waves(found)
@@ -100,7 +100,7 @@ class ReseedStages:
         ]
         return stages, later
 
-    def waves(self, found: Reseeding) -> tuple[Sequence[Heir], Sequence[Heir]]:
+    def waves(self, found: ReseedSpec) -> tuple[Sequence[SeedTarget], Sequence[SeedTarget]]:
         """Who starts at first, and who when these serve. With `writable_first` a quorum begins, the survivor among it."""
         if not self.maker.wish.writable_first:
             return found.heirs, ()
@@ -108,7 +108,7 @@ class ReseedStages:
         begin = order[: quorum(len(found.voters))]
         return [heir for heir in found.heirs if heir in begin], [heir for heir in found.heirs if heir not in begin]
 
-    def follow(self, heirs: Sequence[Heir], found: Reseeding) -> Stage | None:
+    def follow(self, heirs: Sequence[SeedTarget], found: ReseedSpec) -> Stage | None:
         """Who gets the data while the others serve: as a member that was away since, each for itself.
 
         Nothing lies in place there before it is whole, and nobody has promised anything by its id in the new term.
@@ -166,7 +166,7 @@ class ReseedStages:
         keep = self.maker.keep(node)
         return keep is not None and keep.work
 
-    def stands(self, node: NodeFacts, seat: Seat, proof: Proof) -> bool:
+    def stands(self, node: NodeFacts, seat: ClusterMember, proof: Proof) -> bool:
         """Whether what lies in place is the data of that member of the cluster that this run has made."""
         log = node.log
         return node.has_member and log is not None and log.node_id == seat.id and log.hard_state.term >= proof.term
@@ -203,7 +203,7 @@ class ReseedStages:
         part = maker.discard(node) if keep is not None and keep.original else "original"
         return [KeepData(node.name, maker.paths(node), maker.data(node), part=part)]
 
-    def seed(self, heir: Heir, found: Reseeding) -> Step:
+    def seed(self, heir: SeedTarget, found: ReseedSpec) -> Step:
         """Make its new data; where it has no directory for it, one like the survivor's."""
         maker, node, data = self.maker, self.survey.node(heir.host), self.chief.data
         absent = node.data is None or not node.data.exists
@@ -222,7 +222,7 @@ class ReseedStages:
             quarantine=() if node is self.chief else maker.leftover(node),  # what is booted there may be running
         )
 
-    def making(self, heir: Heir, found: Reseeding) -> list[Step]:
+    def making(self, heir: SeedTarget, found: ReseedSpec) -> list[Step]:
         """Make a host's new data. On the survivor's it is booted, too, and answers by the time that all of it is made.
 
         A copy is booted, made of what was moved aside; where nobody else gets the data, the data itself: a member that is alone,
@@ -236,7 +236,7 @@ class ReseedStages:
         boot, ask = self.prove(found, itself=itself)
         return [made, boot, ask] if itself else [boot, made, ask]
 
-    def prove(self, found: Reseeding, *, itself: bool) -> tuple[Step, Step]:
+    def prove(self, found: ReseedSpec, *, itself: bool) -> tuple[Step, Step]:
         """Boot the survivor's data, alone, and ask it."""
         maker, chief = self.maker, self.chief
         paths, own = maker.paths(chief), maker.own(chief)
@@ -266,11 +266,11 @@ class ReseedStages:
         ended = found.log.last.term
         return boot, ProveSeed(*where, name, member, revision, found.term, found.last, itself=itself, ended=ended)
 
-    def adoption(self, heir: Heir, found: Reseeding) -> list[Step]:
+    def adoption(self, heir: SeedTarget, found: ReseedSpec) -> list[Step]:
         """Put in place what was made for a host."""
         return [self.adopt(heir.host, heir.member, found.term, found.seed(heir).end)]
 
-    def adopt(self, host: str, seat: Seat, term: int, index: int) -> Step:
+    def adopt(self, host: str, seat: ClusterMember, term: int, index: int) -> Step:
         """Put a host's new data in place."""
         node = self.survey.node(host)
         cluster = self.chief.log.cluster_id if self.chief.log is not None else 0

@@ -24,10 +24,10 @@ from collections.abc import Collection, Iterator, Sequence
 from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.distributions import missing_token, server_of
 from fleetrecover.cluster.instances import called, derived, noun_for, own_container, own_name
-from fleetrecover.cluster.members import Seat, host_of_url, port_of_url, seats_of
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.members import ClusterMember, host_of_url, port_of_url, seats_of
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.placement import misplaced
-from fleetrecover.cluster.replica import begun_anew, never_written
+from fleetrecover.cluster.replica import is_empty, rebootstrapped
 from fleetrecover.cluster.supervisors import units_of
 from fleetrecover.cluster.versions import version_of
 from fleetrecover.errors import FleetRecoverError
@@ -62,24 +62,24 @@ class Refusal:
 
 
 @frozen
-class Heir:
+class SeedTarget:
     """A host that gets the survivor's data, and the member that it is."""
 
     host: str
-    member: Seat
+    member: ClusterMember
 
 
 @frozen
-class Reseeding:
+class ReseedSpec:
     """What is made: in which new term, of which log; who gets it, and which members are removed in it."""
 
     survivor: str
     log: Log
     term: int
-    heirs: tuple[Heir, ...]
-    removed: tuple[Seat, ...]
+    heirs: tuple[SeedTarget, ...]
+    removed: tuple[ClusterMember, ...]
 
-    def seed(self, heir: Heir) -> Seed:
+    def seed(self, heir: SeedTarget) -> Seed:
         """What that host's log becomes."""
         return Seed.of(self.log, heir.member.id, self.term, [seat.id for seat in self.removed])
 
@@ -106,17 +106,19 @@ class Reseeding:
         return tuple(heir.host for heir in self.heirs)
 
 
-def reseeding(survey: Survey, wish: Wish, survivor: str) -> Reseeding | tuple[Refusal, ...]:
+def reseeding(survey: Survey, wish: RecoverOptions, survivor: str) -> ReseedSpec | tuple[Refusal, ...]:
     """What a reseed from that survivor would make, or every reason against it. The wish's dead are hosts and ids."""
     chief = survey.node(survivor)
     if chief.log is None:
         return (Refusal(survivor, "no-log", f"{survivor}'s log cannot be read"),)
     log = chief.log
     seats = seats_of(survey, log.configuration_at_end)
-    heirs = tuple(Heir(seat.host, seat) for seat in seats if seat.host is not None and _at_hand(survey, wish, seat))
+    heirs = tuple(
+        SeedTarget(seat.host, seat) for seat in seats if seat.host is not None and _at_hand(survey, wish, seat)
+    )
     kept = {heir.member.id for heir in heirs}
     removed = tuple(seat for seat in seats if seat.id not in kept)
-    found = Reseeding(survivor, log, new_term(survey), heirs, removed)
+    found = ReseedSpec(survivor, log, new_term(survey), heirs, removed)
     refused = (
         *_fleet(survey, found),
         *_data(survey, chief, log),
@@ -125,7 +127,7 @@ def reseeding(survey: Survey, wish: Wish, survivor: str) -> Reseeding | tuple[Re
     return refused or found
 
 
-def _at_hand(survey: Survey, wish: Wish, seat: Seat) -> bool:
+def _at_hand(survey: Survey, wish: RecoverOptions, seat: ClusterMember) -> bool:
     return seat.host is not None and survey.node(seat.host).accessible and not seat.among(wish.dead)
 
 
@@ -142,7 +144,7 @@ def new_term(survey: Survey) -> int:
 # --- what is refused: the fleet ---
 
 
-def _fleet(survey: Survey, found: Reseeding) -> Iterator[Refusal]:
+def _fleet(survey: Survey, found: ReseedSpec) -> Iterator[Refusal]:
     if found.term > HIGHEST_TERM:
         yield Refusal(
             None, "term-too-high", f"a term of {found.term - MARGIN} is known, which leaves no room for a new one"
@@ -167,7 +169,7 @@ def _twice(survey: Survey) -> Iterator[Refusal]:
             yield Refusal(node.name, "same-member", text)
 
 
-def _versions(survey: Survey, found: Reseeding) -> Iterator[Refusal]:
+def _versions(survey: Survey, found: ReseedSpec) -> Iterator[Refusal]:
     images = {host: own.image_id for host in found.hosts if (own := own_container(survey, survey.node(host)))}
     # a host without a definition will run the survivor's image
     said = {host: version_of(survey, survey.node(host if host in images else found.survivor)) for host in found.hosts}
@@ -227,7 +229,7 @@ def _data(survey: Survey, chief: NodeFacts, log: Log) -> Iterator[Refusal]:
         yield Refusal(name, "newer-database", text)
     if log.grafted:
         yield Refusal(name, "grafted", f"{name}'s log has entries of one history behind those of another")
-    anew = begun_anew(survey)
+    anew = rebootstrapped(survey)
     for node in survey.nodes:
         if node is chief or node.log is None or not node.accessible or node.name in anew:
             continue
@@ -241,7 +243,7 @@ def _data(survey: Survey, chief: NodeFacts, log: Log) -> Iterator[Refusal]:
 # --- what is refused: a host ---
 
 
-def _host(survey: Survey, node: NodeFacts, seat: Seat, chief: NodeFacts) -> Iterator[Refusal]:
+def _host(survey: Survey, node: NodeFacts, seat: ClusterMember, chief: NodeFacts) -> Iterator[Refusal]:
     name, data = node.name, node.data
     yield from _definition(survey, node, seat, chief)
     rt = runtime_of(survey.fleet, node.host)
@@ -253,7 +255,7 @@ def _host(survey: Survey, node: NodeFacts, seat: Seat, chief: NodeFacts) -> Iter
     foreign = [c for c in node.theirs if c.armed and c.vanishes]
     if foreign:
         yield Refusal(name, "cannot-fence", f"{name}: container {foreign[0].name} would be gone when it is stopped")
-    if node.log is not None and node.log.node_id != seat.id and not never_written(node):
+    if node.log is not None and node.log.node_id != seat.id and not is_empty(node):
         text = f"{name}'s data is that of member {node.log.node_id:x}, and the host is member {seat.id:x}"
         yield Refusal(name, "other-member", text)
     if data is None:
@@ -268,7 +270,7 @@ def _host(survey: Survey, node: NodeFacts, seat: Seat, chief: NodeFacts) -> Iter
     yield from _space(survey, node, chief)
 
 
-def _definition(survey: Survey, node: NodeFacts, seat: Seat, chief: NodeFacts) -> Iterator[Refusal]:
+def _definition(survey: Survey, node: NodeFacts, seat: ClusterMember, chief: NodeFacts) -> Iterator[Refusal]:
     """Whether the host's own container can be started, unchanged, as that member; or one can be built if it has none."""
     own = own_container(survey, node)
     if own is None:
@@ -307,7 +309,7 @@ def built(survey: Survey, node: NodeFacts, chief: NodeFacts, model: Definition) 
     return rt.joiner(spec, name=own_name(survey, node), initial_cluster=cluster), replaced
 
 
-def _cannot_build(survey: Survey, node: NodeFacts, seat: Seat, chief: NodeFacts) -> str:
+def _cannot_build(survey: Survey, node: NodeFacts, seat: ClusterMember, chief: NodeFacts) -> str:
     """Why the survivor's definition cannot be adapted for a member that has none; empty if it can."""
     model, rt = own_container(survey, chief), runtime_of(survey.fleet, node.host)
     if model is None or model.spec is None or model.config is None or model.config.opaque:

@@ -5,18 +5,14 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Mapping
 
-from fleetrecover.cluster.members import Seat, seats_of
+from fleetrecover.cluster.members import ClusterMember, seats_of
 from fleetrecover.cluster.placement import changes, misplaced
 from fleetrecover.cluster.runs import regrown
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.wal import raise_commit
-from fleetrecover.facts import (
-    Definition,
-    Keep,
-    NodeFacts,
-)
+from fleetrecover.facts import Definition, NodeFacts, RunDir
 from fleetrecover.planning import election
 from fleetrecover.planning.join import Joining
 from fleetrecover.steps import (
@@ -69,7 +65,7 @@ class Resetting(Joining):
         steps = [self.update(chief, change.seat, change.peer_urls, detour=False) for change in made]
         return stage("place", f"Give {chief.name} the peer URL of its host", [steps], essential=[chief.name])
 
-    def pending(self, chief: NodeFacts) -> Mapping[str, Seat]:
+    def pending(self, chief: NodeFacts) -> Mapping[str, ClusterMember]:
         """The hosts without which the survivor has no quorum any more: voters that were added after the reset, by host.
 
         A power cut leaves the survivor waiting for them; before 3.4, where a member is added as a voter, even for one that
@@ -78,7 +74,7 @@ class Resetting(Joining):
         grown = regrown(self.survey, self.wish.dead, self.run, chief.name)
         return grown.at_hand if grown is not None else {}
 
-    def seated(self, node: NodeFacts, pending: Mapping[str, Seat]) -> bool:
+    def seated(self, node: NodeFacts, pending: Mapping[str, ClusterMember]) -> bool:
         """Whether what lies on the node is the data of a voter that the survivor counts: it is started, not discarded."""
         seat = pending.get(node.name)
         return seat is not None and node.has_member and node.log is not None and node.log.node_id == seat.id
@@ -93,7 +89,7 @@ class Resetting(Joining):
             return steps + self.start_own(node, waits_for="nothing")
         return steps + self.start_own(node, called=election.alone(self.survey, node))
 
-    def reset_steps(self, node: NodeFacts, keep: Keep | None, paths: RunPaths, data: str) -> list[Step]:
+    def reset_steps(self, node: NodeFacts, keep: RunDir | None, paths: RunPaths, data: str) -> list[Step]:
         """What is left of the reset on the survivor, up to the proven copy in its place. Raises Refused, Unsupported."""
         own = self.own(node)
         spec = self.spec(node, own)

@@ -120,7 +120,7 @@ class Once(Generic[K, V]):
 
 
 @dataclass
-class Settings:
+class TargetResolver:
     """Turns hosts of a fleet into targets. Thread-safe: each destination is resolved once, several at the same time.
 
     `config` is the one ssh configuration to read ("none": not any); None: the user's and the system's. `client` is the

@@ -14,7 +14,7 @@ from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import NameOID
 
 from fleetrecover.cluster.certificates import read_certificate
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
@@ -66,13 +66,13 @@ def test_expired_certificates_are_renewed_before_anything_is_stopped_or_started(
     made = serving(3)
     if not runs:
         stopped(made)
-    found = diagnose(with_expired(made.survey()), Wish())
+    found = diagnose(with_expired(made.survey()), RecoverOptions())
     first = found.refusal or found.cause
     assert first is not None and first.code == "certificate-expired", f"{found.remedy}: {first and first.advice}"
     assert found.verdict is (Verdict.UNDETERMINED if runs else Verdict.QUORUM_LOST)
     seen = with_expired(made.survey())
     one_less = replace(seen, nodes=(replace(seen.nodes[0], containers=()), *seen.nodes[1:]))
-    assert diagnose(one_less, Wish()).verdict is found.verdict
+    assert diagnose(one_less, RecoverOptions()).verdict is found.verdict
 
 
 def test_a_ca_that_has_expired_is_seen() -> None:
@@ -115,6 +115,6 @@ def test_certificates_that_are_not_valid_yet_are_no_reason_to_renew_them() -> No
     seen = made.survey()
     behind = -6 * 365 * 86400.0
     seen = replace(seen, nodes=tuple(replace(node, certificates=(early,), clock_offset=behind) for node in seen.nodes))
-    found = diagnose(seen, Wish())
+    found = diagnose(seen, RecoverOptions())
     first = found.refusal or found.cause
     assert first is None or "chrony" in first.advice or "clock" in first.advice, f"{first.message} -> {first.advice}"

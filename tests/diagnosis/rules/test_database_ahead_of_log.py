@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.replica import behind_its_database, unlogged
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
@@ -26,7 +26,7 @@ def serving(revision: int, found: Log = CUT) -> NodeFacts:
 
 
 def judged(first: NodeFacts) -> Diagnosis:
-    return diagnose(survey(first, node(2, containers=()), node(3, containers=())), Wish())
+    return diagnose(survey(first, node(2, containers=()), node(3, containers=())), RecoverOptions())
 
 
 def test_more_revisions_than_writes_are_not_of_that_log() -> None:
@@ -91,7 +91,7 @@ def test_a_reset_of_one_is_refused_too() -> None:
 
 def test_a_whole_cluster_is_not_called_undetermined_for_it() -> None:
     assert unlogged_finding([serving(10)]) is None
-    alone = diagnose(survey(serving(12)), Wish())
+    alone = diagnose(survey(serving(12)), RecoverOptions())
     assert alone.verdict is Verdict.HEALTHY
 
 

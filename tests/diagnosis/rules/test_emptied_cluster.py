@@ -6,10 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.diagnosis.rules.histories import emptied
-from fleetrecover.facts import Keep, NodeFacts, Pin, Proof, Survey
+from fleetrecover.facts import NodeFacts, Proof, RunDir, RunManifest, Survey
 from fleetrecover.planning.conclusion import conclude
 from tests.fakes import surveys
 from tests.golden.fleets import lost, recovered, serving
@@ -34,12 +34,12 @@ def proven(survey: Survey) -> int:
 def test_less_than_the_last_run_has_left() -> None:
     survey = recovered(lost()).survey()
     ended = proven(survey)
-    fine = conclude(at(survey, ended), Wish())
+    fine = conclude(at(survey, ended), RecoverOptions())
     assert fine.verdict is Verdict.HEALTHY and fine.diagnosis.findings[0].code == "kept-data"
     undone = tuple(replace(n, keeps=tuple(replace(k, undone=True) for k in n.keeps)) for n in survey.nodes)
-    taken_back = conclude(at(replace(survey, nodes=undone), ended - 1), Wish())
+    taken_back = conclude(at(replace(survey, nodes=undone), ended - 1), RecoverOptions())
     assert "less-than-before" not in {found.code for found in taken_back.diagnosis.findings}, "that was to be so"
-    less = conclude(at(survey, ended - 1), Wish())
+    less = conclude(at(survey, ended - 1), RecoverOptions())
     assert less.verdict is Verdict.DEGRADED
     assert less.diagnosis.findings[0].code == "less-than-before"
     assert "fleetrecover clean" not in " ".join(found.advice for found in less.diagnosis.findings)
@@ -47,18 +47,20 @@ def test_less_than_the_last_run_has_left() -> None:
 
 def test_an_empty_cluster_is_said_to_be_empty() -> None:
     survey = serving().survey()
-    assert not [found for found in conclude(survey, Wish()).diagnosis.findings if found.code == "nothing-written"]
-    empty = conclude(at(survey, 1, writes=0), Wish())
+    assert not [
+        found for found in conclude(survey, RecoverOptions()).diagnosis.findings if found.code == "nothing-written"
+    ]
+    empty = conclude(at(survey, 1, writes=0), RecoverOptions())
     assert empty.verdict is Verdict.HEALTHY
     assert empty.diagnosis.findings[0].message.endswith("is empty: nothing was ever written to it")
 
 
-ENDED = Keep(
-    "r1", "/k/r1", Pin("r1", "prod", "etcd1", "", "reset"), finished=True, proof=Proof(30, 0, 0, 1, 9, "3.4.23")
+ENDED = RunDir(
+    "r1", "/k/r1", RunManifest("r1", "prod", "etcd1", "", "reset"), finished=True, proof=Proof(30, 0, 0, 1, 9, "3.4.23")
 )
 
 
-def told(revisions: list[int], *keeps: Keep) -> str:
+def told(revisions: list[int], *keeps: RunDir) -> str:
     """What is said of members that serve these revisions."""
     live = [
         surveys.node(n, status=replace(surveys.status(n, healthy=True), revision=revision), keeps=keeps)
@@ -80,19 +82,21 @@ def test_a_member_that_has_yet_to_catch_up_is_no_loss() -> None:
 @pytest.mark.parametrize(
     "later",
     [
-        Keep("r2", "/k/r2", None, finished=True),
-        Keep("r2", "/k/r2", Pin("r2", "prod", "", "", "repair")),
-        Keep("r2", "/k/r2", Pin("r2", "prod", "etcd1", "", "reset")),
+        RunDir("r2", "/k/r2", None, finished=True),
+        RunDir("r2", "/k/r2", RunManifest("r2", "prod", "", "", "repair")),
+        RunDir("r2", "/k/r2", RunManifest("r2", "prod", "etcd1", "", "reset")),
     ],
 )
-def test_a_run_without_a_record_or_an_end_hides_no_loss(later: Keep) -> None:
+def test_a_run_without_a_record_or_an_end_hides_no_loss(later: RunDir) -> None:
     assert told([29], ENDED, later).endswith("run r1 ended with revision 30")
 
 
 @pytest.mark.parametrize(("kind", "warned"), [("repair", True), ("restore", False), ("reset", False)])
 def test_only_a_later_run_that_may_go_back_accounts_for_less(kind: str, warned: bool) -> None:
     """A repair has no proof; that of the others may lie on a host that is away."""
-    later = Keep("r2", "/k/r2", Pin("r2", "prod", "" if kind == "repair" else "etcd2", "", kind), finished=True)
+    later = RunDir(
+        "r2", "/k/r2", RunManifest("r2", "prod", "" if kind == "repair" else "etcd2", "", kind), finished=True
+    )
     assert bool(told([29], ENDED, later)) is warned
 
 

@@ -10,7 +10,17 @@ import pytest
 
 from fleetrecover.diagnosis.rules.hosts import SPACE_MARGIN, surroundings
 from fleetrecover.etcd.bbolt import Alarm
-from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Certificate, DataDir, FileFault, Keep, NodeFacts, PeerPort, Pin
+from fleetrecover.facts import (
+    ROLE_LABEL,
+    RUN_LABEL,
+    Certificate,
+    DataDir,
+    FileFault,
+    NodeFacts,
+    PeerPort,
+    RunDir,
+    RunManifest,
+)
 from tests.fakes.surveys import TAKEN, container, database, node, status, survey
 from tests.survivor.test_evidence import certificate
 
@@ -195,8 +205,8 @@ ASIDE: dict[str, Any] = {"restart_policy": "no", "id": "d" * 64}
         ),
         ({"helpers": (("etcd-restore", "exited"),)}, "leftover-container"),
         ({"helpers": (("etcd-rolling-snapshots", "running"),)}, None),
-        ({"keeps": (Keep("trial-1", "/k/trial-1", None, bytes=10**7),)}, "leftover-trial"),
-        ({"keeps": (Keep("r1", "/k/r1", None),)}, None),
+        ({"keeps": (RunDir("trial-1", "/k/trial-1", None, bytes=10**7),)}, "leftover-trial"),
+        ({"keeps": (RunDir("r1", "/k/r1", None),)}, None),
         ({"containers": (container(restart_policy="no"),)}, "no-restart-policy"),
         ({"containers": (container(restart_policy=""),)}, "no-restart-policy"),
         ({"containers": (container("exited", restart_policy="no"),)}, None),
@@ -229,9 +239,9 @@ def test_the_exit_code_of_one_that_crashes_is_told_if_it_has_one() -> None:
         only(told(node(1, containers=(container("restarting", exit_code=code),))), "crash-loop", says)
 
 
-def kept(run: str, **more: object) -> Keep:
+def kept(run: str, **more: object) -> RunDir:
     values = {"finished": True, "bytes": 2 * 10**6, **more}
-    return Keep(run, f"/k/{run}", Pin(run, "prod", "etcd1", "", "reset"), **values)  # type: ignore[arg-type]
+    return RunDir(run, f"/k/{run}", RunManifest(run, "prod", "etcd1", "", "reset"), **values)  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize(
@@ -254,7 +264,9 @@ def kept(run: str, **more: object) -> Keep:
         ((replace(kept("r1"), pin=None),), (), ""),
     ],
 )
-def test_what_runs_that_are_over_keep_is_one_line(first: tuple[Keep, ...], second: tuple[Keep, ...], says: str) -> None:
+def test_what_runs_that_are_over_keep_is_one_line(
+    first: tuple[RunDir, ...], second: tuple[RunDir, ...], says: str
+) -> None:
     """One that is being taken back is not over; what is under way keeps nobody from having a restart policy."""
     only(told(node(1, keeps=first), node(2, keeps=second)), "kept-data" if says else None, says)
     loose = node(1, keeps=first, containers=(container(restart_policy="no"),))

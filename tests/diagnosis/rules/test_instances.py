@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.rules.instances import node_findings
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, NodeFacts, Problem
@@ -19,7 +19,7 @@ SERVES: dict[str, Any] = {"status": status(1, healthy=True, leader=1), "members"
 
 
 def told(found: NodeFacts, dead: str = "") -> list[Finding]:
-    return node_findings(survey(found), Wish(frozenset({dead} - {""})))
+    return node_findings(survey(found), RecoverOptions(frozenset({dead} - {""})))
 
 
 def test_a_host_that_is_silent_is_told_once_and_quietly_where_it_is_declared_dead() -> None:

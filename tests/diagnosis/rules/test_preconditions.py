@@ -7,15 +7,15 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.options import Remedy, Wish
-from fleetrecover.cluster.runs import OpenRun
+from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.diagnose import barriers, diagnose
 from fleetrecover.diagnosis.finding import AUTH, Severity, forbidding
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.runs import half_undone
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import Refused
-from fleetrecover.facts import ROLE_LABEL, Keep, Starter, Survey
+from fleetrecover.facts import ROLE_LABEL, RunDir, Supervisor, Survey
 from fleetrecover.flows.observe import refuse
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import Fence
@@ -47,35 +47,35 @@ def codes(found: Diagnosis, severity: Severity) -> set[str]:
 def test_an_etcd_that_was_started_with_rm_is_never_fenced() -> None:
     """Its stop destroys it: refused with what to do, and no plan would fence it."""
     survey = auto_removed(FakeFleet.broken(3, wiped=2), 2).survey()
-    found = diagnose(survey, Wish())
+    found = diagnose(survey, RecoverOptions())
     assert found.remedy is Remedy.RESET
     with pytest.raises(Refused, match=r"n2: container etcd was started with --rm.*nothing was changed") as told:
         refuse(found)
     assert "run-config n2" in (told.value.hint or "")
-    plan = make_plan(survey, found, Wish(), run=RUN, started="2026-01-01T00:00:00Z")
+    plan = make_plan(survey, found, RecoverOptions(), run=RUN, started="2026-01-01T00:00:00Z")
     assert not [step for step in plan.steps if isinstance(step, Fence) and step.node == "n2"]
 
 
 def test_on_a_member_that_serves_it_is_told_and_no_fault() -> None:
     """Nothing that is done while it serves stops it."""
     fleet = FakeFleet.broken(3, wiped=2)
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     node = fleet.nodes[0]
     assert node.container is not None
     spec = replace(container_spec(node.container.spec), auto_remove=True)
     node.container = replace(node.container, spec=spec)
-    found = diagnose(fleet.survey(), Wish())
+    found = diagnose(fleet.survey(), RecoverOptions())
     assert (found.verdict, found.refusal) == (Verdict.HEALTHY, None)
     assert "auto-remove" in codes(found, Severity.INFO)
 
 
 def test_authentication_forbids_a_reset_and_not_a_start() -> None:
     """Health, hashkv and member add want a user; members that can be started do not."""
-    found = diagnose(with_auth(FakeFleet.broken(3, wiped=2).survey()), Wish())
+    found = diagnose(with_auth(FakeFleet.broken(3, wiped=2).survey()), RecoverOptions())
     with pytest.raises(Refused, match="authentication is on") as told:
         refuse(found)
     assert "fleetrecover snapshot list" in (told.value.hint or "")
-    start = diagnose(with_auth(FakeFleet.broken(3, wiped=1).survey()), Wish())
+    start = diagnose(with_auth(FakeFleet.broken(3, wiped=1).survey()), RecoverOptions())
     assert (start.remedy, start.refusal) == (Remedy.START, None)
     refuse(start)
 
@@ -83,24 +83,26 @@ def test_authentication_forbids_a_reset_and_not_a_start() -> None:
 def test_members_that_serve_with_it_on_are_not_repaired() -> None:
     """Their health is told without a user; a change of membership is not made without one, and would be refused half way."""
     fleet = FakeFleet.broken(3, wiped=2)
-    finish(fleet, Wish())
+    finish(fleet, RecoverOptions())
     seen = with_auth(fleet.survey())
     [*others, last] = seen.nodes
     ill = replace(last, status=None, db=None, log=None, members=None)
-    found = diagnose(replace(seen, nodes=(*others, ill)), Wish())
+    found = diagnose(replace(seen, nodes=(*others, ill)), RecoverOptions())
     assert found.remedy is Remedy.REPAIR
     with pytest.raises(Refused, match="authentication is on") as told:
         refuse(found)
     assert "turn it off as etcd's own user root" in (told.value.hint or "")
     turned_off = tuple(replace(n, db=database(30)) for n in others)
     old = replace(ill, db=last.db)
-    refuse(diagnose(replace(seen, nodes=(*turned_off, old)), Wish()))  # by the disk of one that is down it was on once
+    refuse(
+        diagnose(replace(seen, nodes=(*turned_off, old)), RecoverOptions())
+    )  # by the disk of one that is down it was on once
 
 
 def test_a_whole_cluster_is_whole_with_it_on() -> None:
     fleet = FakeFleet.broken(3, wiped=2)
-    finish(fleet, Wish())
-    found = diagnose(with_auth(fleet.survey()), Wish())
+    finish(fleet, RecoverOptions())
+    found = diagnose(with_auth(fleet.survey()), RecoverOptions())
     assert (found.verdict, found.refusal) == (Verdict.HEALTHY, None)
 
 
@@ -141,7 +143,7 @@ def test_authentication_is_turned_off_where_there_is_a_leader(leader: int, advic
 
 def test_of_two_undos_that_have_not_ended_the_younger_is_told_with_its_hosts() -> None:
     """What it has put back is what the older one is to put back from."""
-    older, younger = Keep("r1", "/k/r1", None, undoing=True), Keep("r2", "/k/r2", None, undoing=True)
+    older, younger = RunDir("r1", "/k/r1", None, undoing=True), RunDir("r2", "/k/r2", None, undoing=True)
     found = half_undone(
         survey(node(1, keeps=(older, replace(younger, undoing=False))), node(2, keeps=(younger,)), node(3))
     )
@@ -151,7 +153,7 @@ def test_of_two_undos_that_have_not_ended_the_younger_is_told_with_its_hosts() -
 
 @pytest.mark.parametrize(("cluster", "found"), [("prod", []), ("", []), ("staging", ["other-name"])])
 def test_only_a_run_that_names_another_cluster_is_of_another(cluster: str, found: list[str]) -> None:
-    run = OpenRun("r1", "etcd1", "reset", True, ("etcd1",), "", (), cluster)
+    run = ActiveRun("r1", "etcd1", "reset", True, ("etcd1",), "", (), cluster)
     assert [each.code for each in barriers(survey(node(1)), run)] == found
 
 
@@ -172,7 +174,7 @@ def test_whether_authentication_is_on_is_told_by_who_serves() -> None:
     ],
 )
 def test_rm_forbids_only_where_something_would_be_lost(
-    labels: dict[str, str], units: tuple[Starter, ...], forbids: bool
+    labels: dict[str, str], units: tuple[Supervisor, ...], forbids: bool
 ) -> None:
     own = replace(fleeting(make_container(1, 3)), labels=labels)
     found = barriers(survey(node(1, containers=(own,), starters=units)), None)
@@ -181,8 +183,8 @@ def test_rm_forbids_only_where_something_would_be_lost(
 
 @pytest.mark.parametrize("serves", [True, False])
 def test_an_undo_that_has_not_ended_is_no_loss_of_quorum_while_the_cluster_serves(serves: bool) -> None:
-    keeps = (Keep("r1", "/k/r1", None, undoing=True),)
+    keeps = (RunDir("r1", "/k/r1", None, undoing=True),)
     only = node(1, log(1, [(2, 20)], voters=(1,)), keeps=keeps, status=status(1, healthy=serves), members=members(1))
-    found = diagnose(survey(only), Wish())
+    found = diagnose(survey(only), RecoverOptions())
     assert (found.verdict is not Verdict.QUORUM_LOST) is serves
     assert serves or (found.cause is not None and found.cause.code == "undo-open")

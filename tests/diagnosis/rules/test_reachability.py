@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.members import Seat, seats_of
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.members import ClusterMember, seats_of
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.rules.reachability import (
@@ -35,7 +35,7 @@ LET_IN = "etcd2 is switched on, but does not let us in: see its keys"
 NO_HOST_HAS = "no host has the data of etcd9: find its disk; or, if it was overwritten or is gone for good, say so: "
 
 
-def seats(there: Survey, *voters: int) -> tuple[Seat, ...]:
+def seats(there: Survey, *voters: int) -> tuple[ClusterMember, ...]:
     return seats_of(there, configuration(voters))
 
 
@@ -249,6 +249,6 @@ def test_a_new_host_with_a_lost_members_name_is_not_said_to_be_away() -> None:
     """It has another address and an empty disk: it answers, and nothing that is done there accounts for the member."""
     old = named(log(1, [(2, 20)], voters=(1, 9)), "etcd2", 9)
     there = survey(node(1, old), node(2, containers=(make_container(2, 2),)))
-    found = diagnose(there, Wish()).cause
+    found = diagnose(there, RecoverOptions()).cause
     assert found is not None and found.message.startswith("member 9 is on no host of the inventory")
     assert found.advice.endswith("`fleetrecover recover --dead 9`")

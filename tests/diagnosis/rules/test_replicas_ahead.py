@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.histories import histories
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.replica import writes_beyond
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.diagnosis.data_advice import restored
@@ -18,7 +18,7 @@ from fleetrecover.diagnosis.rules.replicas import MORE_DATA, beyond_choice, beyo
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange
 from fleetrecover.etcd.seed import MARGIN
-from fleetrecover.facts import RESEED, RESET, ROLE_LABEL, RUN_LABEL, Keep, NodeFacts, Pin, Role
+from fleetrecover.facts import RESEED, RESET, ROLE_LABEL, RUN_LABEL, NodeFacts, Role, RunDir, RunManifest
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import OpenRun
 from fleetrecover.survivor.choice import Choice, ProofKind, choose_survivor
@@ -169,8 +169,8 @@ def test_nothing_is_reset_over_the_data_of_one_that_cannot_survive() -> None:
     )
 
 
-def dead(*numbers: int, survivor: str | None = None) -> Wish:
-    return Wish(frozenset(f"{number}" for number in numbers), survivor)
+def dead(*numbers: int, survivor: str | None = None) -> RecoverOptions:
+    return RecoverOptions(frozenset(f"{number}" for number in numbers), survivor)
 
 
 def test_a_survivor_that_is_named_is_reset_all_the_same() -> None:
@@ -186,9 +186,9 @@ def damaged(revision: int, applied: int) -> NodeFacts:
 
 def test_emptied_ones_are_not_started_beside_a_damaged_log_whose_database_has_data() -> None:
     young = [node(number, emptied(number), containers=DOWN) for number in (2, 3)]
-    found = diagnose(survey(damaged(2, 4), *young), Wish())
+    found = diagnose(survey(damaged(2, 4), *young), RecoverOptions())
     assert found.cause is not None and (found.remedy, found.cause.code) == (Remedy.BLOCKED, MORE_DATA)
-    assert diagnose(survey(damaged(1, 3), *young), Wish()).remedy is Remedy.START
+    assert diagnose(survey(damaged(1, 3), *young), RecoverOptions()).remedy is Remedy.START
 
 
 @pytest.mark.parametrize(("revision", "more"), [(7, False), (8, True)])
@@ -196,36 +196,36 @@ def test_beside_a_restored_disk_only_a_database_that_has_more_counts(revision: i
     """Its log tells of no write, and its database does."""
     restored = node(2, emptied(2), containers=DOWN, db=database(7, applied=3))
     choice = Choice("etcd2", "", ProofKind.BEST, 2, 1, 3, (), ("etcd2",))
-    assert (beyond_choice(survey(damaged(revision, 3), restored), Wish(), choice) is not None) is more
+    assert (beyond_choice(survey(damaged(revision, 3), restored), RecoverOptions(), choice) is not None) is more
 
 
 @pytest.mark.parametrize(("applied", "blocked"), [(21, True), (20, False)])
 def test_a_damaged_log_counts_as_far_as_its_database_has_applied(applied: int, blocked: bool) -> None:
     others = [node(number, log(number, [(1, 3), (2, 17)]), containers=DOWN) for number in (2, 3)]
-    found = diagnose(survey(damaged(15, applied), *others), Wish())
+    found = diagnose(survey(damaged(15, applied), *others), RecoverOptions())
     assert (found.cause is not None and found.cause.code == MORE_DATA) is blocked
 
 
-def pinned(kind: str = "reset", survivor: str = "etcd3", **more: object) -> Keep:
-    pin = Pin(RUN, "prod", survivor, "2026-01-01T00:00:00Z", kind)
-    return Keep(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", pin, containers=True, **more)  # type: ignore[arg-type]
+def pinned(kind: str = "reset", survivor: str = "etcd3", **more: object) -> RunDir:
+    pin = RunManifest(RUN, "prod", survivor, "2026-01-01T00:00:00Z", kind)
+    return RunDir(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", pin, containers=True, **more)  # type: ignore[arg-type]
 
 
 def test_a_run_does_not_go_on_with_an_emptied_disk_once_the_data_is_back() -> None:
     chief = node(3, emptied(3), keeps=(pinned(original=True, work=True),), containers=DOWN)
     back = node(1, log(1, [(1, 3), (2, 15)], writes=13), containers=DOWN)
-    found = diagnose(survey(back, node(2), chief), Wish())
+    found = diagnose(survey(back, node(2), chief), RecoverOptions())
     assert found.cause is not None and (found.remedy, found.cause.code) == (Remedy.BLOCKED, MORE_DATA)
     assert f"fleetrecover undo {RUN}" in found.cause.advice
     settled = replace(back, keeps=(pinned(original=True),))
-    assert diagnose(survey(settled, node(2), chief), Wish()).remedy is Remedy.RESET
-    assert diagnose(survey(back, node(2), chief), Wish(survivor="etcd3")).remedy is Remedy.RESET
+    assert diagnose(survey(settled, node(2), chief), RecoverOptions()).remedy is Remedy.RESET
+    assert diagnose(survey(back, node(2), chief), RecoverOptions(survivor="etcd3")).remedy is Remedy.RESET
 
 
-def best(*nodes: NodeFacts, wish: Wish | None = None) -> str:
+def best(*nodes: NodeFacts, wish: RecoverOptions | None = None) -> str:
     """What is said where etcd2 would survive and no log tells that another one has more."""
     choice = Choice("etcd2", "", ProofKind.BEST, 2, 1, 3, (), ("etcd2",))
-    found = beyond_choice(survey(*nodes), wish or Wish(), choice)
+    found = beyond_choice(survey(*nodes), wish or RecoverOptions(), choice)
     return f"{found.message} → {found.advice}" if found is not None else ""
 
 
@@ -240,19 +240,19 @@ def test_a_database_counts_where_its_log_ends_before_what_it_has_applied() -> No
     assert "etcd1's data has what was decided" in best(chief, there(12))
     assert not best(chief, there(11)), "its log has all of it"
     assert not best(chief, there(12, stable=False))
-    assert not best(chief, there(12), wish=Wish(frozenset({"etcd1"})))
+    assert not best(chief, there(12), wish=RecoverOptions(frozenset({"etcd1"})))
     rich = node(3, None, containers=DOWN, db=database(20, applied=12))
     assert "etcd3's data can only be restored" in best(there(12), chief, rich)
     learner = node(1, log(1, [(1, 3), (2, 9)], commit=12), containers=DOWN, db=database(9, applied=10))
     choice = Choice("etcd2", "", ProofKind.BEST, 2, 1, 3, (), ("etcd2",), beyond=("etcd1",))
-    found = beyond_choice(survey(chief, learner), Wish(), choice)
+    found = beyond_choice(survey(chief, learner), RecoverOptions(), choice)
     assert found is not None and "keep its disk" in found.advice, "its database has applied just what both logs have"
 
 
 def test_what_a_run_that_is_over_had_gone_on_from_is_shown_where_it_is_more() -> None:
     """Nobody has that revision any more; but the run keeps the data of before."""
 
-    def told(revision: int, *keeps: Keep, applied: int = 10, alone: bool = False) -> str:
+    def told(revision: int, *keeps: RunDir, applied: int = 10, alone: bool = False) -> str:
         chief = node(2, log(2, [(1, 3), (2, 7)]), containers=DOWN, db=database(revision, applied=applied))
         return best(node(1, keeps=keeps or (kept(FIRST),)), replace(chief, db=None) if alone else chief)
 
@@ -280,7 +280,7 @@ def test_what_a_reseed_has_made_is_nobodys_better_data(
 ) -> None:
     """Put in place by hand, it is the survivor's own: the run goes on."""
 
-    def keep(**more: object) -> Keep:
+    def keep(**more: object) -> RunDir:
         there = pinned(**more)  # type: ignore[arg-type]
         assert there.pin is not None
         return replace(there, pin=replace(there.pin, method=method))
@@ -290,7 +290,7 @@ def test_what_a_reseed_has_made_is_nobodys_better_data(
     run = find_open_run(survey(chief))
     assert run is not None
     back = node(1, made, containers=DOWN, keeps=(keep(),) if seen else ())
-    assert (beyond_pinned(survey(back, chief), Wish(), run) is not None) is counts
+    assert (beyond_pinned(survey(back, chief), RecoverOptions(), run) is not None) is counts
 
 
 def test_data_of_another_cluster_holds_no_run_up() -> None:
@@ -299,7 +299,7 @@ def test_data_of_another_cluster_holds_no_run_up() -> None:
     assert run is not None
     for cluster, counts in ((9, True), (8, False)):
         back = node(1, log(1, [(1, 3), (2, 20)], cluster=cluster), containers=DOWN)
-        assert (beyond_pinned(survey(back, chief), Wish(), run) is not None) is counts
+        assert (beyond_pinned(survey(back, chief), RecoverOptions(), run) is not None) is counts
 
 
 def test_where_no_log_can_be_read_the_best_database_can_be_restored() -> None:
@@ -309,7 +309,7 @@ def test_where_no_log_can_be_read_the_best_database_can_be_restored() -> None:
     )
 
     def advice(*nodes: NodeFacts, dead: frozenset[str] = frozenset()) -> str:
-        found = diagnose(survey(*nodes), Wish(dead))
+        found = diagnose(survey(*nodes), RecoverOptions(dead))
         assert found.cause is not None and (found.remedy, found.cause.code) == (Remedy.BLOCKED, "no-survivor")
         return found.cause.advice
 
@@ -326,7 +326,7 @@ def test_where_only_a_learner_has_the_data_it_is_restored_from_its_database() ->
     """Its log cannot survive, but what clients wrote is there: that is said, and not only that nobody votes."""
     learner = log(3, [(1, 2), (4, 30)], voters=(1, 2), learners=(3,))
     left = node(3, learner, containers=DOWN, db=database(20, applied=31))
-    found = diagnose(survey(node(1, None, containers=DOWN), node(2, None, containers=DOWN), left), Wish())
+    found = diagnose(survey(node(1, None, containers=DOWN), node(2, None, containers=DOWN), left), RecoverOptions())
     assert found.cause is not None and (found.verdict, found.cause.code) == (Verdict.QUORUM_LOST, "no-survivor")
     assert "snapshot restore etcd3:/var/lib/etcd/member/snap/db`" in found.cause.advice
 
@@ -335,7 +335,7 @@ def test_a_run_does_not_go_on_over_a_disk_of_another_history() -> None:
     """What serves was moved away by hand, as the hint for two histories says; the run's own copy must not come back for it."""
     chief = node(3, log(3, [(1, 3), (5, 9)]), keeps=(pinned(original=True),), containers=DOWN)
     back = node(1, log(1, [(1, 3), (3, 5)], commit=7), containers=DOWN)
-    found = diagnose(survey(back, node(2), chief), Wish())
+    found = diagnose(survey(back, node(2), chief), RecoverOptions())
     assert found.cause is not None and (found.remedy, found.cause.code) == (Remedy.BLOCKED, MORE_DATA)
     assert "of another history" in found.cause.message and f"fleetrecover undo {RUN}" in found.cause.advice
 
@@ -355,15 +355,15 @@ def test_only_data_that_is_beyond_the_chosen_disk_holds_a_run_up(back: Log, lack
     assert run is not None
     chief = node(3, log(3, [(1, 3), (2, 9)]), keeps=(pinned(original=True),), containers=DOWN)
 
-    def told(other: NodeFacts, wish: Wish | None = None, chief: NodeFacts = chief) -> str:
-        found = beyond_pinned(survey(other, node(2), chief), wish or Wish(), run)
+    def told(other: NodeFacts, wish: RecoverOptions | None = None, chief: NodeFacts = chief) -> str:
+        found = beyond_pinned(survey(other, node(2), chief), wish or RecoverOptions(), run)
         return found.message if found is not None else ""
 
     other = node(1, back, containers=DOWN, keeps=(pinned(),))
     assert (lacks in told(other)) and bool(told(other)) is bool(lacks)
     # the run has set it aside itself, or is told by name, or serves already, or the log is that of nobody
     assert not told(replace(other, keeps=(pinned(original=True),)))
-    assert not told(other, Wish(survivor="etcd3"))
+    assert not told(other, RecoverOptions(survivor="etcd3"))
     assert not told(other, chief=replace(chief, status=status(3, healthy=True)))
     assert not told(other, chief=replace(chief, log=None))
     assert not told(replace(other, log=None))
@@ -374,7 +374,7 @@ def test_another_history_is_only_spoken_of_where_all_that_is_back_is_of_one() ->
     run = find_open_run(survey(chief))
     assert run is not None
     other, beyond = node(1, log(1, [(1, 3), (3, 5)], commit=8)), node(2, log(2, [(1, 3), (2, 10)], commit=13))
-    found = beyond_pinned(survey(other, beyond, chief), Wish(), run)
+    found = beyond_pinned(survey(other, beyond, chief), RecoverOptions(), run)
     assert found is not None and "whose disk lacks what was decided" in found.message
 
 
@@ -383,7 +383,7 @@ def test_a_disk_on_which_nothing_was_written_is_said_to_be_so() -> None:
     back = node(1, log(1, [(1, 3)], writes=3), containers=DOWN)
     run = find_open_run(survey(chief))
     assert run is not None
-    found = beyond_pinned(survey(back, node(2), chief), Wish(), run)
+    found = beyond_pinned(survey(back, node(2), chief), RecoverOptions(), run)
     assert found is not None and "on whose disk nothing was ever written" in found.message
 
 
@@ -392,7 +392,7 @@ def test_what_is_in_a_log_alone_is_kept_and_gone_on_without(removed_too: bool) -
     """Where the survivor has no container, the command alone would be refused at once: what comes before it is said first."""
     best = node(3, removed(), containers=DOWN, db=database(5, applied=10))
     chief = node(2, log(2, [(1, 3), (4, 12)], commit=9), containers=() if removed_too else DOWN)
-    found = diagnose(survey(node(1, None), chief, best), Wish(frozenset({"etcd1"})))
+    found = diagnose(survey(node(1, None), chief, best), RecoverOptions(frozenset({"etcd1"})))
     assert found.cause is not None and found.cause.code == MORE_DATA
     before, command, _ = found.cause.advice.partition(
         "`fleetrecover recover --survivor etcd2 --dead etcd1` goes on without it"
@@ -401,7 +401,7 @@ def test_what_is_in_a_log_alone_is_kept_and_gone_on_without(removed_too: bool) -
     assert ("etcd2 has no etcd container" in before and "`fleetrecover run-config etcd2`" in before) is removed_too
     # as where the better data can be restored, and is to be given up
     better = replace(best, db=database(50, applied=25))
-    found = diagnose(survey(node(1, None), chief, better), Wish(frozenset({"etcd1"})))
+    found = diagnose(survey(node(1, None), chief, better), RecoverOptions(frozenset({"etcd1"})))
     before = found.cause.advice.partition("`fleetrecover recover --survivor etcd2`")[0] if found.cause else ""
     assert "to give it up: " in before
     assert ("etcd2 has no etcd container" in before.partition("to give it up: ")[2]) is removed_too
@@ -445,9 +445,11 @@ def test_data_that_an_open_run_keeps_is_not_moved_away_by_hand() -> None:
 def test_a_repair_that_moved_data_and_lost_quorum_is_reset_from_the_survivor_that_is_chosen_now() -> None:
     fleet = FakeFleet.broken(3, dead=1)
     seen = fleet.survey()
-    keep = Keep(RUN, "/k", Pin(RUN, "fake", "", "2026-01-01T00:00:00Z", "repair"), containers=True, original=True)
+    keep = RunDir(
+        RUN, "/k", RunManifest(RUN, "fake", "", "2026-01-01T00:00:00Z", "repair"), containers=True, original=True
+    )
     seen = replace(seen, nodes=tuple(replace(n, keeps=(keep,)) if n.name == "n2" else n for n in seen.nodes))
-    wish = Wish(frozenset({"n3"}))
+    wish = RecoverOptions(frozenset({"n3"}))
     found = diagnose(seen, replace(wish, survivor="n1"))
     assert found.open_run is not None and found.open_run.pinned
     for run in (NEXT, RUN):
@@ -462,7 +464,7 @@ def test_what_an_earlier_run_left_and_this_one_removes_is_written_down() -> None
     left = replace(seen.node("n3").containers[0], id="joined", name="etcd-joined", labels=labels)
     nodes = tuple(replace(n, containers=(*n.containers, left)) if n.name == "n3" else n for n in seen.nodes)
     seen = replace(seen, nodes=nodes)
-    wish = Wish(survivor="n1")
+    wish = RecoverOptions(survivor="n1")
     plan = make_plan(seen, diagnose(seen, wish), wish, run=NEXT, started="2026-01-02T00:00:00Z")
     opened = next(step for step in plan.steps if isinstance(step, OpenRun) and step.node == "n3")
     assert "joined" in opened.containers
@@ -481,5 +483,5 @@ def test_of_two_richer_disks_the_one_with_more_to_restore_from_is_named(second: 
     choice = choose_survivor([candidate(first)], {})
     assert isinstance(choice, Choice)
     choice = replace(choice, beyond=("etcd2",) if second.log else ())
-    found = beyond_choice(survey(node(1, first), second, third), Wish(), choice)
+    found = beyond_choice(survey(node(1, first), second, third), RecoverOptions(), choice)
     assert found is not None and found.node == "etcd3"

@@ -13,7 +13,7 @@ from fleetrecover.commands.supervisors import MARK, starters
 from fleetrecover.diagnosis.advice import engine_advice, on_host
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.rules.supervisors import manager_finding, manager_findings
-from fleetrecover.facts import ROLE_LABEL, Problem, Starter, StarterKind
+from fleetrecover.facts import ROLE_LABEL, Problem, Supervisor, SupervisorKind
 from fleetrecover.model import Result
 from fleetrecover.runtime import lines_about, managers_of, on_again
 from tests.fakes.surveys import container, node, status, survey
@@ -35,7 +35,7 @@ cron /etc/cron.d/etcd @reboot root /usr/bin/docker start etcd3
 """
 
 
-def answered(text: str) -> tuple[Starter, ...]:
+def answered(text: str) -> tuple[Supervisor, ...]:
     probe = starters()
     return probe.parse(Result(probe.command, 0, text.encode(), b""))
 
@@ -43,7 +43,7 @@ def answered(text: str) -> tuple[Starter, ...]:
 def test_units_scripts_and_cron_are_read() -> None:
     unit, cron = answered(UNIT)
     assert (unit.kind, unit.name, unit.active, unit.enabled, unit.restarts) == (
-        StarterKind.UNIT,
+        SupervisorKind.UNIT,
         "etcd.service",
         True,
         True,
@@ -51,8 +51,8 @@ def test_units_scripts_and_cron_are_read() -> None:
     )
     assert "docker rm -f etcd1" in unit.commands
     assert "--name=etcd2" in unit.commands
-    assert (cron.kind, cron.name) == (StarterKind.CRON, "/etc/cron.d/etcd")
-    assert answered("runs k3s") == (Starter(StarterKind.ENGINE, "k3s", "", active=True),)
+    assert (cron.kind, cron.name) == (SupervisorKind.CRON, "/etc/cron.d/etcd")
+    assert answered("runs k3s") == (Supervisor(SupervisorKind.ENGINE, "k3s", "", active=True),)
 
 
 def test_the_project_that_compose_means_is_where_its_unit_works() -> None:
@@ -98,7 +98,7 @@ def test_the_unit_that_handles_a_container(name: str, code: str | None) -> None:
 def test_the_advice_switches_just_that_line_off(line: str, project: str | None, tmp_path: Path) -> None:
     file = tmp_path / "it's etcd"
     file.write_text(f"MAILTO=root\n{line}\n@daily root du /\n")
-    starter = Starter(StarterKind.CRON, str(file), line)
+    starter = Supervisor(SupervisorKind.CRON, str(file), line)
     compose = {"com.docker.compose.project": project, "com.docker.compose.project.working_dir": "/srv/etcd"}
     labels = {key: value for key, value in compose.items() if project and value}
     made = replace(container(name="etcd1"), labels=labels)
@@ -117,7 +117,7 @@ def test_the_advice_switches_just_that_line_off(line: str, project: str | None, 
 def test_a_line_that_was_switched_off_is_told_when_all_is_over() -> None:
     """And asked for by nobody before: it is off, so it starts nothing."""
     [off] = answered("off /etc/cron.d/etcd @reboot root docker start etcd\n")
-    assert (off.kind, off.enabled) == (StarterKind.CRON, False)
+    assert (off.kind, off.enabled) == (SupervisorKind.CRON, False)
     serving = node(1, containers=(container(),), starters=(off,), status=status(1, healthy=True, leader=1))
     [found] = manager_findings(survey(serving))
     give = "sed -i 's/^#fleetrecover://' /etc/cron.d/etcd"
@@ -145,7 +145,7 @@ def test_a_line_that_was_switched_off_is_told_when_all_is_over() -> None:
 )
 def test_a_command_about_a_container(line: str, handles: bool) -> None:
     """A name in a variable may be any, so one about an etcd counts: to hold a unit too many does no harm."""
-    unit = Starter(StarterKind.UNIT, "x.service", line, active=True)
+    unit = Supervisor(SupervisorKind.UNIT, "x.service", line, active=True)
     assert bool(lines_about(unit, "etcd1")) is handles
     assert not lines_about(replace(unit, active=False, enabled=False), "etcd1")
     assert bool(lines_about(replace(unit, active=False, enabled=False, held_by="r1"), "etcd1")) is handles
@@ -167,7 +167,7 @@ def test_a_unit_that_neither_runs_nor_will_is_nobody(change: dict[str, bool]) ->
 
 
 def test_a_unit_that_runs_an_etcd_counts_though_nothing_starts_it_at_boot() -> None:
-    unit = Starter(StarterKind.UNIT, "etcd.service", "/usr/local/bin/etcd --name=n1")
+    unit = Supervisor(SupervisorKind.UNIT, "etcd.service", "/usr/local/bin/etcd --name=n1")
     for active, enabled in ((True, False), (False, True), (False, False)):
         where = node(1, starters=(replace(unit, active=active, enabled=enabled),))
         assert bool(list(own_units(where))) is (active or enabled)
@@ -225,7 +225,7 @@ def test_an_etcd_of_the_hosts_own_beside_the_container() -> None:
 
 
 def test_where_docker_does_not_answer_and_a_unit_runs_etcd_the_inventory_is_wrong() -> None:
-    unit = Starter(StarterKind.UNIT, "etcd.service", "/usr/bin/etcd", active=True)
+    unit = Supervisor(SupervisorKind.UNIT, "etcd.service", "/usr/bin/etcd", active=True)
     mute = Problem("cli", "docker: not found")
     where = replace(node(1, containers=(), starters=(unit,)), cli_version=None, cli_problem=mute)
     assert 'runtime = "systemd", unit = "etcd.service"' in engine_advice(survey(where), where)
@@ -257,7 +257,9 @@ COMPOSED = {
     ],
 )
 def test_a_unit_that_runs_compose(line: str, manages: bool) -> None:
-    unit = Starter(StarterKind.UNIT, "x.service", line, active=True, enabled=True, service="oneshot", settings=True)
+    unit = Supervisor(
+        SupervisorKind.UNIT, "x.service", line, active=True, enabled=True, service="oneshot", settings=True
+    )
     where = node(1, containers=(replace(container(name="kv-etcd-1"), labels=COMPOSED),), starters=(unit,))
     assert bool(held_by_others(where)) is manages
     assert not held_by_others(replace(where, starters=(replace(unit, active=False, enabled=False),)))
@@ -276,7 +278,7 @@ def test_where_a_unit_runs_compose_is_told() -> None:
     assert answered(said)[0].commands.splitlines()[-1] == "WorkingDirectory=/srv/kv"
 
 
-PROGRAM = Starter(StarterKind.UNIT, "etcd.service", "/usr/bin/etcd", active=True)
+PROGRAM = Supervisor(SupervisorKind.UNIT, "etcd.service", "/usr/bin/etcd", active=True)
 
 
 @pytest.mark.parametrize(
@@ -294,7 +296,7 @@ def test_when_a_unit_starts_an_etcd_and_beside_what(active: bool, beside: bool, 
 
 def test_neither_the_nodes_own_service_nor_cron_is_a_unit_to_disable() -> None:
     assert not list(own_units(node(1, containers=(container(id="etcd.service"),), starters=(PROGRAM,))))
-    assert not list(own_units(node(1, starters=(replace(PROGRAM, kind=StarterKind.CRON),))))
+    assert not list(own_units(node(1, starters=(replace(PROGRAM, kind=SupervisorKind.CRON),))))
 
 
 @pytest.mark.parametrize(("network", "codes"), [("host", ["managed-by-unit"]), ("none", [])])

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.cluster.certificates import files_missing, read_certificate
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands import evidence, probes
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -51,7 +51,7 @@ def whole(state: str = "exited") -> Survey:
 
 
 def judged(survey: Survey) -> Diagnosis:
-    return diagnose(survey, Wish())
+    return diagnose(survey, RecoverOptions())
 
 
 # --- what the node says ---
@@ -172,7 +172,7 @@ def test_where_quorum_can_start_without_it_the_node_is_not_started() -> None:
     survey = with_certificates(whole(), n2=certificate(FileFault(KEY, "is empty")))
     found = judged(survey)
     assert (found.remedy, found.startable) == (Remedy.START, ("n1", "n3"))
-    plan = make_plan(survey, found, Wish(), run="r1", started="", tool="")
+    plan = make_plan(survey, found, RecoverOptions(), run="r1", started="", tool="")
     assert {step.node for step in plan.steps if isinstance(step, StartOriginal)} == {"n1", "n3"}
 
 
@@ -207,13 +207,13 @@ def test_a_container_that_crashes_again_and_again_is_told_and_started_afresh() -
     found = judged(survey)
     assert found.remedy is Remedy.START
     assert [f.node for f in found.findings if f.code == "crash-loop"] == ["n1", "n2", "n3"]
-    plan = make_plan(survey, found, Wish(), run="r1", started="", tool="")
+    plan = make_plan(survey, found, RecoverOptions(), run="r1", started="", tool="")
     assert {step.node for step in plan.steps if isinstance(step, StartOriginal)} == {"n1", "n2", "n3"}
     assert not any(isinstance(step, StartOriginal) for step in _plan(whole("running")))
 
 
 def _plan(survey: Survey) -> tuple[object, ...]:
-    return make_plan(survey, judged(survey), Wish(), run="r1", started="", tool="").steps
+    return make_plan(survey, judged(survey), RecoverOptions(), run="r1", started="", tool="").steps
 
 
 @pytest.mark.parametrize(("restarting", "verb"), [("true", "restart"), ("false", "start")])

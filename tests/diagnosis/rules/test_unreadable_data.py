@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.replica import without_database
 from fleetrecover.diagnosis.data_advice import made_anew
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -29,23 +29,23 @@ def whole(number: int, entries: int = 20) -> NodeFacts:
 def test_a_disk_that_nobody_could_look_at_is_not_thrown_out() -> None:
     """Two listings that fail once would make a reset, from the poorest log, of what only needs to be started."""
     unseen = [node(number, containers=DOWN, data=None, log_problem=FAILED) for number in (2, 3)]
-    found = diagnose(survey(whole(1), *unseen), Wish())
+    found = diagnose(survey(whole(1), *unseen), RecoverOptions())
     assert (found.verdict, found.remedy) == (Verdict.UNDETERMINED, Remedy.BLOCKED)
     assert found.cause is not None and found.cause.code == CODE
     assert "etcd2, etcd3 have: data-listing" in found.cause.message
     assert "`fleetrecover recover --survivor etcd1`" in found.cause.advice
-    assert diagnose(survey(whole(1), *unseen), Wish(survivor="etcd1")).remedy is Remedy.RESET
+    assert diagnose(survey(whole(1), *unseen), RecoverOptions(survivor="etcd1")).remedy is Remedy.RESET
 
 
 @pytest.mark.parametrize("kind", ["missing", "corrupt"])
 def test_of_what_was_looked_at_it_is_known_what_is_there(kind: str) -> None:
     seen = [node(number, containers=DOWN, log_problem=Problem(kind, "so it is")) for number in (2, 3)]
-    assert diagnose(survey(whole(1), *seen), Wish()).remedy is Remedy.RESET
+    assert diagnose(survey(whole(1), *seen), RecoverOptions()).remedy is Remedy.RESET
 
 
 def test_who_can_start_needs_nobody_else_to_be_looked_at() -> None:
     unseen = node(3, containers=DOWN, data=None, log_problem=FAILED)
-    assert diagnose(survey(whole(1), whole(2), unseen), Wish()).remedy is Remedy.START
+    assert diagnose(survey(whole(1), whole(2), unseen), RecoverOptions()).remedy is Remedy.START
 
 
 @pytest.mark.parametrize("kind", ["missing", "corrupt"])
@@ -55,30 +55,30 @@ def test_no_etcd_starts_on_a_snapshot_whose_database_is_gone(kind: str) -> None:
     compacted = log(1, [(2, 20)], first=101, snapshot=(2, 110), commit=120)
     bare = replace(whole(1), log=compacted, db_problem=gone)
     other = replace(whole(2), log=replace(compacted, node_id=2), db=database(50, applied=110))
-    both = diagnose(survey(bare, other, node(3, containers=DOWN)), Wish())
+    both = diagnose(survey(bare, other, node(3, containers=DOWN)), RecoverOptions())
     assert (both.remedy, both.startable) == (Remedy.RESET, ("etcd2",))
     assert both.choice is not None and both.choice.survivor == "etcd2"
     assert [aside.code for aside in both.choice.aside] == ["no-database"]
     # one that is behind survives only where that is said
     behind = replace(other, log=log(2, [(2, 15)], first=101, snapshot=(2, 110), commit=115))
-    found = diagnose(survey(bare, behind, node(3, containers=DOWN)), Wish())
+    found = diagnose(survey(bare, behind, node(3, containers=DOWN)), RecoverOptions())
     assert found.remedy is Remedy.BLOCKED and found.cause is not None
     assert "keep its disk" in found.cause.advice and "--survivor etcd2" in found.cause.advice
     # one that runs has started on it: a database that is written to may seem damaged
     runs = replace(bare, containers=(replace(bare.containers[0], state="running"),))
-    assert diagnose(survey(runs, other, node(3, containers=DOWN)), Wish()).remedy is Remedy.START
+    assert diagnose(survey(runs, other, node(3, containers=DOWN)), RecoverOptions()).remedy is Remedy.START
 
 
 def test_a_log_that_is_whole_makes_its_database_anew() -> None:
     """Where there is none; a damaged one has to be moved away first, and that is said where the log is needed."""
     bare = replace(whole(1), db_problem=Problem("missing", "no database there"))
-    assert diagnose(survey(bare, whole(2), node(3, containers=DOWN)), Wish()).remedy is Remedy.START
+    assert diagnose(survey(bare, whole(2), node(3, containers=DOWN)), RecoverOptions()).remedy is Remedy.START
     damaged = replace(whole(1), db_problem=Problem("corrupt", "no meta page is sound"))
-    assert diagnose(survey(damaged, whole(2), node(3, containers=DOWN)), Wish()).startable == ("etcd2",)
+    assert diagnose(survey(damaged, whole(2), node(3, containers=DOWN)), RecoverOptions()).startable == ("etcd2",)
     line = "mv /var/lib/etcd/member/snap/db /var/lib/etcd/member/snap/db.damaged"
     behind = whole(2, 15)
     for others in ((behind, node(3, containers=DOWN)), (node(2, containers=DOWN), node(3, containers=DOWN))):
-        found = diagnose(survey(damaged, *others), Wish())
+        found = diagnose(survey(damaged, *others), RecoverOptions())
         assert found.remedy is Remedy.BLOCKED and found.cause is not None
         assert line in found.cause.advice, found.cause
 
@@ -86,7 +86,7 @@ def test_a_log_that_is_whole_makes_its_database_anew() -> None:
 def test_a_host_whose_engine_is_mute_is_not_one_to_go_on_without_by_a_word() -> None:
     """Its etcd cannot be stopped, and `--survivor` does not help against that."""
     mute = node(2, cli_version=None, data=None, log_problem=FAILED)
-    assert unread_finding(survey(whole(1), mute), Wish(), "etcd1") is None
+    assert unread_finding(survey(whole(1), mute), RecoverOptions(), "etcd1") is None
 
 
 GONE, DAMAGED = Problem("missing", "no database there"), Problem("corrupt", "no meta page")

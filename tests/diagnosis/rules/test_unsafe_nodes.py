@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Severity
@@ -16,7 +16,7 @@ from fleetrecover.diagnosis.rules.instances import node_kinds
 from fleetrecover.docker.argv import from_argv
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.config import EtcdConfig
-from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, NodeFacts, Problem, Role, Starter, StarterKind
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, NodeFacts, Problem, Role, Supervisor, SupervisorKind
 from fleetrecover.planning.guards import refusal
 from fleetrecover.planning.planner import make_plan
 from tests.fakes.logs import log
@@ -35,8 +35,8 @@ TOUCHING = {
 }
 SWARM = {"com.docker.swarm.task.id": "x"}
 SCRIPT = EtcdConfig.read(from_argv(["docker", "run", "--entrypoint=dumb-init", "kolla/etcd:1", "kolla_start"]))
-CRON = Starter(StarterKind.CRON, "/etc/cron.d/etcd", "@reboot root docker start etcd")
-UNIT = Starter(StarterKind.UNIT, "etcd.service", "/usr/bin/etcd", active=True)
+CRON = Supervisor(SupervisorKind.CRON, "/etc/cron.d/etcd", "@reboot root docker start etcd")
+UNIT = Supervisor(SupervisorKind.UNIT, "etcd.service", "/usr/bin/etcd", active=True)
 FORBIDDEN = Problem("forbidden", "the login user op may not read /var/lib/etcd", "sudo = true")
 
 
@@ -54,11 +54,11 @@ CASES: dict[str, tuple[str, NodeFacts]] = {
     "a script": ("wrapped", node(1, containers=(container(config=SCRIPT),))),
     "a unit, by the inventory, which is a container": (
         "other-runtime",
-        replace(in_runtime("systemd"), containers=(), starters=(Starter(StarterKind.ENGINE, "docker", ""),)),
+        replace(in_runtime("systemd"), containers=(), starters=(Supervisor(SupervisorKind.ENGINE, "docker", ""),)),
     ),
     "a container, by the inventory, which is a static pod": (
         "other-runtime",
-        replace(in_runtime("docker"), containers=(), starters=(Starter(StarterKind.ENGINE, "static-pod", ""),)),
+        replace(in_runtime("docker"), containers=(), starters=(Supervisor(SupervisorKind.ENGINE, "static-pod", ""),)),
     ),
     "two that could be it": (
         "which-container",
@@ -69,7 +69,7 @@ CASES: dict[str, tuple[str, NodeFacts]] = {
 
 def test_what_forbids_to_look_is_told_once_and_first() -> None:
     ill = node(1, log_problem=FORBIDDEN, clock_offset=9.0)
-    assert [each.code for each in diagnose(survey(ill), Wish()).findings] == ["forbidden", "clock"]
+    assert [each.code for each in diagnose(survey(ill), RecoverOptions()).findings] == ["forbidden", "clock"]
 
 
 def test_another_engine_beside_the_hosts_own_etcd_is_no_mistake_of_the_inventory() -> None:
@@ -117,7 +117,7 @@ def test_a_plain_container_is_nobodys() -> None:
 def test_what_podman_runs_for_us_beside_crio_is_no_other_runtime() -> None:
     """As on a new host, whose etcd joins and has not been handed over to the kubelet."""
     joining = container(labels={ROLE_LABEL: Role.JOINING.value, RUN_LABEL: "r1"})
-    one = replace(in_runtime("static-pod"), starters=(Starter(StarterKind.ENGINE, "podman", "", active=True),))
+    one = replace(in_runtime("static-pod"), starters=(Supervisor(SupervisorKind.ENGINE, "podman", "", active=True),))
     assert [each.code for each in node_kinds(survey(replace(one, containers=(joining,))))] == []
     assert [each.code for each in node_kinds(survey(replace(one, containers=())))] == ["other-runtime"]
 
@@ -143,7 +143,7 @@ def test_where_nothing_may_be_written_not_even_a_record_is_made() -> None:
 
 def test_a_plan_that_would_fence_a_managed_container_is_none() -> None:
     fleet = FakeFleet.broken(3, wiped=2)
-    wish = Wish()
+    wish = RecoverOptions()
     seen = fleet.survey()
     assert make_plan(seen, diagnose(seen, wish), wish, run="r1", started="t").steps
     for number in range(3):
@@ -158,19 +158,19 @@ def test_a_plan_that_would_fence_a_managed_container_is_none() -> None:
 def test_what_may_not_be_read_comes_before_every_conclusion() -> None:
     hidden = node(1, log_problem=FORBIDDEN)
     for seen in (survey(hidden), survey(hidden, node(2, log(2, [(2, 20)])))):
-        judged = diagnose(seen, Wish())
+        judged = diagnose(seen, RecoverOptions())
         assert (judged.verdict, judged.remedy) == (Verdict.UNDETERMINED, Remedy.BLOCKED)
         assert judged.cause is not None
         assert judged.cause.code == "forbidden"
         assert "snapshot" not in judged.cause.advice
         assert sum(each.code == "forbidden" for each in judged.findings) == 1
-    other = diagnose(survey(hidden, node(2, log(2, [(2, 20)]))), Wish(dead=frozenset({"etcd1"})))
+    other = diagnose(survey(hidden, node(2, log(2, [(2, 20)]))), RecoverOptions(dead=frozenset({"etcd1"})))
     assert other.cause is None or other.cause.code != "forbidden"
 
 
 def test_data_in_the_container_is_the_reason_and_no_snapshot_is_advised() -> None:
     one = node(1, containers=(container("exited", data_path=None, inside="/etcd-data"),), data=None)
-    judged = diagnose(survey(one), Wish())
+    judged = diagnose(survey(one), RecoverOptions())
     assert judged.remedy is Remedy.BLOCKED
     assert judged.cause is not None
     assert judged.cause.code == "in-container"
@@ -182,7 +182,7 @@ def test_voters_are_counted_without_learners() -> None:
     learner = replace(two.configuration, learners=frozenset({3}), voters=frozenset({1, 2}))
     two = replace(two, configuration=learner, configuration_at_end=learner)
     seen = survey(node(1, two), node(2, containers=(container("exited"),)), node(3, containers=(container("exited"),)))
-    judged = diagnose(seen, Wish())
+    judged = diagnose(seen, RecoverOptions())
     assert "all 2 voters" in judged.why, judged.why
 
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.versions import running_version
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Verdict
@@ -145,7 +145,7 @@ def test_a_single_stale_learner_is_a_note() -> None:
     found = only(upgrade_findings(seen))
     assert (found.severity, found.waits) == (Severity.INFO, False)
     assert "does not start on two" in found.message
-    assert conclude(seen, Wish()).exit_code == 0
+    assert conclude(seen, RecoverOptions()).exit_code == 0
 
 
 def left(version: str, *found: V2Left) -> Survey:
@@ -164,7 +164,7 @@ def test_keys_of_clients_in_the_v2_store_are_said_before_3_6() -> None:
     assert (found.code, found.severity, found.waits) == ("v2-keys", Severity.WARNING, True)
     assert "the v2 store of etcd2 still has keys" in found.message
     assert "by the v2 API" in found.advice
-    assert conclude(left("3.5.30", *[V2Left(kept=True)] * 3), Wish()).exit_code == 10
+    assert conclude(left("3.5.30", *[V2Left(kept=True)] * 3), RecoverOptions()).exit_code == 10
 
 
 @pytest.mark.parametrize(
@@ -182,7 +182,7 @@ def test_requests_that_go_with_the_next_snapshot_are_a_note(version: str, v2: V2
     seen = left(version, v2, V2Left(), v2)
     found = upgrade_findings(seen)
     assert [(each.code, each.severity) for each in found] == ([("v2-entries", Severity.INFO)] if following else [])
-    assert conclude(seen, Wish()).exit_code == 0
+    assert conclude(seen, RecoverOptions()).exit_code == 0
     if found:
         assert "the log of etcd1, etcd3 has" in found[0].message
         assert found[0].advice.startswith(f"before {following}: let every member take a snapshot")
@@ -198,10 +198,10 @@ def test_the_oldest_that_answers_is_the_version() -> None:
 
 def test_a_whole_cluster_is_degraded_by_it_and_nothing_is_ours_to_do() -> None:
     """Exit code 10 of diagnose and verify, which are of one mind."""
-    told = conclude(cluster("3.5.16", *[stored(2, 3)] * 3), Wish())
+    told = conclude(cluster("3.5.16", *[stored(2, 3)] * 3), RecoverOptions())
     assert told.verdict is Verdict.DEGRADED
     assert told.exit_code == 10
     assert told.diagnosis.remedy is Remedy.NONE
     assert "stale-learner" in {finding.code for finding in told.diagnosis.findings}
     assert not told.judgement.ok
-    assert conclude(cluster("3.5.16", stored(), stored(), stored()), Wish()).exit_code == 0
+    assert conclude(cluster("3.5.16", stored(), stored(), stored()), RecoverOptions()).exit_code == 0

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.options import Remedy, Wish
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.versions import image_version, unknown_flags, wrong_tags
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import DOWNGRADE, FLAG, IMAGE, JOINER, UNSUPPORTED, Finding
@@ -14,7 +14,7 @@ from fleetrecover.diagnosis.rules.versions import begun_from, version_barriers
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import V2Left
-from fleetrecover.facts import RESEED, Container, Sign, Survey
+from fleetrecover.facts import RESEED, Container, LastWrite, Survey
 from fleetrecover.lab import layout, rke
 from fleetrecover.planning.conclusion import conclude
 from fleetrecover.runtime.container_facts import container_facts
@@ -74,7 +74,7 @@ def test_the_storage_version_counts_before_the_clusters() -> None:
 
 
 def test_a_reset_is_refused_with_the_host_and_what_to_do() -> None:
-    found = diagnose(lost(dict.fromkeys((1, 2, 3), "etcd:v3.7.1"), of_version("3.5.0")), Wish(frozenset()))
+    found = diagnose(lost(dict.fromkeys((1, 2, 3), "etcd:v3.7.1"), of_version("3.5.0")), RecoverOptions(frozenset()))
     refusal = found.refusal
     assert found.remedy is Remedy.RESET
     assert refusal is not None
@@ -154,11 +154,11 @@ def test_an_enabled_downgrade_is_refused() -> None:
     db = of_version("3.6.0", downgrade="3.5.0")
     found = lost(dict.fromkeys((1, 2, 3), "etcd:v3.6.1"), db)
     assert codes(found) == {DOWNGRADE}
-    told = diagnose(found, Wish(frozenset()))
+    told = diagnose(found, RecoverOptions(frozenset()))
     assert isinstance(told.refusal, Finding)
     assert told.refusal.code == DOWNGRADE
     assert "3.5.0" in told.refusal.message
-    assert conclude(found, Wish(frozenset())).exit_code == 11
+    assert conclude(found, RecoverOptions(frozenset())).exit_code == 11
 
 
 def test_of_two_downgrades_the_one_that_more_can_follow_is_named() -> None:
@@ -184,7 +184,7 @@ def test_a_tag_is_not_believed_where_its_container_has_written_what_it_could_not
     seen = lost(dict.fromkeys((1, 2, 3), f"someone/etcd:{tag}"), of_version("3.5.0"))
     first = seen.nodes[0]
     own = replace(first.containers[0], created=made)
-    ran = replace(first, containers=(own,), signs=(Sign("db", 1767398400),))
+    ran = replace(first, containers=(own,), signs=(LastWrite("db", 1767398400),))
     assert bool(list(version_barriers(replace(seen, nodes=(ran, *seen.nodes[1:]))))) is bad
 
 
@@ -211,7 +211,7 @@ def test_an_unsupported_etcd_is_refused_before_anything_is_stopped(tag: str, dat
     first, *rest = lost(dict.fromkeys((1, 2, 3), f"etcd:{tag}"), of_version(data)).nodes
     at_end = replace(first.log.configuration_at_end, cluster_version=data)
     first = replace(first, log=replace(first.log, configuration_at_end=at_end))
-    refusal = diagnose(survey(first, *rest), Wish()).refusal
+    refusal = diagnose(survey(first, *rest), RecoverOptions()).refusal
     if not refused:
         assert refusal is None
         return
@@ -229,7 +229,7 @@ def test_what_a_running_etcd_says_of_its_version_counts() -> None:
 
 def told(found: Survey, *dead: str, survivor: str | None = None) -> list[tuple[str | None, str]]:
     """What forbids the reset, each as (host, code)."""
-    judged = diagnose(found, Wish(frozenset(dead), survivor=survivor))
+    judged = diagnose(found, RecoverOptions(frozenset(dead), survivor=survivor))
     assert judged.remedy is Remedy.RESET
     return [(each.node, each.code) for each in judged.findings if each.code in (IMAGE, JOINER)]
 
@@ -271,7 +271,7 @@ def test_who_is_reseeded_joins_nobody() -> None:
     """All get the survivor's data, and both versions read them; what an image cannot read stays refused."""
     mixed = {1: "etcd:v3.6.14", 2: "etcd:v3.5.16", 3: "etcd:v3.5.16"}
     for data, codes in (("3.5.0", []), ("3.6.0", [IMAGE, IMAGE])):
-        judged = diagnose(lost(mixed, of_version(data)), Wish(method=RESEED))
+        judged = diagnose(lost(mixed, of_version(data)), RecoverOptions(method=RESEED))
         assert [each.code for each in judged.findings if each.code in (IMAGE, JOINER)] == codes
 
 
@@ -301,14 +301,16 @@ def test_an_image_that_does_not_start_on_what_is_left_of_the_v2_store(
     """An upgrade that went too fast takes all members down; a reset with that image would not bring one back."""
     found = holding(version, v2, image)
     assert told(found) == ([(name, IMAGE) for name in ("etcd1", "etcd2", "etcd3")] if bad else [])
-    refusal = diagnose(found, Wish()).refusal
+    refusal = diagnose(found, RecoverOptions()).refusal
     assert (refusal is not None) is bad
     if refusal is not None:
         assert f"with an image of {version[:3]}" in refusal.advice
 
 
 def test_what_to_type_names_both_ways_out_where_both_read_the_data() -> None:
-    both = diagnose(lost({1: "etcd:v3.6.14", 2: "etcd:v3.5.16"}, of_version("3.5.0")), Wish(frozenset({"etcd3"})))
+    both = diagnose(
+        lost({1: "etcd:v3.6.14", 2: "etcd:v3.5.16"}, of_version("3.5.0")), RecoverOptions(frozenset({"etcd3"}))
+    )
     assert both.refusal is not None
     assert (both.refusal.node, both.refusal.code) == ("etcd2", JOINER)
     assert "give etcd2 a container with an image of 3.6" in both.refusal.advice
@@ -369,7 +371,9 @@ def test_the_tag_counts_where_a_running_etcd_tells_no_version(said: str, refused
     [("v3.4.23", "3.5.0", True), ("v3.5.16", "3.5.0", False), ("v3.3.25", "3.3.0", False), ("latest", "3.5.0", False)],
 )
 def test_a_tag_is_wrong_that_says_less_than_what_its_container_wrote(tag: str, data: str, wrong: bool) -> None:
-    ran = node(1, db=of_version(data), containers=(container(image=f"etcd:{tag}"),), signs=(Sign("db", 1767398400),))
+    ran = node(
+        1, db=of_version(data), containers=(container(image=f"etcd:{tag}"),), signs=(LastWrite("db", 1767398400),)
+    )
     assert bool(wrong_tags(survey(ran))) is wrong
 
 

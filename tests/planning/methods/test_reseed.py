@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.versions import version_of
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.docker.rewrite import has_force
@@ -23,11 +23,11 @@ from fleetrecover.facts import (
     RUN_LABEL,
     Certificate,
     FileFault,
-    Keep,
     NodeFacts,
-    Pin,
-    Starter,
-    StarterKind,
+    RunDir,
+    RunManifest,
+    Supervisor,
+    SupervisorKind,
     Survey,
 )
 from fleetrecover.planning.conclusion import excluded
@@ -37,7 +37,7 @@ from fleetrecover.planning.methods.reseed_preflight import (
     HIGHEST_TERM,
     SPARE,
     Refusal,
-    Reseeding,
+    ReseedSpec,
     need,
     new_term,
     reseeding,
@@ -65,7 +65,7 @@ from tests.fakes.nodes import FakeFleet, address, make_container, make_log, vote
 from tests.fakes.surveys import status
 from tests.planning import test_planner as test_plan
 
-ALL = Wish(method=RESEED)
+ALL = RecoverOptions(method=RESEED)
 
 
 def fleet(nodes: int = 3, wiped: int = 1, dead: int = 0) -> Survey:
@@ -143,7 +143,9 @@ def removed_itself(survey: Survey) -> Survey:
     return log(survey, "n1", configuration_at_end=voters_only(found, 2, 3))
 
 
-UNIT = Starter(StarterKind.UNIT, "etcd.service", "docker start -a etcd", active=True, service="simple", settings=True)
+UNIT = Supervisor(
+    SupervisorKind.UNIT, "etcd.service", "docker start -a etcd", active=True, service="simple", settings=True
+)
 
 REFUSED: dict[str, tuple[str | None, Callable[[Survey], Survey]]] = {
     "no-log": ("n1", lambda s: changed(s, "n1", log=None)),
@@ -180,7 +182,7 @@ REFUSED: dict[str, tuple[str | None, Callable[[Survey], Survey]]] = {
 def test_what_is_not_known_to_be_safe_is_refused(code: str) -> None:
     host, spoil = REFUSED[code]
     found = reseeding(spoil(fleet()), ALL, "n1")
-    assert not isinstance(found, Reseeding), code
+    assert not isinstance(found, ReseedSpec), code
     assert (host, code) in [(each.host, each.code) for each in found], found
     assert all(each.reason for each in found)
 
@@ -188,14 +190,14 @@ def test_what_is_not_known_to_be_safe_is_refused(code: str) -> None:
 def test_a_disk_that_was_emptied_and_begun_anew_under_an_id_of_before_is_no_other_members() -> None:
     """A definition is older than the member that a reset has made of its host, and so is the id that etcd works out by it."""
     anew = changed(log(fleet(), "n2", node_id=77, writes=0), "n2", db=None)
-    assert isinstance(reseeding(anew, ALL, "n1"), Reseeding)
+    assert isinstance(reseeding(anew, ALL, "n1"), ReseedSpec)
 
 
 def test_what_the_database_has_of_the_members_counts_from_3_6_on() -> None:
     for version, good in [("3.5.16", True), ("3.6.14", False), ("3.7.1", False)]:
         found = reseeding(of_version(disagreeing(fleet()), version), ALL, "n1")
-        assert isinstance(found, Reseeding) is good, version
-    assert isinstance(reseeding(of_version(fleet(), "3.7.1"), ALL, "n1"), Reseeding)
+        assert isinstance(found, ReseedSpec) is good, version
+    assert isinstance(reseeding(of_version(fleet(), "3.7.1"), ALL, "n1"), ReseedSpec)
 
 
 @pytest.mark.parametrize(
@@ -214,13 +216,13 @@ def test_a_rolling_upgrade_that_is_half_done_is_reseeded(images: tuple[str, ...]
     for name, image in zip(("n1", "n2", "n3"), images, strict=True):
         survey = container(survey, name, image=f"etcd:v{image}", image_id=f"sha256:{image}")
     found = reseeding(survey, ALL, "n1")
-    assert isinstance(found, Reseeding) is good, found
+    assert isinstance(found, ReseedSpec) is good, found
 
 
 def test_one_that_starts_from_the_database_is_enough_for_what_counts_there() -> None:
     survey = container(of_version(disagreeing(fleet()), "3.5.30"), "n3", image="etcd:v3.6.14", image_id="sha256:new")
     found = reseeding(survey, ALL, "n1")
-    assert not isinstance(found, Reseeding)
+    assert not isinstance(found, ReseedSpec)
     assert [(each.code, each.reason) for each in found] == [
         ("stores-differ", "n1's database and its log disagree about etcd-n2, and its etcd starts with the former")
     ]
@@ -231,12 +233,12 @@ def test_what_an_attempt_has_made_counts_as_free() -> None:
     survey = fleet(3, 1)
     enough = need(survey.node("n1")) + SPARE
     tight = data(survey, "n3", free=enough)
-    assert isinstance(reseeding(tight, ALL, "n1"), Reseeding)
+    assert isinstance(reseeding(tight, ALL, "n1"), ReseedSpec)
     after = data(survey, "n3", free=enough - need(survey.node("n1")))
-    assert not isinstance(reseeding(after, ALL, "n1"), Reseeding)
-    pin = Pin("r1", "fake", "n1", "2026-01-01T00:00:00Z", "reset", method=RESEED)
-    half = changed(after, "n3", keeps=(Keep("r1", "/k/r1", pin, original=True, work=True, bytes=10**9),))
-    assert isinstance(reseeding(half, ALL, "n1"), Reseeding)
+    assert not isinstance(reseeding(after, ALL, "n1"), ReseedSpec)
+    pin = RunManifest("r1", "fake", "n1", "2026-01-01T00:00:00Z", "reset", method=RESEED)
+    half = changed(after, "n3", keeps=(RunDir("r1", "/k/r1", pin, original=True, work=True, bytes=10**9),))
+    assert isinstance(reseeding(half, ALL, "n1"), ReseedSpec)
 
 
 def test_the_survivor_needs_room_for_two_copies() -> None:
@@ -244,30 +246,33 @@ def test_the_survivor_needs_room_for_two_copies() -> None:
     survey = fleet()
     enough = 2 * need(survey.node("n1")) + SPARE
     for free, good in ((enough, True), (enough - 1, False)):
-        assert isinstance(reseeding(data(survey, "n1", free=free), ALL, "n1"), Reseeding) is good
+        assert isinstance(reseeding(data(survey, "n1", free=free), ALL, "n1"), ReseedSpec) is good
 
 
 def test_a_container_that_goes_when_it_stops_is_in_the_way_only_where_it_would_be_stopped() -> None:
     spec = replace(container_spec(fleet().node("n3").containers[0].spec), auto_remove=True)
     for policy, good in (("always", False), ("no", True)):
         seen = container(fleet(), "n3", spec=spec, state="exited", restart_policy=policy)
-        assert isinstance(reseeding(seen, ALL, "n1"), Reseeding) is good
+        assert isinstance(reseeding(seen, ALL, "n1"), ReseedSpec) is good
 
 
 def test_only_what_a_reseed_has_made_there_counts_as_free() -> None:
     survey = fleet(3, 1)
-    wanted, pin = need(survey.node("n1")), Pin("r1", "fake", "n1", "2026-01-01T00:00:00Z", "reset", method=RESEED)
+    wanted, pin = (
+        need(survey.node("n1")),
+        RunManifest("r1", "fake", "n1", "2026-01-01T00:00:00Z", "reset", method=RESEED),
+    )
     for method, parts, copies in (
         (RESEED, {"partial": True}, 1),
         (RESEED, {"work": True, "booted": True}, 2),
         (RESEED, {"original": True}, 0),
         ("reset", {"work": True, "booted": True}, 0),
     ):
-        keep = Keep("r1", "/k/r1", replace(pin, method=method), bytes=10**9, **parts)  # type: ignore[arg-type]
+        keep = RunDir("r1", "/k/r1", replace(pin, method=method), bytes=10**9, **parts)  # type: ignore[arg-type]
         enough = wanted + SPARE - copies * wanted
         for free, good in ((enough, True), (enough - 1, False)):
             there = changed(data(survey, "n3", free=free), "n3", keeps=(keep,))
-            assert isinstance(reseeding(there, ALL, "n1"), Reseeding) is good
+            assert isinstance(reseeding(there, ALL, "n1"), ReseedSpec) is good
 
 
 def test_how_much_a_copy_needs_and_how_much_of_a_log_is_in_use() -> None:
@@ -299,7 +304,7 @@ def test_a_host_without_a_data_directory_gets_one_like_the_survivors() -> None:
         "n3": ("52034:52034", "700", "etcd_t"),
     }
     seen = data(seen, "n2", owner="1:1", mode="755")
-    plan = make_plan(seen, diagnose(seen, ALL), Wish(method="reset"), run="r1", started="now")
+    plan = make_plan(seen, diagnose(seen, ALL), RecoverOptions(method="reset"), run="r1", started="now")
     joining = {step.node: (step.owner, step.mode) for step in plan.steps if isinstance(step, Join)}
     assert joining == {"n2": ("1:1", "755"), "n3": ("52034:52034", "700")}
 
@@ -309,13 +314,13 @@ def test_what_is_just_enough_is_reseeded() -> None:
     seen = log(fleet(), "n1", segments=tuple(f"{n:016x}-0000000000000000.wal" for n in range(8)))
     db = seen.node("n1").db
     assert db is not None
-    assert isinstance(reseeding(changed(seen, "n1", received=(db.consistent_index,)), ALL, "n1"), Reseeding)
+    assert isinstance(reseeding(changed(seen, "n1", received=(db.consistent_index,)), ALL, "n1"), ReseedSpec)
 
 
 def test_the_highest_term_that_leaves_room_is_taken() -> None:
     for more, good in ((0, True), (1, False)):
         known = log(fleet(), "n2", hard_state=HardState(HIGHEST_TERM - MARGIN + more, 0, 5))
-        assert isinstance(reseeding(known, ALL, "n1"), Reseeding) is good
+        assert isinstance(reseeding(known, ALL, "n1"), ReseedSpec) is good
 
 
 def test_an_etcd_that_does_not_say_its_version_is_of_its_images() -> None:
@@ -341,7 +346,7 @@ def test_a_version_that_nobody_says_is_that_of_the_data() -> None:
         for node in seen.nodes:
             seen = container(seen, node.name, image="etcd", image_id="sha256:same")
         refused = reseeding(seen, ALL, "n1")
-        assert not isinstance(refused, Reseeding)
+        assert not isinstance(refused, ReseedSpec)
         assert [each.reason.rpartition("this is ")[2] for each in refused if each.code == "version-untried"] == [
             version
         ]
@@ -352,15 +357,15 @@ def test_a_host_whose_engine_is_silent_is_not_judged_by_its_data() -> None:
     away = {"cli_version": None}
     for spoil in (lambda s, n: log(s, n, cluster_id=7), lambda s, n: log(s, n, node_id=2)):
         seen = spoil(fleet(4, 1), "n3")  # type: ignore[no-untyped-call]
-        assert not isinstance(reseeding(seen, ALL, "n1"), Reseeding)
+        assert not isinstance(reseeding(seen, ALL, "n1"), ReseedSpec)
         refused = reseeding(changed(seen, "n3", **away), ALL, "n1")
-        assert isinstance(refused, Reseeding), refused
+        assert isinstance(refused, ReseedSpec), refused
     both = log(log(fleet(4, 0), "n3", node_id=2), "n4", node_id=2)
     refused = reseeding(changed(both, "n4", **away), ALL, "n1")
-    assert not isinstance(refused, Reseeding)
+    assert not isinstance(refused, ReseedSpec)
     assert [each.host for each in refused if each.code == "same-member"] == ["n2", "n3"]
     anew = changed(log(fleet(), "n2", cluster_id=7, node_id=77, writes=0), "n2", db=None)
-    assert isinstance(reseeding(anew, ALL, "n1"), Reseeding)
+    assert isinstance(reseeding(anew, ALL, "n1"), ReseedSpec)
 
 
 def test_a_command_that_is_no_etcds_own_is_refused() -> None:
@@ -368,7 +373,7 @@ def test_a_command_that_is_no_etcds_own_is_refused() -> None:
     assert own is not None
     for config in (None, replace(own, opaque="run.sh")):
         refused = reseeding(container(fleet(), "n3", config=config, spec_problem="run.sh"), ALL, "n1")
-        assert not isinstance(refused, Reseeding)
+        assert not isinstance(refused, ReseedSpec)
         assert ("n3", "opaque") in [(each.host, each.code) for each in refused]
 
 
@@ -380,7 +385,7 @@ def test_a_member_without_a_name_is_told_by_its_id() -> None:
     seen = database(seen, members=tuple(replace(member, name="") for member in stored.members))
     seen = log(seen, "n1", configuration_at_end=replace(own.configuration_at_end, members=nameless))
     refused = reseeding(seen, ALL, "n1")
-    assert not isinstance(refused, Reseeding)
+    assert not isinstance(refused, ReseedSpec)
     assert "disagree about 2," in refused[0].reason
 
 
@@ -402,7 +407,7 @@ def test_two_hosts_whose_disks_were_exchanged() -> None:
     made.databases = True
     made.swap_data("n2", "n3")
     found = reseeding(made.survey(), ALL, "n1")
-    assert not isinstance(found, Reseeding)
+    assert not isinstance(found, ReseedSpec)
     assert {("n2", "wrong-host"), ("n3", "wrong-host")} <= {(each.host, each.code) for each in found}
 
 
@@ -416,8 +421,8 @@ def test_nothing_is_refused_of_a_plain_fleet() -> None:
     for nodes, wiped, dead in [(1, 0, 0), (2, 1, 0), (3, 2, 0), (3, 1, 1), (5, 2, 1), (5, 4, 0)]:
         survey = fleet(nodes, wiped, dead)
         gone = frozenset(node.name for node in survey.nodes if not node.accessible)
-        found = reseeding(survey, Wish(gone, method=RESEED), "n1")
-        assert isinstance(found, Reseeding), found
+        found = reseeding(survey, RecoverOptions(gone, method=RESEED), "n1")
+        assert isinstance(found, ReseedSpec), found
         assert {heir.host: heir.member.id for heir in found.heirs} == {f"n{n}": n for n in range(1, nodes - dead + 1)}
         assert {seat.id for seat in found.removed} == set(range(nodes - dead + 1, nodes + 1))
         assert found.voters == set(range(1, nodes - dead + 1))
@@ -436,18 +441,18 @@ def test_a_member_that_the_tail_has_removed_is_no_heir() -> None:
     assert found is not None
     left = log(survey, "n1", configuration_at_end=voters_only(found, 1, 2))
     seeding = reseeding(left, ALL, "n1")
-    assert isinstance(seeding, Reseeding)
+    assert isinstance(seeding, ReseedSpec)
     assert (seeding.hosts, seeding.removed) == (("n1", "n2"), ())
 
 
 def test_who_is_not_at_hand_or_said_to_be_dead_is_removed() -> None:
     """One that cannot be looked at is no heir, whatever was typed; nor is one that can, and is given up."""
     away = changed(fleet(3, 0), "n3", cli_version=None)
-    for seen, wish in ((away, ALL), (fleet(3, 0), Wish(frozenset({"n3"}), method=RESEED))):
+    for seen, wish in ((away, ALL), (fleet(3, 0), RecoverOptions(frozenset({"n3"}), method=RESEED))):
         found = reseeding(seen, wish, "n1")
-        assert isinstance(found, Reseeding)
+        assert isinstance(found, ReseedSpec)
         assert (found.hosts, [seat.id for seat in found.removed]) == (("n1", "n2"), [3])
-        assert isinstance(reseeding(log(seen, "n3", node_id=2), wish, "n1"), Reseeding) is (seen is away)
+        assert isinstance(reseeding(log(seen, "n3", node_id=2), wish, "n1"), ReseedSpec) is (seen is away)
 
 
 def test_the_new_term_is_far_above_every_known_one() -> None:
@@ -475,7 +480,7 @@ def test_what_is_spread_to_all_is_told_before() -> None:
 
 def test_a_host_without_a_container_gets_one_built_from_the_survivors() -> None:
     survey = changed(fleet(3, 2), "n3", containers=())
-    plan = make_plan(survey, diagnose(survey, Wish()), Wish(), run="r1", started="")
+    plan = make_plan(survey, diagnose(survey, RecoverOptions()), RecoverOptions(), run="r1", started="")
     assert plan.method is not None and (plan.method.name, plan.joins) == ("reseed", ())
     [new] = [step for step in plan.steps if isinstance(step, StartNew)]
     config = EtcdConfig.of(new.spec)
@@ -493,7 +498,7 @@ def test_the_plan_refuses_with_the_reasons_and_says_what_to_type() -> None:
     ) as caught:
         make_plan(survey, diagnose(survey, ALL), ALL, run="r1", started="")
     assert "--method reset" in (caught.value.hint or "")
-    plan = make_plan(survey, diagnose(survey, Wish()), Wish(), run="r1", started="")
+    plan = make_plan(survey, diagnose(survey, RecoverOptions()), RecoverOptions(), run="r1", started="")
     assert plan.method is not None and plan.method.name == "reset"
     assert "n3 has no etcd container of its own" in plan.method.why
     with pytest.raises(Refused, match="--work-dir is for a reset alone"):
@@ -503,7 +508,7 @@ def test_the_plan_refuses_with_the_reasons_and_says_what_to_type() -> None:
 
 def test_every_step_of_it_is_told_and_bounded() -> None:
     survey = fleet(5, 2, 1)
-    wish = Wish(frozenset({"n5"}), method=RESEED)
+    wish = RecoverOptions(frozenset({"n5"}), method=RESEED)
     plan = make_plan(survey, diagnose(survey, wish), wish, run="r1", started="")
     kinds = {type(step) for step in plan.steps}
     assert {BootSeed, SeedData, ProveSeed, AdoptSeed, StartOriginal} <= kinds
@@ -530,7 +535,10 @@ def test_every_step_of_it_is_told_and_bounded() -> None:
 @pytest.mark.parametrize("dead", [1, 2])
 def test_who_remains_alone_starts_on_what_was_booted(dead: int) -> None:
     """Its .snap knows it alone then, and it stands for election at once; where others get the data, a copy is booted."""
-    survey, wish = fleet(3, 2 - dead, dead), Wish(frozenset({"n2", "n3"} if dead == 2 else {"n3"}), method=RESEED)
+    survey, wish = (
+        fleet(3, 2 - dead, dead),
+        RecoverOptions(frozenset({"n2", "n3"} if dead == 2 else {"n3"}), method=RESEED),
+    )
     plan = make_plan(survey, diagnose(survey, wish), wish, run="r1", started="")
     [step] = [step for step in plan.steps if isinstance(step, BootSeed)]
     assert step.itself is (dead == 2)
@@ -680,7 +688,7 @@ def test_a_log_like_the_survivors_is_told_apart_from_a_shorter_one() -> None:
 
 
 def test_one_image_is_one_version_whatever_its_tags_say() -> None:
-    assert isinstance(reseeding(container(fleet(3, 2), "n2", image="etcd:latest"), ALL, "n1"), Reseeding)
+    assert isinstance(reseeding(container(fleet(3, 2), "n2", image="etcd:latest"), ALL, "n1"), ReseedSpec)
 
 
 def test_how_long_each_way_takes_is_told_only_while_there_is_a_choice() -> None:
@@ -690,7 +698,7 @@ def test_how_long_each_way_takes_is_told_only_while_there_is_a_choice() -> None:
     large = database(fleet(3, 2), size=2 * 10**9)
     for node in large.nodes:
         large = data(large, node.name, free=10**11)
-    moved = Keep("r1", "/k/r1", Pin("r1", "fake", "n1", "2026-01-01T00:00:00Z", "reset"), original=True)
+    moved = RunDir("r1", "/k/r1", RunManifest("r1", "fake", "n1", "2026-01-01T00:00:00Z", "reset"), original=True)
     assert compared(large)
     assert not compared(changed(large, "n1", keeps=(moved,)))
     assert not compared(container(large, "n2", image="etcd:latest", image_id="sha256:other")), "it cannot be reseeded"

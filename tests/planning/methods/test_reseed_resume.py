@@ -10,13 +10,13 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.members import Seat
-from fleetrecover.cluster.options import Remedy, Wish
-from fleetrecover.cluster.runs import OpenRun
+from fleetrecover.cluster.members import ClusterMember
+from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
-from fleetrecover.facts import RESEED, NodeFacts, Pin, Proof
-from fleetrecover.planning.methods.registry import Ways, method_of
+from fleetrecover.facts import RESEED, NodeFacts, Proof, RunManifest
+from fleetrecover.planning.methods.registry import TimeEstimates, method_of
 from fleetrecover.planning.methods.reseed import ReseedStages
 from fleetrecover.planning.methods.reseed_preflight import Refusal, reseeding
 from fleetrecover.planning.planner import Maker
@@ -35,12 +35,12 @@ CASES = [
 ]
 
 
-def broken(nodes: int, wiped: int, dead: int, version: str) -> tuple[FakeFleet, Wish]:
+def broken(nodes: int, wiped: int, dead: int, version: str) -> tuple[FakeFleet, RecoverOptions]:
     """A fleet that has lost its quorum, and the operator's word."""
     fleet = FakeFleet.broken(nodes, wiped, dead, version)
     fleet.databases = True
     gone = frozenset(node.name for node in fleet.nodes if not node.accessible)
-    return fleet, Wish(dead=gone, method=RESEED)
+    return fleet, RecoverOptions(dead=gone, method=RESEED)
 
 
 @pytest.mark.sampled(first=4)
@@ -128,12 +128,12 @@ def test_only_the_new_data_of_a_member_stands() -> None:
     fleet, wish = broken(3, 0, 0, "3.4.23")
     seen = fleet.survey()
     maker = Maker(survey=seen, run="r1", started="", tool="", diagnosis=diagnose(seen, wish), wish=wish)
-    second, seat = seen.node("n2"), Seat(2, "", (), False, "n2")
+    second, seat = seen.node("n2"), ClusterMember(2, "", (), False, "n2")
     assert second.log is not None and second.data is not None
     made = replace(second, log=replace(second.log, hard_state=replace(second.log.hard_state, term=9)))
     proof = Proof(30, 7, 0, 1, 9, "3.4.23", term=9)
 
-    def stands(node: NodeFacts, seat: Seat = seat) -> bool:
+    def stands(node: NodeFacts, seat: ClusterMember = seat) -> bool:
         return ReseedStages(maker, "n1").stands(node, seat, proof)
 
     assert stands(made)
@@ -182,23 +182,29 @@ def test_auto_reseeds_and_says_why_where_it_cannot() -> None:
 
 def test_a_run_that_has_begun_as_a_reseed_goes_on_as_a_reset_where_it_must() -> None:
     """Nothing was moved yet, and something stands against a reseed now."""
-    begun = OpenRun("r1", "n1", "reset", False, ("n1",), "2026-01-01T00:00:00Z", (), method=RESEED)
-    assert method_of(Wish(), begun, (Refusal("n1", "force-flag", "n1 carries it"),)).name == "reset"
+    begun = ActiveRun("r1", "n1", "reset", False, ("n1",), "2026-01-01T00:00:00Z", (), method=RESEED)
+    assert method_of(RecoverOptions(), begun, (Refusal("n1", "force-flag", "n1 carries it"),)).name == "reset"
 
 
 def test_once_data_was_moved_the_method_never_changes() -> None:
-    found = reseeding(broken(3, 2, 0, "3.4.23")[0].survey(), Wish(), "n1")
-    large = Ways(10**10, 3)
+    found = reseeding(broken(3, 2, 0, "3.4.23")[0].survey(), RecoverOptions(), "n1")
+    large = TimeEstimates(10**10, 3)
     for pinned in (False, True):
-        begun = OpenRun("r1", "n1", "reset", pinned, ("n1",), "2026-01-01T00:00:00Z", (), method="reset")
+        begun = ActiveRun("r1", "n1", "reset", pinned, ("n1",), "2026-01-01T00:00:00Z", (), method="reset")
         if pinned:
-            assert method_of(Wish(), begun, found).name == method_of(Wish(method="reset"), begun, found).name == "reset"
+            assert (
+                method_of(RecoverOptions(), begun, found).name
+                == method_of(RecoverOptions(method="reset"), begun, found).name
+                == "reset"
+            )
             with pytest.raises(Refused, match="r1 goes by reset and has moved data; it cannot change to reseed now"):
-                method_of(Wish(method=RESEED), begun, found)
+                method_of(RecoverOptions(method=RESEED), begun, found)
         else:
-            assert method_of(Wish(method=RESEED), begun, found, large).name == RESEED
-            assert method_of(Wish(), begun, found, large).name == "reset", "what a reset has begun is no reseed"
-            assert method_of(Wish(), replace(begun, method=RESEED), found, large).name == RESEED
+            assert method_of(RecoverOptions(method=RESEED), begun, found, large).name == RESEED
+            assert method_of(RecoverOptions(), begun, found, large).name == "reset", (
+                "what a reset has begun is no reseed"
+            )
+            assert method_of(RecoverOptions(), replace(begun, method=RESEED), found, large).name == RESEED
 
 
 def test_nobody_joins_an_etcd_of_unknown_version() -> None:
@@ -214,18 +220,21 @@ def test_auto_leaves_large_data_to_etcd() -> None:
     """A reseed would send all of it through this machine before anything serves; the log, too, which no reset sends."""
     fleet, wish = broken(3, 2, 0, "3.4.23")
     found = reseeding(fleet.survey(), wish, "n1")
-    small, large = Ways(400_000_000, 3), Ways(500_000_000, 3)
-    assert [method_of(Wish(), None, found, ways).name for ways in (small, large)] == ["reseed", "reset"]
-    short, long = (Ways(100_000_000, 3, log) for log in (100_000_000, 300_000_000))
-    assert [method_of(Wish(), None, found, ways).name for ways in (short, long)] == ["reseed", "reset"]
-    for asked in (Wish(method=RESEED), Wish(writable_first=True)):
+    small, large = TimeEstimates(400_000_000, 3), TimeEstimates(500_000_000, 3)
+    assert [method_of(RecoverOptions(), None, found, ways).name for ways in (small, large)] == ["reseed", "reset"]
+    short, long = (TimeEstimates(100_000_000, 3, log) for log in (100_000_000, 300_000_000))
+    assert [method_of(RecoverOptions(), None, found, ways).name for ways in (short, long)] == ["reseed", "reset"]
+    for asked in (RecoverOptions(method=RESEED), RecoverOptions(writable_first=True)):
         assert method_of(asked, None, found, large).name == "reseed"
     # where it cannot be reseeded the survivor alone serves first
-    assert method_of(Wish(writable_first=True), None, (Refusal("n1", "force-flag", "n1 carries it"),)).name == "reset"
-    assert method_of(Wish(work_dir="/mnt"), None, found).name == "reset"
+    assert (
+        method_of(RecoverOptions(writable_first=True), None, (Refusal("n1", "force-flag", "n1 carries it"),)).name
+        == "reset"
+    )
+    assert method_of(RecoverOptions(work_dir="/mnt"), None, found).name == "reset"
 
 
-def begin(fleet: FakeFleet, wish: Wish, *stages: str) -> None:
+def begin(fleet: FakeFleet, wish: RecoverOptions, *stages: str) -> None:
     """Do these stages, planning anew before each."""
     for name in stages:
         _, plan = planned(fleet, wish)
@@ -314,7 +323,7 @@ def test_a_host_that_was_no_member_comes_in_when_quorum_stands(wiped: int) -> No
     fleet.databases = True
     for node in fleet.nodes[:3]:
         node.data = make_log(node.number, 3, 20 - node.number) if node.number <= 3 - wiped else None
-    wish = Wish(method=RESEED, survivor="n1")
+    wish = RecoverOptions(method=RESEED, survivor="n1")
     _, plan = planned(fleet, wish)
     assert plan is not None
     assert {step.node for step in plan.steps if isinstance(step, SeedData)} == {"n1", "n2", "n3"}
@@ -333,23 +342,23 @@ def test_what_is_pinned() -> None:
         fleet.do([step])
     pins = [keep.pin for node in fleet.nodes for keep in node.keeps.values()]
     assert len(pins) == 3
-    assert all(isinstance(pin, Pin) and (pin.method, pin.kind) == (RESEED, "reset") for pin in pins)
+    assert all(isinstance(pin, RunManifest) and (pin.method, pin.kind) == (RESEED, "reset") for pin in pins)
 
 
 def test_servers_that_join_by_themselves_alone_are_only_reseeded() -> None:
     """One that was reset would wait for the votes of others which never come: k3s does not start as a learner."""
     fleet, wish = broken(3, 2, 0, "3.4.23")
     found = reseeding(fleet.survey(), wish, "n1")
-    assert method_of(Wish(), None, found, Ways(700_000_000, 3), "k3s").name == "reseed"
-    assert method_of(Wish(method="reseed"), None, found, within="k3s").why == "asked for with --method"
-    for wish in (Wish(method="reset"), Wish(work_dir="/mnt")):
+    assert method_of(RecoverOptions(), None, found, TimeEstimates(700_000_000, 3), "k3s").name == "reseed"
+    assert method_of(RecoverOptions(method="reseed"), None, found, within="k3s").why == "asked for with --method"
+    for wish in (RecoverOptions(method="reset"), RecoverOptions(work_dir="/mnt")):
         with pytest.raises(Refused, match=r"k3s's servers join by themselves alone.*nothing was changed"):
             method_of(wish, None, found, within="k3s")
     with pytest.raises(Refused, match=r"cannot be reseeded.*n1 carries it; nothing was changed"):
-        method_of(Wish(), None, (Refusal("n1", "force-flag", "n1 carries it"),), within="k3s")
+        method_of(RecoverOptions(), None, (Refusal("n1", "force-flag", "n1 carries it"),), within="k3s")
 
 
 def test_the_plan_knows_of_which_program_the_survivor_is_a_part(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ContainerDefinitions, "within", lambda *_: "k3s")
     with pytest.raises(Refused, match=r"k3s's servers join by themselves alone"):
-        planned(broken(3, 2, 0, "3.4.23")[0], Wish(method="reset"))
+        planned(broken(3, 2, 0, "3.4.23")[0], RecoverOptions(method="reset"))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fleetrecover.cluster.options import Wish
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.facts import RESEED
 from fleetrecover.planning import undo as u
 from tests.fakes.nodes import FakeFleet
@@ -15,10 +15,10 @@ from tests.planning.test_undo_interrupted import goes_on_or_back, interrupted, s
 CASES = [(2, 1, 0), (3, 0, 2), (3, 2, 0), (3, 1, 1), (5, 2, 1)]
 
 
-def broken(nodes: int, wiped: int, dead: int) -> tuple[UndoFleet, Wish]:
+def broken(nodes: int, wiped: int, dead: int) -> tuple[UndoFleet, RecoverOptions]:
     fleet = UndoFleet(FakeFleet.broken(nodes, wiped, dead).nodes, databases=True)
     gone = frozenset(node.name for node in fleet.nodes if not node.accessible)
-    return fleet, Wish(dead=gone, method=RESEED)
+    return fleet, RecoverOptions(dead=gone, method=RESEED)
 
 
 @pytest.mark.sampled(first=1)
@@ -36,7 +36,7 @@ def test_from_wherever_it_was_stopped_all_is_put_back(nodes: int, wiped: int, de
         assert u.make_undo(stopped.survey(), RUN).stages == ()
         for method in (RESEED, "reset"):
             anew = stopped.copy()
-            word = Wish(wish.dead, method=method)
+            word = RecoverOptions(wish.dead, method=method)
             assert_whole(anew, finish(anew, word)[0], word)
     assert tried > 8
 

@@ -4,36 +4,36 @@ from __future__ import annotations
 
 import pytest
 
-from fleetrecover.planning.methods.registry import Ways
+from fleetrecover.planning.methods.registry import TimeEstimates
 
 MB = 1_000_000
 
 
 @pytest.mark.parametrize("hosts", [2, 3, 5, 7])
 def test_there_is_a_size_from_which_on_writes_would_wait_too_long(hosts: int) -> None:
-    large = [Ways(size * MB, hosts).large for size in range(0, 2000, 50)]
+    large = [TimeEstimates(size * MB, hosts).large for size in range(0, 2000, 50)]
     assert not large[0] and large[-1] and large == sorted(large)
 
 
 def test_nobody_waits_for_the_data_of_one_that_is_alone() -> None:
-    assert not Ways(2000 * MB, 1).large
+    assert not TimeEstimates(2000 * MB, 1).large
 
 
 def test_a_quorum_is_writable_before_all_are_whole() -> None:
-    ways = Ways(1100 * MB, 5)
+    ways = TimeEstimates(1100 * MB, 5)
     assert ways.quorum_first.writable == pytest.approx(ways.reseed.writable - 20), "two of four copies"
     assert ways.quorum_first.whole == ways.reseed.whole
 
 
 def test_the_operator_is_told_all_ways() -> None:
-    assert Ways(1000 * MB, 3).told() == (
+    assert TimeEstimates(1000 * MB, 3).told() == (
         "1,000 MB, at 1 Gbit/s: a reset takes writes after about 7 s and is whole after 34 s; --method reseed does both after "
         "26 s, and with --writable-first takes writes after 16 s"
     )
 
 
 def test_a_log_is_only_sent_by_a_reseed() -> None:
-    alone, beside = Ways(300 * MB, 3), Ways(300 * MB, 3, 330 * MB)
+    alone, beside = TimeEstimates(300 * MB, 3), TimeEstimates(300 * MB, 3, 330 * MB)
     assert beside.reseed.whole - alone.reseed.whole == pytest.approx(1.1 + 6)
     assert beside.reset.whole - alone.reset.whole == pytest.approx(1.1)
     assert (alone.large, beside.large) == (False, True)
