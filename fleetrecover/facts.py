@@ -7,7 +7,7 @@ same value. Nothing here does anything.
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import cached_property
 from typing import Any
@@ -16,7 +16,6 @@ from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import Log
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Fleet, Host
 from fleetrecover.systemd.unit import UnitSpec
 
@@ -48,7 +47,7 @@ class Role(StrEnum):
 _ROLES = {role.value: role for role in Role}
 
 
-@frozen
+@dataclass(frozen=True)
 class Problem:
     """Why a fact is not there: `kind` is a RemoteError's kind or a word of the probe's, `message` is for a person."""
 
@@ -57,7 +56,7 @@ class Problem:
     hint: str | None = None
 
 
-@frozen
+@dataclass(frozen=True)
 class Server:
     """The k3s or RKE2 server that an etcd is a part of. `program` is "k3s" or "rke2".
 
@@ -71,7 +70,7 @@ class Server:
     token_source: str
 
 
-@frozen
+@dataclass(frozen=True)
 class Container:
     """One etcd container of a node, running or not, under whatever name.
 
@@ -201,7 +200,7 @@ def settle(containers: Iterable[Container], keeps: Iterable[RunDir]) -> tuple[Co
     return tuple(c if c.settled is own else replace(c, settled=own) for c, own in zip(there, found, strict=True))
 
 
-@frozen
+@dataclass(frozen=True)
 class EtcdStatus:
     """What a running etcd says of itself. `commit` is what it calls raftIndex."""
 
@@ -223,7 +222,7 @@ class EtcdStatus:
         return self.leader_id == self.member_id != 0
 
 
-@frozen
+@dataclass(frozen=True)
 class LiveMember:
     """One row of a running cluster's member list. `name` is empty until the member has started."""
 
@@ -239,7 +238,7 @@ class LiveMember:
         return bool(self.name)
 
 
-@frozen
+@dataclass(frozen=True)
 class Proof:
     """What the reset's quarantine answered: what the recovered cluster must have, at least.
 
@@ -259,7 +258,7 @@ class Proof:
     ended: int = 0
 
 
-@frozen
+@dataclass(frozen=True)
 class Restored:
     """What a restore has made of what: the snapshot's `revision`, the last `index` that it has applied, and who voted in its
     cluster; by how much the revision was `raised`; and the ids of the new `cluster` and its `members`.
@@ -273,7 +272,7 @@ class Restored:
     members: tuple[int, ...]
 
 
-@frozen
+@dataclass(frozen=True)
 class RunManifest:
     """`run.json`: what a run has written on a node, so that any bastion can finish it.
 
@@ -303,7 +302,7 @@ class RunManifest:
         return bool(self.survivor) and self.survivor == (self.host or name)
 
 
-@frozen
+@dataclass(frozen=True)
 class KeptData:
     """What one `member` directory that a run keeps would serve, were it put in place: `part` names where it lies.
 
@@ -330,7 +329,7 @@ class KeptData:
         return self.revision is not None or self.commit is not None
 
 
-@frozen
+@dataclass(frozen=True)
 class RunDir:
     """One run's directory on a node: which of its parts are there. See docs/ON-NODE-STATE.md."""
 
@@ -385,7 +384,7 @@ class RunDir:
         return self.original or self.copying or self.proof is not None
 
 
-@frozen
+@dataclass(frozen=True)
 class DataDir:
     """A data directory as it lies on the node. Sizes in bytes.
 
@@ -426,7 +425,7 @@ class DataDir:
         return self.filesystem in ("btrfs", "xfs", "bcachefs")
 
 
-@frozen
+@dataclass(frozen=True)
 class WorkDir:
     """The directory of `--work-dir` as it is on the survivor's node. `free` in bytes; `problem`: why it will not do."""
 
@@ -436,7 +435,7 @@ class WorkDir:
     problem: str | None = None
 
 
-@frozen
+@dataclass(frozen=True)
 class Lease:
     """Who holds a node for a run. `beat` changes every few seconds while the holder lives."""
 
@@ -450,7 +449,7 @@ class Lease:
     beat: str
 
 
-@frozen
+@dataclass(frozen=True)
 class FileFault:
     """A file that etcd's command names, and why etcd does not start with it: `what` completes "PATH …"."""
 
@@ -458,7 +457,7 @@ class FileFault:
     what: str
 
 
-@frozen
+@dataclass(frozen=True)
 class Certificate:
     """A certificate file that etcd's configuration names, as seen on the node. Times in ISO 8601, UTC.
 
@@ -481,7 +480,7 @@ class Certificate:
     ca_ended: str = ""  # when the CA that has issued it expired; empty where it has not
 
 
-@frozen
+@dataclass(frozen=True)
 class LastWrite:
     """A sign of life: a file of the data directory, and when it was last written, in seconds by the node's clock."""
 
@@ -489,7 +488,7 @@ class LastWrite:
     mtime: int
 
 
-@frozen
+@dataclass(frozen=True)
 class PeerPort:
     """Whether a node reaches another's peer port: "open", "refused" (nothing listens), "silent", "unknown"."""
 
@@ -507,7 +506,7 @@ class SupervisorKind(StrEnum):
     ENGINE = "engine"  # runs an etcd now: its name is the runtime's in the inventory
 
 
-@frozen
+@dataclass(frozen=True)
 class Supervisor:
     """One of them: a systemd unit by its name, or a file of cron's by its path; `commands`: what it runs, a line each.
 
@@ -534,7 +533,7 @@ class Supervisor:
         return self.was_active if self.held_by else self.active
 
 
-@frozen
+@dataclass(frozen=True)
 class NodeFacts:
     """Everything that is known of one node."""
 
@@ -665,7 +664,7 @@ class NodeFacts:
         return next((c for c in self.containers if c.name == name), None)
 
 
-@frozen
+@dataclass(frozen=True)
 class Survey:
     """One look at all nodes, in the inventory's order. `taken_at` in ISO 8601, UTC.
 

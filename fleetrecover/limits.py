@@ -6,10 +6,10 @@ How many bytes are taken from a node stands in `bounds.py`. `docs/limits.md` is 
 
 from __future__ import annotations
 
-from fleetrecover.frozen import frozen
+from dataclasses import dataclass
 
 
-@frozen
+@dataclass(frozen=True)
 class Tries:
     """How often something is tried again: `attempts` at most, for `total` seconds at most, whichever ends first.
 

@@ -9,15 +9,14 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
-from dataclasses import field
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO, Protocol, runtime_checkable
 
 from fleetrecover import bounds, limits
-from fleetrecover.frozen import frozen
 
 
-@frozen
+@dataclass(frozen=True)
 class SshSettings:
     """`[ssh]` of the inventory. `key`, `gateway_key`, `known_hosts`: paths with ~ expanded; `connect_timeout` in seconds.
 
@@ -36,7 +35,7 @@ class SshSettings:
     client: str = "paramiko"
 
 
-@frozen
+@dataclass(frozen=True)
 class EtcdSettings:
     """`[etcd]` of the inventory; the defaults are RKE1's.
 
@@ -50,14 +49,14 @@ class EtcdSettings:
     unit: str | None = None
 
 
-@frozen
+@dataclass(frozen=True)
 class KubernetesSettings:
     """`[kubernetes]` of the inventory: containers to stop before and restart after a restore, in this order."""
 
     restart: tuple[str, ...] = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
 
 
-@frozen
+@dataclass(frozen=True)
 class Host:
     """One `[[hosts]]` table: an etcd node. The per-host values win over `[ssh]`."""
 
@@ -74,7 +73,7 @@ class Host:
     unit: str | None = None
 
 
-@frozen
+@dataclass(frozen=True)
 class Fleet:
     """The inventory: `hosts` in the order in which members are to join."""
 
@@ -102,7 +101,7 @@ class Fleet:
         return cli if kind == "docker" and not posixpath.basename(cli).startswith("podman") else None
 
 
-@frozen
+@dataclass(frozen=True)
 class Command:
     """One remote command as data: a piece of POSIX sh, and what is accepted of it.
 
@@ -131,7 +130,7 @@ class Command:
         return self.shown or self.script
 
 
-@frozen
+@dataclass(frozen=True)
 class Result:
     """What one remote command gave back; bytes, because WAL segments travel this way too."""
 

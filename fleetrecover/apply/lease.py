@@ -17,7 +17,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import asdict, replace
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from types import TracebackType
 
@@ -36,14 +36,13 @@ from fleetrecover.errors import (
 )
 from fleetrecover.facts import Lease as HoldFacts
 from fleetrecover.facts import NodeFacts
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.remote import READ_POLICY, fan_out, look_at
 from fleetrecover.survey.reader import NodeReader, ReadCache, run
 from fleetrecover.util.clock import now
 
 
-@frozen
+@dataclass(frozen=True)
 class LeaseHolder:
     """Who we are, as the other one will read it."""
 

@@ -18,7 +18,6 @@ from fleetrecover.errors import CommandFailed
 from fleetrecover.etcd.etcdctl import EndpointStatus
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.seed import HEAD, Piece, Seed, leases_ended, segments
-from fleetrecover.frozen import frozen
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
 
@@ -40,7 +39,7 @@ SAVING = 0.7
 """Packed, a sample must take less than this part of the time and of the bytes: every host unpacks, too."""
 
 
-@frozen
+@dataclass(frozen=True)
 class SeedPayload:
     """What everybody gets: the survivor's data, which lies at `place`.
 
@@ -78,7 +77,7 @@ class SeedPayload:
         return tuple(found)
 
 
-@frozen
+@dataclass(frozen=True)
 class BootResult:
     """A copy that is thrown away: the `index` at which its log ended, and what reads what it has `written` since."""
 

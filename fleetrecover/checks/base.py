@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.facts import Survey
-from fleetrecover.frozen import frozen
 from fleetrecover.planning.conclusion import Conclusion
 
 _ORDER = (Severity.INFO, Severity.WARNING, Severity.ERROR)
 
 
-@frozen
+@dataclass(frozen=True)
 class SnapshotSeen:
     """The newest snapshot of a node that can be restored. `taken` in seconds since the epoch; `whole`: its checksum held.
 
@@ -27,7 +26,7 @@ class SnapshotSeen:
     late: str = ""
 
 
-@frozen
+@dataclass(frozen=True)
 class Observed:
     """A look at a healthy day: the survey, the one judgement of it, and what only `check` asks for besides.
 
@@ -47,7 +46,7 @@ class Observed:
         return self.conclusion.diagnosis.findings
 
 
-@frozen
+@dataclass(frozen=True)
 class Check:
     """One thing that a recovery stands on. `codes`: of diagnose's findings, those that are told here."""
 

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+
 from fleetrecover.checks import cluster, engine, image, login, snapshots, supervisors, upgrade, versions
 from fleetrecover.checks.base import Check, Observed, of_codes
 from fleetrecover.checks.without import Without
 from fleetrecover.diagnosis.finding import Finding, Severity, ranked
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.frozen import frozen
 
 # Etcd's alarms, and its authentication, which a recovery cannot do with.
 
@@ -71,7 +72,7 @@ ALL: tuple[Check, ...] = (CLUSTER, *_OF_HOSTS)
 SOMETHING_WRONG = Verdict.DEGRADED.exit_code
 
 
-@frozen
+@dataclass(frozen=True)
 class Checked:
     """One check and what it found, worst first. `unseen`: the hosts of which it says nothing; `blind`: that these are all."""
 
@@ -96,7 +97,7 @@ class Checked:
         return "failed" if self.bad else "unknown" if self.unseen or self.blind else "ok"
 
 
-@frozen
+@dataclass(frozen=True)
 class CheckReport:
     """All of them. `without` answers `--without`; None where that was not asked."""
 

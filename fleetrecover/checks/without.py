@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+
 from fleetrecover.cluster.members import ClusterMember, logs_needed, quorum
 from fleetrecover.errors import InputError
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.frozen import frozen
 from fleetrecover.planning.conclusion import Conclusion
 from fleetrecover.util.text import counted
 
 
-@frozen
+@dataclass(frozen=True)
 class Without:
     """The answer for one host. `left`: healthy voters without it; `spare`: how many of these may then fail besides.
 

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import dataclass
 from typing import Any
 
 import typer
 
 from fleetrecover import __version__
 from fleetrecover.cli.group import EXAMPLES, first_sentence
-from fleetrecover.frozen import frozen
 
 SHELLS = ("bash", "zsh", "fish")
 
 
-@frozen
+@dataclass(frozen=True)
 class ManualEntry:
     """A command by its words ("snapshot restore"; empty for the program), and each of its options as written, with its help."""
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from fleetrecover.cluster.lineage import had_more, had_no_more
 from fleetrecover.cluster.options import Remedy
@@ -11,11 +11,10 @@ from fleetrecover.cluster.replica import cluster_of, committed_index, diverged, 
 from fleetrecover.cluster.runs import ActiveRun, lies_aside
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.frozen import frozen
 from fleetrecover.util.timestamps import iso
 
 
-@frozen
+@dataclass(frozen=True)
 class SeenRevision:
     """A revision, and the host on which it was seen."""
 
@@ -56,7 +55,7 @@ MOVING = 5000
 """Entries, or revisions, that a member that follows may be ahead of what its cluster said a moment before."""
 
 
-@frozen
+@dataclass(frozen=True)
 class History:
     """Nodes whose data is of one history."""
 

@@ -8,17 +8,16 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from fleetrecover.cluster.runs import adopted, moves
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import RESET, KeptData, NodeFacts, Restored, RunDir, Survey
-from fleetrecover.frozen import frozen
 from fleetrecover.util.timestamps import seconds
 
 
-@frozen
+@dataclass(frozen=True)
 class BackupLead:
     """By how much a run's kept data is ahead of what serves. `where` names the part that is furthest ahead.
 
@@ -144,7 +143,7 @@ def is_original(data: KeptData) -> bool:
 # nothing: a member that was away and had more has it still, and so has what a run keeps.
 
 
-@frozen
+@dataclass(frozen=True)
 class ForkPoint:
     """A reset of that cluster by a run: what it went on from had that `revision`, and `index` where that was noted, else 0.
 
@@ -317,7 +316,7 @@ def _served_of(survey: Survey) -> dict[frozenset[int], Reach]:
     return found
 
 
-@frozen
+@dataclass(frozen=True)
 class UndoChange:
     """What an undo changes. `revisions` and `entries` of the log are lost by it; None where that cannot be known.
 

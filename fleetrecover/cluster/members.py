@@ -8,13 +8,13 @@ whatever else may be wrong: a slow disk, authentication, a node that cannot be a
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 from functools import lru_cache
 from typing import cast
 from urllib.parse import urlsplit
 
 from fleetrecover.etcd.membership import Configuration, Member, hex_id
 from fleetrecover.facts import LiveMember, NodeFacts, Survey
-from fleetrecover.frozen import frozen
 
 DEFAULT_ELECTION = 5.0
 """Seconds; RKE's. Used where no container tells its own."""
@@ -82,7 +82,7 @@ def logs_needed(voters: int) -> int:
     return voters - quorum(voters) + 1
 
 
-@frozen
+@dataclass(frozen=True)
 class ClusterMember:
     """A member of the cluster's configuration, and the inventory's host that it is, if any."""
 
@@ -313,7 +313,7 @@ def _by_name(survey: Survey, member: Member) -> NodeFacts | None:
 # of them that reach each other but not the cluster can form the old quorum, and serve what was true before the recovery.
 
 
-@frozen
+@dataclass(frozen=True)
 class ReturnedMember:
     """A host whose data is that of a member that is no more. `armed`: its etcd runs, or would start by itself."""
 

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import StrEnum
-
-from fleetrecover.frozen import frozen
 
 AUTO = "auto"
 """The method that the plan chooses."""
@@ -22,7 +20,7 @@ class Remedy(StrEnum):
     BLOCKED = "blocked"  # not safe, or nothing to recover from
 
 
-@frozen
+@dataclass(frozen=True)
 class RecoverOptions:
     """What the operator has said. `survivor` is a host; `dead` are words for hosts or members, as they were typed.
 

@@ -9,14 +9,14 @@ they belong; two of them never hear each other.
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from dataclasses import dataclass
 
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import ClusterMember, addresses_of, host_of_url, own_id, port_of_url, quorum, voting
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.frozen import frozen
 
 
-@frozen
+@dataclass(frozen=True)
 class MisplacedMember:
     """A member whose data lies on `host` while its peer URL names another one.
 
@@ -30,7 +30,7 @@ class MisplacedMember:
     wanted: tuple[str, ...]
 
 
-@frozen
+@dataclass(frozen=True)
 class PeerUrlChange:
     """The peer URLs that a member is to get. `detour`: only for a moment, to free the URL for another one."""
 

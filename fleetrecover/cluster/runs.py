@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from fleetrecover.cluster.declared_dead import resolved
 from fleetrecover.cluster.members import ClusterMember, quorum, seats_of, voting
@@ -12,7 +12,6 @@ from fleetrecover.cluster.run_ids import LAST, match_run
 from fleetrecover.errors import Undetermined
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import RESEED, RESET, RESTORE, NodeFacts, RunDir, RunManifest, Survey, settle
-from fleetrecover.frozen import frozen
 
 
 def adopted(node: NodeFacts, run: str) -> bool:
@@ -146,7 +145,7 @@ def _open_run(run: str, keeps: list[tuple[str, RunDir]]) -> ActiveRun:
 # recovered like any other: by a new run, from the data as it is now, so that what was written since is kept.
 
 
-@frozen
+@dataclass(frozen=True)
 class PostResetMembership:
     """How many vote; beside the survivor, those that can be brought in (`at_hand`, by host), and those that are `away`.
 
@@ -335,7 +334,7 @@ def only_names(survey: Survey, run: str) -> bool:
     return bool(pins) and all(pin.names_only for pin in pins)
 
 
-@frozen
+@dataclass(frozen=True)
 class ActiveRun:
     """A run that has begun and is not closed. `pinned` once data was moved: the survivor never changes after that."""
 

@@ -8,13 +8,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Generic, Self, TypeVar
 
 from fleetrecover import limits
 from fleetrecover.commands import busy
 from fleetrecover.commands.shell import quote
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Result
 from fleetrecover.util.parsing import understood
 
@@ -34,7 +33,7 @@ MAY_RUN_STILL = (TIMED_OUT, BUSY)
 """Exit codes that leave open what has come of an Action: the node is looked at before anything else is done."""
 
 
-@frozen
+@dataclass(frozen=True)
 class Probe(Generic[T_co]):
     """A read: a command, and a pure function from its result to a value.
 
@@ -56,7 +55,7 @@ class Probe(Generic[T_co]):
         return replace(self, command=replace(self.command, after_good=True))
 
 
-@frozen
+@dataclass(frozen=True)
 class Action:
     """A write. `undo` says, for a person, how it is taken back. What it makes is for the login user alone (umask 077).
 
@@ -112,7 +111,7 @@ class Action:
         return replace(self.command, script=script, shown=self.command.display)
 
 
-@frozen
+@dataclass(frozen=True)
 class Busy:
     """What a node said of the command of ours that runs there still: its name, and for how many seconds more it may."""
 

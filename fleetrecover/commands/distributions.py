@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import posixpath
+from dataclasses import dataclass
 
 from fleetrecover import limits
 from fleetrecover.commands.actions import Quiet
@@ -12,7 +13,6 @@ from fleetrecover.commands.codes import DIFFERS
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import quote, synced
 from fleetrecover.errors import FormatError
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Result
 
 ETCD = "db/etcd"
@@ -51,7 +51,7 @@ done
     return Probe(Command("server-configuration", script, timeout=limits.PEEK), parse)
 
 
-@frozen
+@dataclass(frozen=True)
 class ServerFiles:
     """What a server has on disk. `authority` is the SHA-256 of its etcd CA certificate, or empty if it has none."""
 

@@ -7,6 +7,7 @@ does not hear this, or hears it too early, stands for election by itself. See do
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from urllib.parse import urlsplit
 
 from fleetrecover import limits
@@ -14,7 +15,6 @@ from fleetrecover.commands.base import Action
 from fleetrecover.commands.evidence import CertificateFiles
 from fleetrecover.commands.shell import printf, quote
 from fleetrecover.etcd.messages import ANY_TERM, timeout_now
-from fleetrecover.frozen import frozen
 
 TRIES = 60
 """So many looks, 50 ms apart, are taken for its connections to the others."""
@@ -22,7 +22,7 @@ CALLED = "called"
 """What the script says where the member was told."""
 
 
-@frozen
+@dataclass(frozen=True)
 class ElectionCandidate:
     """A member that is to stand for election. `url` is where it hears the others, who listen on `ports`.
 

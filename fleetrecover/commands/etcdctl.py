@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Protocol
 
 from fleetrecover import limits
@@ -18,7 +18,6 @@ from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.shell import join, quote
 from fleetrecover.etcd import etcdctl as answers
 from fleetrecover.etcd.membership import Member, hex_id
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Result
 
 UNHEALTHY = "unhealthy cluster"
@@ -146,7 +145,7 @@ class Executor(Protocol):
         ...
 
 
-@frozen
+@dataclass(frozen=True)
 class Etcdctl:
     """How to reach one node's etcd: where which instance runs (`container`), at which endpoint, with which TLS files.
 

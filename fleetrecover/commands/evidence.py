@@ -5,13 +5,13 @@ from __future__ import annotations
 import base64
 import binascii
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from fleetrecover import limits
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.probes import WalFile, files_of_member
 from fleetrecover.commands.shell import quote
 from fleetrecover.facts import LastWrite, PeerPort
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Result
 from fleetrecover.util.parsing import moment, whole
 
@@ -76,7 +76,7 @@ def made(member: str, wal: str = "") -> Probe[float | None]:
     return Probe(Command("made", script, timeout=limits.PEEK, ok_codes=(0, 1)), parse)
 
 
-@frozen
+@dataclass(frozen=True)
 class CertificateFiles:
     """A certificate, its key and its CA on the host; `key` and `ca` may be empty."""
 
@@ -85,7 +85,7 @@ class CertificateFiles:
     ca: str
 
 
-@frozen
+@dataclass(frozen=True)
 class CertificateBytes:
     """What came of CertificateFiles. `key_digest` is the SHA-256 of the key's public half (DER), None if not known.
 

@@ -18,13 +18,13 @@ docker group without sudo becomes root by one short-lived container for each con
 from __future__ import annotations
 
 import re
+from dataclasses import dataclass
 
 from fleetrecover import limits
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.environment import HELPER_LABEL, LOGIN, NO_ENGINE, THROUGH
 from fleetrecover.commands.shell import quote
 from fleetrecover.errors import FormatError
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Result
 
 _DIRECTORIES = "/bin /sbin /usr /lib /lib32 /lib64 /libx32"
@@ -34,7 +34,7 @@ everything, see all processes, keep files' attributes, and be nice.
 """
 
 
-@frozen
+@dataclass(frozen=True)
 class LoginShell:
     """`words` are for the login's own shell, quoted already; `by` is "" (nobody: as the login is), "sudo" or the engine.
 
@@ -60,7 +60,7 @@ PLAIN = LoginShell(("sh",))
 SUDO = LoginShell(("sudo", "-n", "sh"), "sudo")
 
 
-@frozen
+@dataclass(frozen=True)
 class RootAccess:
     """What a host has to become root with through its engine: `problem` says in words what is missing, else ""."""
 

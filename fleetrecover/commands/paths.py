@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import posixpath
+from dataclasses import dataclass
 
 from fleetrecover.facts import KEPT_INFIX, DataDir
-from fleetrecover.frozen import frozen
 
 DEFAULT_DATA = "/var/lib/etcd"
 
 
-@frozen
+@dataclass(frozen=True)
 class RunPaths:
     """The paths of one run on one node.
 

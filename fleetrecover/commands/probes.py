@@ -9,6 +9,7 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 from fleetrecover import bounds, limits
@@ -19,14 +20,13 @@ from fleetrecover.commands.shell import quote
 from fleetrecover.commands.space import free_kib
 from fleetrecover.errors import FormatError
 from fleetrecover.facts import RESEED, RESET, DataDir, Lease, Proof, Restored, RunDir, RunManifest, WorkDir
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Result
 from fleetrecover.util.parsing import LARGEST, json_object, moment, understood, unzipped
 
 KEEP_SUFFIX = ".fleetrecover"
 
 
-@frozen
+@dataclass(frozen=True)
 class Machine:
     """Who a node is. `clock` in seconds since the epoch; `boot` is the kernel's id of this boot."""
 
@@ -75,7 +75,7 @@ def missing_files(paths: Sequence[str]) -> Probe[tuple[str, ...]]:
     return Probe(Command("missing-files", tests + "true\n", timeout=limits.PEEK), lambda r: tuple(r.text.splitlines()))
 
 
-@frozen
+@dataclass(frozen=True)
 class WalFile:
     """One file of `member/wal` or `member/snap`; size in bytes."""
 
@@ -83,7 +83,7 @@ class WalFile:
     size: int
 
 
-@frozen
+@dataclass(frozen=True)
 class DataListing:
     """The data directory, what lies in it, and the runs that have kept something beside it."""
 

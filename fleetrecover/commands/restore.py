@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import posixpath
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 from fleetrecover import limits
@@ -17,12 +18,11 @@ from fleetrecover.commands.snapshots import SYNC, snapshot_action
 from fleetrecover.commands.space import unless_free
 from fleetrecover.errors import FormatError
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Result
 from fleetrecover.util.parsing import load_json
 
 
-@frozen
+@dataclass(frozen=True)
 class RestoreTool:
     """What an image restores with: `etcdutl` or `etcdctl`, and whether it can raise the revision. `version` is etcd's."""
 
@@ -69,7 +69,7 @@ def restore_tool(cli: str, image: str) -> Probe[RestoreTool]:
     return Probe(Command("restore-tool", script, timeout=limits.TOOL), parse)
 
 
-@frozen
+@dataclass(frozen=True)
 class RestoredIdentity:
     """What a restored member is told of itself and the others. `cluster` is name → peer URLs."""
 
@@ -199,7 +199,7 @@ def write_note(paths: RunPaths, name: str, value: Mapping[str, object]) -> Actio
     )
 
 
-@frozen
+@dataclass(frozen=True)
 class RestoreState:
     """How far a restore is on a node: `note` is its restore.json, `parts` what stands in the run's directory.
 
@@ -280,7 +280,7 @@ def adopt_restored(paths: RunPaths, data: str) -> Action:
     )
 
 
-@frozen
+@dataclass(frozen=True)
 class Dependent:
     """A container that is not etcd's but lives by it. `started` in ISO 8601; `restarts` counts its restarts."""
 

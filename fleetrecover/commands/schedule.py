@@ -5,6 +5,7 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Mapping
+from dataclasses import dataclass
 
 from fleetrecover import limits
 from fleetrecover.commands.base import Action, Probe
@@ -14,7 +15,6 @@ from fleetrecover.commands.shell import join, quote, write_file
 from fleetrecover.commands.snapshots import snapshot_action
 from fleetrecover.commands.space import free_kib
 from fleetrecover.errors import FormatError
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Command
 from fleetrecover.util.parsing import whole
 
@@ -24,7 +24,7 @@ _LOOP_LIVES = f'[ -n "$other" ] && [ "{_BORN}" = "${{other##*-}}" ]'
 SYSTEMD, CRON, LOOP = "systemd", "cron", "loop"
 
 
-@frozen
+@dataclass(frozen=True)
 class SchedulePaths:
     """Where the schedule lies on a node: beside the snapshot directory, since /usr is read-only on some systems."""
 
@@ -169,7 +169,7 @@ PREFIX = "fleetrecover-r_"
 """Names of scheduled snapshots begin so: retention touches no others. A time in RFC 3339 follows."""
 
 
-@frozen
+@dataclass(frozen=True)
 class Schedule:
     """What is wanted: seconds between two, how many to keep, and for how many seconds (0: no limit)."""
 
@@ -275,7 +275,7 @@ def remove_schedule(paths: SchedulePaths) -> Action:
     )
 
 
-@frozen
+@dataclass(frozen=True)
 class ScheduleStatus:
     """A node's schedule. Times in seconds since the epoch; `means` is "" where nothing runs it.
 

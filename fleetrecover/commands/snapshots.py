@@ -8,6 +8,7 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 
 from fleetrecover import bounds, limits
 from fleetrecover.commands.base import Action, Probe
@@ -18,7 +19,6 @@ from fleetrecover.commands.shell import join, quote
 from fleetrecover.commands.space import free_kib, kib_for, unless_free
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.snapshot import TRAILER, has_trailer
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Result
 from fleetrecover.util.parsing import moment, whole
 
@@ -47,7 +47,7 @@ def snapshot_action(
 # --- looking ---------------------------------------------------------------------------------------------------------
 
 
-@frozen
+@dataclass(frozen=True)
 class SnapshotFile:
     """One file in a node's snapshot directory. `mtime` in seconds since the epoch, `head` its first 128 bytes."""
 
@@ -59,7 +59,7 @@ class SnapshotFile:
     readable: bool
 
 
-@frozen
+@dataclass(frozen=True)
 class SnapshotDirectory:
     """A node's snapshot directory. `free` in bytes. `symlink`: the path is a symbolic link, or leads through one."""
 
@@ -145,7 +145,7 @@ def _file(real: str, value: str) -> SnapshotFile:
     return SnapshotFile(posixpath.join(real, name), name, size, mtime, head, ok)
 
 
-@frozen
+@dataclass(frozen=True)
 class Digest:
     """Hashes in hexadecimal: of the file without its checksum where its size says that it has one, else of all of it.
 

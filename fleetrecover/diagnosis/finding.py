@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from enum import StrEnum
-
-from fleetrecover.frozen import frozen
 
 
 class Severity(StrEnum):
@@ -18,7 +16,7 @@ class Severity(StrEnum):
     INFO = "info"
 
 
-@frozen
+@dataclass(frozen=True)
 class Finding:
     """One thing that a person should know; `advice` says what to do.
 

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import StrEnum
 
 from fleetrecover.cluster.members import ClusterMember, quorum, voting
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.finding import Finding, forbidding, ranked
-from fleetrecover.frozen import frozen
 from fleetrecover.survivor.choice import Choice
 
 
@@ -27,7 +26,7 @@ class Verdict(StrEnum):
         return {"healthy": 0, "degraded": 10, "quorum-lost": 11, "undetermined": 12}[self.value]
 
 
-@frozen
+@dataclass(frozen=True)
 class Diagnosis:
     """The judgement. `seats` are the cluster's members as far as known, `choice` the survivor where one is needed."""
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from fleetrecover.cluster.histories import SeenRevision, best_at_rest, given_up, given_up_for, greatest_seen
 from fleetrecover.cluster.instances import noun_for, own_container, own_name, standing_container, true_policy
@@ -18,12 +18,11 @@ from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.rules.reachability import missed
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Container, Proof, Role, Survey
-from fleetrecover.frozen import frozen
 from fleetrecover.runtime import runtime_of
 from fleetrecover.util.text import counted
 
 
-@frozen
+@dataclass(frozen=True)
 class Expectation:
     """What must be, beyond what every whole cluster has.
 
@@ -41,7 +40,7 @@ class Expectation:
     dead: frozenset[str] | None = None
 
 
-@frozen
+@dataclass(frozen=True)
 class Hashes:
     """hashkv of every member at one revision: host → (hash, compact revision); None where it could not be had.
 
@@ -55,7 +54,7 @@ class Hashes:
     then: tuple[int, int] | None = None
 
 
-@frozen
+@dataclass(frozen=True)
 class CheckResult:
     """One check and what was found; `cure` is what to type where it is known.
 
@@ -74,7 +73,7 @@ class CheckResult:
         return "unknown" if self.unknown else "ok" if self.ok else "failed"
 
 
-@frozen
+@dataclass(frozen=True)
 class Verification:
     """All checks. `hash_equal` is None where there was nothing to compare."""
 

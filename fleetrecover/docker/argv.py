@@ -19,7 +19,7 @@ import json
 import re
 import shlex
 from collections.abc import Mapping, Sequence
-from dataclasses import fields, is_dataclass, replace
+from dataclasses import dataclass, fields, is_dataclass, replace
 from typing import Any, Literal
 
 from fleetrecover.docker.options import TABLE, Option
@@ -38,7 +38,6 @@ from fleetrecover.docker.parts import (
 from fleetrecover.docker.spec import FOREGROUND, ContainerSpec
 from fleetrecover.docker.values import parse_duration, show_duration
 from fleetrecover.errors import Unsupported, UsageError
-from fleetrecover.frozen import frozen
 from fleetrecover.util.text import harmful, words
 
 _ROWS: Mapping[str, Option] = {row.flag: row for row in TABLE}
@@ -443,7 +442,7 @@ _PAIR_FIELDS = frozenset(words("labels annotations storage_opts sysctls log_opts
 # --- from the command line ---
 
 
-@frozen
+@dataclass(frozen=True)
 class _Parsed:
     cli: str
     values: Mapping[str, list[str]]

@@ -9,6 +9,7 @@ Sources: docker/cli `cli/command/container/opts.go` (1.13 to 28), moby `api/type
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from typing import Any
 
 from fleetrecover.docker.parts import (
@@ -23,10 +24,9 @@ from fleetrecover.docker.parts import (
 )
 from fleetrecover.docker.values import parse_cpus, parse_size, show_cpus, show_size
 from fleetrecover.errors import Unsupported, UsageError
-from fleetrecover.frozen import frozen
 
 
-@frozen
+@dataclass(frozen=True)
 class FieldKind:
     """How a field travels: inspect's JSON → value → option texts → value. A text of None is a bare flag."""
 
@@ -205,7 +205,7 @@ def read_device(document: Mapping[str, Any]) -> Device:
     return Device(document["PathOnHost"], document["PathInContainer"], document.get("CgroupPermissions") or "rwm")
 
 
-@frozen
+@dataclass(frozen=True)
 class Option:
     """A row: the spec's field, the option, how it travels, and where inspect keeps it.
 

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import re
+from dataclasses import dataclass
 
 from fleetrecover.docker.values import parse_csv, parse_size, show_csv
 from fleetrecover.errors import Unsupported, UsageError
-from fleetrecover.frozen import frozen
 from fleetrecover.util.text import clean_path
 
 Pairs = tuple[tuple[str, str], ...]
@@ -32,7 +32,7 @@ def parse_pair(text: str) -> tuple[str, str]:
     return key, value
 
 
-@frozen
+@dataclass(frozen=True)
 class Bind:
     """A reading of one `source:destination[:mode,…]` of `HostConfig.Binds`; the text itself is what the spec keeps.
 
@@ -69,7 +69,7 @@ class Bind:
         return cls(clean_path(parts[0]) if parts[0].startswith("/") else parts[0], clean_path(parts[1]), modes)
 
 
-@frozen
+@dataclass(frozen=True)
 class MountPoint:
     """What is mounted where, as the running container shows it (top-level `Mounts`). `source` is a host path."""
 
@@ -80,7 +80,7 @@ class MountPoint:
     writable: bool = True
 
 
-@frozen
+@dataclass(frozen=True)
 class Mount:
     """One `--mount`. `options` are the settings of its kind under the command line's names, in its order."""
 
@@ -154,7 +154,7 @@ MOUNT_OPTIONS = (
 """The keys of `--mount` beside type, source, target and readonly, in the order in which they are written."""
 
 
-@frozen
+@dataclass(frozen=True)
 class Ulimit:
     """`--ulimit name=soft:hard`; -1 is unlimited."""
 
@@ -176,7 +176,7 @@ class Ulimit:
         return cls(found[1], int(found[2]), int(found[3] or found[2]))
 
 
-@frozen
+@dataclass(frozen=True)
 class Device:
     """`--device host[:container][:rwm]`."""
 
@@ -205,7 +205,7 @@ class Device:
         return cls(parts[0], parts[-1], permissions)
 
 
-@frozen
+@dataclass(frozen=True)
 class DeviceRequest:
     """`--gpus`, or a `--device` with a CDI name. `count` -1 is all; `capabilities` without docker's own `gpu`."""
 
@@ -253,7 +253,7 @@ def is_cdi_name(text: str) -> bool:
     return bool(_CDI_NAME.fullmatch(text))
 
 
-@frozen
+@dataclass(frozen=True)
 class Throttle:
     """`--device-read-bps path:rate` and its three sisters."""
 
@@ -274,7 +274,7 @@ class Throttle:
         return cls(path, parse_size(rate))
 
 
-@frozen
+@dataclass(frozen=True)
 class Port:
     """One published port: `--publish [ip:][host]:container[/protocol]`. `host` is empty for a port docker picks."""
 
@@ -327,7 +327,7 @@ def parse_exposed(text: str) -> tuple[str, ...]:
     return tuple(f"{port}/{found[3] or 'tcp'}" for port in range(int(found[1]), int(found[2] or found[1]) + 1))
 
 
-@frozen
+@dataclass(frozen=True)
 class Endpoint:
     """What a container was given on one network: aliases, fixed addresses, links, driver options."""
 
@@ -386,7 +386,7 @@ class Endpoint:
         return target, cls(tuple(aliases), ipv4, ipv6, tuple(link_local), (), tuple(driver), priority)
 
 
-@frozen
+@dataclass(frozen=True)
 class Healthcheck:
     """A health check as given; a value of None or 0 comes from the image. Durations in nanoseconds.
 

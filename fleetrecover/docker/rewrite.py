@@ -14,7 +14,7 @@ from __future__ import annotations
 import ipaddress
 import re
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -23,7 +23,6 @@ from fleetrecover.docker.parts import NO_ENDPOINT, Bind, Endpoint, Mount
 from fleetrecover.docker.spec import ContainerSpec, host_path, mounted_at
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.config import EtcdCommand, EtcdConfig, is_true, parse_cluster, show_cluster
-from fleetrecover.frozen import frozen
 from fleetrecover.util.text import clean_path, inside, words
 
 CLIENT_URL = "http://127.0.0.1:2379"
@@ -209,7 +208,7 @@ def _points(spec: ContainerSpec) -> list[Bind | _Target]:
     return [*(Bind.parse(text) for text in spec.binds), *(_Target(clean_path(mount.target)) for mount in spec.mounts)]
 
 
-@frozen
+@dataclass(frozen=True)
 class _Target:
     destination: str
 
@@ -293,7 +292,7 @@ def keep_volumes(spec: ContainerSpec) -> ContainerSpec:
 # --- another member's container from this one's ---
 
 
-@frozen
+@dataclass(frozen=True)
 class Identity:
     """What a member is known by. `addresses` are IPs or DNS names, in an order that both sides of an exchange share.
 
@@ -311,7 +310,7 @@ class Identity:
         return self.dashed or tuple(re.sub(r"[.:]", "-", address) for address in self.addresses)
 
 
-@frozen
+@dataclass(frozen=True)
 class Replacement:
     """One value that an exchange changed: `place` as in `--name`, `env ETCD_NAME`, `label x`, `volume`, `hostname`."""
 
@@ -527,7 +526,7 @@ class _Exchange:
 # --- what the new command needs on the node ---
 
 
-@frozen
+@dataclass(frozen=True)
 class NamedPath:
     """A path on the host that a command names: `why` is the option, `container` where the container sees it."""
 

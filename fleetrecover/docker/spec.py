@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from fleetrecover.docker.options import TABLE, read_device
@@ -31,7 +31,6 @@ from fleetrecover.docker.parts import (
     Ulimit,
 )
 from fleetrecover.errors import FormatError, Refused, Unsupported
-from fleetrecover.frozen import frozen
 from fleetrecover.util.text import clean_path, inside, words
 
 FOREGROUND = ("stdout", "stderr")
@@ -47,7 +46,7 @@ def container_spec(definition: object) -> ContainerSpec:
     return definition
 
 
-@frozen
+@dataclass(frozen=True)
 class ImageConfig:
     """What an image sets for its containers, from `docker image inspect`: the part that `merge` uses."""
 
@@ -66,7 +65,7 @@ class ImageConfig:
     shell: tuple[str, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True)
 class ContainerSpec:
     """What was given to `docker run`; what is not set here comes from the image or the daemon.
 

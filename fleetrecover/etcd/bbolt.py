@@ -23,7 +23,7 @@ from __future__ import annotations
 import hashlib
 import struct
 from collections.abc import Callable, Generator, Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from itertools import zip_longest
 from typing import Any, TypeVar
 
@@ -37,7 +37,6 @@ from fleetrecover.etcd.membership import (
     parse_member_id,
 )
 from fleetrecover.etcd.protobuf import VARINT
-from fleetrecover.frozen import frozen
 
 MAGIC, VERSION = 0xED0CDAED, 2
 BRANCH, LEAF, META = 0x01, 0x02, 0x04
@@ -68,7 +67,7 @@ Plan = Generator[list[tuple[int, int]], Sequence[bytes], T]
 ALARMS = {0: "NONE", 1: "NOSPACE", 2: "CORRUPT"}
 
 
-@frozen
+@dataclass(frozen=True)
 class Alarm:
     """A raised alarm; `kind` is "NOSPACE" or "CORRUPT"."""
 
@@ -76,7 +75,7 @@ class Alarm:
     kind: str
 
 
-@frozen
+@dataclass(frozen=True)
 class DbFacts:
     """What is known of a database from a few of its pages.
 
@@ -118,7 +117,7 @@ class DbFacts:
         return self.storage_version or self.cluster_version
 
 
-@frozen
+@dataclass(frozen=True)
 class MetaPage:
     """One meta page that checks out."""
 
@@ -128,7 +127,7 @@ class MetaPage:
     txid: int
 
 
-@frozen
+@dataclass(frozen=True)
 class _Page:
     """A page with its overflow, or the page of an inline bucket; `offset` is where it stands in the file."""
 
@@ -138,7 +137,7 @@ class _Page:
     count: int
 
 
-@frozen
+@dataclass(frozen=True)
 class _Bucket:
     """A bucket's root: a page id, or the inline page itself."""
 

@@ -15,14 +15,13 @@ from __future__ import annotations
 import ipaddress
 import re
 from collections.abc import Iterable, Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Protocol
 from urllib.parse import urlsplit
 
 from fleetrecover.errors import Unsupported
 from fleetrecover.etcd.config_file import flags_of
 from fleetrecover.etcd.wrappers import SHELLS, unwrap
-from fleetrecover.frozen import frozen
 from fleetrecover.util.text import clean_path, words
 
 _BOOLEANS = frozenset(
@@ -72,7 +71,7 @@ class Started(Protocol):
         ...
 
 
-@frozen
+@dataclass(frozen=True)
 class Flag:
     """One flag as it stands: `words` are its one or two words, `value` is None for a bare boolean."""
 
@@ -88,7 +87,7 @@ class Flag:
         return Flag(self.name, value, (f"{head}={value}",))
 
 
-@frozen
+@dataclass(frozen=True)
 class EtcdCommand:
     """The words of the process: what starts etcd, its flags in order."""
 
@@ -187,7 +186,7 @@ _DEFAULTS: Mapping[str, str] = {
 _KNOWN = frozenset(_DEFAULTS)
 
 
-@frozen
+@dataclass(frozen=True)
 class EtcdConfig:
     """The settings etcd runs with that matter here. Paths are the container's; `initial_cluster` name → peer URLs.
 
@@ -399,7 +398,7 @@ def _absolute(path: str, workdir: str) -> str:
 # --- how to talk to it ---
 
 
-@frozen
+@dataclass(frozen=True)
 class TlsFiles:
     """What etcdctl needs for TLS; container paths, empty where not needed."""
 

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
+from dataclasses import dataclass
 from typing import Any
 
 from fleetrecover import bounds
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.bbolt import ALARMS, Alarm
 from fleetrecover.etcd.membership import Member, hex_id, member_from_json, parse_json
-from fleetrecover.frozen import frozen
 
 __all__ = [
     "Added",
@@ -46,7 +46,7 @@ _DURATION = re.compile(r"([0-9.]+)(h|ms|m|s|µs|μs|us|ns)")
 _SECONDS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "µs": 1e-6, "μs": 1e-6, "us": 1e-6, "ns": 1e-9}
 
 
-@frozen
+@dataclass(frozen=True)
 class Header:
     """What every answer opens with. `revision` is the store's at that moment; `raft_term` the member's."""
 
@@ -56,7 +56,7 @@ class Header:
     raft_term: int = 0
 
 
-@frozen
+@dataclass(frozen=True)
 class EndpointStatus:
     """`endpoint status`. `leader` is 0 when the member knows of none; `raft_index` is its commit, not its last index.
 
@@ -86,7 +86,7 @@ def tells_alarms(version: str) -> bool:
     return re.match(r"3\.([4-9]|\d\d)\.", version) is not None
 
 
-@frozen
+@dataclass(frozen=True)
 class EndpointHealth:
     """`endpoint health`: whether a linearizable read succeeded. `took` in seconds, None when it is not said."""
 
@@ -96,7 +96,7 @@ class EndpointHealth:
     error: str
 
 
-@frozen
+@dataclass(frozen=True)
 class HashKV:
     """`endpoint hashkv`. Equal data gives an equal hash, when `compact_revision` is equal too (-1: never compacted)."""
 
@@ -106,7 +106,7 @@ class HashKV:
     compact_revision: int
 
 
-@frozen
+@dataclass(frozen=True)
 class MemberList:
     """`member list` and what else answers with all members. `name` is empty for a member that never started."""
 
@@ -114,7 +114,7 @@ class MemberList:
     members: tuple[Member, ...]
 
 
-@frozen
+@dataclass(frozen=True)
 class Added:
     """`member add`: the new member, and all members with it."""
 
@@ -123,7 +123,7 @@ class Added:
     members: tuple[Member, ...]
 
 
-@frozen
+@dataclass(frozen=True)
 class KeyValues:
     """`get`. Keys and values stay in base64, as printed; `count` is of all that match, not only of those returned."""
 
@@ -134,7 +134,7 @@ class KeyValues:
     mod_revisions: tuple[int, ...]
 
 
-@frozen
+@dataclass(frozen=True)
 class SnapshotStatus:
     """`snapshot status`; sizes in bytes. `version` from 3.6 on."""
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
 from pathlib import Path
 
 from fleetrecover.errors import FormatError, InputError
@@ -18,13 +19,12 @@ from fleetrecover.etcd.frames import CRC
 from fleetrecover.etcd.log import Broken, Log
 from fleetrecover.etcd.snap import Snap
 from fleetrecover.etcd.snapshot import SnapshotFacts
-from fleetrecover.frozen import frozen
 
 # A segment is 64 MB and ends with the record that fills it; a .snap holds the v2 store. Larger ones are not etcd's.
 MAX_SEGMENT = 1 << 30
 
 
-@frozen
+@dataclass(frozen=True)
 class Inspection:
     """What one path turned out to be, and what is known of it.
 

@@ -11,7 +11,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from fleetrecover.etcd.membership import ConfChange, Configuration, ConfState, VoterChange, hex_id
-from fleetrecover.frozen import frozen
 
 
 @dataclass(frozen=True, order=True)
@@ -22,7 +21,7 @@ class Position:
     index: int
 
 
-@frozen
+@dataclass(frozen=True)
 class HardState:
     """raft's durable state. `vote` is the id voted for in `term`, 0 for none; entries up to `commit` are decided."""
 
@@ -31,7 +30,7 @@ class HardState:
     commit: int = 0
 
 
-@frozen
+@dataclass(frozen=True)
 class TermRun:
     """Entries `first` to `last` (both included) have this term."""
 
@@ -40,7 +39,7 @@ class TermRun:
     last: int
 
 
-@frozen
+@dataclass(frozen=True)
 class Tail:
     """Where the next record would go: `offset` in `segment`; `crc` is the rolling checksum up to there."""
 
@@ -49,7 +48,7 @@ class Tail:
     crc: int
 
 
-@frozen
+@dataclass(frozen=True)
 class Torn:
     """What etcd would cut off the last segment: everything from `offset` on.
 
@@ -62,7 +61,7 @@ class Torn:
     residue: int
 
 
-@frozen
+@dataclass(frozen=True)
 class SnapshotRecord:
     """A snapshot record of the WAL; `conf_state` is there from 3.5 on."""
 
@@ -71,7 +70,7 @@ class SnapshotRecord:
     conf_state: ConfState | None = None
 
 
-@frozen
+@dataclass(frozen=True)
 class Entries:
     """The entries that were read, without their payloads: terms, and a CRC-32C of each payload.
 
@@ -102,7 +101,7 @@ class Entries:
         return self.digests[index - self.first] if self.first <= index <= self.last else None
 
 
-@frozen
+@dataclass(frozen=True)
 class V2Left:
     """What a log has of the v2 store, in which 3.3 to 3.5 keep the members, and clients of old kept their keys.
 
@@ -115,7 +114,7 @@ class V2Left:
     kept: bool = False
 
 
-@frozen
+@dataclass(frozen=True)
 class Log:
     """All that one member's WAL says.
 
@@ -240,7 +239,7 @@ class Log:
         return self.entries.digest_at(index)
 
 
-@frozen
+@dataclass(frozen=True)
 class Broken:
     """A log that proves nothing, and why. `offset` is where in `source` (a segment or a .snap file)."""
 
@@ -249,7 +248,7 @@ class Broken:
     offset: int | None
 
 
-@frozen
+@dataclass(frozen=True)
 class Append:
     """Bytes to write into a copy of `segment` at `offset`.
 
@@ -264,7 +263,7 @@ class Append:
     hard_state: HardState
 
 
-@frozen
+@dataclass(frozen=True)
 class Fork:
     """Two logs contradict each other at `index`: they cannot be of one history. `reason` says how."""
 
@@ -272,7 +271,7 @@ class Fork:
     reason: str
 
 
-@frozen
+@dataclass(frozen=True)
 class Agreement:
     """What two logs have in common.
 

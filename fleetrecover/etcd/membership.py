@@ -21,7 +21,6 @@ from fleetrecover import bounds
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
 from fleetrecover.etcd.protobuf import BYTES, VARINT
-from fleetrecover.frozen import frozen
 from fleetrecover.util.parsing import load_json
 
 ADD, REMOVE, UPDATE, ADD_LEARNER = 0, 1, 2, 3
@@ -54,7 +53,7 @@ def _first_bytes(data: bytes) -> int:
     return int.from_bytes(hashlib.sha1(data, usedforsecurity=False).digest()[:8], "big")
 
 
-@frozen
+@dataclass(frozen=True)
 class Member:
     """One member. `name` and `client_urls` are empty until the member has started once and published them."""
 
@@ -65,7 +64,7 @@ class Member:
     learner: bool = False
 
 
-@frozen
+@dataclass(frozen=True)
 class ConfState:
     """raftpb.ConfState, as far as etcd ever sets it; the rest is for joint consensus."""
 
@@ -73,7 +72,7 @@ class ConfState:
     learners: tuple[int, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True)
 class Configuration:
     """Members and raft's configuration at one index of the log.
 
@@ -94,7 +93,7 @@ class Configuration:
         return None
 
 
-@frozen
+@dataclass(frozen=True)
 class ConfChange:
     """One conf-change entry of the log.
 
@@ -112,7 +111,7 @@ class ConfChange:
     forced: bool = False
 
 
-@frozen
+@dataclass(frozen=True)
 class Attributes:
     """A member's publication of its name and client URLs, an ordinary entry of the log."""
 
@@ -123,7 +122,7 @@ class Attributes:
     client_urls: tuple[str, ...]
 
 
-@frozen
+@dataclass(frozen=True)
 class ClusterVersion:
     """The cluster version being set, an ordinary entry of the log."""
 
@@ -135,7 +134,7 @@ class ClusterVersion:
 Change = ConfChange | Attributes | ClusterVersion
 
 
-@frozen
+@dataclass(frozen=True)
 class VoterChange:
     """That the entry at `index` made `member_id` a voter (`joined`), or made it cease to be one.
 

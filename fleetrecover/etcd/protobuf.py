@@ -7,9 +7,9 @@ order of field numbers. Readers here accept any order and skip fields that they 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import dataclass
 
 from fleetrecover.errors import FormatError
-from fleetrecover.frozen import frozen
 
 VARINT, FIXED64, BYTES, FIXED32 = 0, 1, 2, 5
 MASK64 = (1 << 64) - 1
@@ -66,7 +66,7 @@ def write_varint(value: int) -> bytes:
     return bytes(out)
 
 
-@frozen
+@dataclass(frozen=True)
 class Field:
     """One field: `value` is the number of a numeric field, `data` the bytes of a length-delimited one.
 

@@ -20,6 +20,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.crc import crc32c
@@ -37,7 +38,6 @@ from fleetrecover.etcd.frames import (
 )
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.protobuf import write_varint
-from fleetrecover.frozen import frozen
 
 MARGIN = 1_000_000_000
 """So much the new term is above the highest that any disk knows. Whose log has such a one is from a reseed, or followed one."""
@@ -45,7 +45,7 @@ REMOVE_NODE = 1
 """raftpb.ConfChangeType: 0 adds a voter, 1 removes, 2 updates, 3 adds a learner."""
 
 
-@frozen
+@dataclass(frozen=True)
 class Seed:
     """What the new log is: whose, in which term, and after which of the old log's entries which members are removed.
 
@@ -105,7 +105,7 @@ def appended(seed: Seed, crc: int) -> bytes:
     return bytes(out)
 
 
-@frozen
+@dataclass(frozen=True)
 class Piece:
     """A file of new data, by its path there and in the old: `head`, `size` bytes of the old one from `begin` on, `behind`, and
     zeros up to `length`.

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any
 
 from fleetrecover.errors import FormatError
@@ -16,12 +17,11 @@ from fleetrecover.etcd import protobuf
 from fleetrecover.etcd.crc import crc32c
 from fleetrecover.etcd.membership import Configuration, ConfState, Member, Roster, conf_state, members_from_v2store
 from fleetrecover.etcd.protobuf import BYTES, VARINT
-from fleetrecover.frozen import frozen
 
 _NAME = re.compile(r"([0-9a-f]{16})-([0-9a-f]{16})\.snap")
 
 
-@frozen
+@dataclass(frozen=True)
 class Snap:
     """One `.snap` file: everything up to and including entry `index`, of term `term`, is behind it."""
 

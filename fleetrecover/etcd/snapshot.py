@@ -9,19 +9,19 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import IO
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.bbolt import DbFacts, Ranges
 from fleetrecover.etcd.crc import crc32c
-from fleetrecover.frozen import frozen
 
 TRAILER = 32
 _CHUNK = 1 << 20
 
 
-@frozen
+@dataclass(frozen=True)
 class Checksum:
     """`present`: whether the file has a checksum at all; `sound`: whether it has one and it matches."""
 
@@ -30,7 +30,7 @@ class Checksum:
     sha256: str
 
 
-@frozen
+@dataclass(frozen=True)
 class Status:
     """What `etcdctl snapshot status` prints, from the same walk over the whole file.
 
@@ -45,7 +45,7 @@ class Status:
     total_size: int
 
 
-@frozen
+@dataclass(frozen=True)
 class SnapshotFacts:
     """A snapshot file: its size in bytes, its checksum and the database in it; `status` when it was asked for."""
 

@@ -14,17 +14,16 @@ written and never read. What 3.5 left wrong there is noticed when 3.6 reads it (
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import Configuration, Member
-from fleetrecover.frozen import frozen
 from fleetrecover.util.text import version_numbers
 
 
-@frozen
+@dataclass(frozen=True)
 class Differences:
     """What is wrong in a database's copy of the members. `ghosts` are as they stand there, the others as in the log."""
 

@@ -89,7 +89,6 @@ from fleetrecover.etcd.membership import (
     removals_behind,
 )
 from fleetrecover.etcd.protobuf import BYTES, VARINT, write_varint
-from fleetrecover.frozen import frozen
 
 __all__ = [
     "Agreement",
@@ -146,7 +145,7 @@ def parse_name(name: str) -> tuple[int, int] | None:
 # Which files to read
 
 
-@frozen
+@dataclass(frozen=True)
 class Needed:
     """The files to read, oldest segment first; `snap` is None when the log is read from its beginning.
 

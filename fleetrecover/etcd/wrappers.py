@@ -10,8 +10,7 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Mapping, Sequence
-
-from fleetrecover.frozen import frozen
+from dataclasses import dataclass
 
 SHELLS = frozenset({"sh", "bash", "ash", "dash", "busybox", "su"})
 _EXPANSION = re.compile(r"\$(?:\{([A-Za-z_]\w*)\}|([A-Za-z_]\w*))")
@@ -19,7 +18,7 @@ _NOT_PLAIN = re.compile(r"[`|<>(){}*?\[\]!~]|\$")
 _COMMANDS = re.compile(r"&&|\|\||[;\n]")
 
 
-@frozen
+@dataclass(frozen=True)
 class Wrapped:
     """What stands around etcd (`by`, for a person), and the words from `etcd` on; None where they are not known."""
 

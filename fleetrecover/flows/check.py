@@ -6,7 +6,7 @@ import queue
 import threading
 from collections.abc import Callable, Sequence
 from contextlib import closing
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from fleetrecover import limits
@@ -19,7 +19,6 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import FleetRecoverError, InputError, RemoteError
 from fleetrecover.facts import Survey
 from fleetrecover.flows.observe import concluded, survey_for
-from fleetrecover.frozen import frozen
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.conclusion import Conclusion
@@ -94,7 +93,7 @@ def _newest(catalogue: Catalogue) -> dict[str, SnapshotSeen]:
     return {f.node or "": SnapshotSeen(f.node or "", f.name, f.time.timestamp(), f.state is whole) for f in files}
 
 
-@frozen
+@dataclass(frozen=True)
 class ClusterRow:
     """One inventory's row of `--all`: what is kept of it. `verdict` is "" and `error` says why where it could not be judged."""
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 
 from fleetrecover import __version__
 from fleetrecover.apply import Events
@@ -20,7 +20,6 @@ from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
 from fleetrecover.errors import Refused, Undetermined
 from fleetrecover.facts import Survey, WorkDir
 from fleetrecover.flows.session import new_run, unless_held
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.conclusion import Conclusion, combine, left_out
 from fleetrecover.planning.plan import Plan
@@ -34,7 +33,7 @@ from fleetrecover.util.clock import now
 Confirm = Callable[[Survey, Diagnosis, Plan], None]
 
 
-@frozen
+@dataclass(frozen=True)
 class RecoverEnvironment:
     """What a recovery needs from outside. `confirm` raises if the operator does not say yes; `unasked`: it asks nobody.
 

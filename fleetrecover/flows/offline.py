@@ -9,7 +9,7 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -21,7 +21,6 @@ from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.errors import FleetRecoverError, InputError, Refused
 from fleetrecover.facts import Container, NodeFacts, Survey
 from fleetrecover.flows.observe import planned, settled_survey, with_runs
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.conclusion import Conclusion, combine
 from fleetrecover.planning.plan import Plan
@@ -43,7 +42,7 @@ MOST = bounds.SAVED_FILE
 AGAIN = "save one: fleetrecover survey --save FILE"
 
 
-@frozen
+@dataclass(frozen=True)
 class SavedSurvey:
     """What the file holds. `snapshots` are the youngest of each node; where they could not be had, `no_snapshots` says why."""
 

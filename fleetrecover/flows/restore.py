@@ -44,7 +44,6 @@ from fleetrecover.errors import (
 )
 from fleetrecover.facts import Definition, NodeFacts, Proof, Survey
 from fleetrecover.flows.session import CHANGED, Flow, Observation, RunHandle, carry_out, new_run, unless_held
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Fleet, Result, Transport
 from fleetrecover.planning import restore as r
 from fleetrecover.planning.restore_inputs import ChosenSnapshot, RestoreInputs
@@ -67,7 +66,7 @@ from fleetrecover.util.signals import scratch
 from fleetrecover.util.text import by_host, counted
 
 
-@frozen
+@dataclass(frozen=True)
 class RestoreEnvironment:
     """What a restore needs from outside. `confirm` raises if the operator does not say yes."""
 
@@ -80,7 +79,7 @@ class RestoreEnvironment:
     clock: Callable[[], float] = time.monotonic
 
 
-@frozen
+@dataclass(frozen=True)
 class RestoreOptions:
     """What the operator asked for: a snapshot's name or file, who is dead, and the options of the command."""
 
@@ -92,7 +91,7 @@ class RestoreOptions:
     other_cluster: bool = False
 
 
-@frozen
+@dataclass(frozen=True)
 class RestoreReport:
     """What a restore did. Seconds count from the confirmation; `trial` is what the trial boot answered."""
 
@@ -113,7 +112,7 @@ def restore(means: RestoreEnvironment, wanted: RestoreOptions) -> RestoreReport:
         return carry_out(_Restore(means, _Looker(means, wanted, directory)), means)
 
 
-@frozen
+@dataclass(frozen=True)
 class _Restore(Flow[r.RestorePlan, RestoreReport]):
     means: RestoreEnvironment
     looker: _Looker
@@ -413,7 +412,7 @@ class _Looker:
         return None
 
 
-@frozen
+@dataclass(frozen=True)
 class _Like:
     """A container after which others are made, and the host name that it had."""
 

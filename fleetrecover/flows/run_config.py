@@ -6,13 +6,13 @@ Where a node has none any more, it is made after another node's.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any
 
 from fleetrecover.cluster.instances import own_of, unclear
 from fleetrecover.diagnosis.advice import model_for
 from fleetrecover.errors import InputError, RemoteError
 from fleetrecover.facts import KEPT_INFIX, NodeFacts
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.planner import made_like
 from fleetrecover.runtime import Defined, runtime_of, wanted_name
@@ -20,7 +20,7 @@ from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader
 
 
-@frozen
+@dataclass(frozen=True)
 class RunConfig:
     """A container of a host: the command that makes it anew, ready to paste, and its definition as JSON.
 

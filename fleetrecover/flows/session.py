@@ -16,6 +16,7 @@ import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Any, Generic, Protocol, TypeVar
 
@@ -25,7 +26,6 @@ from fleetrecover.apply.lease import NodeLease, make_holder
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.errors import Refused, Undetermined, changing
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.records.journal import Journal
 from fleetrecover.survey.reader import ReadCache
@@ -60,7 +60,7 @@ class Environment(Protocol):
         ...
 
 
-@frozen
+@dataclass(frozen=True)
 class Observation(Generic[P]):
     """What a look has found: the nodes, the run that it is about, and what is to be done."""
 
@@ -69,14 +69,14 @@ class Observation(Generic[P]):
     plan: P
 
 
-@frozen
+@dataclass(frozen=True)
 class NothingToDo(Generic[R]):
     """A look after which there is nothing to do; `result` is what is to be said of that."""
 
     result: R
 
 
-@frozen
+@dataclass(frozen=True)
 class RunHandle:
     """What acting takes: where it is written down, and the token without which no change is made on a held node."""
 

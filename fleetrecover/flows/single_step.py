@@ -7,6 +7,7 @@ A step is done only if everything that comes before it in the plan is done alrea
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 from fleetrecover import steps as s
@@ -17,7 +18,6 @@ from fleetrecover.errors import FleetRecoverError, Refused, StoppedPartWay, Usag
 from fleetrecover.facts import RESEED
 from fleetrecover.flows.observe import RecoverEnvironment, look
 from fleetrecover.flows.session import CHANGED, Flow, Observation, RunHandle, carry_out
-from fleetrecover.frozen import frozen
 from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.documents import diagnosis_document, plan_document
@@ -42,7 +42,7 @@ def do_next(
     return carry_out(_OneTask(means, wish, task, host), means)
 
 
-@frozen
+@dataclass(frozen=True)
 class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
     means: RecoverEnvironment
     wish: RecoverOptions

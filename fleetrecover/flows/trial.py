@@ -10,6 +10,7 @@ import posixpath
 import secrets
 import time
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from fleetrecover import steps as s
 from fleetrecover.apply import Applier, Events
@@ -24,14 +25,13 @@ from fleetrecover.errors import FleetRecoverError, Refused, RemoteError
 from fleetrecover.etcd.wal import raise_commit
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.flows.session import hold_nodes, recorded
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import fan_out
 from fleetrecover.runtime import LOOPBACK
 from fleetrecover.survey.wal import read_remote_log
 
 
-@frozen
+@dataclass(frozen=True)
 class Trial:
     """What the copy of one candidate answered, or why it did not. Comparable hashes have an equal `compact_revision`."""
 
@@ -44,7 +44,7 @@ class Trial:
     error: str | None = None
 
 
-@frozen
+@dataclass(frozen=True)
 class _Means:
     """What holding nodes takes."""
 

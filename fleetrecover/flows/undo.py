@@ -30,7 +30,6 @@ from fleetrecover.errors import (
 )
 from fleetrecover.facts import RESTORE, Survey
 from fleetrecover.flows.session import Flow, NothingToDo, Observation, RunHandle, carry_out, unless_held
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning import undo as u
 from fleetrecover.planning.clean import AcceptedLoss, CleanPlan, check_kept, make_clean
@@ -45,7 +44,7 @@ from fleetrecover.survey.verify import verify
 from fleetrecover.util.text import by_host
 
 
-@frozen
+@dataclass(frozen=True)
 class UndoEnvironment:
     """What undo and clean need from outside. `confirm` is shown what would be done; it raises if the answer is not yes."""
 
@@ -57,7 +56,7 @@ class UndoEnvironment:
     clock: Callable[[], float] = time.monotonic
 
 
-@frozen
+@dataclass(frozen=True)
 class UndoReport:
     """What came of it. `outcome`: undone, cleaned, or nothing (it had been done before)."""
 
@@ -132,7 +131,7 @@ def undo(means: UndoEnvironment, wanted: str, accepted: AcceptedLoss | None = No
     return carry_out(_Undo(means, wanted, accepted or AcceptedLoss()), means)
 
 
-@frozen
+@dataclass(frozen=True)
 class _Undo(Flow[u.UndoPlan, UndoReport]):
     means: UndoEnvironment
     wanted: str
@@ -275,7 +274,7 @@ def clean(means: UndoEnvironment, wanted: str, accepted: AcceptedLoss | None = N
     return carry_out(_Clean(means, wanted, accepted or AcceptedLoss()), means)
 
 
-@frozen
+@dataclass(frozen=True)
 class _Clean(Flow[CleanPlan, UndoReport]):
     means: UndoEnvironment
     wanted: str

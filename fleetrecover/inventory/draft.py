@@ -6,17 +6,16 @@ import json
 import re
 import unicodedata
 from collections.abc import Mapping
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
 from fleetrecover.errors import InputError
-from fleetrecover.frozen import frozen
 from fleetrecover.inventory.loader import parse_fleet
 from fleetrecover.util.text import invisible, visible
 
 
-@frozen
+@dataclass(frozen=True)
 class HostRow:
     """One `[[hosts]]` table. None: the default applies. `sudo` is for the whole fleet: see `shared`."""
 
@@ -31,7 +30,7 @@ class HostRow:
     container: str | None = None
 
 
-@frozen
+@dataclass(frozen=True)
 class Draft:
     """An inventory to be. `notes` are for the person who is going to look it over."""
 

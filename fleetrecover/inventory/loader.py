@@ -14,13 +14,12 @@ import tomllib
 import types
 import typing
 from collections.abc import Mapping, Sequence
-from dataclasses import MISSING, Field, fields, replace
+from dataclasses import MISSING, Field, dataclass, fields, replace
 from pathlib import Path
 from typing import Any
 
 from fleetrecover import bounds
 from fleetrecover.errors import InputError
-from fleetrecover.frozen import frozen
 from fleetrecover.model import EtcdSettings, Fleet, Host, KubernetesSettings, SshSettings
 from fleetrecover.util.documents import parse_toml
 from fleetrecover.util.files import read_text, unreadable
@@ -196,7 +195,7 @@ def _canonical(address: str) -> str:
         return address.lower().rstrip(".")
 
 
-@frozen
+@dataclass(frozen=True)
 class _Table:
     """One table of the file, and how it is named in errors."""
 

@@ -13,17 +13,17 @@ import tempfile
 import urllib.error
 import urllib.request
 from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
 from pathlib import Path
 
 from fleetrecover.errors import FormatError, InputError
-from fleetrecover.frozen import frozen
 from fleetrecover.lab.system import find_tool, run
 
 TIMEOUT = 60.0
 KEYRINGS = ("/usr/share/keyrings", "/etc/apt/trusted.gpg.d", "/etc/apt/keyrings")
 
 
-@frozen
+@dataclass(frozen=True)
 class Source:
     """One archive: its base address, the suites and components that apt takes from it."""
 
@@ -32,7 +32,7 @@ class Source:
     components: tuple[str, ...]
 
 
-@frozen
+@dataclass(frozen=True)
 class Package:
     """One binary package: `path` is relative to the archive, `sha256` in hex."""
 

@@ -11,10 +11,10 @@ import json
 import ssl
 import threading
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from fleetrecover.frozen import frozen
 from fleetrecover.lab.system import LabError
 
 PORT = 2379
@@ -26,7 +26,7 @@ class EtcdFailed(LabError):
     """etcd did not answer, or answered with an error: whether a write was done is unknown."""
 
 
-@frozen
+@dataclass(frozen=True)
 class Tls:
     """The files that a client shows: the authority it trusts, its certificate, its key."""
 
@@ -41,7 +41,7 @@ class Tls:
         return context
 
 
-@frozen
+@dataclass(frozen=True)
 class WriteAudit:
     """What became of acknowledged writes: `missing` and `wrong` name keys, `extra` counts unacknowledged survivors."""
 

@@ -10,11 +10,11 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Callable
+from dataclasses import dataclass
 from pathlib import Path
 from shlex import quote
 
 from fleetrecover.errors import CheckFailed, FleetRecoverError, UsageError
-from fleetrecover.frozen import frozen
 from fleetrecover.lab import Lab
 from fleetrecover.lab.layout import PODS
 from fleetrecover.records.results import RecoveryReport
@@ -23,7 +23,7 @@ Say = Callable[[str], None]
 Recover = Callable[[Path, str], RecoveryReport]
 
 
-@frozen
+@dataclass(frozen=True)
 class DrillResult:
     """What a drill shows: `found` and `wrong` count acknowledged keys on the member that has the fewest."""
 

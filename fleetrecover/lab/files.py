@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
-from fleetrecover.frozen import frozen
 from fleetrecover.lab.layout import BINDS, MARK, HostSpec, LabState
 
 #: beside root: one user with passwordless sudo and one without any
@@ -144,7 +144,7 @@ def hosts_file(state: LabState, spec: HostSpec) -> str:
     return "\n".join(lines) + "\n"
 
 
-@frozen
+@dataclass(frozen=True)
 class Accounts:
     """The four files that say who may log in."""
 

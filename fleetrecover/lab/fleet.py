@@ -5,11 +5,10 @@ from __future__ import annotations
 import contextlib
 import shlex
 import shutil
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from fleetrecover.errors import InputError, Refused
-from fleetrecover.frozen import frozen
 from fleetrecover.lab import files, host, image, kinds, layout, packages, pki, rke, system
 from fleetrecover.lab.breakable import Breakable
 from fleetrecover.lab.client import Client
@@ -21,7 +20,7 @@ from fleetrecover.lab.lock import held
 from fleetrecover.lab.system import run
 
 
-@frozen
+@dataclass(frozen=True)
 class HostStatus:
     """One row of `lab status`. `answers`: whether what runs etcd does; `etcd`: its state in that one's words."""
 
@@ -41,7 +40,7 @@ class HostStatus:
         return self.runtime == "docker" and self.answers
 
 
-@frozen
+@dataclass(frozen=True)
 class LabStatus:
     """`lab status`: what was asked for, and every host as it is now."""
 

@@ -7,9 +7,9 @@ import shutil
 import socket
 import subprocess
 from collections.abc import Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
-from fleetrecover.frozen import frozen
 from fleetrecover.lab import files, system
 from fleetrecover.lab.kinds import kind_of
 from fleetrecover.lab.layout import BINDS, MARK, HostSpec, LabState
@@ -21,7 +21,7 @@ FILL = ".lab-fill"
 SSHD_START = "mkdir -p /run/sshd && $(command -v sshd) -f /etc/ssh/sshd_config -E /var/log/sshd.log"
 
 
-@frozen
+@dataclass(frozen=True)
 class LabHost:
     """A host as it is now. `pid`: its first process as this machine sees it, None while it is powered off."""
 
@@ -85,7 +85,7 @@ def mount_disk(directory: Path) -> None:
         run(["mount", "-o", "loop,nobarrier,noatime,discard", str(directory / "disk.img"), str(mounted)])
 
 
-@frozen
+@dataclass(frozen=True)
 class HostIdentity:
     """What makes a host itself: its SSH host key, who may log in, and its files of certificates (name → PEM)."""
 

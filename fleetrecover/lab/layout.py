@@ -8,11 +8,10 @@ import json
 import os
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import asdict, field
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
 from fleetrecover.errors import InputError
-from fleetrecover.frozen import frozen
 
 BASE = "/var/lib/fleetrecover-lab"
 CGROUP = "fleetrecover-lab"
@@ -45,7 +44,7 @@ PODS = ("static-pod", "cri-o")
 """Whose etcd is a static pod: of a kubelet with containerd, or with CRI-O."""
 
 
-@frozen
+@dataclass(frozen=True)
 class HostSpec:
     """What is fixed of a host: the inventory's name etcdN, the machine's own host name nodeN, its address, what runs its etcd."""
 
@@ -93,7 +92,7 @@ RKE_ELECTION = 5000
 """The election timeout that RKE1 gives its etcd, in milliseconds; its heartbeat is a tenth of that."""
 
 
-@frozen
+@dataclass(frozen=True)
 class LabState:
     """What `lab.json` says. It is written before anything is made, so that a killed `up` can be cleaned up.
 

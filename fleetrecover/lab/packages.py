@@ -14,10 +14,10 @@ import re
 import shutil
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
 from fleetrecover.errors import InputError
-from fleetrecover.frozen import frozen
 from fleetrecover.lab import apt, conda, gobuild
 from fleetrecover.lab.apt import Package
 from fleetrecover.lab.rke import version_tuple
@@ -90,7 +90,7 @@ PINNED = (
 )
 
 
-@frozen
+@dataclass(frozen=True)
 class Programs:
     """Where the unpacked programs of one etcd version lie; `libc`: a newer C library's tree, where one is needed."""
 

@@ -5,20 +5,19 @@ from __future__ import annotations
 import datetime
 import ipaddress
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from fleetrecover.frozen import frozen
-
 #: wide on both sides, so that a machine with a wrong clock still gets a working lab
 NOT_BEFORE = datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC)
 NOT_AFTER = datetime.datetime(2049, 1, 1, tzinfo=datetime.UTC)
 
 
-@frozen
+@dataclass(frozen=True)
 class Pair:
     """A certificate and its private key, PEM."""
 
@@ -26,7 +25,7 @@ class Pair:
     key: bytes
 
 
-@frozen
+@dataclass(frozen=True)
 class SshKey:
     """An ed25519 key: private in OpenSSH's format, public as one line without a comment."""
 

@@ -15,11 +15,11 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
 from fleetrecover import limits
 from fleetrecover.errors import CheckFailed, Refused, UsageError
-from fleetrecover.frozen import frozen
 from fleetrecover.lab import Lab
 from fleetrecover.lab.breaks import cert, exchange, manager, newborn, older, put_back
 from fleetrecover.lab.client import Client, EtcdFailed, WriteAudit
@@ -47,7 +47,7 @@ LOGIN = """{name}) shift; exec {argv} "$@" ;;
 """
 
 
-@frozen
+@dataclass(frozen=True)
 class Cast:
     """Who is who when it happens: the leader, which has every acknowledged write, one follower, and the others."""
 
@@ -105,7 +105,7 @@ def _begun_anew(lab: Lab, cast: Cast) -> None:
     newborn(lab, cast.first)
 
 
-@frozen
+@dataclass(frozen=True)
 class Scene:
     """A way to lose a cluster. `told`: what has happened, for the end; `before`: what it needs before there are writes."""
 
@@ -132,7 +132,7 @@ def drawn(seed: int) -> Scene:
 # --- the score ---
 
 
-@frozen
+@dataclass(frozen=True)
 class Score:
     """What came of it. `seconds`: until all members served, for good; None where they do not. `typed`: exit code and words.
 

@@ -4,16 +4,15 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Iterator
+from dataclasses import dataclass
 from importlib.resources import files
 from pathlib import Path
-
-from fleetrecover.frozen import frozen
 
 HERE = Path(__file__).parent
 KEYWORDS = ("msgctxt", "msgid", "msgstr")
 
 
-@frozen
+@dataclass(frozen=True)
 class Translation:
     """One text and its translation. `context` is empty, or `word` for what is no sentence."""
 

@@ -10,8 +10,6 @@ import re
 from dataclasses import dataclass
 from functools import cache, cached_property
 
-from fleetrecover.frozen import frozen
-
 PLACE = re.compile(r"\{(\d+)(?::([^{}]*))?\}")
 WORD = re.compile(r"[A-Za-z]+")
 ANY, NUMBER, KEPT = "", "#", "="
@@ -19,7 +17,7 @@ MARKUP = re.compile(r"(?<!\\)(\[(?:bold|dim|red|green|yellow|magenta| )+\]|\[/\]
 """Rich's, as it is used here: what stands on its two sides are texts of their own."""
 
 
-@frozen
+@dataclass(frozen=True)
 class Place:
     """Where something else stands in each message. `words` are those of which one does; else `kind` is one of the three."""
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 
 from fleetrecover.cluster.lineage import ahead_of_serving
 from fleetrecover.cluster.options import Remedy
@@ -10,12 +11,11 @@ from fleetrecover.cluster.runs import kind_of
 from fleetrecover.diagnosis.data_advice import way_back
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Survey
-from fleetrecover.frozen import frozen
 from fleetrecover.planning.undo import where, why_away
 from fleetrecover.steps import RemoveKept, RemoveRun, Stage, Step, stage
 
 
-@frozen
+@dataclass(frozen=True)
 class AcceptedLoss:
     """What the operator has said may be lost, in words of his own: so many revisions or entries, or whatever it is."""
 
@@ -39,7 +39,7 @@ def check_kept(survey: Survey, run: str, accepted: AcceptedLoss) -> None:
         )
 
 
-@frozen
+@dataclass(frozen=True)
 class CleanPlan:
     """What `clean` would remove. `notes` are to be told before somebody says yes."""
 

@@ -7,7 +7,7 @@ look like. Neither is asked alone: what either finds is the verdict of both.
 from __future__ import annotations
 
 import re
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from fleetrecover.cluster.members import live_seats
 from fleetrecover.cluster.options import RecoverOptions, Remedy
@@ -17,14 +17,13 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.verification import CheckResult, Hashes, Verification, judge, whole_fleet
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, RESET, NodeFacts, Survey
-from fleetrecover.frozen import frozen
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 
 CONTENT = "same content"
 
 
-@frozen
+@dataclass(frozen=True)
 class Conclusion:
     """What is to be said of a survey. `missing` are the hosts of the inventory that are no voters; `next` is what to type."""
 
@@ -144,7 +143,7 @@ def fewer(missing: tuple[str, ...], hosts: int) -> str:
 # Why not this host: every host that was not chosen, or is left out, each with a reason that has a code.
 
 
-@frozen
+@dataclass(frozen=True)
 class Excluded:
     """A host, and why it is not the survivor, or not a member: `code` for programs, `reason` for a person."""
 

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.frozen import frozen
 from fleetrecover.steps import Stage, Step
 
 
-@frozen
+@dataclass(frozen=True)
 class Method:
     """The method, RESET or RESEED, and why it is that one."""
 
@@ -18,7 +17,7 @@ class Method:
     why: str
 
 
-@frozen
+@dataclass(frozen=True)
 class Plan:
     """Everything that would be done. `stages` in order; `closing` after the final check was good.
 

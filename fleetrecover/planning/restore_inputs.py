@@ -13,7 +13,6 @@ from fleetrecover.commands.restore import RestoreState, RestoreTool
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.membership import Member, cluster_id, member_id
 from fleetrecover.facts import RESTORE, Container, Definition, NodeFacts, Restored, Survey
-from fleetrecover.frozen import frozen
 from fleetrecover.planning.context import Site
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import SendSnapshot, Stage, Step
@@ -185,7 +184,7 @@ BUMP = 1_000_000_000
 """So much the revision is raised, that no client has seen one that is higher: etcd's own advice."""
 
 
-@frozen
+@dataclass(frozen=True)
 class ChosenSnapshot:
     """The snapshot. `sha256` is of the plain file that is sent, `identity` of the database in it; sizes in bytes.
 
@@ -205,7 +204,7 @@ class ChosenSnapshot:
     index: int = 0
 
 
-@frozen
+@dataclass(frozen=True)
 class RestoreInputs:
     """All that a plan of a restore is a function of, beside the survey.
 
@@ -228,7 +227,7 @@ class RestoreInputs:
     other_cluster: bool = False
 
 
-@frozen
+@dataclass(frozen=True)
 class RestorePlan:
     """Everything that would be done. `targets` are the hosts that will be members; `bump` is 0 where no tool can."""
 

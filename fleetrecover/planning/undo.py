@@ -9,7 +9,7 @@ first; who has no data, or has forgotten some so that several of them could begi
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 
 from fleetrecover.cluster.declared_dead import answers
 from fleetrecover.cluster.distributions import server_directory
@@ -21,7 +21,6 @@ from fleetrecover.cluster.supervisors import cannot_hold, made_by_unit, units_of
 from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.facts import RESTORE, Container, NodeFacts, RunDir, Survey, set_aside_by
-from fleetrecover.frozen import frozen
 from fleetrecover.planning.undo_safety import (
     StartOrder,
     left_behind,
@@ -51,7 +50,7 @@ from fleetrecover.steps import (
 )
 
 
-@frozen
+@dataclass(frozen=True)
 class UndoPlan:
     """What `undo` would do.
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Mapping, Sequence
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 
 from fleetrecover.cluster.instances import noun_for
 from fleetrecover.cluster.lineage import UndoChange, ahead_of_serving, is_original
@@ -21,10 +21,9 @@ from fleetrecover.diagnosis.data_advice import without_survivor
 from fleetrecover.diagnosis.rules.instances import auto_remove
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, KeptData, NodeFacts, RunDir, Survey
-from fleetrecover.frozen import frozen
 
 
-@frozen
+@dataclass(frozen=True)
 class StartOrder:
     """Whose container is started first, if that matters; whose is not, and why."""
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from threading import Lock
 from typing import Any
@@ -16,7 +17,6 @@ from typing import Any
 from fleetrecover import bounds
 from fleetrecover.cluster.run_ids import match_run
 from fleetrecover.errors import InputError
-from fleetrecover.frozen import frozen
 from fleetrecover.util.clock import now
 from fleetrecover.util.documents import OverLimit, parse_json
 from fleetrecover.util.files import read_bytes
@@ -66,7 +66,7 @@ class Journal:
                 self._fd = -1
 
 
-@frozen
+@dataclass(frozen=True)
 class PastRun:
     """A run that this bastion has a journal of. `outcome` is None where it never came to an end."""
 

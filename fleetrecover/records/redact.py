@@ -10,7 +10,7 @@ from __future__ import annotations
 import ipaddress
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from dataclasses import fields, is_dataclass, replace
+from dataclasses import dataclass, fields, is_dataclass, replace
 from datetime import datetime
 from enum import Enum
 from functools import cached_property
@@ -20,7 +20,6 @@ from urllib.parse import urlsplit
 
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Fleet, Host, SshSettings
 from fleetrecover.util.text import is_address
 
@@ -70,7 +69,7 @@ def texts(value: Any) -> Iterator[str]:
     yield from found
 
 
-@frozen
+@dataclass(frozen=True)
 class Redactor:
     """What stands for what; called with a text, it replaces all of it."""
 

@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.errors import FleetRecoverError
-from fleetrecover.frozen import frozen
 from fleetrecover.planning.conclusion import Excluded
 from fleetrecover.survivor.choice import Choice
 
 
-@frozen
+@dataclass(frozen=True)
 class StepResult:
     """What came of one step. `detail` says what was found; `error` is set where it failed. Seconds are wall time."""
 
@@ -29,7 +28,7 @@ class StepResult:
         return self.error is None
 
 
-@frozen
+@dataclass(frozen=True)
 class RecoveryReport:
     """What a recovery did. Seconds are counted from the confirmation; None where it never came to that.
 

@@ -5,18 +5,18 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from fleetrecover import bounds
 from fleetrecover.errors import InputError, Refused
-from fleetrecover.frozen import frozen
 from fleetrecover.util.documents import parse_json
 from fleetrecover.util.files import read_text
 from fleetrecover.util.text import dumps
 
 
-@frozen
+@dataclass(frozen=True)
 class SavedPlan:
     """A plan that `plan -o` saved: the run that it is of, its fingerprint, and its method, empty where it has none.
 

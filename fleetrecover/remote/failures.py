@@ -7,11 +7,11 @@ import re
 import shlex
 import socket
 from collections.abc import Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from fleetrecover.errors import CommandFailed, HostKeyProblem, InputError, LoginFailed, Unreachable
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Result
 from fleetrecover.remote.config.settings import DEFAULT_PORT, Target
 from fleetrecover.remote.known_hosts import Trust, lookup_name
@@ -148,7 +148,7 @@ def refuse_beyond_us(target: Target) -> None:
         )
 
 
-@frozen
+@dataclass(frozen=True)
 class ShownKey:
     """The host key that a server has shown: its kind (ssh-ed25519) and fingerprint (SHA256:…)."""
 

@@ -22,14 +22,13 @@ from functools import cache
 from pathlib import Path
 
 from fleetrecover import bounds
-from fleetrecover.frozen import frozen
 from fleetrecover.util.files import read_bytes
 
 _MARKERS = ("@revoked", "@cert-authority")
 _WILD = re.compile(r"[*?!]")
 
 
-@frozen
+@dataclass(frozen=True)
 class HostKey:
     """One line: the key `blob` (SSH wire format), its `kind` (ssh-ed25519), and where it stands."""
 
@@ -43,7 +42,7 @@ class HostKey:
         return fingerprint(self.blob)
 
 
-@frozen
+@dataclass(frozen=True)
 class Trust:
     """What known_hosts says about one host."""
 
@@ -69,7 +68,7 @@ class Trust:
         return tuple(dict.fromkeys(key.kind for key in self.keys))
 
 
-@frozen
+@dataclass(frozen=True)
 class _Line:
     marker: str
     patterns: tuple[str, ...]

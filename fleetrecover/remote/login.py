@@ -16,6 +16,7 @@ import socket
 import threading
 from collections.abc import Iterator
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -24,14 +25,13 @@ from paramiko.agent import AgentKey, AgentSSH
 from paramiko.pkey import PublicBlob, UnknownKeyType
 
 from fleetrecover import limits
-from fleetrecover.frozen import frozen
 from fleetrecover.remote import failures
 from fleetrecover.remote.config.settings import Target
 
 _CERTIFICATE = "-cert-v01@openssh.com"
 
 
-@frozen
+@dataclass(frozen=True)
 class OfferedKey:
     """One key to offer; `name` says which, never what."""
 
@@ -39,7 +39,7 @@ class OfferedKey:
     key: paramiko.PKey
 
 
-@frozen
+@dataclass(frozen=True)
 class _Identity:
     """A configured key: where it stands, its public half if that is known, and its private half or why there is none."""
 

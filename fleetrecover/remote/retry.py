@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any, TypeVar
 
 import tenacity
@@ -15,13 +15,12 @@ import tenacity
 from fleetrecover import limits
 from fleetrecover.commands.etcdctl import NOT_IN_SYNC, PASSING
 from fleetrecover.errors import CommandFailed, OutcomeUnknown, RemoteError, SudoHangs, TooMuch, Unreachable
-from fleetrecover.frozen import frozen
 
 T = TypeVar("T")
 Sleep = Callable[[float], None]
 
 
-@frozen
+@dataclass(frozen=True)
 class Policy:
     """When to try again.
 

@@ -35,12 +35,12 @@ import math
 import re
 import secrets
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from io import BytesIO
 
 from fleetrecover import bounds, limits
 from fleetrecover.commands.base import NOT_RUN, TIMED_OUT
 from fleetrecover.commands.shell import quote
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Command
 
 SHARED = 5
@@ -145,7 +145,7 @@ _then() {{ if [ "$_code" = 0 ]; then "$@"; else _mark "$2" {NOT_RUN}; fi; }}
 """Said once to each shell, before its first batch."""
 
 
-@frozen
+@dataclass(frozen=True)
 class Script:
     """One batch, ready to be fed: the text for sh's standard input, and the nonce that its separators bear."""
 

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from rich.cells import cell_len
 from rich.console import Console
 from rich.text import Text
 
 from fleetrecover.diagnosis.finding import Finding, Severity
-from fleetrecover.frozen import frozen
 from fleetrecover.language import told
 from fleetrecover.util.text import counted
 
@@ -20,7 +19,7 @@ BESIDES = 3
 _NOUNS = {Severity.ERROR: "error", Severity.WARNING: "warning", Severity.INFO: "note"}
 
 
-@frozen
+@dataclass(frozen=True)
 class Cut:
     """What is left out for want of room. `findings`: so many, from the last and least on."""
 

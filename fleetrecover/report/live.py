@@ -13,12 +13,12 @@ import sys
 import threading
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from dataclasses import dataclass
 from typing import IO, Any
 
 from rich.cells import cell_len, set_cell_size
 
 from fleetrecover import limits
-from fleetrecover.frozen import frozen
 from fleetrecover.language import told as heard
 from fleetrecover.report.waits import Picture, Wait, Waits
 from fleetrecover.steps import Stage
@@ -46,7 +46,7 @@ def wanted(environment: Mapping[str, str]) -> bool:
 # --- what is shown: values in, lines out ---
 
 
-@frozen
+@dataclass(frozen=True)
 class Line:
     """What one node does, and beside it for how long, the longest form first. `busy` is seconds, 0 for who does nothing."""
 

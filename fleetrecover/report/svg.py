@@ -6,9 +6,9 @@ Colours come from the page's style, so that they fit light, dark and paper; noth
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from xml.etree.ElementTree import Element, SubElement
 
-from fleetrecover.frozen import frozen
 from fleetrecover.report.summary import members, moment
 from fleetrecover.report.timeline import Session, StepRecord, Timeline
 from fleetrecover.steps.labels import name_of, waits
@@ -29,7 +29,7 @@ GAP = 2.0
 """Seconds that are drawn between two sessions, however long it was."""
 
 
-@frozen
+@dataclass(frozen=True)
 class Placed:
     """A step's bar: seconds from the picture's beginning."""
 

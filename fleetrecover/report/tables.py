@@ -8,13 +8,12 @@ from __future__ import annotations
 import re
 import textwrap
 from collections.abc import Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 
 from rich.cells import cell_len
 from rich.console import Console
 from rich.markup import escape
 
-from fleetrecover.frozen import frozen
 from fleetrecover.language import Translated, told
 from fleetrecover.language.layout import labelled, tabled, wide, wide_lines
 from fleetrecover.util.text import visible
@@ -25,7 +24,7 @@ HELD = "\x00"
 """A space at which no line may be broken; what is shown never holds this character itself."""
 
 
-@frozen
+@dataclass(frozen=True)
 class Column:
     """`rank`: columns of the highest one leave the first line first; `droppable` ones are then not shown at all."""
 
@@ -34,7 +33,7 @@ class Column:
     droppable: bool = False
 
 
-@frozen
+@dataclass(frozen=True)
 class Row:
     """One row. `style` is Rich's, for the cell at that place. `note` is told below it, as prose."""
 

@@ -6,14 +6,13 @@ A run may have been begun several times (a rerun resumes): each of these is a se
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 
-from fleetrecover.frozen import frozen
 from fleetrecover.report.outcomes import shortfall
 
 
-@frozen
+@dataclass(frozen=True)
 class StepRecord:
     """One step as the journal has it. `seconds` is None, and `result` says so, where it was begun and never ended."""
 
@@ -40,7 +39,7 @@ class StepRecord:
         return self.error or self.detail or "done"
 
 
-@frozen
+@dataclass(frozen=True)
 class Session:
     """One time that the command ran. The documents are those of `diagnose --json`, `plan --json` and `recover --json`."""
 
@@ -64,7 +63,7 @@ class Session:
         return self.outcome or "ended"
 
 
-@frozen
+@dataclass(frozen=True)
 class Timeline:
     """One run from its first event to its last."""
 

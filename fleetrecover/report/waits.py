@@ -15,7 +15,6 @@ from dataclasses import dataclass, field, replace
 from typing import IO, TYPE_CHECKING, Protocol
 
 from fleetrecover import limits
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Host, Result, Transport
 
 if TYPE_CHECKING:
@@ -48,7 +47,7 @@ class Wait:
     whole: int = 0
 
 
-@frozen
+@dataclass(frozen=True)
 class Picture:
     """What goes on at one moment: what is open, how the last question to each node ended, and where in the plan we are.
 

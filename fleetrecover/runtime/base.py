@@ -8,6 +8,7 @@ is held by one test, `tests/runtime/contract.py`.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any, Protocol, TypeVar
 
 from fleetrecover.commands.base import Action, Probe
@@ -18,7 +19,6 @@ from fleetrecover.commands.restore import RestoredIdentity as RestoredAs
 from fleetrecover.commands.schedule import Schedule, SchedulePaths
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import Container, Definition, Role
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Command
 
 T = TypeVar("T")
@@ -26,7 +26,7 @@ LOOPBACK = "http://127.0.0.1:2379"
 """Where an etcd in quarantine takes clients: on the loopback of a network of its own."""
 
 
-@frozen
+@dataclass(frozen=True)
 class InstanceState:
     """An instance as it is now. `status` is "running", "restarting", "paused", "created", "exited" or "dead"; `made_by` is
     the run of ours that made it.
@@ -47,7 +47,7 @@ class InstanceState:
         return self.status in ("exited", "dead")
 
 
-@frozen
+@dataclass(frozen=True)
 class Listed:
     """What a node said of its instances; only its runtime can read it. `wanted` is the name in the inventory."""
 
@@ -55,7 +55,7 @@ class Listed:
     wanted: str = ""
 
 
-@frozen
+@dataclass(frozen=True)
 class Defined:
     """An instance's name, its status, and its whole definition."""
 
@@ -72,7 +72,7 @@ class Read(Protocol):
         ...
 
 
-@frozen
+@dataclass(frozen=True)
 class MemberIdentity:
     """Who a member is to be: its name, the address in its URLs, its host's name."""
 

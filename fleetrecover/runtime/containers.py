@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any, Literal
 
 from fleetrecover.commands import containers, snapshots, trial, units
@@ -30,7 +30,6 @@ from fleetrecover.docker.podman import cannot_fence, refuse_supervised
 from fleetrecover.docker.spec import ContainerSpec, container_spec
 from fleetrecover.errors import Unsupported
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Definition, Role
-from fleetrecover.frozen import frozen
 from fleetrecover.limits import STOP_GRACE
 from fleetrecover.model import Command, Result
 from fleetrecover.runtime.base import Defined, InstanceState, Listed, Read
@@ -40,7 +39,7 @@ from fleetrecover.runtime.one_cluster import of_one_cluster
 from fleetrecover.util.parsing import understood
 
 
-@frozen
+@dataclass(frozen=True)
 class ContainerManualCommands:
     """The command lines for a person."""
 
@@ -123,7 +122,7 @@ class ContainerManualCommands:
         return f"`{self.cli} inspect` of one from before"
 
 
-@frozen
+@dataclass(frozen=True)
 class Containers(ContainerDefinitions):
     """One of the two, by its command line tool `cli`, a name or a path. A definition is a `ContainerSpec`."""
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import Any
 
@@ -26,7 +26,6 @@ from fleetrecover.docker.parts import Bind
 from fleetrecover.docker.spec import ContainerSpec, container_spec
 from fleetrecover.errors import FleetRecoverError, FormatError, Unsupported
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Definition, Role
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Result
 from fleetrecover.runtime import pod_manifest
 from fleetrecover.runtime.base import Defined, InstanceState, Listed, Read
@@ -39,7 +38,7 @@ _IN = f"{pods.MANIFESTS}/"
 _ASIDE = f"{pods.MANIFESTS}.fleetrecover/"
 
 
-@frozen
+@dataclass(frozen=True)
 class PodManualCommands:
     """The command lines for a person."""
 
@@ -124,7 +123,7 @@ class PodManualCommands:
         return "what a run has recorded of one"
 
 
-@frozen
+@dataclass(frozen=True)
 class StaticPods(ContainerDefinitions):
     """The runtime. A definition is a `ContainerSpec`, made from the manifest."""
 

@@ -9,18 +9,18 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
 from functools import lru_cache
 from itertools import pairwise
 
 from fleetrecover.commands.supervisors import MARK
 from fleetrecover.facts import Container, Supervisor, SupervisorKind
-from fleetrecover.frozen import frozen
 
 MANAGERS = ("kubelet", "swarm", "scheduler", "unit", "cron", "compose")
 """The codes of all that there are."""
 
 
-@frozen
+@dataclass(frozen=True)
 class Manager:
     """Who would start a container. `code` is a word for programs, `name` the manager's own name for it.
 

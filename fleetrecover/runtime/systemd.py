@@ -5,7 +5,7 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Callable, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from fleetrecover.commands import programs, services
 from fleetrecover.commands.base import Action, Probe
@@ -26,7 +26,6 @@ from fleetrecover.commands.units import SETTINGS
 from fleetrecover.errors import Unsupported
 from fleetrecover.etcd.config import EtcdConfig, client_endpoint
 from fleetrecover.facts import Container, Definition, Role
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Result
 from fleetrecover.runtime import systemd_facts
 from fleetrecover.runtime.base import Defined, InstanceState, Listed, Read
@@ -40,7 +39,7 @@ FIRST = 218
 """The first systemd with `AssertPathExists`, by which a unit is kept from starting."""
 
 
-@frozen
+@dataclass(frozen=True)
 class ServiceManualCommands:
     """The command lines for a person."""
 
@@ -127,7 +126,7 @@ class ServiceManualCommands:
         return "what a run has recorded of one"
 
 
-@frozen
+@dataclass(frozen=True)
 class Systemd(ServiceDefinitions):
     """The host's own. A definition is a `UnitSpec`; an image is a program of the host with its version."""
 

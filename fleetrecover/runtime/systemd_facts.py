@@ -7,7 +7,7 @@ import json
 import posixpath
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import PurePosixPath
 from urllib.parse import urlsplit
@@ -17,7 +17,6 @@ from fleetrecover.errors import FleetRecoverError, FormatError, Unsupported
 from fleetrecover.etcd.config import EtcdConfig, client_endpoint, config_file, etcdctl_tls
 from fleetrecover.etcd.config_file import MOST_BYTES, flags_of
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Server
-from fleetrecover.frozen import frozen
 from fleetrecover.runtime.base import Read
 from fleetrecover.runtime.distributions import server_of
 from fleetrecover.runtime.one_cluster import LOOPBACK
@@ -27,7 +26,7 @@ from fleetrecover.util.codec import decode, encode
 from fleetrecover.util.parsing import understood
 
 
-@frozen
+@dataclass(frozen=True)
 class ServiceRow:
     """One service of a listing: single values by key, and those that may be there several times."""
 

@@ -17,13 +17,13 @@ import struct
 import zipfile
 import zlib
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from enum import StrEnum
 from typing import IO
 
 from fleetrecover.errors import FormatError, InputError
 from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.snapshot import has_trailer
-from fleetrecover.frozen import frozen
 
 MAX_SIZE = 16 << 30
 """More than this is no etcd database: 8 GiB is the most that etcd advises."""
@@ -52,7 +52,7 @@ class ArchiveKind(StrEnum):
         return self in (ArchiveKind.ZIP, ArchiveKind.GZ_ZIP, ArchiveKind.GZIP)
 
 
-@frozen
+@dataclass(frozen=True)
 class Unpacked:
     """What was taken out. `entry` is the name inside of a zip, `notes` is what a person should know of it."""
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 import difflib
 import re
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta, timezone
 from enum import StrEnum
 
 from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.errors import InputError, Refused
-from fleetrecover.frozen import frozen
 from fleetrecover.snapshots.archive import ArchiveKind, base_name
 
 LOCAL = "(here)"
@@ -36,7 +36,7 @@ class SnapshotState(StrEnum):
     UNREADABLE = "unreadable"
 
 
-@frozen
+@dataclass(frozen=True)
 class SnapshotCopy:
     """One file. `node` is None for the local directory; `mtime` in seconds since the epoch; `size` of the file, bytes.
 
@@ -71,7 +71,7 @@ class SnapshotCopy:
         return named_time(self.name) or datetime.fromtimestamp(self.mtime, UTC)
 
 
-@frozen
+@dataclass(frozen=True)
 class RestoreLoss:
     """What restoring it would lose against the best survivor. None where one of the two is not known."""
 
@@ -79,7 +79,7 @@ class RestoreLoss:
     minutes: float | None
 
 
-@frozen
+@dataclass(frozen=True)
 class SnapshotRow:
     """One distinct content, and everywhere it lies."""
 
@@ -113,7 +113,7 @@ class SnapshotRow:
         return self.first.state
 
 
-@frozen
+@dataclass(frozen=True)
 class LatestData:
     """The best survivor, or the living cluster: how far it is, and when it last wrote (None: not known).
 
@@ -126,7 +126,7 @@ class LatestData:
     raised: int = 0
 
 
-@frozen
+@dataclass(frozen=True)
 class Catalogue:
     """All rows, the newest first. `problems` are nodes that could not be looked at, by name, with the reason."""
 

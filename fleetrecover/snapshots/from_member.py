@@ -8,6 +8,7 @@ the first pages last, so a file that was written to in between does not arrive a
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +19,6 @@ from fleetrecover.diagnosis.advice import to_stop
 from fleetrecover.errors import FormatError, InputError, Refused, Undetermined
 from fleetrecover.etcd.snapshot import seal
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Transport
 from fleetrecover.snapshots.transfer import Obtained, Progress, accepted, fetch, look_inside, sha256_of
 from fleetrecover.survey.reader import NodeReader
@@ -35,7 +35,7 @@ def named_member(survey: Survey, wanted: str) -> tuple[str, str] | None:
     return (node, path) if colon and known and path.startswith("/") and path.endswith(END) else None
 
 
-@frozen
+@dataclass(frozen=True)
 class MemberFetcher:
     """Fetches what a member has into `directory`, as a snapshot that may be restored."""
 

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.schedule import PREFIX
 from fleetrecover.errors import CommandFailed, Refused, RemoteError, StoppedPartWay
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import fan_out
 from fleetrecover.snapshots import schedule
@@ -28,7 +27,7 @@ _AUTOMATIC = re.compile(
 """Names that this program's schedule, RKE's, Rancher's, and a save without a name give."""
 
 
-@frozen
+@dataclass(frozen=True)
 class Pruning:
     """What is to go, and what stays. `by_hand` is superfluous, too, but somebody gave it a name: it goes only if that is said.
 

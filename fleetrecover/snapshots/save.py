@@ -9,6 +9,7 @@ from __future__ import annotations
 import posixpath
 import shutil
 from collections.abc import Mapping
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -24,7 +25,6 @@ from fleetrecover.errors import (
     StoppedPartWay,
 )
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import fan_out
 from fleetrecover.runtime import runtime_of
@@ -45,7 +45,7 @@ from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.signals import scratch
 
 
-@frozen
+@dataclass(frozen=True)
 class SavedSnapshot:
     """A snapshot that was taken. `placed` says for each node whether it is there, at `path`: "" or the reason why not."""
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import posixpath
+from dataclasses import dataclass
 
 from fleetrecover.apply import Events
 from fleetrecover.cluster.instances import own_of
@@ -20,7 +21,6 @@ from fleetrecover.commands.schedule import (
 )
 from fleetrecover.errors import CommandFailed, InputError, Refused, RemoteError, StoppedPartWay
 from fleetrecover.facts import NodeFacts
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import fan_out, look_at
 from fleetrecover.runtime import runtime_of
@@ -33,7 +33,7 @@ LATE = 2.5
 """A schedule that has had no good snapshot for so many intervals is a problem."""
 
 
-@frozen
+@dataclass(frozen=True)
 class ScheduleRow:
     """One node's schedule. `rolling` is RKE's own container, if the node has one; `problem` is "" where all is well."""
 

@@ -7,7 +7,7 @@ import os
 import shutil
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import IO
 
@@ -16,7 +16,6 @@ from fleetrecover.commands.base import MAY_RUN_STILL, Action
 from fleetrecover.errors import CommandFailed, FormatError, InputError, OutcomeUnknown, Refused
 from fleetrecover.etcd import bbolt, snapshot
 from fleetrecover.etcd.membership import Member
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Host, Result, Transport
 from fleetrecover.remote import READ_POLICY, RECONNECT_POLICY
 from fleetrecover.snapshots import archive
@@ -46,7 +45,7 @@ __all__ = [
 _SPARE = 256 << 20
 
 
-@frozen
+@dataclass(frozen=True)
 class Content:
     """What is inside of a snapshot file. `identity`: SHA-256 of the database without its checksum."""
 
@@ -65,7 +64,7 @@ class Content:
     index: int = 0
 
 
-@frozen
+@dataclass(frozen=True)
 class Obtained:
     """A snapshot that lies here, taken out of whatever it was packed in. `sha256` is of the file at `path`."""
 

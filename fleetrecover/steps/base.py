@@ -7,16 +7,16 @@ commands. It names everything that it needs and nothing that it does not, so tha
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from dataclasses import dataclass
 from typing import ClassVar
 
 from fleetrecover.commands import actions
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.frozen import frozen
 from fleetrecover.runtime import Runtime
 
 
-@frozen
+@dataclass(frozen=True)
 class Explained:
     """A step for the eye: what it does, with which commands, what is checked before and after, and how it is undone.
 
@@ -32,7 +32,7 @@ class Explained:
     seconds: float = 0.0
 
 
-@frozen
+@dataclass(frozen=True)
 class Step:
     """One thing done on one node. `paths` are the run's on that node, `data` is its data directory (real path)."""
 
@@ -58,7 +58,7 @@ class Step:
         return self.patience
 
 
-@frozen
+@dataclass(frozen=True)
 class ActionStep(Step):
     """A step that is nothing but actions: those that are shown are those that are sent, in that order."""
 
@@ -88,7 +88,7 @@ class OwnAffair:
     """
 
 
-@frozen
+@dataclass(frozen=True)
 class Stage:
     """Lanes run beside each other, the steps of a lane one after another.
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import ClassVar
 
 from fleetrecover import limits
@@ -10,12 +11,11 @@ from fleetrecover.commands.base import Action
 from fleetrecover.commands.election import ElectionCandidate
 from fleetrecover.commands.shell import quote
 from fleetrecover.facts import Definition
-from fleetrecover.frozen import frozen
 from fleetrecover.runtime import Runtime
 from fleetrecover.steps.base import ActionStep, Explained, OwnAffair, Step, said, together
 
 
-@frozen
+@dataclass(frozen=True)
 class FenceTarget:
     """A container to be stopped and set aside. `keep_as` is the name that it gets."""
 
@@ -25,7 +25,7 @@ class FenceTarget:
     paused: bool = False
 
 
-@frozen
+@dataclass(frozen=True)
 class Fence(ActionStep):
     """Stop every etcd of the node gently, take restart policies away, set the containers aside."""
 
@@ -51,7 +51,7 @@ class Fence(ActionStep):
         return ", ".join(target.keep_as for target in self.targets)
 
 
-@frozen
+@dataclass(frozen=True)
 class Preserve(ActionStep):
     """Make a container like one that is destroyed when it stops, which a unit makes anew: what follows needs one that stays."""
 
@@ -73,7 +73,7 @@ class Preserve(ActionStep):
         return self.keep_as
 
 
-@frozen
+@dataclass(frozen=True)
 class EnsureImage(Step, OwnAffair):
     """See that the node has the image that it is to run; bring it from `source` if not."""
 
@@ -97,7 +97,7 @@ class EnsureImage(Step, OwnAffair):
         return Explained(f"bring etcd itself: {self.image} from {self.source}", commands, "", "it is there", "it stays")
 
 
-@frozen
+@dataclass(frozen=True)
 class CheckFiles(Step, OwnAffair):
     """See that every file that the joiner's command names is on the node. `hint` is shown if one is missing."""
 
@@ -121,7 +121,7 @@ class CheckFiles(Step, OwnAffair):
         )
 
 
-@frozen
+@dataclass(frozen=True)
 class StartOriginal(Step):
     """Give a node's own container its name and restart policy back, and start it with its unchanged command.
 
@@ -158,7 +158,7 @@ class StartOriginal(Step):
         return limits.HEALTHY if self.waits_for == "health" else 0.0
 
 
-@frozen
+@dataclass(frozen=True)
 class StartRebuilt(Step):
     """Start a rebuilt container in place of an original that must not be started again (it carries the force flag)."""
 
@@ -181,7 +181,7 @@ class StartRebuilt(Step):
         )
 
 
-@frozen
+@dataclass(frozen=True)
 class AwaitQuorum(Step):
     """Wait until the started members have elected a leader.
 
@@ -203,7 +203,7 @@ class AwaitQuorum(Step):
         return Explained(title, told, "", "a linearizable read succeeds", "")
 
 
-@frozen
+@dataclass(frozen=True)
 class GiveNameBack(ActionStep):
     """Give a container that serves under another name, `was`, its own one back; its etcd runs on meanwhile."""
 
@@ -226,7 +226,7 @@ class GiveNameBack(ActionStep):
         return f"{self.name}, was {self.was}"
 
 
-@frozen
+@dataclass(frozen=True)
 class RestorePolicy(ActionStep):
     """Give a container that stays its restart policy."""
 
@@ -247,7 +247,7 @@ class RestorePolicy(ActionStep):
         return self.restart_policy
 
 
-@frozen
+@dataclass(frozen=True)
 class Reopen(Step):
     """See that a rebuilt member takes clients, and start it again if not.
 
@@ -275,7 +275,7 @@ class Reopen(Step):
         )
 
 
-@frozen
+@dataclass(frozen=True)
 class RemoveLeftover(ActionStep):
     """Stop and remove a container that an earlier run, `made_by`, made for a while and left standing."""
 
@@ -297,7 +297,7 @@ class RemoveLeftover(ActionStep):
         return f"{self.name} of run {self.made_by}"
 
 
-@frozen
+@dataclass(frozen=True)
 class RemoveOurs(ActionStep):
     """Stop and remove the containers that the run made."""
 
@@ -316,7 +316,7 @@ class RemoveOurs(ActionStep):
         return ", ".join(self.names)
 
 
-@frozen
+@dataclass(frozen=True)
 class PutContainerBack(ActionStep):
     """Give a container its name and restart policy back, and start it if it ran; `wait` until it answers, before others."""
 
@@ -345,7 +345,7 @@ class PutContainerBack(ActionStep):
         return limits.HEAD_START if self.wait else 0.0
 
 
-@frozen
+@dataclass(frozen=True)
 class RemoveKept(ActionStep):
     """Remove the containers that the run set aside and that are not needed: (id, name)."""
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 from typing import ClassVar
 
 from fleetrecover import limits
@@ -11,7 +12,6 @@ from fleetrecover.commands.base import Action
 from fleetrecover.commands.distributions import restore_bootstrap
 from fleetrecover.etcd.log import Append
 from fleetrecover.facts import Definition
-from fleetrecover.frozen import frozen
 from fleetrecover.runtime import Runtime
 from fleetrecover.steps.base import ActionStep, Explained, Step, said
 
@@ -21,7 +21,7 @@ def quarantine_removed(step: Step, rt: Runtime, names: Iterable[str]) -> tuple[A
     return tuple(rt.remove(name, step.paths.run) for name in names)
 
 
-@frozen
+@dataclass(frozen=True)
 class KeepData(ActionStep):
     """Move the node's data aside, whole. `part` is where to: original/, or discarded-N/ for a join that failed."""
 
@@ -45,7 +45,7 @@ class KeepData(ActionStep):
         return self.paths.at(self.part)
 
 
-@frozen
+@dataclass(frozen=True)
 class ProbeReflink(ActionStep):
     """See that a copy takes no space on the node's filesystem, before anything is stopped for it."""
 
@@ -63,7 +63,7 @@ class ProbeReflink(ActionStep):
         return "a copy takes no space"
 
 
-@frozen
+@dataclass(frozen=True)
 class KeepElsewhere(ActionStep):
     """With `--work-dir`: copy the data there, compare byte by byte; what stands in place becomes the working copy.
 
@@ -94,7 +94,7 @@ class KeepElsewhere(ActionStep):
         return f"{self.need / 1e6:,.1f} MB to {self.work}, compared byte by byte"
 
 
-@frozen
+@dataclass(frozen=True)
 class CopyData(ActionStep):
     """Copy the kept original and compare the copy byte by byte. `need` in bytes; `reflink`: it must take no space."""
 
@@ -123,7 +123,7 @@ class CopyData(ActionStep):
         return f"{self.need / 1e6:,.1f} MB, compared byte by byte"
 
 
-@frozen
+@dataclass(frozen=True)
 class RaiseCommit(Step):
     """On the copy, raise the commit to the last index, so that the reset keeps every entry. None: it is there already."""
 
@@ -145,7 +145,7 @@ class RaiseCommit(Step):
         )
 
 
-@frozen
+@dataclass(frozen=True)
 class Quarantine(Step):
     """Reset the copy in a container without network, make it answer, record the proof, stop it."""
 
@@ -179,7 +179,7 @@ class Quarantine(Step):
         )
 
 
-@frozen
+@dataclass(frozen=True)
 class Adopt(ActionStep):
     """Move the proven copy to where the survivor's etcd looks for its data."""
 
@@ -198,7 +198,7 @@ class Adopt(ActionStep):
         return self.data
 
 
-@frozen
+@dataclass(frozen=True)
 class PutDataBack(ActionStep):
     """Move what the run put in place out of it, and the original back: byte for byte, since it is a rename."""
 

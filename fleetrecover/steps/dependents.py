@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import ClassVar
 
 from fleetrecover.commands.base import Action
-from fleetrecover.frozen import frozen
 from fleetrecover.runtime import Runtime
 from fleetrecover.steps.base import ActionStep, Explained, Step, said
 
@@ -13,7 +13,7 @@ ROLLING = "etcd-rolling-snapshots"
 """RKE's container that takes snapshots; without quorum it takes none but goes on removing old ones."""
 
 
-@frozen
+@dataclass(frozen=True)
 class StopNeighbours(ActionStep):
     """Stop the containers that live by etcd, noting which of them ran."""
 
@@ -32,7 +32,7 @@ class StopNeighbours(ActionStep):
         return ", ".join(self.names)
 
 
-@frozen
+@dataclass(frozen=True)
 class StartNeighbours(Step):
     """Start again, in order, those that the run has stopped, and see that they stay up."""
 
@@ -45,7 +45,7 @@ class StartNeighbours(Step):
         return said("start again those that were stopped", did, "", "they stay up")
 
 
-@frozen
+@dataclass(frozen=True)
 class StartStopped(Step):
     """Start those of these neighbours (snapshots, apiservers) that the run had stopped; whether they stay up is theirs."""
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import ClassVar
 
 from fleetrecover import limits
 from fleetrecover.facts import Definition
-from fleetrecover.frozen import frozen
 from fleetrecover.runtime import Runtime
 from fleetrecover.steps.base import Explained, Step
 
@@ -16,7 +16,7 @@ def asked(rt: Runtime, leader: str, words: str) -> tuple[str, ...]:
     return (" ".join((*rt.exec("…", (), ("etcdctl", words)), f"  (on {leader})")),)
 
 
-@frozen
+@dataclass(frozen=True)
 class RemoveMember(Step):
     """Remove a member that is dead or whose data is gone. Asked of `leader`, a node that has quorum behind it."""
 
@@ -39,7 +39,7 @@ class RemoveMember(Step):
         )
 
 
-@frozen
+@dataclass(frozen=True)
 class UpdateMember(Step):
     """Give a member other peer URLs: those of the host that it runs on. Asked of `leader`.
 
@@ -71,7 +71,7 @@ class UpdateMember(Step):
         )
 
 
-@frozen
+@dataclass(frozen=True)
 class AddMember(Step):
     """Add the node as a member, as a learner from 3.4 on. `leader` is the node that is asked."""
 
@@ -96,7 +96,7 @@ class AddMember(Step):
         )
 
 
-@frozen
+@dataclass(frozen=True)
 class Join(Step):
     """Start the joiner with an empty data directory, its initial cluster as the member list has it now.
 
@@ -137,7 +137,7 @@ class Join(Step):
         )
 
 
-@frozen
+@dataclass(frozen=True)
 class Promote(Step):
     """Make the learner a voter when it has caught up. `waits`: the container whose etcd must then answer; empty for none."""
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import posixpath
+from dataclasses import dataclass
 from typing import ClassVar
 
 from fleetrecover import limits
@@ -14,7 +15,6 @@ from fleetrecover.commands.shell import quote
 from fleetrecover.etcd.log import Position
 from fleetrecover.etcd.seed import Seed
 from fleetrecover.facts import Definition
-from fleetrecover.frozen import frozen
 from fleetrecover.runtime import Runtime
 from fleetrecover.steps.base import Explained, Step, said
 from fleetrecover.steps.data import quarantine_removed
@@ -26,7 +26,7 @@ def removals(made: Seed) -> str:
     return f"removes {names}" if names else "removes nobody"
 
 
-@frozen
+@dataclass(frozen=True)
 class SeedData(Step):
     """Make the node's new data beside what it has: the survivor's database, and its log as this node's member's.
 
@@ -73,7 +73,7 @@ class SeedData(Step):
         )
 
 
-@frozen
+@dataclass(frozen=True)
 class BootSeed(Step):
     """Start a copy of the survivor's new data without network. In its log, of which `seed` tells, the survivor is alone.
 
@@ -114,7 +114,7 @@ class BootSeed(Step):
         )
 
 
-@frozen
+@dataclass(frozen=True)
 class ProveSeed(Step):
     """Record what the new data answers that was booted, and end it.
 
@@ -155,7 +155,7 @@ class ProveSeed(Step):
         )
 
 
-@frozen
+@dataclass(frozen=True)
 class AdoptSeed(Step):
     """Move the node's new data to where its etcd looks for it, if it is the member's, and its log is of that term and commit."""
 

@@ -2,19 +2,18 @@
 
 from __future__ import annotations
 
-from dataclasses import asdict, replace
+from dataclasses import asdict, dataclass, replace
 from typing import ClassVar
 
 from fleetrecover.commands import actions
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.facts import Proof, RunManifest
-from fleetrecover.frozen import frozen
 from fleetrecover.runtime import Runtime
 from fleetrecover.steps.base import ActionStep, Explained, together
 
 
-@frozen
+@dataclass(frozen=True)
 class OpenRun(ActionStep):
     """Make the run's directory, pin the survivor, save what the containers were."""
 
@@ -37,7 +36,7 @@ class OpenRun(ActionStep):
         return self.paths.root
 
 
-@frozen
+@dataclass(frozen=True)
 class FinishRun(ActionStep):
     """Mark the run as finished on the node. `proof`: what its reset answered, if it was one."""
 
@@ -56,7 +55,7 @@ class FinishRun(ActionStep):
         return self.paths.run
 
 
-@frozen
+@dataclass(frozen=True)
 class CloseEarlier(ActionStep):
     """Mark an earlier run, for which nothing is to be done any more, as finished on the node."""
 
@@ -76,7 +75,7 @@ class CloseEarlier(ActionStep):
         return self.earlier.run
 
 
-@frozen
+@dataclass(frozen=True)
 class BeginUndo(ActionStep):
     """Mark that the run is being taken back on the node, before anything is changed there."""
 
@@ -92,7 +91,7 @@ class BeginUndo(ActionStep):
         return self.paths.run
 
 
-@frozen
+@dataclass(frozen=True)
 class MarkUndone(ActionStep):
     """Mark the run as undone on the node."""
 
@@ -108,7 +107,7 @@ class MarkUndone(ActionStep):
         return self.paths.run
 
 
-@frozen
+@dataclass(frozen=True)
 class RemoveRun(ActionStep):
     """Remove the run's directory. `frees` in bytes."""
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from fleetrecover import limits
@@ -10,12 +11,11 @@ from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.restore import RestoredIdentity, RestoreTool, adopt_restored, write_note
 from fleetrecover.facts import Definition
-from fleetrecover.frozen import frozen
 from fleetrecover.runtime import Runtime
 from fleetrecover.steps.base import ActionStep, Explained, Step, said
 
 
-@frozen
+@dataclass(frozen=True)
 class NoteRestore(ActionStep):
     """Write restore.json: what is restored, with which token and members, so that any bastion can finish it."""
 
@@ -33,7 +33,7 @@ class NoteRestore(ActionStep):
         return f"token {self.note['token']}"
 
 
-@frozen
+@dataclass(frozen=True)
 class SendSnapshot(Step):
     """Bring the snapshot to the node, whole and with that hash, or not at all. `size` in bytes."""
 
@@ -49,7 +49,7 @@ class SendSnapshot(Step):
         return said(f"bring {self.name} there", did, "", "size and SHA-256 are right")
 
 
-@frozen
+@dataclass(frozen=True)
 class TrialBoot(Step):
     """Restore into a scratch directory and boot it without network: it must answer, and have the snapshot's revision."""
 
@@ -82,7 +82,7 @@ class TrialBoot(Step):
         )
 
 
-@frozen
+@dataclass(frozen=True)
 class RestoreData(ActionStep):
     """Restore beside the old data, in a container without network. `owner` is uid:gid, `size` in bytes."""
 
@@ -116,7 +116,7 @@ class RestoreData(ActionStep):
         return f"{self.tool.name}, as {self.identity.name}{raised}"
 
 
-@frozen
+@dataclass(frozen=True)
 class AdoptRestored(ActionStep):
     """Move the restored data to where etcd looks for it."""
 
@@ -132,7 +132,7 @@ class AdoptRestored(ActionStep):
         return self.data
 
 
-@frozen
+@dataclass(frozen=True)
 class StartNew(Step):
     """Start a container that was made from another node's, or without the force flag. `waits_for` is as in StartOriginal."""
 

@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import ClassVar
 
 from fleetrecover import limits
 from fleetrecover.commands import units
 from fleetrecover.commands.base import Action
-from fleetrecover.frozen import frozen
 from fleetrecover.runtime import Runtime
 from fleetrecover.steps.base import ActionStep, Explained, Step, said
 from fleetrecover.steps.containers import FenceTarget
 
 
-@frozen
+@dataclass(frozen=True)
 class HoldUnit(ActionStep):
     """Keep a systemd unit that starts the node's etcd from starting, whatever starts it. Nothing is stopped by this."""
 
@@ -33,7 +33,7 @@ class HoldUnit(ActionStep):
         return self.unit
 
 
-@frozen
+@dataclass(frozen=True)
 class StopUnit(ActionStep):
     """Stop a unit that is held, and what it runs, gently; its containers (called `name`) are set aside before that."""
 
@@ -60,7 +60,7 @@ class StopUnit(ActionStep):
         return ", ".join([self.unit, *(target.keep_as for target in self.targets)])
 
 
-@frozen
+@dataclass(frozen=True)
 class ReleaseUnit(Step):
     """Let a unit start again, and start it if `starts`: it ran before it was held.
 

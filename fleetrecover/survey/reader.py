@@ -14,7 +14,6 @@ from fleetrecover.commands.base import NOT_RUN, SIGNALLED, TIMED_OUT, Probe
 from fleetrecover.errors import FormatError, OddAnswer
 from fleetrecover.etcd import bbolt
 from fleetrecover.facts import NodeFacts, Problem, Survey
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.remote import LOOK_POLICY
 from fleetrecover.util.parsing import understood
@@ -22,7 +21,7 @@ from fleetrecover.util.parsing import understood
 T = TypeVar("T")
 
 
-@frozen
+@dataclass(frozen=True)
 class NodeReader:
     """Reads one node: runs probes, repeats them when the connection fails, makes sense of the answers.
 

@@ -20,19 +20,19 @@ again by a later leader; that fsync was honest.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.replica import blank, newborn
 from fleetrecover.etcd.log import Log, compare_logs
 from fleetrecover.etcd.seed import MARGIN
-from fleetrecover.frozen import frozen
 from fleetrecover.survivor.electorates import YOUNG, Committed, Electorates, before_last_change, last_certain
 
 LOG_LOST = "wal-lost-data"
 """Of a disk whose database has more than its log."""
 
 
-@frozen
+@dataclass(frozen=True)
 class Candidate:
     """A member with a log that could be read.
 
@@ -70,7 +70,7 @@ class Candidate:
         return blank(self.log) or (self.log.writes == 0 and self.revision == 1)
 
 
-@frozen
+@dataclass(frozen=True)
 class Disqualified:
     """A log that is no evidence, and why: `code` is a word for programs, `reason` for a person."""
 

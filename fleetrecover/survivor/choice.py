@@ -27,7 +27,7 @@ snapshot as young as the decided end stands for the entries that would tell. `ca
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from functools import cached_property
 from itertools import combinations
@@ -35,7 +35,6 @@ from itertools import combinations
 from fleetrecover.cluster.members import logs_needed, quorum
 from fleetrecover.cluster.replica import lacks, newborn, writes_beyond
 from fleetrecover.etcd.log import compare_logs
-from fleetrecover.frozen import frozen
 from fleetrecover.survivor.candidates import (
     FORGETFUL,
     Candidate,
@@ -77,7 +76,7 @@ CONDITION = "if disks honour fsync, and none is an older copy, was refilled afte
 """On which COMPLETE is so; no disk need show that it does not hold (docs/decisions/0047)."""
 
 
-@frozen
+@dataclass(frozen=True)
 class Choice:
     """The survivor and the worth of the choice.
 
@@ -105,7 +104,7 @@ class Choice:
     beyond: tuple[str, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True)
 class NoChoice:
     """Why nobody can be chosen. `contradiction` is set where the evidence contradicts itself."""
 
@@ -182,7 +181,7 @@ def _not_eligible(host: str, aside: Sequence[Disqualified], ranked: Sequence[Can
 # --- what a choice is worth -----------------------------------------------------------------------------------------
 
 
-@frozen
+@dataclass(frozen=True)
 class _Case:
     """All that the worth of a choice is judged by; `everybody` are all logs, `evidence` those of voters, best first."""
 

@@ -17,10 +17,10 @@ reach back by less than `YOUNG`, nobody can know.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from fleetrecover.cluster.replica import lacks
 from fleetrecover.etcd.log import Log, compare_logs
-from fleetrecover.frozen import frozen
 
 YOUNG = 5000
 """Entries. A leader that has not applied a change held all that was decided since without knowing it to be decided; etcd
@@ -31,7 +31,7 @@ MOST_CHANGES = 100
 Electorates = tuple[frozenset[int], ...]
 
 
-@frozen
+@dataclass(frozen=True)
 class Committed:
     """What the readable logs together know to be decided: up to `index`, by the log `by`.
 

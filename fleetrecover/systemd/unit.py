@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import ClassVar
-
-from fleetrecover.frozen import frozen
 
 Pairs = tuple[tuple[str, str], ...]
 
 
-@frozen
+@dataclass(frozen=True)
 class UnitSpec:
     """What a service gives its etcd: `argv` with its variables filled in, `env` sorted by name.
 

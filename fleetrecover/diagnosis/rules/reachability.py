@@ -7,6 +7,7 @@ this machine's side of the wire (network, gateway, names, key), and declaring al
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 from shlex import quote
 
 from fleetrecover.cluster.declared_dead import answers, living_dead, resolved, word_for
@@ -17,7 +18,6 @@ from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.etcd.membership import Member, hex_id
 from fleetrecover.facts import NodeFacts, Problem, Survey
-from fleetrecover.frozen import frozen
 from fleetrecover.runtime import runtime_of
 
 
@@ -139,7 +139,7 @@ def cause(survey: Survey, node: NodeFacts) -> str:
     return said.removeprefix(f"{node.name}: ")
 
 
-@frozen
+@dataclass(frozen=True)
 class Again:
     """What is typed in the end, and who is declared dead in it already."""
 

@@ -15,6 +15,7 @@ such as 3.5 publishes its members' names by. The former stay until they are dele
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass
 
 from fleetrecover.cluster.instances import called, own_container
 from fleetrecover.cluster.versions import (
@@ -35,7 +36,6 @@ from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import Member, hex_id
 from fleetrecover.etcd.stores import Differences, differences
 from fleetrecover.facts import Container, NodeFacts, Survey
-from fleetrecover.frozen import frozen
 from fleetrecover.runtime import runtime_of
 from fleetrecover.util.text import version_numbers, version_text
 
@@ -57,7 +57,7 @@ _SNAPSHOT = (
 )
 
 
-@frozen
+@dataclass(frozen=True)
 class _Kind:
     """One sort of difference: its code, which members, what is so, and what 3.6 makes of it."""
 

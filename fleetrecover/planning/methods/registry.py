@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.options import AUTO, RecoverOptions
 from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, RESET
-from fleetrecover.frozen import frozen
 from fleetrecover.planning.methods.reseed_preflight import Refusal, ReseedSpec, told
 from fleetrecover.planning.plan import Method
 
@@ -17,7 +17,7 @@ METHODS = (AUTO, RESEED, RESET)
 """What can be typed."""
 
 
-@frozen
+@dataclass(frozen=True)
 class TimeEstimates:
     """The ways back for a database of so many bytes that so many hosts are to have; `log` is what lies beside it, bytes.
 
@@ -142,7 +142,7 @@ JOINED = 4.0
 """… and of each one that joins it then."""
 
 
-@frozen
+@dataclass(frozen=True)
 class TimeEstimate:
     """Seconds from the first change until writes are taken, and until every host serves."""
 

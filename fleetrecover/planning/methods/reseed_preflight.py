@@ -20,6 +20,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass
 
 from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.distributions import missing_token, server_of
@@ -36,7 +37,6 @@ from fleetrecover.etcd.membership import hex_id
 from fleetrecover.etcd.seed import MARGIN, Seed
 from fleetrecover.etcd.stores import Differences, differences
 from fleetrecover.facts import RESEED, Definition, NodeFacts, Role, Survey
-from fleetrecover.frozen import frozen
 from fleetrecover.runtime import runtime_of
 from fleetrecover.util.text import version_numbers
 
@@ -52,7 +52,7 @@ GROWTH = 16 * 1024 * 1024
 """Bytes by which bbolt makes its file grow: so much longer than what is in use it may be."""
 
 
-@frozen
+@dataclass(frozen=True)
 class Refusal:
     """Why the fleet cannot be reseeded: a host's reason, or the fleet's where `host` is None. `code` is for programs."""
 
@@ -61,7 +61,7 @@ class Refusal:
     reason: str
 
 
-@frozen
+@dataclass(frozen=True)
 class SeedTarget:
     """A host that gets the survivor's data, and the member that it is."""
 
@@ -69,7 +69,7 @@ class SeedTarget:
     member: ClusterMember
 
 
-@frozen
+@dataclass(frozen=True)
 class ReseedSpec:
     """What is made: in which new term, of which log; who gets it, and which members are removed in it."""
 

@@ -22,7 +22,6 @@ from pathlib import Path
 
 from fleetrecover import bounds
 from fleetrecover.errors import InputError
-from fleetrecover.frozen import frozen
 from fleetrecover.remote.config.resolve import Query, Resolved
 from fleetrecover.remote.config.tokens import Tokens, home, login, without_tilde
 from fleetrecover.util.files import read_bytes
@@ -107,7 +106,7 @@ def _alike(file: Path, base: Path, depth: int) -> bool:
     return True
 
 
-@frozen
+@dataclass(frozen=True)
 class _Place:
     path: Path
     line: int

@@ -19,12 +19,11 @@ import signal
 import subprocess
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import field
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from fleetrecover import limits
 from fleetrecover.errors import InputError
-from fleetrecover.frozen import frozen
 
 ENVIRONMENT = "FLEETRECOVER_SSH_CONFIG"
 """Names the user's ssh configuration, which is then read alone, as with `ssh -F`."""
@@ -55,7 +54,7 @@ def configured() -> str | None:
     return os.path.expanduser(named) if named else None  # noqa: PTH111  # raises nothing for a home of nobody
 
 
-@frozen
+@dataclass(frozen=True)
 class Query:
     """One destination as it would stand on ssh's command line; None: not said, so the configuration decides.
 
@@ -76,7 +75,7 @@ class Query:
         return [*user, *port, *jump, *direct, "--", self.host]
 
 
-@frozen
+@dataclass(frozen=True)
 class Resolved:
     """Keyword (lower case) → its values, in order. `defaults` are the keys that ssh tries where none is configured."""
 

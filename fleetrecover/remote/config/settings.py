@@ -17,7 +17,6 @@ from pathlib import Path
 from typing import Generic, TypeVar
 
 from fleetrecover.errors import InputError
-from fleetrecover.frozen import frozen
 from fleetrecover.model import Fleet, Host
 from fleetrecover.remote.config import parser
 from fleetrecover.remote.config.resolve import (
@@ -45,7 +44,7 @@ K = TypeVar("K", bound=Hashable)
 V = TypeVar("V")
 
 
-@frozen
+@dataclass(frozen=True)
 class Target:
     """One SSH server, everything about it decided.
 
@@ -259,7 +258,7 @@ class TargetResolver:
         )
 
 
-@frozen
+@dataclass(frozen=True)
 class _GatewayKey:
     """What jump hosts are logged in to with: a key of their `own`, else theirs in ssh_config, and the `hosts`' one."""
 

@@ -11,10 +11,10 @@ import pwd
 import re
 import socket
 from collections.abc import Mapping
+from dataclasses import dataclass
 from pathlib import Path
 
 from fleetrecover.errors import InputError
-from fleetrecover.frozen import frozen
 
 _FILE_TOKENS = "CLdhiklnpruj"
 _PROXY_TOKENS = "hknpr"
@@ -38,7 +38,7 @@ def login() -> str:
         return os.environ.get("USER", "")
 
 
-@frozen
+@dataclass(frozen=True)
 class Tokens:
     """What the tokens of one host stand for.
 
