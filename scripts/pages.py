@@ -23,6 +23,7 @@ sys.path.insert(0, str(ROOT))
 from fleetrecover import errors  # noqa: E402
 from fleetrecover.cli.group import EXAMPLES  # noqa: E402
 from fleetrecover.cli.manpage import ManualEntry, all_entries  # noqa: E402
+from fleetrecover.cli.root import program  # noqa: E402
 from fleetrecover.language.reader import chinese  # noqa: E402
 from fleetrecover.language.template import parse  # noqa: E402
 from tests.language.extract import Text, of_expression  # noqa: E402
@@ -348,7 +349,7 @@ def table(head: str, told: str, rows: list[tuple[str, str, str]]) -> str:
 
 def commands(base: Path) -> None:
     """A page for each command."""
-    found = [entry for entry in all_entries() if entry.path]
+    found = [entry for entry in all_entries(program()) if entry.path]
     for ending, say in LANGUAGES.items():
         rows = []
         for entry in found:

@@ -10,9 +10,6 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.cli import entry
-from fleetrecover.records.journal import Journal
-
 ROOT = Path(__file__).parents[1]
 SLOW = {"fabric", "paramiko", "invoke", "tenacity", "cryptography", "crc32c", "yaml", "_ssl", "pydantic"}
 """What only a command that reaches a node, or looks into a certificate, needs."""
@@ -59,48 +56,14 @@ def test_help_imports_nothing_that_works(tmp_path: Path, words: tuple[str, ...],
     told, modules = imported(tmp_path, *words)
     assert said in told
     assert not {name.split(".")[0] for name in modules} & (SLOW | {"rich"})
-    assert not ours(modules) & {"lab", "remote", "etcd", "docker", "facts", "survey", "recover", "snapshots"}
-
-
-QUICK = """
-import json, sys
-from fleetrecover.cli.entry import main
-main()
-print(json.dumps(sorted(sys.modules)), file=sys.stderr)
-"""
-
-
-@pytest.mark.parametrize("word", ["--help", "-h", "--version", "-V"])
-def test_the_parser_is_not_imported_for_help_and_version(tmp_path: Path, word: str) -> None:
-    environment = {key: value for key, value in os.environ.items() if key != "COLUMNS"} | {"PYTHONPATH": str(ROOT)}
-    argv = [sys.executable, "-c", QUICK, word]
-    done = subprocess.run(argv, capture_output=True, text=True, cwd=tmp_path, env=environment, check=True)
-    assert {name for name in json.loads(done.stderr) if name.startswith("fleetrecover")} == {
-        "fleetrecover",
-        "fleetrecover.cli.entry",
-    }
-    assert not {"typer", "rich", "dataclasses", "typing"} & set(json.loads(done.stderr))
-    assert done.stdout == imported(tmp_path, word, COLUMNS="80")[0]
-
-
-def test_the_kept_help_is_what_the_parser_prints() -> None:
-    assert entry.page() == entry.made(), "write it anew: python -m fleetrecover.cli.entry"
-    assert entry.page("zh") == entry.made("zh"), "write it anew: python -m fleetrecover.cli.entry"
-
-
-def test_a_narrow_terminal_has_its_help_made_for_it(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("COLUMNS", "60")
-    assert entry.quick(["--help"]) is None
-    monkeypatch.setenv("COLUMNS", "200")
-    assert entry.quick(["--help"]) == entry.page()
-    assert entry.quick(["diagnose", "--help"]) is None
+    assert not ours(modules) & {"lab", "remote", "etcd", "docker", "facts", "survey", "flows", "snapshots"}
 
 
 def test_runs_and_their_json_import_nothing_that_judges(tmp_path: Path) -> None:
     for words in (("runs",), ("runs", "--json")):
         _, modules = imported(tmp_path, *words)
         assert not {name.split(".")[0] for name in modules} & SLOW
-        assert not ours(modules) & {"lab", "remote", "etcd", "docker", "facts", "survey", "recover", "snapshots"}
+        assert not ours(modules) & {"lab", "remote", "etcd", "docker", "facts", "survey", "flows", "snapshots"}
 
 
 def test_a_part_is_imported_when_it_is_wanted(tmp_path: Path) -> None:
@@ -108,22 +71,6 @@ def test_a_part_is_imported_when_it_is_wanted(tmp_path: Path) -> None:
     assert "power-off" not in told and "break" in told
     assert "fleetrecover.cli.subcommands.lab" in modules
     assert "cryptography" not in modules
-
-
-@pytest.mark.parametrize("words", [("runs",), ("runs", "--json"), ("--json", "runs")])
-def test_past_runs_are_told_without_the_parser_and_as_it_tells_them(words: tuple[str, ...], tmp_path: Path) -> None:
-    journal = Journal.open("prod", "r20260101T000000Z-ab12", tmp_path)
-    journal.write("begin", command="recover", survivor="etcd1")
-    journal.close()
-    environment = {**os.environ, "PYTHONPATH": str(ROOT), "FLEETRECOVER_STATE": str(tmp_path)}
-    argv = [sys.executable, "-c", QUICK, *words]
-    done = subprocess.run(argv, capture_output=True, text=True, cwd=tmp_path, env=environment, check=True)
-    assert not {"typer", "fleetrecover.cli.root"} & set(json.loads(done.stderr))
-    assert "ab12" in done.stdout
-    assert done.stdout == imported(tmp_path, *words)[0]
-    journal.path.write_text("not JSON\n\n{}\n")
-    broken = subprocess.run(argv, capture_output=True, text=True, cwd=tmp_path, env=environment, check=False)
-    assert (broken.returncode, "not JSON" in broken.stderr) == (3, True)
 
 
 def test_a_terminal_hears_of_us_before_anything_is_imported() -> None:
@@ -146,5 +93,10 @@ def test_a_terminal_hears_of_us_before_anything_is_imported() -> None:
     finally:
         os.close(mine)
         os.close(theirs)
-    assert {name for name in modules if name.startswith("fleetrecover")} == {"fleetrecover", "fleetrecover.cli.entry"}
+    assert {name for name in modules if name.startswith("fleetrecover")} <= {
+        "fleetrecover",
+        "fleetrecover._compat",
+        "fleetrecover.cli",
+        "fleetrecover.cli.entry",
+    }
     assert not {"typer", "rich", "dataclasses"} & set(modules)

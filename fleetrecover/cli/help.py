@@ -21,8 +21,8 @@ MOST = 30
 
 
 @cache
-def help_is_told() -> None:
-    """From now on a help is written in the language that is spoken then."""
+def install_help_formatter() -> None:
+    """Make the parser write its help in the current language."""
     base: Any = CONTEXT.formatter_class
 
     class Formatter(base):  # type: ignore[misc]

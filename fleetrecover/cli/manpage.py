@@ -6,8 +6,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-import typer
-
 from fleetrecover import __version__
 from fleetrecover.cli.group import EXAMPLES, first_sentence
 
@@ -44,12 +42,8 @@ def entries(command: Any, ctx: Any) -> Iterator[ManualEntry]:
         yield from entries(each, type(ctx)(each, info_name=name, parent=ctx))
 
 
-def all_entries() -> list[ManualEntry]:
-    """All of them, in the order of the help."""
-    from fleetrecover.cli.root import add_parts, app
-
-    add_parts()
-    command: Any = typer.main.get_command(app)
+def all_entries(command: Any) -> list[ManualEntry]:
+    """Return the entries of the program `command` (a Click group), in the order of its help."""
     with command.make_context("fleetrecover", ["runs"]) as ctx:
         return list(entries(command, ctx))
 
@@ -57,9 +51,9 @@ def all_entries() -> list[ManualEntry]:
 # --- the page ---
 
 
-def page() -> str:
+def page(command: Any) -> str:
     """The manual page, in roff's man macros."""
-    program, *commands = all_entries()
+    program, *commands = all_entries(command)
     lines = [f'.TH FLEETRECOVER 1 "" "fleetrecover {__version__}" "User Commands"', ".SH NAME"]
     lines += [f"fleetrecover \\- {_roff(first_sentence(program.help)).rstrip('.')}", ".SH SYNOPSIS", ".B fleetrecover"]
     lines += [_roff(program.usage), ".SH DESCRIPTION", _paragraphs(program.help), ".SH OPTIONS", *_options(program)]
@@ -88,9 +82,9 @@ def _roff(text: str) -> str:
 # --- completion ---
 
 
-def completion(shell: str) -> str:
+def completion(command: Any, shell: str) -> str:
     """The shell's script. It asks nobody: all words stand in it, so it answers at once."""
-    return {"bash": _bash, "zsh": _zsh, "fish": _fish}[shell](all_entries())
+    return {"bash": _bash, "zsh": _zsh, "fish": _fish}[shell](all_entries(command))
 
 
 def _cases(found: list[ManualEntry]) -> str:

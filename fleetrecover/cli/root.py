@@ -10,8 +10,6 @@ import os
 import sys
 from collections.abc import Sequence
 from contextlib import suppress
-from copy import copy
-from functools import cache
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -21,8 +19,9 @@ from fleetrecover import __version__, escape_unencodable
 from fleetrecover.cli.context import print_json, settings, show_odd_answers
 from fleetrecover.cli.group import CommandGroup, part
 from fleetrecover.cli.interrupt import Interruption, listening
+from fleetrecover.cli.subcommands import check, drill, hosts, init, manual, recovery, runs, support, tools
 from fleetrecover.errors import FleetRecoverError, InputError, Interrupted, UsageError
-from fleetrecover.language import LANGUAGES, of_words, speak
+from fleetrecover.language import LANGUAGES, of_words, speak, spoken
 from fleetrecover.util.signals import Terminated, heed_signals
 
 app = typer.Typer(
@@ -128,38 +127,29 @@ def hoist(argv: Sequence[str]) -> list[str]:
     return front + rest
 
 
-@cache
-def add_parts() -> None:
-    """Mount the commands that live in modules of their own: once, since Typer would take each of them as often as it is told."""
-    from fleetrecover.cli.subcommands.check import app as check_app
-    from fleetrecover.cli.subcommands.hosts import app as hosts_app
-    from fleetrecover.cli.subcommands.init import app as init_app
-    from fleetrecover.cli.subcommands.manual import app as manual_app
-    from fleetrecover.cli.subcommands.runs import app as runs_app
-    from fleetrecover.cli.subcommands.support import app as support_app
-
-    app.add_typer(hosts_app)
-    app.add_typer(check_app)
-    app.add_typer(runs_app)
-    app.add_typer(support_app)
-    app.add_typer(manual_app)
-    app.add_typer(init_app)
-    app.add_typer(
-        part("fleetrecover.cli.subcommands.snapshot", "Snapshots: list, save, restore, and take them regularly."),
-        name="snapshot",
-    )
-    app.add_typer(part("fleetrecover.cli.subcommands.lab", "The rehearsal fleet, kept, to practise on."), name="lab")
+for _commands in (
+    recovery.app,
+    runs.listing,
+    tools.app,
+    drill.app,
+    hosts.app,
+    check.app,
+    runs.app,
+    support.app,
+    manual.app,
+    init.app,
+):
+    app.add_typer(_commands)
+app.add_typer(
+    part("fleetrecover.cli.subcommands.snapshot", "Snapshots: list, save, restore, and take them regularly."),
+    name="snapshot",
+)
+app.add_typer(part("fleetrecover.cli.subcommands.lab", "The rehearsal fleet, kept, to practise on."), name="lab")
 
 
-def program_for(name: str) -> typer.Typer:
-    """The program; with no other command than that one, if it is of this module: Typer looks at the function of each it has."""
-    own = [each for each in app.registered_commands if each.callback and name == (each.name or each.callback.__name__)]
-    if not own:
-        add_parts()
-        return app
-    small = copy(app)
-    small.registered_commands, small.registered_groups = own, []
-    return small
+def program() -> Any:
+    """Return the whole command line as a Click group."""
+    return typer.main.get_command(app)
 
 
 def run(argv: Sequence[str]) -> int:
@@ -168,6 +158,10 @@ def run(argv: Sequence[str]) -> int:
     escape_unencodable()
     words = hoist(argv)
     speak(of_words(words, os.environ))
+    if spoken() is not None:
+        from fleetrecover.cli.help import install_help_formatter
+
+        install_help_formatter()
     settings.command = command_of(words)
     with listening(settings.waits) as heard:
         code = _run(words, heard)
@@ -178,7 +172,7 @@ def run(argv: Sequence[str]) -> int:
 
 def _run(words: Sequence[str], heard: Interruption) -> int:
     try:
-        code = program_for(settings.command)(list(words), standalone_mode=False, prog_name="fleetrecover")
+        code = app(list(words), standalone_mode=False, prog_name="fleetrecover")
         return code if isinstance(code, int) else 0
     except Interrupted:
         return fail(heard.error(settings.command))
@@ -239,10 +233,3 @@ def main(*, greeted: bool = False) -> None:
     code = run(sys.argv[1:])
     settings.clear_greeting()
     raise SystemExit(code)
-
-
-if __name__ == "__main__":
-    # `python -m` makes a second copy of this module; the parts know the first one by its name
-    from fleetrecover.cli.root import main as program
-
-    program()

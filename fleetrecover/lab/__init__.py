@@ -52,7 +52,7 @@ __all__ = [
 ]
 
 _HOMES = {
-    **dict.fromkeys(("Client", "EtcdFailed", "Verdict", "Writer"), "client"),
+    **dict.fromkeys(("Client", "EtcdFailed", "WriteAudit", "Writer"), "client"),
     **dict.fromkeys(("HostStatus", "Lab", "LabStatus"), "fleet"),
     "LabHost": "host",
     **dict.fromkeys(("LabError", "MissingTools"), "system"),

@@ -9,16 +9,13 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from fleetrecover.errors import InputError
 from fleetrecover.lab import kubelets, podman
+from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.kubelets import GROUPS_SEEN
 from fleetrecover.lab.packages import Progress
 from fleetrecover.lab.pods import StaticPod
-
-if TYPE_CHECKING:
-    from fleetrecover.lab.hosts import Hosts
 
 PROGRAMS = ("crio", "pinns", "crictl")
 SETTINGS = """\
@@ -94,7 +91,7 @@ class Crio(StaticPod):
         super().fetch(version, progress)
         podman.Podman().fetch(version, progress)
 
-    def write_engine(self, lab: Hosts, name: str) -> None:
+    def write_engine(self, lab: HostAccess, name: str) -> None:
         """CRI-O's programs and settings, and podman's."""
         for program, path in programs().items():
             lab.write(name, f"/usr/local/bin/{program}", path.read_bytes(), "755")

@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from fleetrecover.lab import kubespray, systemd
+from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.layout import HostSpec
 from fleetrecover.lab.packages import DEFAULT_VERSION, etcd_programs
 from fleetrecover.lab.services import SystemdHost
-
-if TYPE_CHECKING:
-    from fleetrecover.lab.hosts import Hosts
 
 UNIT = "/lib/systemd/system/etcd.service"
 DEFAULTS = "/etc/default/etcd"
@@ -48,7 +45,7 @@ def shipped(version: str) -> tuple[bytes, bytes]:
 class Debian(SystemdHost):
     """The package's files, with the cluster's settings appended to the defaults file."""
 
-    def make(self, lab: Hosts, spec: HostSpec, version: str, *, start: bool = True) -> None:
+    def make(self, lab: HostAccess, spec: HostSpec, version: str, *, start: bool = True) -> None:
         """Install the programs, the unit and the user, and enable the unit."""
         for program in kubespray.programs(version):
             lab.write(spec.name, f"/usr/bin/{program.name}", program.read_bytes(), "755")
@@ -61,7 +58,7 @@ class Debian(SystemdHost):
         if start:
             lab.shell(spec.name, "systemctl start --no-block etcd.service")
 
-    def remove(self, lab: Hosts, spec: HostSpec) -> None:
+    def remove(self, lab: HostAccess, spec: HostSpec) -> None:
         """Kill etcd and remove the package's unit."""
         super().remove(lab, spec)
         lab.shell(spec.name, f"rm -rf {UNIT} {UNIT}.d; systemctl daemon-reload")

@@ -10,10 +10,11 @@ import socket
 import time
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 from fleetrecover.errors import InputError
 from fleetrecover.lab import image, rke
+from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.crio import Crio
 from fleetrecover.lab.debian import Debian
 from fleetrecover.lab.layout import UNITS, HostSpec, LabState
@@ -23,9 +24,6 @@ from fleetrecover.lab.pods import StaticPod
 from fleetrecover.lab.rancher import Distribution
 from fleetrecover.lab.services import SystemdHost
 from fleetrecover.lab.system import wait_until
-
-if TYPE_CHECKING:
-    from fleetrecover.lab.hosts import Hosts
 
 
 class HostKind(Protocol):
@@ -53,7 +51,7 @@ class HostKind(Protocol):
         """Where it says why it is not; `directory` is the host's."""
         ...
 
-    def revive(self, lab: Hosts, spec: HostSpec) -> None:
+    def revive(self, lab: HostAccess, spec: HostSpec) -> None:
         """Have it answer again, where somebody has stopped it."""
         ...
 
@@ -61,23 +59,23 @@ class HostKind(Protocol):
         """Have that etcd at hand, before anything is made."""
         ...
 
-    def make(self, lab: Hosts, spec: HostSpec, version: str, *, start: bool = True) -> None:
+    def make(self, lab: HostAccess, spec: HostSpec, version: str, *, start: bool = True) -> None:
         """Make the host's etcd in that version, and start it; there is none yet."""
         ...
 
-    def stop(self, lab: Hosts, spec: HostSpec) -> None:
+    def stop(self, lab: HostAccess, spec: HostSpec) -> None:
         """Stop the host's etcd gently and take it away; its data stay."""
         ...
 
-    def remove(self, lab: Hosts, spec: HostSpec) -> None:
+    def remove(self, lab: HostAccess, spec: HostSpec) -> None:
         """Take the host's etcd away as it runs; its data stay."""
         ...
 
-    def clear(self, lab: Hosts, spec: HostSpec) -> None:
+    def clear(self, lab: HostAccess, spec: HostSpec) -> None:
         """Nothing of any etcd is left but data: not what a recovery has made or set aside, either."""
         ...
 
-    def state(self, lab: Hosts, name: str) -> str:
+    def state(self, lab: HostAccess, name: str) -> str:
         """How the host's etcd is: "running", or a word for what it is instead."""
         ...
 
@@ -111,7 +109,7 @@ class Docker:
         """The daemon's."""
         return directory / "disk/var/log/dockerd.log"
 
-    def revive(self, lab: Hosts, spec: HostSpec) -> None:
+    def revive(self, lab: HostAccess, spec: HostSpec) -> None:
         """Start the daemon. One that is still ending (whoever told it to may have been killed) answers for a moment, and bars
         the next.
         """
@@ -134,7 +132,7 @@ class Docker:
         """Make its image."""
         image.etcd_image(version, progress)
 
-    def make(self, lab: Hosts, spec: HostSpec, version: str, *, start: bool = True) -> None:
+    def make(self, lab: HostAccess, spec: HostSpec, version: str, *, start: bool = True) -> None:
         """`docker run`, or `docker create`."""
         state = lab.state
         lab.import_image(spec.name, rke.image_name(version), image.etcd_image(version, print), image.ETCD_CHANGES)
@@ -142,19 +140,19 @@ class Docker:
         made = run if start else ["docker", "create", *(word for word in run[2:] if word != "--detach")]
         lab.shell(spec.name, shlex.join(made))
 
-    def stop(self, lab: Hosts, spec: HostSpec) -> None:
+    def stop(self, lab: HostAccess, spec: HostSpec) -> None:
         """Stop the container, then remove it."""
         lab.shell(spec.name, "docker stop --time=30 etcd; docker rm etcd")
 
-    def remove(self, lab: Hosts, spec: HostSpec) -> None:
+    def remove(self, lab: HostAccess, spec: HostSpec) -> None:
         """docker rm -f etcd"""
         lab.shell(spec.name, "docker rm --force etcd")
 
-    def clear(self, lab: Hosts, spec: HostSpec) -> None:
+    def clear(self, lab: HostAccess, spec: HostSpec) -> None:
         """Every container of the host."""
         lab.shell(spec.name, 'ids=$(docker ps --all --quiet); [ -z "$ids" ] || docker rm --force --volumes $ids')
 
-    def state(self, lab: Hosts, name: str) -> str:
+    def state(self, lab: HostAccess, name: str) -> str:
         """The container's state as Docker says it."""
         asked = lab.exec(name, ["docker", "inspect", "--format={{.State.Status}}", "etcd"])
         return asked.stdout.decode().strip() if asked.returncode == 0 else "no container"

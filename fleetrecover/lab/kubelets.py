@@ -9,16 +9,13 @@ from __future__ import annotations
 import os
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import yaml
 
 from fleetrecover.commands.pods import MANIFESTS
+from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.layout import BINDS
 from fleetrecover.lab.system import LabError
-
-if TYPE_CHECKING:
-    from fleetrecover.lab.hosts import Hosts
 
 HOME = "/usr/local/lib/lab-kubelet"
 ALONE = "/var/lib/kubelet/alone"
@@ -76,7 +73,7 @@ def real() -> Path | None:
     return Path(named) if named else None
 
 
-def install(lab: Hosts, name: str, socket: str) -> str:
+def install(lab: HostAccess, name: str, socket: str) -> str:
     """Put its files on a host, whose engine listens on `socket`; the command that its service runs."""
     program = real()
     if program is not None:
@@ -101,6 +98,6 @@ def python() -> Path:
     raise LabError("no Python is here that the hosts see, for their kubelet", hint="apt install python3")
 
 
-def alone(lab: Hosts, name: str) -> None:
+def alone(lab: HostAccess, name: str) -> None:
     """Set the trap: from now on the host's kubelet has not reached the apiserver since it started."""
     lab.shell(name, f"mkdir -p /var/lib/kubelet; touch {ALONE}; systemctl restart kubelet")

@@ -11,17 +11,14 @@ import shutil
 import tempfile
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from fleetrecover.errors import InputError
 from fleetrecover.lab import apt, image, rke, systemd
+from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.layout import HostSpec, LabState
 from fleetrecover.lab.packages import Progress, cache_directory
 from fleetrecover.lab.services import SystemdHost
 from fleetrecover.lab.system import find_tool, run
-
-if TYPE_CHECKING:
-    from fleetrecover.lab.hosts import Hosts
 
 SUITE = "trixie"
 PACKAGES = ("systemd", "podman", "crun", "openssh-server", "sudo", "iproute2", "procps", "psmisc", "ca-certificates")
@@ -77,7 +74,7 @@ class Podman(SystemdHost):
         """Become systemd."""
         return systemd.first(state, spec)
 
-    def make(self, lab: Hosts, spec: HostSpec, version: str, *, start: bool = True) -> None:
+    def make(self, lab: HostAccess, spec: HostSpec, version: str, *, start: bool = True) -> None:
         """`podman run`, or `podman create`, as RKE1 would."""
         lab.write(spec.name, "/etc/containers/containers.conf", SETTINGS.encode())
         lab.shell(spec.name, f"systemctl add-wants {systemd.TARGET} podman-restart.service")
@@ -89,19 +86,19 @@ class Podman(SystemdHost):
         made = [word for word in words if word != "--detach"]
         lab.shell(spec.name, shlex.join(["podman", *(("run", "--detach") if start else ("create",)), *made]))
 
-    def stop(self, lab: Hosts, spec: HostSpec) -> None:
+    def stop(self, lab: HostAccess, spec: HostSpec) -> None:
         """Stop the container, then remove it."""
         lab.shell(spec.name, "podman stop --time=30 etcd; podman rm etcd")
 
-    def remove(self, lab: Hosts, spec: HostSpec) -> None:
+    def remove(self, lab: HostAccess, spec: HostSpec) -> None:
         """podman rm -f etcd"""
         lab.shell(spec.name, "podman rm --force --time=0 etcd")
 
-    def clear(self, lab: Hosts, spec: HostSpec) -> None:
+    def clear(self, lab: HostAccess, spec: HostSpec) -> None:
         """Every container of the host."""
         lab.shell(spec.name, "podman rm --all --force --time=0 --volumes")
 
-    def state(self, lab: Hosts, name: str) -> str:
+    def state(self, lab: HostAccess, name: str) -> str:
         """The container's state as podman says it."""
         asked = lab.exec(name, ["podman", "inspect", "--format={{.State.Status}}", "etcd"])
         return asked.stdout.decode().strip() if asked.returncode == 0 else "no container"

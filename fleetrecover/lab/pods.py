@@ -13,20 +13,17 @@ import tarfile
 import threading
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import yaml
 
 from fleetrecover.commands import pods
 from fleetrecover.lab import image, kubelets, systemd
+from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.kubelets import ALONE, GROUPS_SEEN
 from fleetrecover.lab.layout import HostSpec, LabState
 from fleetrecover.lab.packages import Progress, cache_directory
 from fleetrecover.lab.rke import SSL, version_tuple
 from fleetrecover.lab.system import LabError, wait_until
-
-if TYPE_CHECKING:
-    from fleetrecover.lab.hosts import Hosts
 
 PKI = "/etc/kubernetes/pki/etcd"
 MANIFEST = f"{pods.MANIFESTS}/etcd.yaml"
@@ -208,7 +205,7 @@ class StaticPod:
         """Where the first process says what is wrong."""
         return directory / "boot.log"
 
-    def revive(self, lab: Hosts, spec: HostSpec) -> None:
+    def revive(self, lab: HostAccess, spec: HostSpec) -> None:
         """Start what was stopped."""
         lab.shell(spec.name, f"systemctl start {self.engine} kubelet 2>/dev/null || true")
 
@@ -216,7 +213,7 @@ class StaticPod:
         """Make its image."""
         archive(version, progress)
 
-    def make(self, lab: Hosts, spec: HostSpec, version: str, *, start: bool = True) -> None:
+    def make(self, lab: HostAccess, spec: HostSpec, version: str, *, start: bool = True) -> None:
         """The services, the image, the manifest. The data of the cluster is made before the kubelet runs it."""
         self.install(lab, spec)
         self.import_image(lab, spec, version)
@@ -228,7 +225,7 @@ class StaticPod:
         if start:
             lab.shell(spec.name, "systemctl start kubelet")
 
-    def install(self, lab: Hosts, spec: HostSpec) -> None:
+    def install(self, lab: HostAccess, spec: HostSpec) -> None:
         """The engine and the kubelet, as services."""
         if lab.exec(spec.name, ["systemctl", "is-active", self.engine]).returncode == 0:
             return
@@ -250,12 +247,12 @@ class StaticPod:
         )
         wait_until(lambda: lab.exec(spec.name, self.asked).returncode == 0, f"{spec.name}'s {self.engine}", timeout=60)
 
-    def write_engine(self, lab: Hosts, name: str) -> None:
+    def write_engine(self, lab: HostAccess, name: str) -> None:
         """Its settings, and what starts it."""
         lab.write(name, "/etc/containerd/config.toml", SETTINGS.encode())
         lab.write(name, "/usr/local/sbin/lab-containerd", CONTAINERD.encode(), "755")
 
-    def import_image(self, lab: Hosts, spec: HostSpec, version: str) -> None:
+    def import_image(self, lab: HostAccess, spec: HostSpec, version: str) -> None:
         """Give the engine the image, if it has none of that name."""
         images: dict[str, tuple[Path, tuple[str, ...]]] = {reference(version): (image.etcd_image(version, print), ())}
         if kubelets.real():
@@ -273,7 +270,7 @@ class StaticPod:
         ctr = ["ctr", "-n", "k8s.io", "images"]
         return [*ctr, "ls", "-q", f"name=={name}"], [*ctr, "import", "-"]
 
-    def begin(self, lab: Hosts, spec: HostSpec, version: str) -> None:
+    def begin(self, lab: HostAccess, spec: HostSpec, version: str) -> None:
         """Run an etcd until all have made the cluster together: nobody has to wait for the joins that kubeadm would do."""
         state = lab.state
         together = flags(spec, state.hosts, version, state.election)
@@ -296,17 +293,17 @@ class StaticPod:
             f" {ctr} containers delete begin",
         )
 
-    def stop(self, lab: Hosts, spec: HostSpec) -> None:
+    def stop(self, lab: HostAccess, spec: HostSpec) -> None:
         """Have the kubelet end it."""
         lab.shell(spec.name, f"rm -f {ALONE}; systemctl restart kubelet; rm -f {MANIFEST}")
         gone = ["sh", "-c", "! pgrep -x etcd"]
         wait_until(lambda: lab.exec(spec.name, gone).returncode == 0, f"{spec.name}'s etcd to end", timeout=60)
 
-    def remove(self, lab: Hosts, spec: HostSpec) -> None:
+    def remove(self, lab: HostAccess, spec: HostSpec) -> None:
         """The manifest goes, and its etcd is killed."""
         lab.shell(spec.name, f"rm -f {MANIFEST} {ALONE}; systemctl restart kubelet; pkill -KILL -x etcd || true")
 
-    def clear(self, lab: Hosts, spec: HostSpec) -> None:
+    def clear(self, lab: HostAccess, spec: HostSpec) -> None:
         """No manifest, no container."""
         lab.shell(
             spec.name,
@@ -314,7 +311,7 @@ class StaticPod:
             f" systemctl try-restart {self.engine}",
         )
 
-    def state(self, lab: Hosts, name: str) -> str:
+    def state(self, lab: HostAccess, name: str) -> str:
         """Whether its process runs."""
         return "running" if lab.exec(name, ["pgrep", "-x", "etcd"]).returncode == 0 else "not running"
 

@@ -242,7 +242,7 @@ def prepare(
     So is an `ssh` that knows the fleet's hosts by their names, as an admin's own does: `logins` has the command for each.
     """
     place.mkdir(mode=0o700, exist_ok=True)
-    packages = Path(__file__).parents[1]
+    packages = Path(__file__).parents[2]
     words = {"packages": packages, "python": sys.executable, "typed": place / "typed"}
     program = place / "fleetrecover"
     program.write_text(NOTED.format(**{name: shlex.quote(str(word)) for name, word in words.items()}))

@@ -11,14 +11,11 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from fleetrecover.lab import kubespray, systemd
+from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.layout import HostSpec
 from fleetrecover.lab.services import SystemdHost
-
-if TYPE_CHECKING:
-    from fleetrecover.lab.hosts import Hosts
 
 INNER = "/var/lib/rancher-programs"
 """Where the etcd lies that is a part of them."""
@@ -151,7 +148,7 @@ class Distribution(SystemdHost):
         """What `--data-dir` names; it lies where the lab's disks are lost."""
         return f"/var/lib/etcd/{self.own}"
 
-    def make(self, lab: Hosts, spec: HostSpec, version: str, *, start: bool = True) -> None:
+    def make(self, lab: HostAccess, spec: HostSpec, version: str, *, start: bool = True) -> None:
         """Write it and its unit, and what an operator puts beside it: etcd's own programs."""
         for program in kubespray.programs(version):
             lab.write(spec.name, f"{kubespray.BINARIES}/{program.name}", program.read_bytes(), "755")
@@ -178,7 +175,7 @@ class Distribution(SystemdHost):
             text = text.replace(f"@{name}@", value)
         return text
 
-    def script(self, lab: Hosts, spec: HostSpec) -> str:
+    def script(self, lab: HostAccess, spec: HostSpec) -> str:
         """The stand-in for that host."""
         state, member = lab.state, f"{kubespray.SSL}/member-{spec.hostname}"
         cluster = ",".join(f"{peer.member}=https://{peer.address}:2380" for peer in state.hosts)
@@ -195,22 +192,22 @@ class Distribution(SystemdHost):
             HEARTBEAT=str(max(10, state.election // 10)),
         )
 
-    def stop(self, lab: Hosts, spec: HostSpec) -> None:
+    def stop(self, lab: HostAccess, spec: HostSpec) -> None:
         """Stop the service and what it leaves running, then remove it."""
         lab.shell(spec.name, f"systemctl stop {self.unit}.service; pkill -x etcd; true")
         self.remove(lab, spec)
 
-    def remove(self, lab: Hosts, spec: HostSpec) -> None:
+    def remove(self, lab: HostAccess, spec: HostSpec) -> None:
         """The unit goes, killed, and the etcd that it leaves running."""
         super().remove(lab, spec)
         lab.shell(spec.name, "pkill -KILL -x etcd || true")
 
-    def clear(self, lab: Hosts, spec: HostSpec) -> None:
+    def clear(self, lab: HostAccess, spec: HostSpec) -> None:
         """That, and every other service that is not the system's own."""
         self.remove(lab, spec)
         super().clear(lab, spec)
 
-    def state(self, lab: Hosts, name: str) -> str:
+    def state(self, lab: HostAccess, name: str) -> str:
         """Whether an etcd of its own runs: the service may wait for one."""
         runs = lab.exec(name, ["pgrep", "-f", f"config-file={self.home}/server/db/etcd/config"]).returncode == 0
         return "running" if runs else lab.exec(name, ["systemctl", "is-active", self.unit]).stdout.decode().strip()

@@ -4,14 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from fleetrecover.lab import kubespray, systemd
+from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.layout import HostSpec, LabState
 from fleetrecover.lab.packages import Progress, etcd_programs
-
-if TYPE_CHECKING:
-    from fleetrecover.lab.hosts import Hosts
 
 
 class SystemdHost:
@@ -37,14 +34,14 @@ class SystemdHost:
         """It says so to whoever started it."""
         return directory / "boot.log"
 
-    def revive(self, lab: Hosts, spec: HostSpec) -> None:
+    def revive(self, lab: HostAccess, spec: HostSpec) -> None:
         """A host's first process cannot be stopped alone."""
 
     def fetch(self, version: str, progress: Progress) -> None:
         """Unpack its programs."""
         etcd_programs(version, progress)
 
-    def make(self, lab: Hosts, spec: HostSpec, version: str, *, start: bool = True) -> None:
+    def make(self, lab: HostAccess, spec: HostSpec, version: str, *, start: bool = True) -> None:
         """Write its unit with all that belongs to it, and enable that."""
         for program in kubespray.programs(version):
             lab.write(spec.name, f"{kubespray.BINARIES}/{program.name}", program.read_bytes(), "755")
@@ -57,12 +54,12 @@ class SystemdHost:
             # it is up when it has joined the others, which are only being started
             lab.shell(spec.name, "systemctl start --no-block etcd.service")
 
-    def stop(self, lab: Hosts, spec: HostSpec) -> None:
+    def stop(self, lab: HostAccess, spec: HostSpec) -> None:
         """Stop the unit, then remove it."""
         lab.shell(spec.name, "systemctl stop etcd.service")
         self.remove(lab, spec)
 
-    def remove(self, lab: Hosts, spec: HostSpec) -> None:
+    def remove(self, lab: HostAccess, spec: HostSpec) -> None:
         """The unit goes, killed."""
         lab.shell(
             spec.name,
@@ -70,11 +67,11 @@ class SystemdHost:
             f" rm -rf {systemd.SETTINGS}/{self.unit}.service*; systemctl daemon-reload; systemctl reset-failed || true",
         )
 
-    def clear(self, lab: Hosts, spec: HostSpec) -> None:
+    def clear(self, lab: HostAccess, spec: HostSpec) -> None:
         """Every service of the host that is not the system's own."""
         lab.shell(spec.name, systemd.CLEAR)
 
-    def state(self, lab: Hosts, name: str) -> str:
+    def state(self, lab: HostAccess, name: str) -> str:
         """Whether the unit is active, in the words of a container."""
         said = lab.exec(name, ["systemctl", "is-active", "etcd.service"]).stdout.decode().strip()
         return {"active": "running", "activating": "starting"}.get(said, said)

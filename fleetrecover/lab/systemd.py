@@ -10,13 +10,10 @@ from __future__ import annotations
 
 import shlex
 from pathlib import Path
-from typing import TYPE_CHECKING
 
+from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.layout import MARK, HostSpec, LabState
 from fleetrecover.lab.system import run, wait_until
-
-if TYPE_CHECKING:
-    from fleetrecover.lab.fleet import Lab
 
 PROGRAM = Path("/lib/systemd/systemd")
 SETTINGS = "/etc/systemd/system"
@@ -108,18 +105,18 @@ mount -t cgroup2 cgroup2 /sys/fs/cgroup
 """ + _START.replace("@MARK@", "")
 
 
-def install(lab: Lab, name: str) -> None:
+def install(lab: HostAccess, name: str) -> None:
     """What the systemd beside a host's dockerd reads when it boots: nothing is enabled but what is enabled afterwards."""
     lab.shell(name, f"set -e\n{_FILES}")
     lab.write(name, "/usr/local/bin/systemctl", _WRAPPER.encode(), "755")
 
 
-def remove(lab: Lab, name: str) -> None:
+def remove(lab: HostAccess, name: str) -> None:
     """Nothing of it is left on the host, whose power was cut since it ran."""
     lab.shell(name, f"rm -rf {SETTINGS}/{TARGET}* /usr/local/bin/systemctl")
 
 
-def boot(lab: Lab, name: str) -> None:
+def boot(lab: HostAccess, name: str) -> None:
     """Start the one beside a host's dockerd, and wait until it answers and has started what is enabled.
 
     A power cut ends it with the host; after the next boot it is started again, as a machine would.

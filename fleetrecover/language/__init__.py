@@ -46,11 +46,9 @@ def speak(language: str) -> None:
     if language != "zh":
         _Spoken.reader = None
         return
-    from fleetrecover.cli.help import help_is_told  # noqa: PLC0415 - English loads no catalogue
-    from fleetrecover.language.reader import chinese  # noqa: PLC0415 - the same
+    from fleetrecover.language.reader import chinese  # noqa: PLC0415 - English loads no catalogue
 
     _Spoken.reader = chinese()
-    help_is_told()
 
 
 def spoken() -> Translator | None:

@@ -17,11 +17,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
-from fleetrecover.remote.put_off import put_off
-
-with put_off():
-    import paramiko
-    from fabric import Config, Connection
+import paramiko
+from fabric import Config, Connection
 
 from fleetrecover import limits
 from fleetrecover.commands.base import SIGNALLED, TIMED_OUT

@@ -24,7 +24,7 @@ T = TypeVar("T")
 
 LOG = logging.getLogger("fleetrecover.util.parsing")
 """Told, at level DEBUG, the traceback of what was not foreseen."""
-_PACKAGE = str(Path(__file__).parent)
+_PACKAGE = str(Path(__file__).parents[1])
 
 
 def understood(source: str, read: Callable[[], T]) -> T:

@@ -10,10 +10,11 @@ import pytest
 
 from fleetrecover.cli import manpage, root
 from fleetrecover.cli.group import EXAMPLES
+from fleetrecover.cli.root import program
 
 
 def test_every_command_option_and_example_is_in_the_page() -> None:
-    page, found = manpage.page().replace("\\-", "-"), manpage.all_entries()
+    page, found = manpage.page(program()).replace("\\-", "-"), manpage.all_entries(program())
     assert {"snapshot restore", "lab up", "diagnose", "support", ""} <= {each.path for each in found}
     for each in found:
         assert not each.path or f".SS fleetrecover {each.path} " in page
@@ -32,7 +33,7 @@ def test_examples_stand_in_the_help(capsys: pytest.CaptureFixture[str]) -> None:
 
 def completed(*words: str) -> set[str]:
     """What bash offers after these words."""
-    script = manpage.completion("bash")
+    script = manpage.completion(program(), "bash")
     asked = f"{script}\nCOMP_WORDS=({' '.join(repr(word) for word in words)})\nCOMP_CWORD={len(words) - 1}\n"
     asked += "_fleetrecover; printf '%s\\n' \"${COMPREPLY[@]}\""
     done = subprocess.run(["bash"], input=asked, capture_output=True, text=True, check=True)
@@ -51,7 +52,7 @@ def test_bash_completes() -> None:
 @pytest.mark.long
 @pytest.mark.parametrize("shell", manpage.SHELLS)
 def test_each_shell_can_read_its_script(shell: str) -> None:
-    script = manpage.completion(shell)
+    script = manpage.completion(program(), shell)
     assert "diagnose" in script and "restore" in script
     if shutil.which(shell) is not None:
         subprocess.run([shell, "-n"], input=script, text=True, check=True)

@@ -11,6 +11,7 @@ import pytest
 from rich.cells import cell_len
 
 from fleetrecover.cli.manpage import all_entries
+from fleetrecover.cli.root import program
 from tests.golden.answers import answers_text
 from tests.golden.commands import MADE, module_text
 from tests.golden.scenes import names, scene
@@ -73,7 +74,7 @@ def test_a_command_on_a_terminal(name: str) -> None:
 
 def test_every_command_is_on_a_terminal() -> None:
     typed = {" ".join(shot.words[:count]) for shot in SHOTS.values() for count in (1, 2)}
-    commands = {entry.path for entry in all_entries() if not entry.parts}
+    commands = {entry.path for entry in all_entries(program()) if not entry.parts}
     assert len(commands) > 25
     assert commands - typed == set(NO_SHOTS)
 

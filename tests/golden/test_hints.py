@@ -61,7 +61,6 @@ def named() -> Iterator[str]:
 
 def parsed(words: list[str]) -> None:
     """Have the program's own parser read a command line, and do nothing. Raises its usage errors."""
-    root.add_parts()
     command: Any = typer.main.get_command(root.app)
     above = command.make_context("fleetrecover", ["runs"])
     while hasattr(command, "get_command"):

@@ -12,6 +12,7 @@ import pytest
 
 from fleetrecover.cli import root
 from fleetrecover.cli.manpage import all_entries
+from fleetrecover.cli.root import program
 from fleetrecover.cli.subcommands.lab import status_document
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands.schedule import ScheduleStatus
@@ -204,7 +205,7 @@ def test_what_snapshots_print() -> None:
 
 def test_every_document_has_its_schema() -> None:
     """By the name of the command, or of what it prints: a new `--json` is described, too."""
-    printed = {entry.path.replace(" ", "-") for entry in all_entries() if entry.path}
+    printed = {entry.path.replace(" ", "-") for entry in all_entries(program()) if entry.path}
     without = {"completion", "manual", "snapshot", "lab", "lab-up", "lab-down", "lab-ssh", "lab-break"}
     same = {"clean": "undo", "snapshot-schedule": "snapshot-status", "snapshot-unschedule": "snapshot-status"}
     there = {path.stem for path in HOME.glob("*.json")}

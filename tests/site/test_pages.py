@@ -13,6 +13,7 @@ import pytest
 
 from fleetrecover import errors
 from fleetrecover.cli.manpage import ManualEntry, all_entries
+from fleetrecover.cli.root import program
 from tests.report.browser import browser
 
 pytestmark = pytest.mark.long
@@ -51,7 +52,7 @@ def problem(words: list[str], entries: dict[str, ManualEntry]) -> str:
 
 
 def test_every_command_in_the_pages_parses(pages: Path) -> None:
-    entries = {entry.path: entry for entry in all_entries()}
+    entries = {entry.path: entry for entry in all_entries(program())}
     wrong = []
     files = [ROOT / "README.md", ROOT / "README.zh.md", *sorted(pages.rglob("*.md"))]
     for path in files:
@@ -114,7 +115,7 @@ def test_each_command_code_and_error_has_its_page_in_both_languages(pages: Path)
     kinds = [
         each for each in vars(errors).values() if isinstance(each, type) and issubclass(each, errors.FleetRecoverError)
     ]
-    wanted = [f"commands/{entry.path.replace(' ', '-')}" for entry in all_entries() if entry.path]
+    wanted = [f"commands/{entry.path.replace(' ', '-')}" for entry in all_entries(program()) if entry.path]
     wanted += [f"errors/{kind.__name__}" for kind in kinds] + [f"exit-codes/{kind.code}" for kind in kinds]
     for name in [*wanted, "findings/force-flag", "findings/unaccounted"]:
         for ending in (".md", ".zh.md"):

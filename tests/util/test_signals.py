@@ -126,7 +126,7 @@ def test_the_exit_code_is_the_signals(
         signal.sigtimedwait([], 10)  # never comes here
         pytest.fail("it went on")
 
-    monkeypatch.setattr(root, "program_for", lambda _: work)
+    monkeypatch.setattr(root, "app", work)
     monkeypatch.setattr(settings, "json", True)
     assert root.run([]) == 128 + number
     assert json.loads(capsys.readouterr().out)["exit_code"] == 128 + number

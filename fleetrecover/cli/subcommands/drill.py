@@ -9,8 +9,9 @@ import typer
 
 from fleetrecover.cli.context import environment, open_fleet, print_json, say, settings
 from fleetrecover.cli.params import Binaries, Interactive, Method, Seed, recover_options
-from fleetrecover.cli.root import app
 from fleetrecover.errors import UsageError
+
+app = typer.Typer()
 
 
 @app.command()

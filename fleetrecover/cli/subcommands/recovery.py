@@ -12,7 +12,6 @@ import typer
 
 from fleetrecover.cli.context import ask, environment, open_fleet, print_json, say, settings
 from fleetrecover.cli.params import Dead, From, Method, Survivor, WorkDir, WritableFirst, Yes, recover_options
-from fleetrecover.cli.root import app
 from fleetrecover.errors import UsageError
 from fleetrecover.util.text import counted
 
@@ -22,6 +21,8 @@ if TYPE_CHECKING:
     from fleetrecover.flows.trial import Trial
     from fleetrecover.model import Transport
     from fleetrecover.planning.plan import Plan
+
+app = typer.Typer()
 
 
 @app.command()

@@ -1,4 +1,4 @@
-"""`report`, `undo` and `clean`: what can be told of a run that was, and done with it."""
+"""`runs`, `report`, `undo` and `clean`: the commands that work on past runs."""
 
 from __future__ import annotations
 
@@ -12,12 +12,13 @@ import typer
 
 from fleetrecover.cli.context import ask, open_fleet, planned, print_json, say, settings
 from fleetrecover.cli.params import Yes
-from fleetrecover.cli.root import app
 from fleetrecover.cluster.run_ids import LAST
 from fleetrecover.errors import FleetRecoverError, UsageError
 from fleetrecover.util.text import counted
 
 app = typer.Typer()
+listing = typer.Typer()
+"""`runs` alone: the help lists it earlier, among the read-only commands."""
 
 _RUN_HELP = "The run's id, or enough of it: its beginning, or its last four characters; see `fleetrecover runs`."
 Run = Annotated[str, typer.Argument(metavar="RUN", help=_RUN_HELP)]
@@ -245,7 +246,7 @@ def _document(done: Any) -> dict[str, Any]:
     }
 
 
-@app.command()
+@listing.command()
 def runs() -> None:
     """Past runs on this bastion."""
     from fleetrecover.records.journal import past_runs, runs_document

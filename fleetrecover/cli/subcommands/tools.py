@@ -9,7 +9,8 @@ from typing import Annotated
 import typer
 
 from fleetrecover.cli.context import open_fleet, print_json, settings
-from fleetrecover.cli.root import app
+
+app = typer.Typer()
 
 
 @app.command(name="run-config")

@@ -1,0 +1,5 @@
+"""`python -m fleetrecover.cli`."""
+
+from fleetrecover.cli.entry import main
+
+main()
