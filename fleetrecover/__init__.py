@@ -6,7 +6,11 @@ import codecs
 import io
 import sys
 
+from fleetrecover import _compat
+
 __version__ = "0.1.0"
+
+_compat.install()
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -12,6 +12,7 @@ from enum import StrEnum
 from functools import cached_property
 from typing import Any
 
+from fleetrecover._compat import keep_old_names
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.config import EtcdConfig
@@ -701,3 +702,6 @@ class Survey:
     def at_hand(self, name: str) -> NodeFacts | None:
         """The facts of the host called `name`; None where there is none, or it cannot be looked at."""
         return next((node for node in self.nodes if node.name == name and node.accessible), None)
+
+
+keep_old_names(__name__)

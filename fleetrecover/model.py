@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import IO, Protocol, runtime_checkable
 
 from fleetrecover import bounds, limits
+from fleetrecover._compat import keep_old_names
 
 
 @dataclass(frozen=True)
@@ -201,3 +202,6 @@ class ReportingTransport(Protocol):
 
     def pausing(self, nodes: Sequence[str], text: str, limit: float) -> AbstractContextManager[None]:
         """While these nodes are only given time: why, and for how many seconds at most."""
+
+
+keep_old_names(__name__)

@@ -18,6 +18,7 @@ from typing import IO, Any, TypeVar
 
 from fleetrecover import limits
 from fleetrecover import steps as s
+from fleetrecover._compat import keep_old_names
 from fleetrecover.apply.events import Events
 from fleetrecover.apply.seed_source import SeedSource
 from fleetrecover.cluster.instances import own_name
@@ -421,3 +422,6 @@ def finish(driver: Driver, step: s.ActionStep, rest: Sequence[Action]) -> str:
     if rest:
         driver.act_all(step, rest, passing=step.passing)
     return step.told()
+
+
+keep_old_names(__name__)

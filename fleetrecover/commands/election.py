@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from urllib.parse import urlsplit
 
 from fleetrecover import limits
+from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.evidence import CertificateFiles
 from fleetrecover.commands.shell import printf, quote
@@ -85,3 +86,6 @@ def call(candidate: ElectionCandidate) -> Action:
     if candidate.term != ANY_TERM:
         shown += f", in term {candidate.term}"
     return Action.of("call-election", lines, timeout=limits.CALLED, shown=shown, undo="an election changes no data")
+
+
+keep_old_names(__name__)

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from fleetrecover import bounds, limits
+from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.environment import THROUGH, WHO
 from fleetrecover.commands.inspect import inspected, is_up, restart_policy
@@ -721,3 +722,6 @@ def _number(text: str) -> float:
     if not abs(value) <= LARGEST:  # nor is NaN
         raise FormatError(f"{text[:80]!r} is not a number", source="a node's answer")
     return value
+
+
+keep_old_names(__name__)

@@ -10,6 +10,7 @@ import io
 import re
 from decimal import Decimal, InvalidOperation
 
+from fleetrecover._compat import keep_old_names
 from fleetrecover.errors import UsageError
 
 _SIZES = {"": 1, "b": 1, "k": 1 << 10, "m": 1 << 20, "g": 1 << 30, "t": 1 << 40, "p": 1 << 50}
@@ -86,3 +87,6 @@ def show_csv(fields: list[str]) -> str:
 def parse_csv(text: str) -> list[str]:
     """The fields of one line of comma-separated values."""
     return next(csv.reader(io.StringIO(text)), [])
+
+
+keep_old_names(__name__)

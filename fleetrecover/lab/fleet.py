@@ -8,6 +8,7 @@ import shutil
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from fleetrecover._compat import keep_old_names
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.lab import files, host, image, kinds, layout, packages, pki, rke, system
 from fleetrecover.lab.breakable import Breakable
@@ -291,3 +292,6 @@ def _taken(base: Path) -> list[str]:
         with contextlib.suppress(OSError, InputError):
             taken.append(layout.loads(file.read_text()).subnet)
     return taken
+
+
+keep_old_names(__name__)

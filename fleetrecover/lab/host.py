@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from fleetrecover._compat import keep_old_names
 from fleetrecover.lab import files, system
 from fleetrecover.lab.kinds import kind_of
 from fleetrecover.lab.layout import BINDS, MARK, HostSpec, LabState
@@ -378,3 +379,6 @@ def clear_directory(directory: Path) -> None:
         return
     for entry in directory.iterdir():
         _delete(entry)
+
+
+keep_old_names(__name__)

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Protocol
 
+from fleetrecover._compat import keep_old_names
 from fleetrecover.errors import InputError
 from fleetrecover.lab import image, rke
 from fleetrecover.lab.access import HostAccess
@@ -194,3 +195,6 @@ def fetch(state: LabState, progress: Progress) -> None:
     """What the hosts' etcds are made from."""
     for name in dict.fromkeys(spec.runtime for spec in state.hosts):
         KINDS[name].fetch(state.etcd, progress)
+
+
+keep_old_names(__name__)

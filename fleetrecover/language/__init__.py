@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from fleetrecover import of_locale
+from fleetrecover._compat import keep_old_names
 
 if TYPE_CHECKING:
     from fleetrecover.language.reader import Translator
@@ -60,3 +61,6 @@ def told(text: str) -> str:
     """A finished text in the reader's language. What no template is known for stays English."""
     reader = _Spoken.reader
     return text if reader is None or isinstance(text, Translated) else reader.told(text)
+
+
+keep_old_names(__name__)

@@ -8,6 +8,8 @@ from dataclasses import dataclass
 from importlib.resources import files
 from pathlib import Path
 
+from fleetrecover._compat import keep_old_names
+
 HERE = Path(__file__).parent
 KEYWORDS = ("msgctxt", "msgid", "msgstr")
 
@@ -48,3 +50,6 @@ def read(text: str) -> Iterator[Translation]:
 def catalogue(language: str) -> Iterator[Translation]:
     """The entries of a language's catalogue."""
     return read(files(__package__).joinpath(f"{language}.po").read_text(encoding="utf-8"))  # also out of an archive
+
+
+keep_old_names(__name__)

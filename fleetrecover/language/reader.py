@@ -13,6 +13,7 @@ from functools import cache, lru_cache
 
 from rich.cells import cell_len
 
+from fleetrecover._compat import keep_old_names
 from fleetrecover.language.catalogue import Translation, catalogue
 from fleetrecover.language.template import ANY, KEPT, MARKUP, NUMBER, PLACE, WORD, Place, Template, core, parse, unfit
 
@@ -334,3 +335,6 @@ def _same_facts(text: str, said: str) -> bool:
 def chinese() -> Translator:
     """What says it in Chinese."""
     return Translator(catalogue("zh"))
+
+
+keep_old_names(__name__)

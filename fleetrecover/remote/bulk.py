@@ -23,6 +23,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from fleetrecover import bounds, limits
+from fleetrecover._compat import keep_old_names
 from fleetrecover.remote.config.settings import AGENT, Target
 
 SMALL = 8 * 1024 * 1024
@@ -288,3 +289,6 @@ class RelayPipe:
     def leave(self) -> None:
         """Say that nobody will read any more."""
         self._gone = True
+
+
+keep_old_names(__name__)

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import IO, Protocol
 
 from fleetrecover import bounds, limits
+from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.login_shell import PLAIN, LoginShell
 from fleetrecover.errors import LoginFailed, OutcomeUnknown, RemoteError, SudoFailed, SudoHangs, TooMuch, Unreachable
 from fleetrecover.model import Command, Result
@@ -315,3 +316,6 @@ def sudo_failed(host: str, user: str, said: str) -> SudoFailed:
             f"`Defaults:{user or 'USER'} !requiretty`; or log in as root and set sudo = false"
         ),
     )
+
+
+keep_old_names(__name__)

@@ -25,6 +25,7 @@ from paramiko.agent import AgentKey, AgentSSH
 from paramiko.pkey import PublicBlob, UnknownKeyType
 
 from fleetrecover import limits
+from fleetrecover._compat import keep_old_names
 from fleetrecover.remote import failures
 from fleetrecover.remote.config.settings import Target
 
@@ -268,3 +269,6 @@ def _certified_key(certificate: PublicBlob) -> bytes:
     for _ in range(fields.get(kind, 2)):
         plain.add_string(message.get_binary())
     return bytes(plain.asbytes())
+
+
+keep_old_names(__name__)

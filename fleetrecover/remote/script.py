@@ -39,6 +39,7 @@ from dataclasses import dataclass
 from io import BytesIO
 
 from fleetrecover import bounds, limits
+from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.base import NOT_RUN, TIMED_OUT
 from fleetrecover.commands.shell import quote
 from fleetrecover.model import Command
@@ -264,3 +265,6 @@ class Cutter:
         else:
             self.noise = piece
         self.done += 1
+
+
+keep_old_names(__name__)

@@ -9,6 +9,7 @@ from dataclasses import replace
 from rich.console import Console
 from rich.markup import escape
 
+from fleetrecover._compat import keep_old_names
 from fleetrecover.cluster.instances import called, own_container, own_name
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.supervisors import held_by_others
@@ -414,3 +415,6 @@ def print_story(out: Console, story: Timeline) -> None:
         if session.error:
             prose(out, f"ended with: {session.error}", first="  ")
         out.print(f"  outcome: {escape(outcome_name(session.told))}")
+
+
+keep_old_names(__name__)

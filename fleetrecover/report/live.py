@@ -19,6 +19,7 @@ from typing import IO, Any
 from rich.cells import cell_len, set_cell_size
 
 from fleetrecover import limits
+from fleetrecover._compat import keep_old_names
 from fleetrecover.language import told as heard
 from fleetrecover.report.waits import Picture, Wait, Waits
 from fleetrecover.steps import Stage
@@ -278,3 +279,6 @@ class LiveView:
     def _watch(self) -> None:
         while not self._end.wait(limits.REDRAW):
             self.draw()
+
+
+keep_old_names(__name__)

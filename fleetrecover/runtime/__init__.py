@@ -1,5 +1,6 @@
 """PURE: what runs etcd on a node: the seam (`base`), what is behind it, which one a host has, and who else starts its etcd."""
 
+from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.supervisors import starters
 from fleetrecover.runtime.base import LOOPBACK, Defined, InstanceState, Listed, MemberIdentity, Runtime
 from fleetrecover.runtime.one_cluster import across_hosts
@@ -37,3 +38,6 @@ __all__ = [
     "starts_a_program",
     "wanted_name",
 ]
+
+
+keep_old_names(__name__)

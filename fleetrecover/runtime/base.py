@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Protocol, TypeVar
 
+from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
@@ -478,3 +479,6 @@ class Runtime(Instances, Definitions, Images, Dependents, Restoring, Protocol):
     def cannot_fence(self, version: str) -> str:
         """Why an etcd cannot be kept from starting by itself there; empty where it can."""
         ...
+
+
+keep_old_names(__name__)

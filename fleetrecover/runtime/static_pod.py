@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import Any
 
+from fleetrecover._compat import keep_old_names
 from fleetrecover.commands import pods
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl
@@ -511,3 +512,6 @@ def _by_podman(spec: ContainerSpec) -> tuple[str, ...]:
     """What follows `podman run`."""
     plain = replace(spec, annotations=())
     return to_argv(plain, cli="podman", env_file="/dev/stdin" if spec.env else None)[2:]
+
+
+keep_old_names(__name__)

@@ -7,6 +7,7 @@ import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
+from fleetrecover._compat import keep_old_names
 from fleetrecover.commands import programs, services
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl, settings
@@ -382,3 +383,6 @@ class Systemd(ServiceDefinitions):
     ) -> str:
         """The script of a schedule."""
         return schedule_script(ON_HOST, ctl, name, inside, on_host, paths, wanted)
+
+
+keep_old_names(__name__)

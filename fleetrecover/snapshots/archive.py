@@ -21,6 +21,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import IO
 
+from fleetrecover._compat import keep_old_names
 from fleetrecover.errors import FormatError, InputError
 from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.snapshot import has_trailer
@@ -274,3 +275,6 @@ def pack(
             target.write(chunk)
             if progress is not None:
                 progress(len(chunk))
+
+
+keep_old_names(__name__)

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta, timezone
 from enum import StrEnum
 
+from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.errors import InputError, Refused
@@ -274,3 +275,6 @@ def snapshot_finding(catalogue: Catalogue, *, log_readable: bool) -> Finding | N
         )
         return Finding(Severity.WARNING, None, "snapshot-ahead", message, f"{advice}, if that history is the right one")
     return None
+
+
+keep_old_names(__name__)

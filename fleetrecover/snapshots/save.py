@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
+from fleetrecover._compat import keep_old_names
 from fleetrecover.apply import Events
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.diagnosis.advice import refuse_without_rights
@@ -195,3 +196,6 @@ def place(
 
 
 __all__ = ["SavedSnapshot", "default_name", "place", "save", "source_of", "take"]
+
+
+keep_old_names(__name__)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import posixpath
 from dataclasses import dataclass
 
+from fleetrecover._compat import keep_old_names
 from fleetrecover.apply import Events
 from fleetrecover.cluster.instances import own_of
 from fleetrecover.commands import snapshots as commands
@@ -152,3 +153,6 @@ def problem_of(status: ScheduleStatus) -> str:
     if status.good is not None and status.clock - status.good > LATE * max(status.every, 60):
         return f"the last good one is {(status.clock - status.good) / 60:,.0f} min old"
     return ""
+
+
+keep_old_names(__name__)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from fleetrecover._compat import keep_old_names
 from fleetrecover.steps.base import ActionStep, Explained, OwnAffair, Stage, Step, stage, together
 from fleetrecover.steps.containers import (
     AwaitQuorum,
@@ -108,3 +109,6 @@ __all__ = [
     "together",
     "trial_identity",
 ]
+
+
+keep_old_names(__name__)

@@ -10,6 +10,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
+from fleetrecover._compat import keep_old_names
 from fleetrecover.commands import actions
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
@@ -128,3 +129,6 @@ def said(title: str, did: Sequence[Action], before: str, after: str, undo: str |
 def together(step: Step, rt: Runtime) -> tuple[Action, ...]:
     """What comes before an etcd is started, or a run is closed: its WAL directory lies with its data, if it has one."""
     return (actions.reunite(rt.quiet, step.paths, step.data),) if step.paths.wal else ()
+
+
+keep_old_names(__name__)

@@ -1,0 +1,653 @@
+"""Keep the import paths of earlier releases working.
+
+`MOVED` maps each released module to the present homes of its names. A module that no longer exists is served by the finder
+below, which runs only after a normal import has failed. A module that still exists but lost a name calls `keep_old_names`.
+Functions that were merged into others have thin wrappers in `_legacy/`.
+
+Type checkers do not see old paths, and patching an old path has no effect. Our own code never uses them.
+"""
+
+from __future__ import annotations
+
+import sys
+from importlib import import_module
+from importlib.machinery import ModuleSpec
+from types import ModuleType
+
+PACKAGE = __name__.partition(".")[0]
+
+
+def keep_old_names(module_name: str) -> None:
+    """Make a module answer for the names that `MOVED` lists under it. Each is imported when it is first used."""
+    namespace = vars(sys.modules[module_name])
+    homes = _homes(module_name)
+    own_lookup = namespace.get("__getattr__")
+
+    def lookup(name: str) -> object:
+        if name in homes:
+            home, new_name = homes[name]
+            return getattr(import_module(f"{PACKAGE}.{home}"), new_name)
+        if own_lookup is not None:
+            return own_lookup(name)
+        raise AttributeError(f"module {module_name!r} has no attribute {name!r}")
+
+    namespace["__getattr__"] = lookup
+
+
+def _homes(module_name: str) -> dict[str, tuple[str, str]]:
+    """Return the present module and name for each old name of a module."""
+    return {
+        entry.partition("=")[0]: (home, entry.rpartition("=")[2])
+        for home, entries in MOVED[_key(module_name)].items()
+        for entry in entries.split()
+    }
+
+
+def _key(module_name: str) -> str:
+    return module_name.removeprefix(f"{PACKAGE}.")
+
+
+class RemovedModules:
+    """The import system's finder and loader for released modules that no longer exist."""
+
+    def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
+        """Return a spec if `name` is a released module of ours."""
+        if not name.startswith(f"{PACKAGE}.") or _key(name) not in MOVED:
+            return None
+        is_package = any(other.startswith(f"{_key(name)}.") for other in MOVED)
+        return ModuleSpec(name, self, is_package=is_package)  # type: ignore[arg-type]
+
+    def create_module(self, spec: ModuleSpec) -> None:
+        """Leave it to the import system to create an empty module."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        """Give the empty module its old names."""
+        vars(module)["__all__"] = sorted(_homes(module.__name__))
+        keep_old_names(module.__name__)
+
+
+def install() -> None:
+    """Add the finder behind all others."""
+    sys.meta_path.append(RemovedModules())
+
+
+# {old module: {present module: "name old_name=new_name ..."}}
+# Add an entry when you move or rename a released name. tests/compat names every one that is missing.
+MOVED: dict[str, dict[str, str]] = {
+    "answers": {"util.parsing": "LARGEST LAST_MOMENT LOG T json_object load_json moment understood unzipped whole"},
+    "apply.asking": {"apply.waiting": "Asking SAID_LINES T member_with reason_of"},
+    "apply.driver": {"apply.events": "Events"},
+    "apply.lane": {"apply.driver": "NOT_BEGUN finish in_one_go together walk"},
+    "checking": {"flows.check": "AT_ONCE Cluster=ClusterRow NEWEST check check_many observe row_of worst"},
+    "checks.alarms": {"checks.table": "CHECK=ALARMS"},
+    "checks.autostart": {"checks.table": "CHECK=AUTOSTART"},
+    "checks.certificates": {"checks.table": "CHECK=CERTIFICATES"},
+    "checks.clock": {"checks.table": "CHECK=CLOCK"},
+    "checks.managers": {"checks.supervisors": "BY CHECK CODES find"},
+    "checks.ports": {"checks.table": "CHECK=PORTS"},
+    "checks.space": {"checks.table": "CHECK=SPACE"},
+    "cli": {
+        "cli.context": (
+            "Settings=GlobalOptions ask confirmer connected means=environment planned print_json "
+            "reached=open_fleet say say_wait settings show_odd_answers"
+        ),
+        "cli.params": (
+            "Binaries Dead From Interactive Method Seed Survivor WorkDir WritableFirst Yes wish_of=recover_options"
+        ),
+        "cli.root": "USAGE_ERROR app command_of fail hoist main options run",
+        "cli.subcommands.drill": "drill practise",
+        "cli.subcommands.recovery": "diagnose plan recover step survey tried verify",
+        "cli.subcommands.runs": "runs",
+        "cli.subcommands.tools": "inspect run_config",
+    },
+    "cli_check": {"cli.subcommands.check": "AllIn READABLE Textfile WithoutHost app check"},
+    "cli_group": {"cli.group": "EXAMPLES Group=CommandGroup epilog first_sentence part spared"},
+    "cli_hosts": {"cli.subcommands.hosts": "app hosts"},
+    "cli_init": {"cli.subcommands.init": "FILE_ENDS TARGET app init not_reached"},
+    "cli_manual": {"_legacy.cli": "completion=print_completion manual_=print_manual", "cli.subcommands.manual": "app"},
+    "cli_runs": {"cli.subcommands.runs": "AcceptLoss MaybeRun Run app clean report undo"},
+    "cli_snapshot": {
+        "cli.subcommands.snapshot": (
+            "Local app list_ named_too progress prune restore save schedule seconds status unschedule"
+        )
+    },
+    "cli_support": {"cli.subcommands.support": "app support"},
+    "codec": {"util.codec": "DEPTH Malformed TYPE VALUES decode encode hints_of"},
+    "commands.actions": {
+        "commands.containers": (
+            "fence load_image put_container_back record_containers remove_container remove_kept_container "
+            "save_image set_restart_policy start_existing start_original stop_container"
+        )
+    },
+    "commands.election": {"commands.election": "Candidate=ElectionCandidate"},
+    "commands.login_shell": {"commands.login_shell": "Offer=RootAccess"},
+    "commands.managers": {"commands.supervisors": "ENGINES MARK MOST_LINES MOST_UNITS PLACES PROPERTIES starters"},
+    "commands.probes": {
+        "commands.containers": "cli_version container_logs container_state containers engine_info has_image images",
+        "commands.inspect": "restart_policy",
+        "etcd.local": "MAX_SEGMENT",
+    },
+    "commands.snapshots": {
+        "commands.restore": (
+            "Identity=RestoredIdentity Neighbour=Dependent ON_HOST RestoreState Tool=RestoreTool adopt_restored "
+            "boot_proof neighbours remove_part restore_into restore_state restore_tool start_neighbours "
+            "stop_neighbours trial_flags write_note"
+        ),
+        "commands.schedule": (
+            "CRON LOOP PREFIX SYSTEMD Schedule SchedulePaths ScheduleStatus UNIT install_schedule remove_schedule "
+            "schedule_script schedule_status scheduler systemd_units"
+        ),
+    },
+    "decide": {},
+    "decide.absent": {"diagnosis.advice": "model_for no_container"},
+    "decide.accounted": {
+        "diagnosis.rules.reachability": "mute_finding",
+        "survivor.accounting": "accountable running unaccounted unasked",
+    },
+    "decide.agreement": {"planning.fingerprint": "check_agreement"},
+    "decide.alarms": {"diagnosis.advice": "alarm_advice"},
+    "decide.aside": {"planning.units": "aside_targets"},
+    "decide.away": {
+        "diagnosis.rules.reachability": "Again away_finding cause keeps_others_out missed outside silent_survivor"
+    },
+    "decide.barriers": {
+        "diagnosis.diagnose": "barriers",
+        "diagnosis.finding": "AUTH AUTO_REMOVE HALF_UNDONE OTHER_NAME forbidding",
+        "diagnosis.rules.instances": "auto_remove",
+        "diagnosis.rules.runs": "RunNamed half_undone",
+    },
+    "decide.basis": {"planning.fingerprint": "Basis basis differences fingerprint"},
+    "decide.by_hand": {
+        "diagnosis.advice": "by_etcdctl on_host on_hosts put_back set_aside to_give_url to_restore to_stop"
+    },
+    "decide.candidates": {
+        "cluster.replica": "blank newborn writes_beyond",
+        "survivor.candidates": (
+            "Aside=Disqualified Candidate FORGETFUL LOG_LOST forgetful is_voter lived_on rank set_aside"
+        ),
+    },
+    "decide.certificates": {
+        "cluster.certificates": "files_missing read_certificate",
+        "diagnosis.rules.certificates": "EXPIRED RENEW file_findings nobody_let_in start_blocked_by_files validity",
+    },
+    "decide.chosen": {
+        "diagnosis.rules.replicas": "SKIPPING choice_findings",
+        "survivor.evidence": "beside_a_reset choose",
+    },
+    "decide.conclusion": {"planning.conclusion": "CONTENT Conclusion absent by_hand combine conclude fewer what_next"},
+    "decide.dead": {
+        "cluster.declared_dead": "ANSWERED answers living_dead resolved word_for",
+        "diagnosis.rules.reachability": "check_wish entries refuse_living_dead",
+    },
+    "decide.diagnosis": {
+        "cluster.histories": "MOVING",
+        "cluster.members": "live_seats",
+        "cluster.options": "Remedy Wish=RecoverOptions",
+        "cluster.runs": "OpenRun=ActiveRun close_stale find_open_run",
+        "diagnosis.diagnose": "cluster_ids diagnose",
+        "diagnosis.finding": "Finding Severity ranked",
+        "diagnosis.result": "Diagnosis Verdict",
+        "diagnosis.rules.reachability": "check_wish",
+        "survivor.accounting": "unaccounted unasked",
+        "survivor.evidence": "candidates_of may_be_electing",
+        "survivor.startable": "startable",
+    },
+    "decide.election": {"planning.election": "SHARED alone candidate electable"},
+    "decide.electorates": {
+        "cluster.replica": "lacks",
+        "survivor.electorates": (
+            "Decided=Committed Electorates MOST_CHANGES YOUNG before_last_change decided electorates last_certain"
+        ),
+    },
+    "decide.emptied": {"diagnosis.rules.histories": "EMPTY LESS emptied"},
+    "decide.evidence": {"survivor.evidence": "candidates_of known_seats may_be_electing"},
+    "decide.excluded": {"planning.conclusion": "Excluded excluded"},
+    "decide.explain": {},
+    "decide.feasible": {"planning.conclusion": "LEFT_OUT REFUSED feasible left_out refused sober"},
+    "decide.finding": {"diagnosis.finding": "Finding Severity ranked said_again"},
+    "decide.host_names": {"cluster.run_ids": "as_called_here naming_of"},
+    "decide.in_place": {"cluster.runs": "adopted evidence_moved moved_by"},
+    "decide.joining": {"planning.join": "Joining LEARNERS chief_image"},
+    "decide.kept": {
+        "cluster.lineage": "Ahead=BackupLead ahead_of_serving is_original kept_parts",
+        "diagnosis.data_advice": "left_by_runs",
+        "planning.clean": "Loss=AcceptedLoss check_kept",
+    },
+    "decide.last_look": {"survey.verify": "reads_all"},
+    "decide.leaders": {
+        "cluster.members": "DEFAULT_ELECTION LONGEST_ELECTION election_timeout followers has_just_gone leading",
+        "diagnosis.rules.members": "led_finding other_quorum",
+    },
+    "decide.leftovers": {"cluster.instances": "TRIAL leftovers"},
+    "decide.loss": {
+        "survivor.loss": "MIN_SPAN entries_per_second last_entry last_sign may_miss",
+        "util.timestamps": "iso seconds",
+    },
+    "decide.managers": {
+        "cluster.supervisors": "cannot_hold held_by_others made_anew makers_of manager_of own_units",
+        "diagnosis.advice": "by_unit",
+        "diagnosis.rules.supervisors": "UNIT_HELD manager_finding manager_findings unit_findings",
+    },
+    "decide.membership": {
+        "cluster.members": (
+            "PEER_PORT Seat=ClusterMember addresses_of following homes_of host_of_url logs_needed member_name "
+            "own_id peer_addresses port_of_url quorum seats seats_of seats_of_list voting"
+        )
+    },
+    "decide.method": {
+        "planning.methods.registry": "METHODS SMALL method_of",
+        "planning.methods.reseed_preflight": "told",
+        "planning.plan": "Method",
+    },
+    "decide.moments": {"util.timestamps": "iso seconds"},
+    "decide.node_findings": {"diagnosis.rules.instances": "leftover_findings node_findings"},
+    "decide.open_run": {
+        "cluster.runs": "close_stale find_open_run superseded",
+        "diagnosis.rules.runs": "restore_open run_finding stale_findings",
+    },
+    "decide.own": {
+        "cluster.instances": (
+            "called files_on_host noun_for own_container own_name own_of standing_container unclear wanted_name"
+        )
+    },
+    "decide.partings": {
+        "cluster.lineage": (
+            "Parting=ForkPoint begun_anew_since forgotten had_more had_no_more is_reset last_written_term partings"
+        )
+    },
+    "decide.placement": {
+        "cluster.placement": (
+            "Change=PeerUrlChange Misplaced=MisplacedMember can_elect changes detour displaced misplaced "
+            "on_a_detour wanted_urls"
+        ),
+        "diagnosis.rules.members": "misplaced_finding",
+    },
+    "decide.plan": {
+        "cluster.instances": "true_policy",
+        "commands.paths": "DEFAULT_DATA",
+        "planning.fingerprint": "fingerprint",
+        "planning.guards": "check_plan",
+        "planning.plan": "Plan",
+        "planning.planner": "Maker made_like make_plan",
+        "planning.space": "JOIN_MARGIN",
+    },
+    "decide.policies": {
+        "cluster.instances": "policy_to_give true_policy",
+        "diagnosis.verification": "expectation whole_fleet",
+    },
+    "decide.quorum_lost": {"diagnosis.quorum_lost": "without_quorum"},
+    "decide.quorum_stands": {"cluster.members": "live_seats", "diagnosis.quorum_held": "with_quorum"},
+    "decide.recovering": {"planning.context": "Recovering"},
+    "decide.regrown": {
+        "cluster.runs": "Regrown=PostResetMembership adopted heirs inherited regrown replaced undone_and_lost",
+        "diagnosis.data_advice": "undo_without without_survivor",
+    },
+    "decide.renamed": {"cluster.instances": "in_place renamed"},
+    "decide.repairing": {"planning.repair": "Repairing"},
+    "decide.reseed": {
+        "cluster.versions": "version_of",
+        "planning.methods.reseed_preflight": (
+            "FROM_DATABASE GROWTH HIGHEST_TERM Heir=SeedTarget Refusal Reseeding=ReseedSpec SPARE TRIED need "
+            "new_term reseeding size_of"
+        ),
+    },
+    "decide.reseed_plan": {
+        "planning.guards": "check_reseed",
+        "planning.methods.reseed": "COMMON FIRST FOLLOW REST ReseedStages refuse",
+    },
+    "decide.resetting": {"planning.methods.reset": "Resetting"},
+    "decide.restore": {
+        "diagnosis.rules.runs": "restore_under_way",
+        "planning.restore": (
+            "RestoreMaker check_accounted check_matches check_restore fingerprint make_restore_plan under_way"
+        ),
+        "planning.restore_inputs": (
+            "BUMP Chosen=ChosenSnapshot KIND RestorePlan Situation=RestoreInputs is_of_another"
+        ),
+        "steps": "AdoptRestored NoteRestore RestoreData SendSnapshot StartNew TrialBoot",
+    },
+    "decide.restored_members": {"planning.restore_inputs": "RestoredMembers"},
+    "decide.restores": {"cluster.lineage": "Reach beyond_served raised restores"},
+    "decide.resume": {"diagnosis.quorum_lost": "resume"},
+    "decide.returned": {"cluster.members": "Returned=ReturnedMember armed old_quorum returned_members split"},
+    "decide.richer": {
+        "diagnosis.data_advice": "restored",
+        "diagnosis.rules.replicas": "CODE=MORE_DATA best_database beyond_choice beyond_pinned",
+    },
+    "decide.rights": {"diagnosis.advice": "ROOT engine_advice lacking refuse refuse_without_rights to_add what_to_add"},
+    "decide.room": {"planning.space": "JOIN_MARGIN Room SPACE_MARGIN"},
+    "decide.run_names": {"cluster.run_ids": "ENOUGH LAST NEAREST match_run nearest"},
+    "decide.same_machine": {"diagnosis.rules.histories": "Sign same_machine"},
+    "decide.seen": {
+        "cluster.histories": "Seen=SeenRevision best_at_rest given_up",
+        "diagnosis.verification": "best_seen",
+    },
+    "decide.sides": {
+        "cluster.histories": (
+            "MOVING Side=History ahead as_they_serve best_side beyond by_cluster empty_and_apart given_up_for histories"
+        ),
+        "cluster.replica": (
+            "begun_anew=rebootstrapped cluster_of contradict exclude=diverged never_written=is_empty revision_of "
+            "revisions_fall surely_empty"
+        ),
+        "cluster.runs": "lies_aside",
+        "diagnosis.data_advice": "go_on_from move_away way_out",
+        "diagnosis.rules.histories": "beyond_finding histories_told two_clusters two_histories",
+    },
+    "decide.site": {"planning.context": "Site"},
+    "decide.situation": {
+        "planning.restore_inputs": ("BUMP Chosen=ChosenSnapshot KIND RestorePlan Situation=RestoreInputs is_of_another")
+    },
+    "decide.startable": {
+        "diagnosis.quorum_lost": "blocked_by_files waits_for_files",
+        "survivor.startable": "startable",
+    },
+    "decide.steps": {
+        "facts": "RESTORE",
+        "steps": (
+            "AddMember Adopt AwaitQuorum CheckFiles CloseEarlier CopyData EnsureImage Fence FenceTarget FinishRun "
+            "Join KeepData KeepElsewhere OpenRun ProbeReflink Promote Quarantine ROLLING RaiseCommit RemoveMember "
+            "RestorePolicy Stage StartNeighbours StartOriginal StartRebuilt Step StopNeighbours stage"
+        ),
+    },
+    "decide.surroundings": {
+        "diagnosis.rules.certificates": "SOON",
+        "diagnosis.rules.hosts": "CLOCK_ERROR CLOCK_WARNING SPACE_MARGIN surroundings",
+        "etcd.bbolt": "ALARMS",
+    },
+    "decide.survivor": {
+        "cluster.replica": "newborn",
+        "survivor.candidates": "Aside=Disqualified Candidate is_voter rank",
+        "survivor.choice": "CONDITION Choice NoChoice ProofKind certainly_unacknowledged choose_survivor",
+        "survivor.electorates": "Electorates electorates",
+    },
+    "decide.taken_back": {
+        "cluster.lineage": "Change=UndoChange change_by",
+        "cluster.runs": "moves",
+        "planning.undo_safety": "Starting=StartOrder who_starts",
+    },
+    "decide.times": {
+        "planning.methods.registry": (
+            "DISK JOINED NETWORK RESEEDED RESET=RESET_SECONDS Times=TimeEstimate Ways=TimeEstimates"
+        )
+    },
+    "decide.undo": {
+        "cluster.runs": "NODES closed_runs find_run kind_of only_names",
+        "commands.paths": "DEFAULT_DATA",
+        "planning.clean": "CleanPlan make_clean",
+        "planning.undo": "UndoPlan make_undo remains started",
+        "steps": "MarkUndone PutContainerBack PutDataBack RemoveKept RemoveOurs RemoveRun StartStopped",
+    },
+    "decide.units": {
+        "cluster.supervisors": "made_by_unit names_of units_of",
+        "planning.units": "HOLD RELEASE TOUCHING Units Where unheld",
+    },
+    "decide.unlogged": {
+        "cluster.replica": "behind_its_database unlogged",
+        "diagnosis.data_advice": "KEEP everybody_from_it",
+        "diagnosis.rules.replicas": "applies_nothing unlogged_finding",
+    },
+    "decide.unread": {
+        "cluster.replica": "without_database",
+        "diagnosis.data_advice": "made_anew",
+        "diagnosis.rules.replicas": "CODE LOOKED_AT unread_finding",
+    },
+    "decide.untouchable": {
+        "diagnosis.rules.instances": (
+            "OTHER_RUNTIME UNWRITABLE WAL_APART WHICH WRAPPED forbidden node_kinds unclear_finding"
+        ),
+        "planning.guards": "refusal",
+    },
+    "decide.upgrade": {
+        "cluster.versions": "running_version",
+        "diagnosis.rules.versions": (
+            "CURES FIRST GHOST KINDS LEARNER MISSING MOVED PROMOTES READS V2_ENTRIES V2_KEYS upgrade_findings"
+        ),
+    },
+    "decide.verdict": {"diagnosis.verification": "Check=CheckResult Expectation Hashes Judgement=Verification judge"},
+    "decide.versions": {
+        "cluster.versions": (
+            "GATES GATES_SINCE OLDEST data_version image_version survivor_version unknown_flags wrong_tags"
+        ),
+        "diagnosis.finding": "DOWNGRADE FLAG IMAGE JOINER",
+        "diagnosis.rules.versions": "begun_from version_barriers",
+    },
+    "decide.words": {
+        "cluster.options": "AUTO Remedy Wish=RecoverOptions",
+        "cluster.runs": "OpenRun=ActiveRun",
+        "diagnosis.result": "Diagnosis Verdict blocked",
+        "diagnosis.rules.runs": "restore_under_way",
+    },
+    "docker.etcd_config": {
+        "docker.spec": "host_path",
+        "etcd.config": (
+            "EtcdCommand EtcdConfig Flag TlsFiles client_endpoint is_true parse_cluster show_cluster variable"
+        ),
+    },
+    "docker.options": {"docker.options": "Kind=FieldKind"},
+    "docker.spec": {"docker.inspect": "from_inspect"},
+    "docker.values": {"util.text": "clean_path inside words"},
+    "drafts": {},
+    "drafts.ansible": {
+        "inventory.ansible.convert": (
+            "ANSIBLES_OWN BASTION GROUP MATTERS MOST_TURNS NO_SSH PASSWORDS SSH_ARGUMENTS SUDO_PASSWORDS YES "
+            "from_groups"
+        )
+    },
+    "drafts.ansible_files": {
+        "inventory.ansible.files": "IGNORED MAX_BYTES MOST_FILES VAULT YAML_ENDS read_inventory read_text secret"
+    },
+    "drafts.ansible_groups": {"inventory.ansible.groups": "Group Groups MOST_HOSTS Variables host_pattern"},
+    "drafts.ansible_ini": {"inventory.ansible.ini": "read_ini value_of"},
+    "drafts.ansible_tool": {"inventory.ansible.program": "FAILED MOST_BYTES TOOL ask installed"},
+    "drafts.ansible_yaml": {"inventory.ansible.yaml": "Loader MOST_DEPTH SECTIONS Vaulted load read_list read_yaml"},
+    "drafts.draft": {
+        "inventory.draft": "Draft Row=HostRow gateway_of port_of render safe_name shared text_of unique_name"
+    },
+    "drafts.files": {"inventory.detect": "DOCUMENTS NODES NO_WORD from_path"},
+    "drafts.misspelt": {"inventory.spelling": "NEAR VERY_NEAR near_words nearest passed_over unknown_words"},
+    "drafts.node": {"inventory.from_node": "from_node"},
+    "drafts.rke": {
+        "inventory.from_rke": (
+            "BASTION CAMEL NODE RKE_CONFIG ROLES SOCKET TOP TOP_OTHERS Table WORDS config_of from_rke get "
+            "refuse_rancher"
+        )
+    },
+    "drafts.ssh_words": {
+        "inventory.ansible.ssh_options": (
+            "HARMLESS NO_CHECK QUIET SshWords=SshOptions WITH_VALUE jump_of_command read_words"
+        )
+    },
+    "drill": {"lab.drill": "Proof=DrillResult Recover Say check_root drill leader_of"},
+    "ending": {"util.signals": "HEEDED PREFIX Terminated heed_signals scratch sweep"},
+    "facts": {
+        "facts": ("Hold=Lease Keep=RunDir Pin=RunManifest Sign=LastWrite Starter=Supervisor StarterKind=SupervisorKind")
+    },
+    "frozen": {"_legacy.values": "frozen"},
+    "hold": {
+        "apply.lease": "Holder=LeaseHolder NodeHold=NodeLease born make_holder not_taken surely_dead this_machine"
+    },
+    "inspecting": {"flows.inspect": "SPARE inspect"},
+    "interrupt": {"cli.interrupt": "ASKS Interruption READS listening told"},
+    "inventory": {"inventory.loader": "CHOICES DEFAULT ENVIRONMENT SECTIONS SYSTEM find load_fleet parse_fleet places"},
+    "journal": {
+        "records.journal": "Journal PastRun find_run past_runs read_events runs_document state_directory summary",
+        "util.clock": "now",
+    },
+    "kept": {"survey.kept_data": "Writes look_at_kept"},
+    "lab": {"lab.client": "Verdict=WriteAudit"},
+    "lab.cli": {"cli.subcommands.lab": "Binaries Name app break_ down render ssh status up", "lab.breaks": "BREAKAGES"},
+    "lab.client": {"lab.client": "Verdict=WriteAudit"},
+    "lab.fleet": {"lab.hosts": "Progress T silent"},
+    "lab.host": {"lab.host": "Identity=HostIdentity"},
+    "lab.kinds": {"lab.kinds": "Kind=HostKind"},
+    "lab.services": {"lab.services": "Systemd=SystemdHost"},
+    "language": {"language": "Told=Translated"},
+    "language.catalogue": {"language.catalogue": "Entry=Translation"},
+    "language.help": {"cli.help": "CONTEXT KEEP MOST help_is_told=install_help_formatter"},
+    "language.reader": {"language.reader": "Reader=Translator"},
+    "manual": {"_legacy.cli": "all_entries completion page", "cli.manpage": "Entry=ManualEntry SHELLS entries"},
+    "model": {"model": "Telling=ReportingTransport"},
+    "new_inventory": {
+        "inventory.ansible.convert": "GROUP",
+        "inventory.ansible.files": "MAX_BYTES",
+        "inventory.draft": "Draft Row=HostRow render",
+        "inventory.from_node": "from_node",
+    },
+    "offline": {"cli.offline": "diagnose_file plan_file save"},
+    "outcome": {"records.results": "Outcome=StepResult Report=RecoveryReport"},
+    "plain": {
+        "util.text": (
+            "by_host clean_path counted dumps harmful inside is_address version_numbers version_text visible words"
+        )
+    },
+    "practice": {
+        "lab.practice": (
+            "CHANGES Cast KNOWS LOGIN NOTED SCENES Say Scene Score Watch broken drawn hand_over practise prepare "
+            "typed_in"
+        )
+    },
+    "reach": {"flows.hosts": "document lines targets"},
+    "reading": {
+        "survey.reader": (
+            "AROUND BESIDE CONTENTS DATA HEAD IMAGES METAS Memory=ReadCache Reader=NodeReader STEADY T VERSION "
+            "database_head never_written read_last_writes read_remote_db run stamped"
+        )
+    },
+    "recover": {
+        "cluster.run_ids": "run_paths",
+        "flows.observe": (
+            "Confirm Recovery=RecoverEnvironment concluded effective look look_at_work_dir planned refuse "
+            "settled_survey survey_for with_runs with_snapshots"
+        ),
+        "flows.recover": (
+            "Planned as_closed as_diagnosed drop_dead_holds go_on_or_back judged nothing_to_do noting once_more "
+            "proof_of recover refuse_behind refuse_changed refuse_other rest_to_do since worth"
+        ),
+        "flows.session": "new_run",
+    },
+    "redact": {"records.redact": "COMMON PUBLIC Redactor changed redacted texts"},
+    "remote.bulk": {"remote.config.resolve": "find_client"},
+    "remote.config_reader": {"remote.config.parser": "DEFAULTS SYSTEM alike read"},
+    "remote.conversation": {"flows.undo": "SLACK"},
+    "remote.login": {"remote.login": "Offer=OfferedKey"},
+    "remote.put_off": {},
+    "remote.resolved": {
+        "remote.config.resolve": (
+            "ENVIRONMENT JumpLoop LISTS NoDump Query Resolved ask_client ask_defaults configured find_client "
+            "parse_dump split_paths"
+        )
+    },
+    "remote.script": {"limits": "KILL_GRACE"},
+    "remote.settings": {"remote.config.settings": "AGENT DEFAULT_PORT K Once Settings=TargetResolver Target V"},
+    "remote.ssh_says": {"remote.openssh_errors": "explain is_host_key is_refused_session shown_key"},
+    "remote.tokens": {"remote.config.tokens": "Tokens home login without_tilde"},
+    "report.bars": {},
+    "report.console": {"planning.conclusion": "what_next", "report.diagnosis": "print_diagnosis"},
+    "report.document": {
+        "records.documents": (
+            "SCHEMA choice_document container_document diagnosis_document error_document excluded_document "
+            "finding_document judgement_document log_document node_document outcome_document plan_document "
+            "report_document survey_document"
+        )
+    },
+    "report.files": {
+        "records.saved_plan": "Saved=SavedPlan digest plan_text read_plan",
+        "util.files": "write_private write_private_bytes",
+    },
+    "report.fitting": {"report.fit": "BESIDES Cut WHOLE fitting left_out of_findings"},
+    "report.judged": {
+        "report.diagnosis": "choice_lines joined print_diagnosis print_finding print_judged print_question"
+    },
+    "report.last_word": {"report.confirmation": "NAMED last_word restore_word"},
+    "report.lines": {"report.events": "LinedEvents Lines SCHEMA"},
+    "report.live": {"report.live": "View=LiveView"},
+    "report.picture": {
+        "report.svg": (
+            "BAR BESIDE GAP LANE LETTER NAME Placed SHRINKS STEPS THINNEST TICKS before_and_after placed timeline"
+        )
+    },
+    "report.story": {"report.timeline": "Act=StepRecord Session Story=Timeline document tell"},
+    "run_config": {"flows.run_config": "Found=RunConfig read_config"},
+    "runtime": {"runtime.base": "State=InstanceState"},
+    "runtime.base": {"runtime.base": "Beside=Dependents ByHand=ManualCommands State=InstanceState"},
+    "runtime.choose": {"runtime.registry": "FENCES_FROM KINDS kind_of named_by_unit runtime_of wanted_name"},
+    "runtime.containers": {"runtime.containers": "TypedByHand=ContainerManualCommands"},
+    "runtime.definitions": {"runtime.container_definitions": "ContainerDefinitions"},
+    "runtime.inspected": {
+        "runtime.container_facts": "HELPER_NAMES container_facts containers_in defined_by helpers_in tls_files"
+    },
+    "runtime.managers": {
+        "runtime.supervisors": ("BACK MANAGERS Manager OFF lines_about managers_of on_again remakes starts_a_program")
+    },
+    "runtime.manifest": {
+        "runtime.pod_manifest": "ENGINE NAME NAMESPACE REST definition etcd_in parse without_role written"
+    },
+    "runtime.served": {
+        "runtime.one_cluster": "of_one_cluster",
+        "runtime.systemd_facts": (
+            "Row=ServiceRow definition_of exec_line files_for flattened inner instance is_etcd moment pasted "
+            "quoted_value row_of tls_files unit_text unsettled"
+        ),
+    },
+    "runtime.service_definitions": {"runtime.systemd_definitions": "ServiceDefinitions"},
+    "runtime.static_pod": {"runtime.static_pod": "TypedByHand=PodManualCommands"},
+    "runtime.systemd": {"runtime.systemd": "TypedByHand=ServiceManualCommands"},
+    "saved": {
+        "flows.offline": (
+            "AGAIN KIND MOST SCHEMA SavedSurvey catalogue_of concluded digest hidden judged outline parse plan_of "
+            "read redacted take text_of"
+        )
+    },
+    "seeding": {
+        "apply.reseed": "adopt boot make prove",
+        "apply.seed_source": (
+            "AHEAD Booted=BootResult Heritage=SeedSource LITTLE Legacy=SeedPayload SAVING TORN WORTH_TRYING "
+            "WRITTEN first_of"
+        ),
+    },
+    "session": {
+        "cluster.run_ids": "run_paths",
+        "flows.session": (
+            "CHANGED Flow Grip=RunHandle Look=Observation Means=Environment P R Settled=NothingToDo carry_out "
+            "hold_nodes new_run recorded unless_held"
+        ),
+    },
+    "single": {"flows.single_step": "TASKS by_hand do_next named ready stopped unhindered what_next"},
+    "snapshots.archive": {"snapshots.archive": "Kind=ArchiveKind"},
+    "snapshots.catalogue": {
+        "snapshots.catalogue": (
+            "Best=LatestData Found=SnapshotCopy Loss=RestoreLoss Row=SnapshotRow State=SnapshotState"
+        )
+    },
+    "snapshots.of_member": {"snapshots.from_member": "END OfMembers=MemberFetcher named_member"},
+    "snapshots.restore": {
+        "flows.restore": ("Means=RestoreEnvironment Report=RestoreReport RestoreApplier Wanted=RestoreOptions restore")
+    },
+    "snapshots.rights": {"snapshots.permissions": "may_not_read refuse_without_snapshots"},
+    "snapshots.save": {"snapshots.save": "Saved=SavedSnapshot"},
+    "snapshots.schedule": {"snapshots.schedule": "Row=ScheduleRow"},
+    "start": {"cli.entry": "GARBAGE GREETINGS collect_seldom greet main"},
+    "steps": {"steps.base": "Deeds=ActionStep"},
+    "steps.base": {"steps.base": "Deeds=ActionStep"},
+    "steps.document": {"records.documents": "stages_document"},
+    "steps.neighbours": {"steps.dependents": "ROLLING StartNeighbours StartStopped StopNeighbours"},
+    "steps.words": {"steps.labels": "headline kind_called kinds limit_of limit_text name_of waits"},
+    "support": {"report.support": "ABOUT files_of packed"},
+    "survey": {
+        "commands.paths": "DEFAULT_DATA",
+        "runtime.container_facts": "HELPER_NAMES",
+        "survey.collect": (
+            "REREADS begin_survey certificate_files just_started live_members read_again read_early "
+            "running_container take_survey when_it_serves"
+        ),
+        "survey.reader": "Memory=ReadCache Reader=NodeReader read_remote_db",
+        "survey.wal": "check_log_size first_files read_remote_log received",
+    },
+    "trial": {"flows.trial": "Trial candidates try_all"},
+    "undo": {"flows.undo": "Means=UndoEnvironment SLACK Undoer Undone=UndoReport clean undo"},
+    "verify": {
+        "diagnosis.verification": "expectation whole_fleet",
+        "survey.verify": "COMPACTED FUTURE foretell take_hashes verify",
+    },
+}
