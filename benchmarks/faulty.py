@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import IO, Any, TypeVar
 
 from benchmarks.shapes import SHAPES
-from fleetrecover import apply, limits, remote
+from fleetrecover import limits, remote
 from fleetrecover.apply import driver, lease, membership
 from fleetrecover.apply import driver as lane
 from fleetrecover.cli import root
@@ -230,9 +230,9 @@ def wrap(fault: Fault) -> None:
     """Put the faulty transport in the real one's place, and tell it which step is being done."""
     FaultyTransport.fault = fault
     _put(remote, "open_transport", lambda fleet, _=(): FaultyTransport(fleet))
-    do_step = apply.Applier.step
+    do_step = driver.Driver.step
 
-    def step(self: apply.Applier, one: Any) -> StepResult:
+    def step(self: driver.Driver, one: Any) -> StepResult:
         _here.step, _here.seen = one, False
         try:
             return do_step(self, one)
@@ -248,7 +248,7 @@ def wrap(fault: Fault) -> None:
         finally:
             _here.several = {}
 
-    _put(apply.Applier, "step", step)
+    _put(driver.Driver, "step", step)
     _put(lane, "together", together)
     if fault.elsewhere:
         _put(lease, "this_machine", lambda: "another-bastion 0")

@@ -75,9 +75,23 @@ def install() -> None:
 # Add an entry when you move or rename a released name. tests/compat names every one that is missing.
 MOVED: dict[str, dict[str, str]] = {
     "answers": {"util.parsing": "LARGEST LAST_MOMENT LOG T json_object load_json moment understood unzipped whole"},
-    "apply.asking": {"apply.waiting": "Asking SAID_LINES T member_with reason_of"},
+    "apply": {
+        "_legacy.appliers": "Applier",
+        "apply.driver": "member_with",
+        "apply.events": "Events",
+        "apply.instances": "reason_of",
+        "apply.start": "let_go",
+    },
+    "apply.applier": {"_legacy.appliers": "Applier", "apply.start": "let_go"},
+    "apply.asking": {
+        "_legacy.appliers": "Asking=Applier",
+        "apply.driver": "member_with",
+        "apply.instances": "SAID_LINES reason_of",
+        "apply.waiting": "T",
+    },
     "apply.driver": {"apply.events": "Events"},
     "apply.lane": {"apply.driver": "NOT_BEGUN finish in_one_go together walk"},
+    "apply.membership": {"_legacy.appliers": "Membership=Applier"},
     "checking": {"flows.check": "AT_ONCE Cluster=ClusterRow NEWEST check check_many observe row_of worst"},
     "checks.alarms": {"checks.table": "CHECK=ALARMS"},
     "checks.autostart": {"checks.table": "CHECK=AUTOSTART"},
@@ -622,7 +636,8 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "snapshots.of_member": {"snapshots.from_member": "END OfMembers=MemberFetcher named_member"},
     "snapshots.restore": {
-        "flows.restore": ("Means=RestoreEnvironment Report=RestoreReport RestoreApplier Wanted=RestoreOptions restore")
+        "_legacy.appliers": "RestoreApplier",
+        "flows.restore": "Means=RestoreEnvironment Report=RestoreReport Wanted=RestoreOptions restore",
     },
     "snapshots.rights": {"snapshots.permissions": "may_not_read refuse_without_snapshots"},
     "snapshots.save": {"snapshots.save": "Saved=SavedSnapshot"},
@@ -645,7 +660,7 @@ MOVED: dict[str, dict[str, str]] = {
         "survey.wal": "check_log_size first_files read_remote_log received",
     },
     "trial": {"flows.trial": "Trial candidates try_all"},
-    "undo": {"flows.undo": "Means=UndoEnvironment SLACK Undoer Undone=UndoReport clean undo"},
+    "undo": {"_legacy.appliers": "Undoer", "flows.undo": "Means=UndoEnvironment SLACK Undone=UndoReport clean undo"},
     "verify": {
         "diagnosis.verification": "expectation whole_fleet",
         "survey.verify": "COMPACTED FUTURE foretell take_hashes verify",

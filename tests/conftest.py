@@ -8,7 +8,6 @@ import os
 import random
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from pathlib import Path
 
 import pytest
 from hypothesis import settings
@@ -23,9 +22,9 @@ SEED = "FLEETRECOVER_SEED"
 WORLDS = "FLEETRECOVER_WORLDS"
 """Which random worlds are tried: the same ones with every change, to judge it and not the dice; others at night."""
 
-for _command in sorted(Path(__file__).parents[1].glob("fleetrecover/cli*.py")):
-    # a command is loaded when first typed: one that a test loads would keep what that test has put in place of `cli`'s
-    importlib.import_module(f"fleetrecover.{_command.stem}")
+for _command in ("root", "subcommands.lab", "subcommands.snapshot"):
+    # Import these now: a module that is first imported during a test would keep that test's patches for good.
+    importlib.import_module(f"fleetrecover.cli.{_command}")
 
 
 @pytest.fixture(autouse=True)

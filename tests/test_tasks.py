@@ -16,6 +16,7 @@ import pytest
 
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
+from fleetrecover.cli.subcommands import recovery
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.flows import single_step
@@ -67,7 +68,7 @@ def test_a_task_shows_only_what_it_does_and_ends_with_the_next(
         chosen, _ = single_step.ready(plan, task, host)
         return tuple(StepResult(type(step).__name__, step.node, 0.1) for step in chosen)
 
-    monkeypatch.setattr(root, "reached", reached)
+    monkeypatch.setattr(recovery, "open_fleet", reached)
     monkeypatch.setattr(single_step, "do_next", do_next)
     monkeypatch.setattr(settings, "_consoles", {})
     monkeypatch.setattr(settings, "json", False)

@@ -1,9 +1,8 @@
-"""For each step: already done? → journal → act → check → journal. `driver` does stages and knows what a lost connection leaves
-open, `asking` how an etcd is asked, `membership` changes the member list, `applier` has the other steps.
+"""Run the steps of a plan on the nodes: write the intent to the journal, act, check, write the result.
+
+`driver` runs stages and handles lost connections. Each class of step has a handler function, listed in `handlers`.
 """
 
-from fleetrecover.apply.applier import Applier, let_go
-from fleetrecover.apply.events import Events
-from fleetrecover.apply.waiting import member_with, reason_of
+from fleetrecover._compat import keep_old_names
 
-__all__ = ["Applier", "Events", "let_go", "member_with", "reason_of"]
+keep_old_names(__name__)

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -21,10 +21,11 @@ from fleetrecover import steps as s
 from fleetrecover._compat import keep_old_names
 from fleetrecover.apply.events import Events
 from fleetrecover.apply.seed_source import SeedSource
-from fleetrecover.cluster.instances import own_name
-from fleetrecover.commands import actions, units
+from fleetrecover.cluster.instances import own_name, own_of
+from fleetrecover.commands import actions, probes, units
 from fleetrecover.commands.base import LOST_HOLD, MAY_RUN_STILL, TIMED_OUT, Action, Probe, busy_with
 from fleetrecover.commands.etcdctl import Etcdctl
+from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import (
     CommandFailed,
     FleetRecoverError,
@@ -34,6 +35,7 @@ from fleetrecover.errors import (
     RemoteError,
     StoppedPartWay,
 )
+from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import Survey
 from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.records.journal import Journal
@@ -41,15 +43,24 @@ from fleetrecover.records.results import StepResult
 from fleetrecover.remote import FENCE_POLICY, RECONNECT_POLICY, fan_out
 from fleetrecover.runtime import Runtime, runtime_of
 from fleetrecover.survey.reader import NodeReader
+from fleetrecover.survey.wal import read_remote_log
 
 T = TypeVar("T")
 
-_REFUSALS = {**actions.REFUSALS, **units.REFUSALS}
+Handlers = Mapping[type[s.Step], Callable[["Driver", Any], str | None]]
+"""The function that runs each class of step. It returns a short result for the progress line."""
+
+REFUSALS = {**actions.REFUSALS, **units.REFUSALS}
+"""What the exit codes of our own scripts mean."""
 
 
 @dataclass
 class Driver:
-    """Does stages, and steps as `do` says. `survey` is what the plan was made from: how to ask a node's etcd, not its state."""
+    """Runs stages and steps, and gives their handlers access to the nodes.
+
+    `survey` is what the plan was made from: it says how to reach a node's etcd, not what state it is in now. `clients` replaces
+    that for the nodes whose etcd this run has started under another definition.
+    """
 
     survey: Survey
     transport: Transport
@@ -61,8 +72,10 @@ class Driver:
     outcomes: list[StepResult] = field(default_factory=list)
     moments: dict[str, float] = field(default_factory=dict)
     heritage: SeedSource = field(default_factory=SeedSource)
-    _ctl: dict[str, Etcdctl] = field(default_factory=dict)
+    clients: dict[str, Etcdctl] = field(default_factory=dict)
     _lock: threading.Lock = field(default_factory=threading.Lock)
+    handlers: Handlers = field(default_factory=dict, kw_only=True)
+    refusals: Mapping[int, str] = field(default_factory=lambda: REFUSALS, kw_only=True)
     undoable: bool = field(default=True, init=False)  # whether an error may offer `undo`
 
     # --- stages and steps ---
@@ -94,6 +107,15 @@ class Driver:
             if name in stage.essential:
                 raise stopped(stage, error, undoable=self.undoable)
         return failures
+
+    def run_past_failures(self, stages: Sequence[s.Stage]) -> dict[str, FleetRecoverError]:
+        """Run every stage, and return the failures by node. A node that failed is left out of the later stages."""
+        failed: dict[str, FleetRecoverError] = {}
+        for stage in stages:
+            rest = stage.without(failed)
+            if rest is not None:
+                failed.update(self.stage(rest))
+        return failed
 
     def step(self, step: s.Step) -> StepResult:
         """Do one step; its failure is a value."""
@@ -139,7 +161,10 @@ class Driver:
         return None
 
     def do(self, step: s.Step) -> str | None:
-        """Do one step; returns what is worth telling of it."""
+        """Run a step with the handler of its class, or of the nearest base class that has one."""
+        for kind in type(step).__mro__:
+            if kind in self.handlers:
+                return self.handlers[kind](self, step)
         raise FleetRecoverError(f"{step.node}: no way is known to do this: {step.words}")
 
     # --- the means ---
@@ -170,6 +195,48 @@ class Driver:
             return self.read(node, probe)
         except (FormatError, RemoteError):
             return None
+
+    def ctl(self, name: str) -> Etcdctl:
+        """How to ask the etcd of a node, under its real name."""
+        if name in self.clients:
+            return self.clients[name]
+        own = own_of(self.survey.fleet, self.survey.node(name))
+        if own is None:
+            raise FleetRecoverError(f"{name}: it is not known how its etcd is asked")
+        return replace(self.rt(name).ctl(own), container=self.container(name))
+
+    def can_ask(self, name: str) -> bool:
+        """Whether `ctl` knows how to ask that node."""
+        return name in self.clients or own_of(self.survey.fleet, self.survey.node(name)) is not None
+
+    def members(self, leader: str) -> tuple[Member, ...]:
+        """The member list, as a node with quorum gives it now. Raises FormatError, RemoteError."""
+        return self.read(leader, self.ctl(leader).members())
+
+    def member_at(self, leader: str, peer_urls: Sequence[str]) -> Member | None:
+        """The member that has one of these peer URLs; None if there is none, or the list cannot be had now."""
+        found = self.try_read(leader, self.ctl(leader).members()) or ()
+        return member_with(found, peer_urls)
+
+    def is_member(self, leader: str, member_id: int) -> bool:
+        """Whether the member list has that id. Raises FormatError, RemoteError."""
+        return any(member.id == member_id for member in self.members(leader))
+
+    def known_members(self, leader: str) -> tuple[Member, ...]:
+        """The member list; where a voter that was just added took the quorum, and none is given, from the leader's log."""
+        try:
+            return self.members(leader)
+        except (FormatError, RemoteError):
+            facts = self.survey.node(leader)
+            if facts.data is None:
+                raise
+            files = self.read(leader, probes.member_files(facts.data.real + "/member", facts.data.wal))
+            return read_remote_log(self.reader(leader), files).configuration_at_end.members
+
+    def paths_on(self, step: s.Step, node: str) -> RunPaths:
+        """The same run's paths on another node."""
+        facts = self.survey.node(node)
+        return RunPaths.of(facts.data, step.paths.run) if facts.data else step.paths
 
     def act(self, step: s.Step, action: Action, *, look: Callable[[], bool] | None = None) -> Result:
         """Run one action under the run's hold. Raises CommandFailed, Held, OutcomeUnknown.
@@ -343,9 +410,14 @@ class Driver:
             )
         said = scrubbed(self.survey, result.error_text or result.text.strip())
         full = "No space left on device" in said
-        why = "no space is left there, so nothing can be written" if full else _REFUSALS.get(result.exit_code, "")
+        why = "no space is left there, so nothing can be written" if full else self.refusals.get(result.exit_code, "")
         message = f"{command.name}: " + "; ".join(part for part in (why, said[-400:]) if part)
         raise CommandFailed(step.node, message, exit_code=result.exit_code, stderr=said)
+
+
+def member_with(members: Sequence[Member], peer_urls: Sequence[str]) -> Member | None:
+    """Return the member that has one of these peer URLs."""
+    return next((member for member in members if set(member.peer_urls) & set(peer_urls)), None)
 
 
 def scrubbed(survey: Survey, said: str) -> str:

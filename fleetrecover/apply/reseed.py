@@ -10,10 +10,13 @@ import posixpath
 from collections.abc import Sequence
 from dataclasses import asdict, replace
 from io import BytesIO
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from fleetrecover import steps as s
-from fleetrecover.apply.seed_source import WORTH_TRYING, WRITTEN, BootResult, SeedPayload, SeedSource, first_of
+from fleetrecover.apply.driver import Driver
+from fleetrecover.apply.instances import launch
+from fleetrecover.apply.isolation import await_proof
+from fleetrecover.apply.seed_source import WORTH_TRYING, WRITTEN, BootResult, SeedPayload, first_of
 from fleetrecover.commands import actions, probes
 from fleetrecover.commands import seed as commands
 from fleetrecover.commands.base import Action, Probe
@@ -23,14 +26,8 @@ from fleetrecover.etcd.seed import Piece
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
 
-if TYPE_CHECKING:
-    from fleetrecover.apply import Applier
 
-
-__all__ = ["BootResult", "SeedSource", "adopt", "boot", "make", "prove"]
-
-
-def make(applier: Applier, step: s.SeedData) -> str:
+def make(applier: Driver, step: s.SeedData) -> str:
     """Make a host's new data in `partial/`, compare it, and call it `work/`; what is there already and equal is left."""
     legacy = applier.heritage.of(applier, step, step.source)
     if (legacy.log.last, legacy.log.cluster_id) != (step.end, step.seed.cluster_id):
@@ -70,7 +67,7 @@ def make(applier: Applier, step: s.SeedData) -> str:
     return said
 
 
-def _cleared(applier: Applier, step: s.SeedData | s.BootSeed | s.AdoptSeed) -> tuple[Action, ...]:
+def _cleared(applier: Driver, step: s.SeedData | s.BootSeed | s.AdoptSeed) -> tuple[Action, ...]:
     return tuple(s.quarantine_removed(step, applier.rt(step.node), step.quarantine))
 
 
@@ -84,7 +81,7 @@ def _copied(
     )
 
 
-def _bring(applier: Applier, step: s.SeedData, legacy: SeedPayload, pieces: Sequence[Piece]) -> None:
+def _bring(applier: Driver, step: s.SeedData, legacy: SeedPayload, pieces: Sequence[Piece]) -> None:
     """What all have in common, from the survivor's host to this one."""
     ranges = commands.common(legacy.sent, pieces)
     size = sum(most for _, _, most in ranges)
@@ -153,7 +150,7 @@ def _ids(members: Sequence[int]) -> str:
     return ", ".join(f"{member:x}" for member in members)
 
 
-def boot(applier: Applier, step: s.BootSeed) -> str:
+def boot(applier: Driver, step: s.BootSeed) -> str:
     """Start a copy of the survivor's new data, alone by its log, without network: it is proven when the rest is made.
 
     Where it is alone with that data, the data itself: a run that is interrupted then makes it anew.
@@ -161,29 +158,29 @@ def boot(applier: Applier, step: s.BootSeed) -> str:
     applier.rt(step.node).check_no_force(step.spec)
     applier.rt(step.node).check_isolated(step.spec)
     if step.itself:
-        applier.launch(step, step.container, step.spec, before=[*_cleared(applier, step), *step.boot()])
+        launch(applier, step, step.container, step.spec, before=[*_cleared(applier, step), *step.boot()])
         return step.container
     legacy = applier.heritage.of(applier, step, step.node)
     begin = commands.begin(step.paths, "booted", ("booted",), need=step.need)
     *_, last = pieces = legacy.pieces(step.seed)
     before = [*_cleared(applier, step), begin, *_copied(step, legacy, pieces, "booted")]
-    applier.launch(step, step.container, step.spec, before=before)
+    launch(applier, step, step.container, step.spec, before=before)
     segment = posixpath.join(step.paths.at("booted"), last.path)
     applier.heritage.booted = BootResult(step.seed.end, probes.ranges(segment, [(last.filled, WRITTEN)]))
     return step.container
 
 
-def prove(applier: Applier, step: s.ProveSeed) -> str:
+def prove(applier: Driver, step: s.ProveSeed) -> str:
     """What the new data answers that was booted is the proof."""
     proof = replace(
-        applier.interrogate(step, applier.heritage.booted), term=step.term, index=step.index, ended=step.ended
+        await_proof(applier, step, applier.heritage.booted), term=step.term, index=step.index, ended=step.ended
     )
     remove = applier.rt(step.node).remove(step.container, step.paths.run)
     applier.act_all(step, [remove, step.afterwards(), actions.write_proof(step.paths, asdict(proof))])
     return f"revision {proof.revision}, hash {proof.hash}, etcd {proof.version}"
 
 
-def adopt(applier: Applier, step: s.AdoptSeed) -> str:
+def adopt(applier: Driver, step: s.AdoptSeed) -> str:
     """Put a host's new data in place, if it is what it must be; where it is in place already its script does nothing.
 
     What this very run has made, with no quarantine left, and read back, is not looked at once more: nobody else writes there
@@ -203,7 +200,7 @@ def adopt(applier: Applier, step: s.AdoptSeed) -> str:
     return step.data
 
 
-def _look_at_ready(applier: Applier, step: s.AdoptSeed) -> None:
+def _look_at_ready(applier: Driver, step: s.AdoptSeed) -> None:
     """Raise CommandFailed where what lies ready is not what it must be."""
     member = posixpath.join(step.paths.at("work"), "member")
     reader = applier.reader(step.node)

@@ -5,9 +5,9 @@ from __future__ import annotations
 import hashlib
 import posixpath
 import threading
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from fleetrecover import bounds
 from fleetrecover import steps as s
@@ -18,12 +18,10 @@ from fleetrecover.errors import CommandFailed
 from fleetrecover.etcd.etcdctl import EndpointStatus
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.seed import HEAD, Piece, Seed, leases_ended, segments
+from fleetrecover.facts import Survey
+from fleetrecover.model import Host, Transport
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
-
-if TYPE_CHECKING:
-    from fleetrecover.apply import Applier
-
 
 AHEAD = 16 * bounds.MIB
 """By so much bbolt makes a database's file longer than it needs (`DefaultAllocSize`)."""
@@ -37,6 +35,23 @@ WORTH_TRYING = 16 * bounds.MIB
 """Less is sent as it is: to try would take as long as it could save."""
 SAVING = 0.7
 """Packed, a sample must take less than this part of the time and of the bytes: every host unpacks, too."""
+
+
+class NodeAccess(Protocol):
+    """What the seed source needs of the driver that owns it."""
+
+    survey: Survey
+    transport: Transport
+
+    @property
+    def clock(self) -> Callable[[], float]:
+        """The monotonic clock, in seconds."""
+
+    def host(self, name: str) -> Host:
+        """Return the host of that name."""
+
+    def reader(self, name: str) -> NodeReader:
+        """Return a reader for that host."""
 
 
 @dataclass(frozen=True)
@@ -101,7 +116,7 @@ class SeedSource:
     packed: bool | None = None
     trying: threading.Lock = field(default_factory=threading.Lock)
 
-    def packs(self, applier: Applier, source: str, place: str, ranges: Sequence[commands.Range]) -> bool:
+    def packs(self, applier: NodeAccess, source: str, place: str, ranges: Sequence[commands.Range]) -> bool:
         """Whether the data comes sooner through gzip, which is slower than a data centre's network: tried once, on a sample."""
         reader = applier.reader(source)
 
@@ -116,7 +131,7 @@ class SeedSource:
                 )
             return self.packed
 
-    def of(self, applier: Applier, step: s.SeedData | s.BootSeed, source: str) -> SeedPayload:
+    def of(self, applier: NodeAccess, step: s.SeedData | s.BootSeed, source: str) -> SeedPayload:
         """What was moved aside on the survivor. Raises CommandFailed, RemoteError."""
         with self.lock:
             if source not in self.found:
@@ -124,7 +139,7 @@ class SeedSource:
             return self.found[source]
 
 
-def _read(applier: Applier, step: s.SeedData | s.BootSeed, source: str) -> SeedPayload:
+def _read(applier: NodeAccess, step: s.SeedData | s.BootSeed, source: str) -> SeedPayload:
     place = step.kept.at("original")
     member, reader, log = posixpath.join(place, "member"), applier.reader(source), applier.survey.node(source).log
     if log is None or log.last != step.end or log.hard_state.term >= step.seed.term:  # that is of what lies in place

@@ -21,7 +21,7 @@ from fleetrecover.util.text import counted, dumps, visible
 if TYPE_CHECKING:
     from rich.console import Console
 
-    from fleetrecover.apply import Events
+    from fleetrecover.apply.events import Events
     from fleetrecover.diagnosis.result import Diagnosis
     from fleetrecover.facts import Survey
     from fleetrecover.flows.observe import RecoverEnvironment

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
 from fleetrecover import __version__
-from fleetrecover.apply import Events
+from fleetrecover.apply.events import Events
 from fleetrecover.cluster.declared_dead import answers, resolved
 from fleetrecover.cluster.histories import ahead
 from fleetrecover.cluster.members import election_timeout, followers, has_just_gone

@@ -10,7 +10,10 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from fleetrecover import limits
-from fleetrecover.apply import Applier, let_go
+from fleetrecover.apply.driver import Driver
+from fleetrecover.apply.handlers import RECOVER
+from fleetrecover.apply.membership import remove_failed_learner
+from fleetrecover.apply.start import let_go
 from fleetrecover.cluster.declared_dead import answers
 from fleetrecover.cluster.histories import SeenRevision
 from fleetrecover.cluster.members import ClusterMember, leading
@@ -217,8 +220,8 @@ class _Run:
                 self.apply(applier, plan)
         return self.finish(survey, plan, choice, applier, begun)
 
-    def applier(self, survey: Survey, plan: Plan) -> Applier:
-        applier = Applier(
+    def applier(self, survey: Survey, plan: Plan) -> Driver:
+        applier = Driver(
             survey,
             self.means.transport,
             self.grip.token,
@@ -227,11 +230,12 @@ class _Run:
             self.means.sleep,
             self.means.clock,
             self.outcomes,
+            handlers=RECOVER,
         )
         applier.undoable = plan.undoable or plan.remedy is Remedy.START  # a start that fails leaves no quorum
         return applier
 
-    def after_hold(self, applier: Applier, plan: Plan) -> tuple[Survey, Diagnosis, Plan]:
+    def after_hold(self, applier: Driver, plan: Plan) -> tuple[Survey, Diagnosis, Plan]:
         """Hold the units, and look again: from now on no container is made behind our back. What is found must be what was.
 
         Where it is not, or anything fails, the units are let go: until then nothing was stopped.
@@ -268,7 +272,7 @@ class _Run:
                 hint=go_on_or_back(error.hint, plan.run, undoable=plan.undoable),
             ) from error
 
-    def apply(self, applier: Applier, plan: Plan) -> None:
+    def apply(self, applier: Driver, plan: Plan) -> None:
         for planned in plan.stages:
             stage = planned.without(self.failures) if planned.name in ("settle", "reset") else planned
             if stage is None or {step.node for step in stage.steps} & set(self.failures):
@@ -276,7 +280,7 @@ class _Run:
             failed = applier.stage(stage)
             self.failures.update(failed)
             if failed:
-                applier.take_back_join(stage)
+                remove_failed_learner(applier, stage)
             self.writable = self.writable or applier.moments.get("writable")
 
     def unfinished(self, plan: Plan, judgement: Verification, lost: bool) -> bool:
@@ -286,7 +290,7 @@ class _Run:
         return open_ends and judgement.hash_equal is not False and not behind
 
     def finish(
-        self, survey: Survey, plan: Plan, choice: Choice | None, applier: Applier, begun: float
+        self, survey: Survey, plan: Plan, choice: Choice | None, applier: Driver, begun: float
     ) -> RecoveryReport:
         hosts = tuple(
             host.name

@@ -11,13 +11,18 @@ import posixpath
 import secrets
 import time
 from collections.abc import Callable, Mapping
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from fleetrecover import __version__, bounds, limits
 from fleetrecover import steps as s
-from fleetrecover.apply import Applier, Events, let_go
+from fleetrecover.apply.driver import REFUSALS, Driver
+from fleetrecover.apply.events import Events
+from fleetrecover.apply.handlers import RESTORE
+from fleetrecover.apply.restore import send_snapshot
+from fleetrecover.apply.start import let_go
 from fleetrecover.cluster.declared_dead import resolved
 from fleetrecover.cluster.instances import noun_for, own_of
 from fleetrecover.cluster.options import RecoverOptions
@@ -25,15 +30,13 @@ from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.commands import probes
 from fleetrecover.commands import snapshots as commands
-from fleetrecover.commands.etcdctl import Etcdctl
-from fleetrecover.commands.restore import RestoreState, RestoreTool, remove_part, restore_state, write_note
+from fleetrecover.commands.restore import RestoreState, RestoreTool, restore_state
 from fleetrecover.diagnosis.advice import on_host, refuse_without_rights
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
 from fleetrecover.diagnosis.verification import Expectation, Verification, expectation
 from fleetrecover.errors import (
     CheckFailed,
-    CommandFailed,
     FleetRecoverError,
     FormatError,
     InputError,
@@ -44,14 +47,14 @@ from fleetrecover.errors import (
 )
 from fleetrecover.facts import Definition, NodeFacts, Proof, Survey
 from fleetrecover.flows.session import CHANGED, Flow, Observation, RunHandle, carry_out, new_run, unless_held
-from fleetrecover.model import Command, Fleet, Result, Transport
+from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning import restore as r
 from fleetrecover.planning.restore_inputs import ChosenSnapshot, RestoreInputs
 from fleetrecover.planning.units import HOLD, TOUCHING
 from fleetrecover.records.documents import stages_document
 from fleetrecover.records.results import StepResult
-from fleetrecover.remote import look_at, wait_until
-from fleetrecover.runtime import LOOPBACK, Runtime, runtime_of
+from fleetrecover.remote import look_at
+from fleetrecover.runtime import Runtime, runtime_of
 from fleetrecover.snapshots.catalogue import select
 from fleetrecover.snapshots.from_member import MemberFetcher, named_member
 from fleetrecover.snapshots.listing import hosts_by_name, list_snapshots, local_file, named_by_path
@@ -442,88 +445,6 @@ def _good(found: Mapping[str, Any]) -> dict[str, Any]:
 # --- doing ---
 
 
-class RestoreApplier(Applier):
-    """Does the steps of a restore, and those that it shares with `recover`."""
-
-    looker: _Looker
-    progress: Progress = staticmethod(silent)
-
-    def do(self, step: s.Step) -> str | None:
-        """Do one step; returns what is worth telling of it."""
-        match step:
-            case s.SendSnapshot():
-                return self.send(step)
-            case s.TrialBoot():
-                return self.trial(step)
-            case _:
-                done: str | None = super().do(step)
-                return done
-
-    def send(self, step: s.SendSnapshot) -> str:
-        """Bring the snapshot there; one that stands there whole is left."""
-        file = self.looker.file
-        if file is None:
-            raise FleetRecoverError("the snapshot to be sent is not at hand")
-        there = self.try_read(step.node, commands.digest(step.paths.at("snapshot.db"), step.size, checksum=False))
-        if there is not None and there.body == step.sha256:
-            return "already there, SHA-256 checked"
-        action = commands.receive(step.paths.at("snapshot.db"), step.size, step.sha256)
-        self.push(step, action, lambda: file.path.open("rb"), self.told(step))
-        return f"{step.size / 1e6:,.1f} MB, SHA-256 checked there"
-
-    def told(self, step: s.SendSnapshot) -> Callable[[int], None]:
-        """What an upload tells of its progress."""
-        return lambda done: self.progress(f"to {step.node}", done, step.size)
-
-    def judge(self, step: s.Step, command: Command, result: Result) -> Result:
-        """As for every action, with the reasons of the snapshots' own exit codes."""
-        if not result.ok and result.exit_code in commands.REFUSALS:
-            said = result.error_text[-400:]
-            why = commands.REFUSALS[result.exit_code]
-            message = f"{command.name}: " + "; ".join(part for part in (why, said) if part)
-            raise CommandFailed(step.node, message, exit_code=result.exit_code, stderr=said)
-        return super().judge(step, command, result)
-
-    def trial(self, step: s.TrialBoot) -> str:
-        """Restore aside, boot without network, ask; what it answers is kept as trial.json."""
-        self.remove_ours(step, step.container)
-        self.act(step, remove_part(step.paths, "trial", "trial.partial"))
-        self.act(step, step.make(self.rt(step.node)))
-        boot = step.boot(self.rt(step.node))
-        self.act(step, boot, look=lambda: self.is_ours(step, step.container))
-        proof = self.ask_trial(step)
-        self.remove_ours(step, step.container)
-        self.act(step, remove_part(step.paths, "trial"))
-        if proof.revision != step.revision:
-            raise CommandFailed(
-                step.node,
-                f"booted, the snapshot is at revision {proof.revision}; its database says {step.revision}",
-                exit_code=0,
-            )
-        self.act(step, write_note(step.paths, "trial.json", asdict(proof)))
-        return f"revision {proof.revision}, hash {proof.hash}, etcd {proof.version}"
-
-    def ask_trial(self, step: s.TrialBoot) -> Proof:
-        """Wait until the trial answers; its last words if it ends instead."""
-        ctl = Etcdctl(self.rt(step.node), step.container, LOOPBACK)
-
-        wait_until(
-            self.answers_alone(step.node, step.container, ctl, "etcd does not run on this snapshot"),
-            what="the snapshot to answer in its trial",
-            timeout=limits.TRIAL,
-            host=step.node,
-            interval=limits.POLL_QUARANTINE,
-            describe=lambda: self.describe(step.node, step.container),
-            sleep=self.sleep,
-        )
-        status = self.read(step.node, ctl.status())
-        return self.proof(self.reader(step.node), ctl, status, status.header.revision)
-
-    def start_new(self, step: s.StartNew) -> str | None:
-        """Start a container that was made from another one."""
-        return self.do(step)
-
-
 @dataclass
 class _Run:
     means: RestoreEnvironment
@@ -532,8 +453,10 @@ class _Run:
     outcomes: list[StepResult] = field(default_factory=list)
     failures: dict[str, FleetRecoverError] = field(default_factory=dict)
 
-    def applier(self, survey: Survey) -> RestoreApplier:
-        applier = RestoreApplier(
+    def applier(self, survey: Survey) -> Driver:
+        file = self.looker.file.path if self.looker.file is not None else None
+        send = partial(send_snapshot, file=file, progress=self.means.progress)
+        return Driver(
             survey,
             self.means.transport,
             self.grip.token,
@@ -542,9 +465,9 @@ class _Run:
             self.means.sleep,
             self.means.clock,
             self.outcomes,
+            handlers={**RESTORE, s.SendSnapshot: send},
+            refusals={**REFUSALS, **commands.REFUSALS},
         )
-        applier.looker, applier.progress = self.looker, self.means.progress
-        return applier
 
     def work(self, survey: Survey, plan: r.RestorePlan) -> RestoreReport:
         begun = self.means.clock()
@@ -573,7 +496,7 @@ class _Run:
             failures=dict(self.failures),
         )
 
-    def after_hold(self, applier: Applier, held: s.Stage, plan: r.RestorePlan) -> tuple[Survey, r.RestorePlan]:
+    def after_hold(self, applier: Driver, held: s.Stage, plan: r.RestorePlan) -> tuple[Survey, r.RestorePlan]:
         """Hold the units, and look again: from now on no container is made behind our back, so that ids stay what they are."""
         try:
             applier.stage(held)
@@ -588,7 +511,7 @@ class _Run:
             raise
         return survey, fresh
 
-    def apply(self, applier: Applier, plan: r.RestorePlan, held: s.Stage | None) -> None:
+    def apply(self, applier: Driver, plan: r.RestorePlan, held: s.Stage | None) -> None:
         """Stage by stage. Where one fails before anything is stopped, the units that were `held` just now are let go."""
         try:
             for stage in plan.stages:
@@ -628,4 +551,4 @@ class _Run:
         raise AssertionError("unreachable")
 
 
-__all__ = ["RestoreApplier", "RestoreEnvironment", "RestoreOptions", "RestoreReport", "restore"]
+__all__ = ["RestoreEnvironment", "RestoreOptions", "RestoreReport", "restore"]

@@ -21,7 +21,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, Generic, Protocol, TypeVar
 
 from fleetrecover import limits
-from fleetrecover.apply import Events
+from fleetrecover.apply.events import Events
 from fleetrecover.apply.lease import NodeLease, make_holder
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.errors import Refused, Undetermined, changing

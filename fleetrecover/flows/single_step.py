@@ -11,7 +11,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from fleetrecover import steps as s
-from fleetrecover.apply import Applier
+from fleetrecover.apply.driver import Driver
+from fleetrecover.apply.handlers import RECOVER
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import FleetRecoverError, Refused, StoppedPartWay, UsageError
@@ -93,8 +94,15 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
         # when the units are held, no container is made behind our back any more: then it is looked at again
         chosen = tuple(step for step in chosen if isinstance(step, s.HoldUnit)) or chosen
         means = self.means
-        applier = Applier(
-            seen.survey, means.transport, grip.token, grip.journal, means.events, means.sleep, means.clock
+        applier = Driver(
+            seen.survey,
+            means.transport,
+            grip.token,
+            grip.journal,
+            means.events,
+            means.sleep,
+            means.clock,
+            handlers=RECOVER,
         )
         return tuple(applier.step(step) for step in chosen)
 

@@ -13,7 +13,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from fleetrecover import steps as s
-from fleetrecover.apply import Applier, Events
+from fleetrecover.apply.driver import Driver
+from fleetrecover.apply.events import Events
+from fleetrecover.apply.handlers import RECOVER
+from fleetrecover.apply.instances import launch
+from fleetrecover.apply.isolation import await_proof
 from fleetrecover.cluster.instances import own_name, own_of
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.commands import actions, probes
@@ -91,7 +95,7 @@ def try_all(
         hold_nodes(_Means(survey.fleet, transport, events, sleep), chosen, run) as held,
         recorded(cluster, run, "diagnose --trial", begun) as journal,
     ):
-        applier = Applier(survey, transport, held.token, journal, events, sleep)
+        applier = Driver(survey, transport, held.token, journal, events, sleep, handlers=RECOVER)
 
         def one(host: Host) -> Trial:
             node = survey.node(host.name)
@@ -102,7 +106,7 @@ def try_all(
     return [t if isinstance(t, Trial) else Trial(name, 0.0, error=t.message) for name, t in found.items()]
 
 
-def _try(applier: Applier, node: NodeFacts, paths: RunPaths) -> Trial:
+def _try(applier: Driver, node: NodeFacts, paths: RunPaths) -> Trial:
     begun = time.monotonic()
     data = node.data.real if node.data else DEFAULT_DATA
     step = s.Step(node.name, paths, data)
@@ -118,7 +122,7 @@ def _try(applier: Applier, node: NodeFacts, paths: RunPaths) -> Trial:
     return Trial(node.name, round(time.monotonic() - begun, 1), *answered)
 
 
-def _boot(applier: Applier, node: NodeFacts, step: s.Step) -> tuple[int, int, int, int]:
+def _boot(applier: Driver, node: NodeFacts, step: s.Step) -> tuple[int, int, int, int]:
     """Copy, raise the commit, boot, ask: (revision, keys, hash, compact revision)."""
     own = own_of(applier.survey.fleet, node)
     if own is None or own.spec is None or node.log is None or node.data is None:
@@ -136,9 +140,9 @@ def _boot(applier: Applier, node: NodeFacts, step: s.Step) -> tuple[int, int, in
     wal = posixpath.join(copy, "member", "wal") if step.paths.wal else None
     spec = rt.quarantined(own.spec, name=name, data=copy, wal=wal, run=step.paths.run)
     rt.check_quarantine(spec)
-    applier.launch(step, name, spec)
+    launch(applier, step, name, spec)
     revision = node.db.revision if node.db is not None else 0
     quarantine = s.Quarantine(step.node, step.paths, step.data, spec, name, log.node_id, revision)
-    proof = applier.interrogate(quarantine)
+    proof = await_proof(applier, quarantine)
     keys = applier.read(node.name, Etcdctl(rt, name, LOOPBACK).key_count())
     return proof.revision, keys, proof.hash, proof.compact_revision

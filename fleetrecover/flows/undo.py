@@ -7,13 +7,12 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field, replace
-from functools import singledispatchmethod
+from dataclasses import dataclass
 from typing import Any
 
-from fleetrecover import limits
-from fleetrecover import steps as s
-from fleetrecover.apply import Applier, Events
+from fleetrecover.apply.driver import Driver
+from fleetrecover.apply.events import Events
+from fleetrecover.apply.handlers import UNDO
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.cluster.runs import find_run
 from fleetrecover.commands.restore import RestoreState, restore_state
@@ -69,60 +68,6 @@ class UndoReport:
     notes: tuple[str, ...] = ()
 
 
-@dataclass
-class Undoer(Applier):
-    """Does the steps of undo and clean, and those that they share with recover."""
-
-    failed: dict[str, FleetRecoverError] = field(default_factory=dict)
-
-    @singledispatchmethod
-    def do(self, step: s.Step) -> str | None:
-        """Do one step; returns what is worth telling of it."""
-        return super().do(step)
-
-    @do.register
-    def _(self, step: s.PutContainerBack) -> str | None:
-        done = super().do(step)
-        if step.wait:
-            self.let_it_answer(step.node, step.name)
-        return done
-
-    @do.register
-    def _(self, step: s.ReleaseUnit) -> str | None:
-        """As recover does it, but what is put back may have no quorum: then it only gets its head start."""
-        done = super().do(replace(step, waits=False))
-        if step.waits:
-            self.let_it_answer(step.node, step.name)
-        return done
-
-    def let_it_answer(self, node: str, name: str) -> None:
-        """Give the member with the most data a head start: it answers, or has ended, or the time is up."""
-
-        def told() -> bool:
-            state = self.state(node, name)
-            return (state is not None and state.ended) or self.try_read(node, self.ctl(node).status()) is not None
-
-        try:
-            self.wait(told, what=f"etcd on {node} to answer", timeout=limits.HEAD_START, host=node)
-        except RemoteError as error:
-            self.events.note(f"{error.message}; the others are started all the same")
-
-    @do.register
-    def _(self, step: s.StartStopped) -> str:
-        stopped = self.read(step.node, restore_state(step.paths)).stopped
-        names = [name for name in step.names if name in stopped]
-        if names:
-            self.act(step, self.rt(step.node).start_neighbours(names))
-        return ", ".join(names) or "none had been stopped"
-
-    def all_of(self, stages: tuple[s.Stage, ...]) -> None:
-        """Do every stage; a node that failed is left out of what follows, the others go on."""
-        for part in stages:
-            rest = part.without(self.failed)
-            if rest is not None:
-                self.failed.update(self.stage(rest))
-
-
 def undo(means: UndoEnvironment, wanted: str, accepted: AcceptedLoss | None = None) -> UndoReport:
     """Put back what was before the run. `accepted` is what the operator has said may be lost by it, beside his yes.
 
@@ -165,8 +110,8 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
 
     def work(self, seen: Observation[u.UndoPlan], grip: RunHandle) -> UndoReport:
         worker = _worker(self.means, seen.survey, grip.token, grip.journal)
-        worker.all_of(seen.plan.stages)
-        return _judge_undo(self.means, seen.plan, worker)
+        failed = worker.run_past_failures(seen.plan.stages)
+        return _judge_undo(self.means, seen.plan, worker, failed)
 
     def ended(self, result: UndoReport) -> Mapping[str, Any]:
         return {"outcome": result.outcome, "written_since": result.written_since}
@@ -247,8 +192,10 @@ def _nothing_left(plan: u.UndoPlan) -> UndoReport:
     return UndoReport(plan.run, "nothing", ())
 
 
-def _judge_undo(means: UndoEnvironment, plan: u.UndoPlan, worker: Undoer) -> UndoReport:
-    away = dict(plan.away) | {name: error.message for name, error in worker.failed.items()}
+def _judge_undo(
+    means: UndoEnvironment, plan: u.UndoPlan, worker: Driver, failed: dict[str, FleetRecoverError]
+) -> UndoReport:
+    away = dict(plan.away) | {name: error.message for name, error in failed.items()}
     if away:
         raise StoppedPartWay(
             f"run {plan.run} is undone on {', '.join(n for n in plan.nodes if n not in away) or 'no node'}; what remains: "
@@ -300,10 +247,10 @@ class _Clean(Flow[CleanPlan, UndoReport]):
 
     def work(self, seen: Observation[CleanPlan], grip: RunHandle) -> UndoReport:
         worker = _worker(self.means, seen.survey, grip.token, grip.journal)
-        worker.all_of(seen.plan.stages)
-        if worker.failed:
+        failed = worker.run_past_failures(seen.plan.stages)
+        if failed:
             raise StoppedPartWay(
-                "not everything was removed: " + "; ".join(error.message for error in worker.failed.values()),
+                "not everything was removed: " + "; ".join(error.message for error in failed.values()),
                 hint=f"when that is mended, give the same command again: fleetrecover clean {seen.run}",
             )
         return UndoReport(seen.run, "cleaned", tuple(seen.plan.frees), seen.plan.bytes, None, tuple(worker.outcomes))
@@ -330,5 +277,5 @@ def _look_to_clean(means: UndoEnvironment, wanted: str, accepted: AcceptedLoss) 
         return survey, run, plan
 
 
-def _worker(means: UndoEnvironment, survey: Survey, token: str, journal: Journal) -> Undoer:
-    return Undoer(survey, means.transport, token, journal, means.events, means.sleep, means.clock)
+def _worker(means: UndoEnvironment, survey: Survey, token: str, journal: Journal) -> Driver:
+    return Driver(survey, means.transport, token, journal, means.events, means.sleep, means.clock, handlers=UNDO)

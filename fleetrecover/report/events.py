@@ -19,7 +19,7 @@ from fleetrecover.errors import InputError, UsageError
 from fleetrecover.util.text import dumps
 
 if TYPE_CHECKING:
-    from fleetrecover.apply import Events
+    from fleetrecover.apply.events import Events
     from fleetrecover.records.results import StepResult
     from fleetrecover.steps import Stage, Step
 

@@ -14,7 +14,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from fleetrecover._compat import keep_old_names
-from fleetrecover.apply import Events
+from fleetrecover.apply.events import Events
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.diagnosis.advice import refuse_without_rights
 from fleetrecover.errors import (

@@ -6,7 +6,7 @@ import posixpath
 from dataclasses import dataclass
 
 from fleetrecover._compat import keep_old_names
-from fleetrecover.apply import Events
+from fleetrecover.apply.events import Events
 from fleetrecover.cluster.instances import own_of
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.base import Action

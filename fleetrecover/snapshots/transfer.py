@@ -111,7 +111,9 @@ def look_inside(path: Path, name: str, plain: Path, *, count_keys: bool = True) 
     reason = {
         SnapshotState.WHOLE: "",
         SnapshotState.DAMAGED: "its SHA-256 does not match: the file was cut or changed after it was written",
-        SnapshotState.UNCHECKED: "it has no checksum: a copied database, which may lag behind its log, or a snapshot that was cut",
+        SnapshotState.UNCHECKED: (
+            "it has no checksum: a copied database, which may lag behind its log, or a snapshot that was cut"
+        ),
     }[state]
     return Content(
         kind=ArchiveKind.RAW if state is SnapshotState.UNCHECKED and not unpacked.kind.packed else unpacked.kind,

@@ -8,12 +8,12 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.apply import Applier
 from fleetrecover.commands.base import BUSY, TIMED_OUT
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, OutcomeUnknown, Unreachable
 from fleetrecover.records.journal import Journal
 from tests.fakes import surveys
+from tests.fakes.drivers import recovery_driver
 from tests.fakes.transport import FakeTransport, failed
 
 KEEP = s.KeepData("etcd1", RunPaths("/d.fleetrecover", "r1"), "/d")
@@ -46,7 +46,7 @@ def keep_data(tmp_path: Path, *answers: Any, cut: bool = False) -> tuple[int, li
     def sleep(seconds: float) -> None:
         now[0] += seconds
 
-    applier = Applier(survey, transport, "t", journal, said, sleep, lambda: now[0])  # type: ignore[arg-type]
+    applier = recovery_driver(survey, transport, "t", journal, said, sleep, lambda: now[0])  # type: ignore[arg-type]
     try:
         assert applier.do(KEEP) == "/d.fleetrecover/r1/original"
     finally:

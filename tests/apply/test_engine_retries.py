@@ -8,12 +8,11 @@ from pathlib import Path
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.apply import Applier
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError
-from fleetrecover.flows.undo import Undoer
 from fleetrecover.records.journal import Journal
 from tests.fakes import surveys
+from tests.fakes.drivers import recovery_driver, undo_driver
 from tests.fakes.nodes import make_container
 from tests.fakes.silent import Silent
 from tests.fakes.transport import FakeTransport, failed
@@ -30,7 +29,7 @@ def fence(tmp_path: Path, *answers: object) -> tuple[list[float], int]:
     waits: list[float] = []
     journal = Journal(tmp_path / "r1.jsonl", "r1")
     survey = surveys.survey(surveys.node(1))
-    applier = Applier(survey, transport, "t", journal, Silent(), waits.append)  # type: ignore[arg-type]
+    applier = recovery_driver(survey, transport, "t", journal, Silent(), waits.append)  # type: ignore[arg-type]
     try:
         assert applier.do(FENCE) == "etcd.kept"
     finally:
@@ -76,7 +75,7 @@ def test_before_an_etcd_is_started_or_a_run_closed_its_log_lies_with_its_data(na
         transport = FakeTransport({"etcd1": {"reunite": PARTED, "*": failed(9, "it went on")}})
         journal = Journal(tmp_path / f"{walled}.jsonl", "r1")
         survey = surveys.survey(surveys.node(1))
-        worker = Undoer(survey, transport, "t", journal, Silent(), lambda _: None)  # type: ignore[arg-type]
+        worker = undo_driver(survey, transport, "t", journal, Silent(), lambda _: None)  # type: ignore[arg-type]
         step = LOOKS_FIRST[name] if walled else replace(LOOKS_FIRST[name], paths=RunPaths("/d.fleetrecover", "r1"))
         try:
             with pytest.raises(FleetRecoverError) as caught:
@@ -91,7 +90,7 @@ def test_one_that_stays_stopped_need_not_be_looked_at(tmp_path: Path) -> None:
     transport = FakeTransport({"etcd1": {"*": b""}})
     journal = Journal(tmp_path / "r1.jsonl", "r1")
     survey = surveys.survey(surveys.node(1))
-    worker = Undoer(survey, transport, "t", journal, Silent(), lambda _: None)  # type: ignore[arg-type]
+    worker = undo_driver(survey, transport, "t", journal, Silent(), lambda _: None)  # type: ignore[arg-type]
     worker.do(s.PutContainerBack(*BASE, "c" * 64, "etcd", "no", start=False))
     journal.close()
     assert transport.names() == ["put-container-back"]

@@ -11,8 +11,8 @@ import pytest
 
 from fleetrecover import limits
 from fleetrecover import steps as s
-from fleetrecover.apply import Applier, reason_of
-from fleetrecover.apply.membership import labelled
+from fleetrecover.apply.instances import reason_of
+from fleetrecover.apply.membership import await_joined, labelled, remove_failed_learner
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Unreachable
 from fleetrecover.etcd.membership import Member
@@ -24,6 +24,7 @@ from tests.apply.test_stages import Conversations, Onlooker
 from tests.etcd.writers import WalWriter, add
 from tests.fakes import surveys
 from tests.fakes.cluster import Cluster, Engine, Listed
+from tests.fakes.drivers import recovery_driver
 from tests.fakes.nodes import make_container
 from tests.fakes.silent import Silent
 from tests.fakes.transport import Reply, failed
@@ -53,7 +54,7 @@ class Bench:
         self.transport = Conversations({host: cluster.answers(host, **more) for host in cluster.engines})
         nodes = [surveys.node(number, containers=(OWN[number],)) for number in (1, 2)]
         self.journal = Journal(tmp_path / "r1.jsonl", "r1")
-        self.applier = Applier(
+        self.applier = recovery_driver(
             surveys.survey(*nodes),
             self.transport,
             "t",
@@ -188,9 +189,9 @@ def test_another_members_log_is_not_the_joiners(bench: Bench, monkeypatch: pytes
     bench.cluster.serving["etcd2"] = 3
     monkeypatch.setattr(limits, "JOINED", 2.0)
     with pytest.raises(WaitTimeout, match="etcd-n2 to start"):
-        bench.applier.await_joined(JOIN, me)
+        await_joined(bench.applier, JOIN, me)
     bench.cluster.serving["etcd2"] = 7
-    bench.applier.await_joined(JOIN, me)
+    await_joined(bench.applier, JOIN, me)
 
 
 @pytest.mark.parametrize(("node", "members"), [(7, (1,)), (3, (3, 7)), (7, (1, 7))])
@@ -203,10 +204,10 @@ def test_a_joiner_has_started_when_its_own_log_knows_itself(
     monkeypatch.setattr(limits, "JOINED", 1.0)
     me = Member(7, "", (URL[2],), (), learner=True)
     if (node, members) == (7, (1, 7)):
-        bench.applier.await_joined(JOIN, me)
+        await_joined(bench.applier, JOIN, me)
         return
     with pytest.raises(WaitTimeout, match="etcd-n2 to start"):
-        bench.applier.await_joined(JOIN, me)
+        await_joined(bench.applier, JOIN, me)
 
 
 def test_one_that_has_written_nothing_yet_is_waited_for(bench: Bench) -> None:
@@ -349,7 +350,7 @@ def failed_join(*, learner: bool = True) -> s.Stage:
 
 def test_the_learner_of_a_join_that_failed_is_removed(bench: Bench) -> None:
     bench.applier.events = seen = Onlooker()
-    bench.applier.take_back_join(failed_join())
+    remove_failed_learner(bench.applier, failed_join())
     assert [member.id for member in bench.cluster.members] == [1]
     assert seen.of("note") == ["etcd2 did not come in; its learner is removed again, so that the others can"]
 
@@ -361,7 +362,7 @@ def test_nothing_else_is_removed(bench: Bench, why: str) -> None:
     if why == "gone":
         bench.cluster.members.pop()
     before = [member.id for member in bench.cluster.members]
-    bench.applier.take_back_join(failed_join(learner=why != "added as a voter"))
+    remove_failed_learner(bench.applier, failed_join(learner=why != "added as a voter"))
     assert [member.id for member in bench.cluster.members] == before
     assert "member-remove" not in bench.names()
 

@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.apply import Applier
-from fleetrecover.apply import applier as steps_done
+from fleetrecover.apply import reset
+from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.seed_source import BootResult
 from fleetrecover.commands import probes
 from fleetrecover.commands.paths import RunPaths
@@ -21,6 +21,7 @@ from fleetrecover.errors import CommandFailed, FleetRecoverError
 from fleetrecover.records.journal import Journal
 from tests.etcd.test_seed import REVOKE, written
 from tests.fakes import surveys
+from tests.fakes.drivers import recovery_driver
 from tests.fakes.logs import log
 from tests.fakes.silent import Silent
 from tests.fakes.transport import FakeTransport, failed
@@ -60,10 +61,10 @@ def answers(**more: Any) -> dict[str, Any]:
     return good | more
 
 
-def applier(tmp_path: Path, hosts: dict[str, Any], nodes: tuple[Any, ...] = ()) -> Applier:
+def applier(tmp_path: Path, hosts: dict[str, Any], nodes: tuple[Any, ...] = ()) -> Driver:
     found = nodes or (surveys.node(1),)
     journal = Journal(tmp_path / "state" / "prod" / "r1.jsonl", "r1")
-    return Applier(surveys.survey(*found), FakeTransport(hosts), "t", journal, Silent(), lambda _: None)  # type: ignore[arg-type]
+    return recovery_driver(surveys.survey(*found), FakeTransport(hosts), "t", journal, Silent(), lambda _: None)  # type: ignore[arg-type]
 
 
 def test_a_quarantine_that_answers_as_it_must(tmp_path: Path) -> None:
@@ -111,7 +112,7 @@ def test_a_revision_that_is_just_reached_is_enough(tmp_path: Path) -> None:
 def test_the_raised_commit_is_read_back(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, runs: list[tuple[int, int]], commit: int, good: bool
 ) -> None:
-    monkeypatch.setattr(steps_done, "read_remote_log", lambda *_: log(1, runs, commit=commit))
+    monkeypatch.setattr(reset, "read_remote_log", lambda *_: log(1, runs, commit=commit))
     step = s.RaiseCommit("etcd1", PATHS, "/d", None, 3, 60)
     hosts = {"etcd1": {"member-files": b"", "rename": b"", "*": b""}}
     work = applier(tmp_path, hosts)

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.apply import Applier, reseed
+from fleetrecover.apply import seed_source
 from fleetrecover.commands import actions, probes
 from fleetrecover.commands import seed as seed_commands
 from fleetrecover.commands.paths import RunPaths
@@ -31,6 +31,7 @@ from tests.commands.shells import SHELLS, program
 from tests.etcd import cases
 from tests.etcd.reseeding import seeded
 from tests.fakes import surveys
+from tests.fakes.drivers import recovery_driver
 from tests.fakes.local import LocalTransport, Quiet
 
 pytestmark = pytest.mark.long
@@ -116,7 +117,7 @@ class World:
         """Do the steps, as a run does; the names of the commands."""
         carrier = transport or LocalTransport(self.shell, self.path)
         journal = Journal(self.root / f"journal-{len(list(self.root.glob('journal-*')))}", RUN)
-        applier = Applier(self.survey(), carrier, TOKEN, journal, Quiet(), lambda _: None, carrier.clock)  # type: ignore[arg-type]
+        applier = recovery_driver(self.survey(), carrier, TOKEN, journal, Quiet(), lambda _: None, carrier.clock)  # type: ignore[arg-type]
         try:
             for step in steps:
                 applier.do(step)
@@ -176,7 +177,7 @@ def test_every_host_gets_it_as_its_own_members_and_it_is_adopted(
 def streamed(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> bool:
     """Both ways that data takes."""
     if request.param:
-        monkeypatch.setattr(reseed, "LITTLE", 0)
+        monkeypatch.setattr(seed_source, "LITTLE", 0)
     return bool(request.param)
 
 

@@ -9,17 +9,16 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.apply import Applier
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.restore import RestoredIdentity, RestoreTool
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.facts import RunManifest
-from fleetrecover.flows.undo import Undoer
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.records.journal import Journal
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps.labels import kinds
 from tests.fakes import surveys
+from tests.fakes.drivers import recovery_driver, undo_driver
 from tests.fakes.silent import Silent
 
 BASE = ("etcd1", RunPaths("/d.fleetrecover", "r1", "/fast/etcd"), "/d")
@@ -79,7 +78,7 @@ def test_every_kind_is_here() -> None:
 
 
 @pytest.mark.parametrize("step", DEEDS, ids=lambda step: type(step).__name__)
-@pytest.mark.parametrize("applier", [Applier, Undoer], ids=lambda kind: str(kind.__name__))
+@pytest.mark.parametrize("applier", [recovery_driver, undo_driver], ids=lambda kind: str(kind.__name__))
 def test_what_is_shown_is_what_is_sent(applier: Any, step: s.ActionStep, tmp_path: Path) -> None:
     node = Yes()
     journal = Journal(tmp_path / "r1.jsonl", "r1")

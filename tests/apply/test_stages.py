@@ -12,7 +12,6 @@ import pytest
 
 from fleetrecover import limits
 from fleetrecover import steps as s
-from fleetrecover.apply import Applier
 from fleetrecover.commands.base import BUSY, LOST_HOLD, TIMED_OUT, Action, Probe
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Held, OutcomeUnknown, StoppedPartWay, Unreachable
@@ -20,6 +19,7 @@ from fleetrecover.facts import RunManifest
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.records.journal import Journal
 from tests.fakes import surveys
+from tests.fakes.drivers import recovery_driver
 from tests.fakes.transport import FakeTransport, failed, reply
 
 PATHS = RunPaths("/d.fleetrecover", "r1")
@@ -84,7 +84,9 @@ class Bench:
         self.journal = Journal(path / "r1.jsonl", "r1")
         self.seen = Onlooker()
         survey = surveys.survey(*(surveys.node(number) for number in (1, 2, 3)))
-        self.applier = Applier(survey, self.transport, "t", self.journal, self.seen, self.sleep, lambda: self.now)
+        self.applier = recovery_driver(
+            survey, self.transport, "t", self.journal, self.seen, self.sleep, lambda: self.now
+        )
 
     def sleep(self, seconds: float) -> None:
         self.now += seconds

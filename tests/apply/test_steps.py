@@ -13,8 +13,8 @@ import pytest
 
 from fleetrecover import limits
 from fleetrecover import steps as s
-from fleetrecover.apply import applier as steps_done
-from fleetrecover.apply import let_go
+from fleetrecover.apply import reset
+from fleetrecover.apply.start import let_go
 from fleetrecover.docker.rewrite import quarantine
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import CommandFailed, Refused
@@ -73,7 +73,7 @@ def test_a_reset_goes_by_names_that_say_how_far_it_is(bench: Bench) -> None:
 def test_a_commit_is_raised_before_the_log_is_read_again(
     bench: Bench, monkeypatch: pytest.MonkeyPatch, appends: bool
 ) -> None:
-    monkeypatch.setattr(steps_done, "read_remote_log", lambda *_: log(1, [(3, 60)], commit=60))
+    monkeypatch.setattr(reset, "read_remote_log", lambda *_: log(1, [(3, 60)], commit=60))
     answer(bench, raise_commit=b"", member_files=b"", partial_to_work=b"")
     append = Append("0.wal", 8, b"record", False, HardState(3, 1, 60)) if appends else None
     assert bench.applier.do(s.RaiseCommit(*BASE, append, 3, 60)) == "commit 60"

@@ -11,7 +11,9 @@ import pytest
 
 from fleetrecover import limits
 from fleetrecover import steps as s
-from fleetrecover.apply import reason_of
+from fleetrecover.apply.instances import describe_instance, describe_member, reason_of
+from fleetrecover.apply.isolation import await_proof
+from fleetrecover.apply.waiting import first_healthy, is_healthy, wait
 from fleetrecover.commands import election
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import CommandFailed, FleetRecoverError, OddAnswer, Unreachable, Unsupported
@@ -47,20 +49,20 @@ def notes(bench: Bench) -> list[str]:
 
 def test_one_without_a_leader_is_not_asked_to_read(bench: Bench) -> None:
     """That would take 8 s each time. Where it has one, both are asked in one conversation."""
-    assert bench.applier.healthy("etcd1")
+    assert is_healthy(bench.applier, "etcd1")
     assert bench.transport.held == [("endpoint-status", "endpoint-health")]
     bench.transport.script("etcd1", "endpoint-health", failed(1, "is unhealthy"))
-    assert not bench.applier.healthy("etcd1")
+    assert not is_healthy(bench.applier, "etcd1")
     bench.cluster.leader = 0
     bench.transport.script("etcd1", "endpoint-health", b"it is healthy")
-    assert not bench.applier.healthy("etcd1")
-    assert not bench.applier.healthy("etcd2"), "nobody answers there"
+    assert not is_healthy(bench.applier, "etcd1")
+    assert not is_healthy(bench.applier, "etcd2"), "nobody answers there"
 
 
 def test_one_that_was_just_started_is_given_little_time_at_each_look(bench: Bench) -> None:
     """Later it is given more: it may be a slow machine."""
     bench.now = 100
-    look = bench.applier.coming(["etcd1"])
+    look = first_healthy(bench.applier, ["etcd1"])
     for later in (0, limits.SOON - 1, limits.SOON):
         bench.now = 100 + later
         assert look() == "etcd1"
@@ -77,7 +79,7 @@ def test_a_long_wait_is_told_now_and_then_with_what_was_seen(bench: Bench) -> No
             raise lost
         return bench.now > 35
 
-    bench.applier.wait(look, what="it", timeout=60, host="etcd1")
+    wait(bench.applier, look, what="it", timeout=60, host="etcd1")
     assert notes(bench) == [
         "waiting for it (10 s of at most 60 s)",
         "waiting for it (20 s of at most 60 s); etcd1: refused",
@@ -98,7 +100,7 @@ def test_a_reset_that_has_ended_is_not_waited_for(bench: Bench) -> None:
     bench.transport.script("etcd1", "container-state", states)
     bench.cluster.told["etcd1"] = "C | etcdmain: walpb: crc mismatch"
     with pytest.raises(CommandFailed, match=r"the reset ended: container q is exited; it last said: C .* crc mismatch"):
-        bench.applier.interrogate(QUARANTINE)
+        await_proof(bench.applier, QUARANTINE)
     assert bench.now < 3 * limits.POLL_QUARANTINE + 0.1
 
 
@@ -107,7 +109,7 @@ def test_the_hash_is_of_the_revision_that_is_recorded(bench: Bench) -> None:
     later = test_proof.hashed().replace(b'"revision": 41', b'"revision": 42').replace(b'"hash": 7', b'"hash": 8')
     for name, given in (test_proof.answers() | {"hashkv": [later, test_proof.hashed()]}).items():
         bench.transport.script("etcd1", name, given)
-    proof = bench.applier.interrogate(QUARANTINE)
+    proof = await_proof(bench.applier, QUARANTINE)
     assert (proof.revision, proof.hash) == (41, 7)
     assert "--rev=41" in next(a.command.display for a in reversed(bench.transport.asked) if a.name == "hashkv")
 
@@ -250,14 +252,14 @@ def test_what_it_died_of_is_the_last_and_most_fatal_line(lines: tuple[str, ...],
 
 def test_a_member_is_heard_with_its_reason_and_its_last_two_lines(bench: Bench) -> None:
     bench.cluster.told["etcd1"] = "\n".join(["first", OLD_FATAL, "second", "third", "fourth"])
-    assert bench.applier.says("etcd1").splitlines() == [
+    assert describe_member(bench.applier, "etcd1").splitlines() == [
         *(f"  etcd1: container etcd is gone: {OLD_FATAL}", "  etcd1: third", "  etcd1: fourth")
     ]
 
 
 def test_an_error_quotes_the_last_five_lines_of_a_container(bench: Bench) -> None:
     bench.cluster.told["etcd1"] = "\n".join("1234567")
-    assert bench.applier.describe("etcd1", "etcd") == "container etcd is gone; it last said: 3\n4\n5\n6\n7"
+    assert describe_instance(bench.applier, "etcd1", "etcd") == "container etcd is gone; it last said: 3\n4\n5\n6\n7"
 
 
 FRAME = (
@@ -270,8 +272,8 @@ STACK = ("", "goroutine 98 [running]:", *FRAME * 100, "created by github.com/cor
 @pytest.mark.parametrize("prefix", ["", "2026-01-01T00:00:00.1Z stderr F "], ids=["container", "pod"])
 def test_an_error_quotes_the_panic_and_not_its_stack(bench: Bench, prefix: str) -> None:
     bench.cluster.told["etcd1"] = "\n".join(prefix + line for line in ("I | starting", PANIC, *STACK))
-    assert bench.applier.describe("etcd1", "etcd") == f"container etcd is gone; it last said: {prefix}{PANIC}"
-    assert bench.applier.says("etcd1").splitlines() == [
+    assert describe_instance(bench.applier, "etcd1", "etcd") == f"container etcd is gone; it last said: {prefix}{PANIC}"
+    assert describe_member(bench.applier, "etcd1").splitlines() == [
         *(f"  etcd1: container etcd is gone: {prefix}{PANIC}", f"  etcd1: {prefix}I | starting")
     ]
 
@@ -348,7 +350,7 @@ def test_a_survivor_that_starts_alone_is_told_to_stand(bench: Bench) -> None:
 
 
 def test_a_question_runs_in_place(bench: Bench) -> None:
-    bench.applier.healthy("etcd1")
+    is_healthy(bench.applier, "etcd1")
     assert {asked.command.in_place for asked in bench.transport.asked} == {True}
 
 

@@ -11,7 +11,10 @@ from typing import Any
 import pytest
 
 from fleetrecover import limits
-from fleetrecover.apply import Applier, reseed
+from fleetrecover.apply import isolation, reseed
+from fleetrecover.apply.driver import Driver
+from fleetrecover.apply.handlers import RECOVER
+from fleetrecover.apply.isolation import isolated_answer
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.errors import CheckFailed
@@ -61,14 +64,14 @@ def test_a_lease_that_ends_in_quarantine_is_no_write_of_the_survivor(
     leave_the_first(lab)
     prove = reseed.prove
 
-    def late(applier: Applier, step: ProveSeed) -> str:
+    def late(applier: Driver, step: ProveSeed) -> str:
         ctl = Etcdctl(applier.rt(step.node), step.container, LOOPBACK)
-        answers = applier.answers_alone(step.node, step.container, ctl, "it ended")
+        answers = isolated_answer(applier, step.node, step.container, ctl, "it ended")
         while not answers() or applier.read(step.node, ctl.status()).header.revision == revision:
             time.sleep(1)
         return prove(applier, step)
 
-    monkeypatch.setattr(reseed, "prove", late)
+    monkeypatch.setitem(RECOVER, ProveSeed, late)
     report = reseeded(lab, tmp_path, monkeypatch)
     assert report.revision_before == revision
     assert report.judgement is not None
@@ -110,12 +113,12 @@ def test_members_that_agree_on_something_else_than_was_proven(
     lab, _ = fleet(3, "3.4.23")
     lab.client().put("/last", "x", "etcd1")
     leave_the_first(lab)
-    proof = Applier.proof
+    proof = isolation.read_proof
 
     def other(*given: Any) -> Any:
         return replace(proof(*given), hash=1)
 
-    monkeypatch.setattr(Applier, "proof", other)
+    monkeypatch.setattr(isolation, "read_proof", other)
     monkeypatch.setattr(limits, "VERIFY_LOOKS", 2)
     with pytest.raises(CheckFailed, match="the survivor's was 1"):
         reseeded(lab, tmp_path, monkeypatch)

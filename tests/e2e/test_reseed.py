@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from benchmarks.fault_matrix import picture
-from fleetrecover.apply import reseed
+from fleetrecover.apply import reseed, seed_source
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import some_cells
 from tests.e2e.outages import assert_whole, lose_most
@@ -144,9 +144,9 @@ def test_data_that_is_sent_packed(fleet: Fleet, tmp_path: Path, monkeypatch: pyt
     """As over a narrow line; whether this one is narrow is a matter of the clock, and is not asked."""
     lab, tool = fleet(3, "3.5.16")
     acknowledged, _, _ = lose_most(lab)
-    monkeypatch.setattr(reseed, "LITTLE", 0)
+    monkeypatch.setattr(seed_source, "LITTLE", 0)
     monkeypatch.setattr(reseed, "WORTH_TRYING", 0)
-    monkeypatch.setattr(reseed, "SAVING", float("inf"))
+    monkeypatch.setattr(seed_source, "SAVING", float("inf"))
     assert reseeded(lab, tmp_path, monkeypatch).outcome == "recovered"
     assert any("gzip -d" in journal.read_text() for journal in (tmp_path / "runs").rglob("*.jsonl"))
     assert_whole(lab, tool, acknowledged)

@@ -10,7 +10,6 @@ from types import SimpleNamespace
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.apply import Applier
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.flows.session import hold_nodes
 from fleetrecover.inventory.loader import load_fleet
@@ -21,6 +20,7 @@ from fleetrecover.survey.collect import take_survey
 from tests.apply.test_stages import Onlooker
 from tests.e2e.conftest import Fleet
 from tests.e2e.tool import leader_of
+from tests.fakes.drivers import recovery_driver
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -56,7 +56,7 @@ def test_another_voter_adds_the_member_that_the_first_refuses(fleet: Fleet, tmp_
                 add = s.AddMember(
                     node.name, run_paths(node, "r1"), node.data.real, node.name, "new", (url,), learner=True
                 )
-                Applier(survey, transport, held.token, journal, events).do(add)
+                recovery_driver(survey, transport, held.token, journal, events).do(add)
     finally:
         lab.shell(asked.name, f"ip route del blackhole {unreached.address}")
     assert url in lab.etcdctl(leader, "member", "list").stdout

@@ -6,8 +6,8 @@ from collections.abc import Mapping
 
 import pytest
 
-import fleetrecover.flows.recover
 from fleetrecover.cluster.run_ids import LAST
+from fleetrecover.flows import observe
 from fleetrecover.model import Fleet
 from fleetrecover.model import Host as Address
 from tests.fakes.nodes import address
@@ -149,9 +149,7 @@ def test_of_two_open_runs_the_younger_is_gone_on_with_though_another_bastions_cl
         return say(made, "recover", "n2")
 
     ahead: list[str] = []
-    monkeypatch.setattr(
-        fleetrecover.flows.recover, "now", lambda: next((moment for moment in ahead if moment), Clock.now())
-    )
+    monkeypatch.setattr(observe, "now", lambda: next((moment for moment in ahead if moment), Clock.now()))
     wrong = False
     assert second_recovery().code == 10
     wrong = True

@@ -19,8 +19,8 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.verification import Expectation, Hashes, best_seen, judge
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Held, Refused, StoppedPartWay, Undetermined
 from fleetrecover.facts import RESEED, Container, NodeFacts, Problem, RunDir, RunManifest, Survey
+from fleetrecover.flows import observe, session, single_step
 from fleetrecover.flows import recover as flow
-from fleetrecover.flows import session, single_step
 from fleetrecover.flows.observe import RecoverEnvironment, effective, look
 from fleetrecover.planning.conclusion import conclude
 from fleetrecover.planning.fingerprint import fingerprint
@@ -78,15 +78,16 @@ def world(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Callable[
     def make(*surveys: Survey) -> World:
         made = World(list(surveys))
         monkeypatch.setattr(flow, "take_survey", made.take)
-        monkeypatch.setattr(flow, "with_snapshots", lambda _, __, diagnosis: diagnosis)
+        monkeypatch.setattr(observe, "take_survey", made.take)
+        monkeypatch.setattr(observe, "with_snapshots", lambda _, __, diagnosis: diagnosis)
         hold = SimpleNamespace(token="t", at_once=True)
         monkeypatch.setattr(session, "hold_nodes", lambda *_: contextlib.nullcontext(hold))
         made.hold = hold
-        applier: Any = lambda *_: SimpleNamespace(  # noqa: E731
+        applier: Any = lambda *_, **__: SimpleNamespace(  # noqa: E731
             step=made.step, stage=lambda stage: [made.step(each) for each in stage.steps] and {}
         )
-        monkeypatch.setattr(single_step, "Applier", applier)
-        monkeypatch.setattr(flow, "Applier", applier)
+        monkeypatch.setattr(single_step, "Driver", applier)
+        monkeypatch.setattr(flow, "Driver", applier)
         monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))
         return made
 
@@ -114,7 +115,7 @@ def mended() -> Survey:
 def test_nothing_is_done_where_the_cluster_came_back_while_the_plan_was_read(
     world: Callable[..., World], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(flow, "take_hashes", lambda *_: Hashes(10, dict.fromkeys(("n1", "n2", "n3"), (7, 0))))
+    monkeypatch.setattr(observe, "take_hashes", lambda *_: Hashes(10, dict.fromkeys(("n1", "n2", "n3"), (7, 0))))
     seen = world(broken(), mended())
     report = flow.recover(seen.means(), RecoverOptions())
     assert (report.outcome, seen.looks, seen.done) == ("healthy", 2, [])

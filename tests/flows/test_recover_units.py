@@ -11,16 +11,16 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.apply import Applier
+from fleetrecover.apply.driver import Driver
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError, StoppedPartWay
 from fleetrecover.facts import Survey
+from fleetrecover.flows import observe, single_step
 from fleetrecover.flows import recover as flow
-from fleetrecover.flows import single_step
-from fleetrecover.flows.undo import Undoer
 from fleetrecover.records.journal import Journal
 from tests.fakes import surveys
+from tests.fakes.drivers import recovery_driver, undo_driver
 from tests.fakes.nodes import FakeFleet, Unit
 from tests.fakes.silent import Silent
 from tests.fakes.transport import FakeTransport, failed
@@ -56,7 +56,8 @@ def units(world: Callable[..., World], monkeypatch: pytest.MonkeyPatch) -> Calla
         made = world(*seen)
         made.__class__ = ByRun
         monkeypatch.setattr(flow, "take_survey", made.take)
-        monkeypatch.setattr(flow, "new_run", lambda *_: "r-now")
+        monkeypatch.setattr(observe, "take_survey", made.take)
+        monkeypatch.setattr(observe, "new_run", lambda *_: "r-now")
         ByRun.run = "r-now"
         return made
 
@@ -108,10 +109,10 @@ def test_a_hold_that_fails_is_taken_back_everywhere(
     units: Callable[..., World], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     seen = units(managed())
-    real: Any = Applier  # type: ignore[attr-defined]
+    real: Any = flow.Driver
 
-    def failing(*words: object) -> object:
-        made = real(*words)
+    def failing(*words: object, **more: object) -> object:
+        made = real(*words, **more)
         took = made.stage
 
         def stage(part: s.Stage) -> object:
@@ -121,7 +122,7 @@ def test_a_hold_that_fails_is_taken_back_everywhere(
         made.stage = stage
         return made
 
-    monkeypatch.setattr(flow, "Applier", failing)
+    monkeypatch.setattr(flow, "Driver", failing)
     with pytest.raises(StoppedPartWay, match="does not take the drop-in"):
         flow.recover(seen.means(), RecoverOptions())
     assert seen.done == [*HELD, *LET_GO]
@@ -142,7 +143,7 @@ BASE = ("etcd1", RunPaths("/d.fleetrecover", "r1"), "/d")
 RELEASE = s.ReleaseUnit(*BASE, "etcd.service", "etcd", starts=True, remakes=True, waits=True)
 
 
-def applier(kind: type[Applier], tmp_path: Path, answers: dict[str, object], waited: list[str]) -> Applier:
+def applier(kind: type[Driver], tmp_path: Path, answers: dict[str, object], waited: list[str]) -> Driver:
     transport = FakeTransport({"etcd1": answers})
     journal, events = Journal(tmp_path / "r1.jsonl", "r1"), Silent()
     made = kind(surveys.survey(surveys.node(1)), transport, "t", journal, events, lambda _: None)  # type: ignore[arg-type]
@@ -152,7 +153,7 @@ def applier(kind: type[Applier], tmp_path: Path, answers: dict[str, object], wai
 
 def test_a_unit_that_is_given_back_is_waited_for(tmp_path: Path) -> None:
     waited: list[str] = []
-    made = applier(Applier, tmp_path, {"release-unit": "started\n", "hold-unit": b"", "stop-unit": b""}, waited)
+    made = applier(recovery_driver, tmp_path, {"release-unit": "started\n", "hold-unit": b"", "stop-unit": b""}, waited)
     assert made.do(s.HoldUnit(*BASE, "etcd.service")) == "etcd.service"
     targets = (s.FenceTarget("c" * 64, "etcd", "etcd.kept"),)
     assert made.do(s.StopUnit(*BASE, "etcd.service", "etcd", targets)) == "etcd.service, etcd.kept"
@@ -164,7 +165,7 @@ def test_a_unit_that_is_given_back_is_waited_for(tmp_path: Path) -> None:
 
 def test_undo_waits_for_nothing_that_may_have_no_quorum(tmp_path: Path) -> None:
     waited: list[str] = []
-    made = applier(Undoer, tmp_path, {"release-unit": "started\n"}, waited)
+    made = applier(undo_driver, tmp_path, {"release-unit": "started\n"}, waited)
     given: list[str] = []
     made.let_it_answer = lambda node, name: given.append(f"{node} {name}")  # type: ignore[attr-defined]
     assert made.do(RELEASE) == "etcd.service, started"
@@ -172,6 +173,6 @@ def test_undo_waits_for_nothing_that_may_have_no_quorum(tmp_path: Path) -> None:
 
 
 def test_a_refusal_says_what_it_means(tmp_path: Path) -> None:
-    made = applier(Applier, tmp_path, {"hold-unit": failed(76), "still-held": b""}, [])
+    made = applier(recovery_driver, tmp_path, {"hold-unit": failed(76), "still-held": b""}, [])
     with pytest.raises(CommandFailed, match="systemd does not take the drop-in for that unit"):
         made.do(s.HoldUnit(*BASE, "etcd.service"))

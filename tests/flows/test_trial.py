@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.apply import Applier
+from fleetrecover.apply.driver import Driver
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.docker.spec import ContainerSpec
@@ -46,7 +46,7 @@ def tried(found: Survey) -> list[trial.Trial]:
 
 def test_what_was_answered_and_its_end(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(trial, "_boot", lambda *_: (7, 3, 99, 1))
-    monkeypatch.setattr(Applier, "act", lambda *_: None)
+    monkeypatch.setattr(Driver, "act", lambda *_: None)
     [one] = tried(lost())
     assert (one.node, one.revision, one.keys, one.hash, one.error) == ("etcd1", 7, 3, 99, None)
     [run] = past_runs()
@@ -58,7 +58,7 @@ def test_a_candidate_that_does_not_start_is_an_answer(monkeypatch: pytest.Monkey
     def fails(*_: Any) -> None:
         raise CommandFailed("etcd1", "no space", exit_code=1)
 
-    monkeypatch.setattr(Applier, "act", fails)
+    monkeypatch.setattr(Driver, "act", fails)
     [one] = tried(lost())
     assert one.error is not None
     assert "no space" in one.error

@@ -39,10 +39,11 @@ class World:
         monkeypatch.setattr(session, "hold_nodes", lambda *_: contextlib.nullcontext(SimpleNamespace(token="t")))
         monkeypatch.setattr(undo, "_worker", lambda *_: self)
 
-    def all_of(self, stages: Any) -> None:
+    def run_past_failures(self, stages: Any) -> dict[str, Any]:
         for part in stages:
             self.done += [type(step).__name__ for step in part.steps]
             self.fleet.do(part.steps)
+        return self.failed
 
     def survey(self) -> Survey:
         return self.shown(self.fleet.survey())

@@ -28,7 +28,7 @@ import fleetrecover.snapshots.advice
 import fleetrecover.survey.collect
 import fleetrecover.survey.verify
 from fleetrecover.checks.base import Observed, SnapshotSeen
-from fleetrecover.cli import root
+from fleetrecover.cli import context, root
 from fleetrecover.cli.context import settings
 from fleetrecover.commands.restore import RestoreState, RestoreTool
 from fleetrecover.diagnosis.verification import Hashes
@@ -151,7 +151,7 @@ def _exchanged(situation: Situation) -> Iterator[tuple[Any, str, Any]]:
     yield fleetrecover.flows.check, "observe", _observed(situation)
     yield fleetrecover.snapshots.advice, "youngest", lambda *_: situation.catalogue
     yield fleetrecover.inventory.loader, "load_fleet", lambda *_: situation.survey.fleet
-    yield root, "connected", _connected
+    yield context, "connected", _connected
 
 
 @contextmanager

@@ -18,7 +18,8 @@ from fleetrecover.util.text import counted, words
 
 PACKAGE = Path(__file__).parents[2] / "fleetrecover"
 SILENT = words(
-    "commands language start.py manual.py codec.py redact.py limits.py report/metrics.py report/lines.py lab/__init__ lab/apt "
+    "commands language _compat _legacy cli/entry cli/manpage util/codec records/redact limits.py report/metrics "
+    "report/events lab/__init__ lab/apt "
     "lab/break lab/client lab/crio lab/files lab/host lab/image lab/install lab/kinds lab/kube lab/layout lab/modules lab/pki "
     "lab/pods lab/rancher lab/rke lab/services lab/systemd"
 )
@@ -26,11 +27,9 @@ SILENT = words(
 
 FIRST = (
     *words(
-        "decide/diagnosis decide/node_findings decide/quorum_ decide/open_run decide/chosen decide/accounted decide/resume"
+        "diagnosis/ survivor/ report/ cluster/ planning/ steps/ cli/ flows/ errors remote/ checks/ inventory/ apply/"
     ),
-    *words("decide/survivor decide/conclusion decide/loss decide/away decide/plan report/snapshots report/"),
-    *words("decide/ steps/ cli recover hold errors interrupt remote/ checks/ undo inventory apply/ commands/ checking"),
-    *words("snapshots/ drill offline trial runtime/ docker/ etcd/"),
+    *words("commands/ snapshots/ runtime/ docker/ etcd/"),
     "",
 )
 """In which order a person meets them, by the beginning of the path."""

@@ -16,6 +16,7 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.errors import Degraded, FleetRecoverError
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role, Survey
+from fleetrecover.flows import observe
 from fleetrecover.flows import recover as flow
 from fleetrecover.flows.observe import RecoverEnvironment, concluded
 from fleetrecover.planning.conclusion import Conclusion, absent, by_hand, combine, conclude, fewer, what_next
@@ -102,7 +103,7 @@ def same_hashes(seen: Survey) -> Hashes:
 
 def three(seen: Survey, wish: RecoverOptions, monkeypatch: pytest.MonkeyPatch) -> tuple[Conclusion, int, int]:
     """What verify concludes, and the exit codes of `diagnose` and of a `recover` that has nothing to do."""
-    monkeypatch.setattr(flow, "take_hashes", lambda survey, _: same_hashes(survey))
+    monkeypatch.setattr(observe, "take_hashes", lambda survey, _: same_hashes(survey))
     verified = concluded(seen, diagnose(seen, wish), cast("Any", None))
     diagnosed = conclude(seen, wish, same_hashes(seen)).exit_code
     nothing = cast("Any", None)

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.apply import Applier
+from fleetrecover.apply.driver import Driver
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.docker.spec import ContainerSpec
@@ -15,13 +15,14 @@ from fleetrecover.errors import CommandFailed
 from fleetrecover.model import Command
 from fleetrecover.records.journal import Journal
 from tests.fakes import surveys
+from tests.fakes.drivers import recovery_driver
 from tests.fakes.silent import Silent
 from tests.fakes.transport import FakeTransport, failed
 
 SECRET = "hunter2-planted"
 
 
-def make(tmp_path: Path) -> Applier:
+def make(tmp_path: Path) -> Driver:
     spec = ContainerSpec("img", env=(f"ETCD_ROOT_SECRET={SECRET}", f"DSN=postgres://u:{SECRET}@h", "ETCD_NAME=n1"))
     node = surveys.node(1, containers=(surveys.container(spec=spec),))
     said = f"unrecognized environment variable ETCD_ROOT_SECRET={SECRET}"
@@ -35,7 +36,7 @@ def make(tmp_path: Path) -> Applier:
         }
     )
     journal = Journal(tmp_path / "state" / "prod" / "r1.jsonl", "r1")
-    return Applier(surveys.survey(node), transport, "t", journal, Silent(), lambda _: None)  # type: ignore[arg-type]
+    return recovery_driver(surveys.survey(node), transport, "t", journal, Silent(), lambda _: None)  # type: ignore[arg-type]
 
 
 def test_the_last_words_of_a_container(tmp_path: Path) -> None:

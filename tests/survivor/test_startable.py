@@ -11,6 +11,7 @@ import pytest
 import fleetrecover.survivor.startable as module
 from fleetrecover.cluster.members import seats_of
 from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.diagnosis import quorum_lost
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.quorum_lost import waits_for_files
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
@@ -175,8 +176,8 @@ def test_whose_files_are_waited_for(
     survivor: str | None, with_files: Any, without: Any, asked: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Those of all that can be started, where they are enough; else the survivor's."""
-    monkeypatch.setattr(module, "startable", lambda *_, files=True: with_files if files else without)
-    monkeypatch.setattr(module, "blocked_by_files", lambda _, hosts, *rest: hosts)
+    monkeypatch.setattr(quorum_lost, "startable", lambda *_, files=True: with_files if files else without)
+    monkeypatch.setattr(quorum_lost, "blocked_by_files", lambda _, hosts, *rest: hosts)
     there = survey(*three())
     known = seats_of(there, configuration((1, 2, 3)))
     assert waits_for_files(there, RecoverOptions(survivor=survivor), known, frozenset(), SOUND, [], None) == asked

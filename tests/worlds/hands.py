@@ -12,10 +12,10 @@ from functools import partial
 from typing import Any
 
 from fleetrecover import steps as s
+from fleetrecover.apply.driver import Driver
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Held, Unreachable
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, LiveMember, Proof, Role
-from fleetrecover.flows.undo import Undoer
 from tests.worlds import reseeds
 from tests.worlds.disks import ADD, DETOUR, LEARNER, PROMOTE, REMOVE, UPDATE, Disk, Entry, raised, reset
 from tests.worlds.hosts import Host, Kept, live_members
@@ -24,8 +24,8 @@ from tests.worlds.world import World
 Effect = Callable[[], None]
 
 
-class Hands(Undoer):
-    """An Applier and Undoer whose `do` acts on the world that stands in the transport's place."""
+class Hands(Driver):
+    """A driver whose `do` acts on the world that stands in the transport's place."""
 
     @property
     def world(self) -> World:

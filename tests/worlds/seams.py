@@ -223,9 +223,9 @@ class Clock:
 
 _IN_OBSERVE: dict[str, Any] = {"take_survey": survey_of, "take_hashes": hashes_of}
 _IN_OBSERVE |= {"new_run": Clock.new_run, "now": Clock.now}
-_IN_RECOVER: dict[str, Any] = {"take_survey": survey_of, "Applier": Hands, "drop_dead_holds": nothing}
+_IN_RECOVER: dict[str, Any] = {"take_survey": survey_of, "Driver": Hands, "drop_dead_holds": nothing}
 _IN_RECOVER |= dict.fromkeys(("diagnosis_document", "plan_document", "report_document"), nothing)
-_IN_UNDO: dict[str, Any] = {"take_survey": survey_of, "Undoer": Hands, "look_at_kept": kept_of}
+_IN_UNDO: dict[str, Any] = {"take_survey": survey_of, "Driver": Hands, "look_at_kept": kept_of}
 _IN_UNDO |= {"stages_document": nothing}
 _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     fleetrecover.flows.observe: _IN_OBSERVE,

@@ -1,0 +1,43 @@
+"""Which function runs which step. A step that only sends commands needs no entry: it is an `ActionStep`."""
+
+from __future__ import annotations
+
+from fleetrecover import steps as s
+from fleetrecover.apply import membership, reseed, restore, start, undo
+from fleetrecover.apply.actions import check_files, ensure_image, run_actions
+from fleetrecover.apply.driver import Handlers
+from fleetrecover.apply.reset import raise_commit, reset_in_isolation
+
+RECOVER: Handlers = {
+    s.ActionStep: run_actions,
+    s.ReleaseUnit: start.release_unit,
+    s.RaiseCommit: raise_commit,
+    s.Quarantine: reset_in_isolation,
+    s.StartOriginal: start.start_original,
+    s.StartRebuilt: start.start_rebuilt,
+    s.StartNew: start.start_new,
+    s.Reopen: start.reopen,
+    s.AwaitQuorum: start.await_quorum,
+    s.EnsureImage: ensure_image,
+    s.CheckFiles: check_files,
+    s.StartNeighbours: start.start_dependents,
+    s.RemoveMember: membership.remove_member,
+    s.UpdateMember: membership.update_member,
+    s.AddMember: membership.add_member,
+    s.Join: membership.start_joiner,
+    s.Promote: membership.promote,
+    s.SeedData: reseed.make,
+    s.BootSeed: reseed.boot,
+    s.ProveSeed: reseed.prove,
+    s.AdoptSeed: reseed.adopt,
+}
+
+RESTORE: Handlers = {**RECOVER, s.TrialBoot: restore.trial_boot}
+"""The flow adds `restore.send_snapshot`, because only it knows the file."""
+
+UNDO: Handlers = {
+    **RECOVER,
+    s.PutContainerBack: undo.put_container_back,
+    s.ReleaseUnit: undo.release_restored_unit,
+    s.StartStopped: undo.restart_dependents,
+}

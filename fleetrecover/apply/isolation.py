@@ -1,0 +1,94 @@
+"""Query a copy of the data that was booted without a network, and record its revision and hash as the proof."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Any
+
+from fleetrecover import limits
+from fleetrecover import steps as s
+from fleetrecover.apply.driver import Driver
+from fleetrecover.apply.instances import describe_instance
+from fleetrecover.apply.seed_source import BootResult
+from fleetrecover.apply.waiting import wait
+from fleetrecover.commands.base import Probe
+from fleetrecover.commands.etcdctl import Etcdctl
+from fleetrecover.errors import CommandFailed, FormatError, OutcomeUnknown, Unreachable
+from fleetrecover.etcd.etcdctl import EndpointStatus
+from fleetrecover.facts import Proof
+from fleetrecover.runtime import LOOPBACK
+from fleetrecover.survey.reader import NodeReader
+
+
+def isolated_answer(
+    driver: Driver, node: str, name: str, ctl: Etcdctl, ended: str, more: Sequence[Probe[Any]] = ()
+) -> Callable[[], NodeReader | None]:
+    """Whether a copy in quarantine answers now, to be asked again and again; CommandFailed with `ended` once it has ended.
+
+    The reader that is returned has the answers to `more`, too.
+    """
+
+    def answers() -> NodeReader | None:
+        reader, stands, healthy = driver.reader(node), driver.rt(node).state(name), ctl.health(insist=True)
+        try:
+            reader.foresee([stands, healthy, *(probe.after_good() for probe in more)])
+            state, _ = reader.attempt(stands, reader.batch([stands])[0])
+            if state is not None and state.ended:
+                raise CommandFailed(node, f"{ended}: {describe_instance(driver, node, name)}", exit_code=1)
+            return reader if reader.read(healthy) else None
+        except (Unreachable, OutcomeUnknown, FormatError):
+            return None
+
+    return answers
+
+
+def read_proof(driver: Driver, reader: NodeReader, ctl: Etcdctl, status: EndpointStatus, revision: int) -> Proof:
+    """What a copy in quarantine answers, and its content's hash at that revision. Raises FormatError, RemoteError.
+
+    It is mostly the present one, which alone can be hashed when it was compacted; a lease may have ended since.
+    """
+    content = reader.read(ctl.hashkv(0))
+    if content.header.revision != revision:
+        gone = revision <= content.compact_revision
+        content = replace(content, hash=0) if gone else reader.read(ctl.hashkv(revision))
+    return Proof(
+        revision=revision,
+        hash=content.hash,
+        compact_revision=content.compact_revision,
+        member_id=status.header.member_id,
+        cluster_id=status.header.cluster_id,
+        version=status.version,
+    )
+
+
+def await_proof(driver: Driver, step: s.Quarantine | s.ProveSeed, copy: BootResult | None = None) -> Proof:
+    """Wait until the quarantined etcd answers, and check that it is what it must be."""
+    ctl = Etcdctl(driver.rt(step.node), step.container, LOOPBACK)
+
+    soon = (ctl.status(), ctl.members(), ctl.hashkv(0), *([copy.written] if copy else []))
+    reader = wait(
+        driver,
+        isolated_answer(driver, step.node, step.container, ctl, "the reset ended", soon),
+        what="the reset to answer in quarantine",
+        timeout=limits.QUARANTINE,
+        host=step.node,
+        interval=limits.POLL_QUARANTINE,
+        describe=lambda: describe_instance(driver, step.node, step.container),
+    )
+    status, members = reader.read(ctl.status()), reader.read(ctl.members())
+    if [member.id for member in members] != [step.member_id] or status.header.member_id != step.member_id:
+        told = ", ".join(f"{member.id:x}" for member in members)
+        raise CommandFailed(
+            step.node, f"after the reset the members are {told}; expected {step.member_id:x} alone", exit_code=0
+        )
+    revision = status.header.revision
+    if revision < step.min_revision:
+        raise CommandFailed(
+            step.node,
+            f"after the reset the revision is {revision}; its database was at {step.min_revision} before",
+            exit_code=0,
+        )
+    if copy is not None:
+        revision = max(step.min_revision, copy.revision(reader, status), 1)
+    return read_proof(driver, reader, ctl, status, revision)

@@ -1,0 +1,43 @@
+"""Handlers for the steps that only a reset has."""
+
+from __future__ import annotations
+
+from dataclasses import asdict, replace
+
+from fleetrecover import steps as s
+from fleetrecover.apply.driver import Driver
+from fleetrecover.apply.instances import launch
+from fleetrecover.apply.isolation import await_proof
+from fleetrecover.commands import actions, probes
+from fleetrecover.errors import CommandFailed
+from fleetrecover.survey.wal import read_remote_log
+
+
+def raise_commit(driver: Driver, step: s.RaiseCommit) -> str:
+    """Advance the commit index in the copy's WAL, so that the reset keeps every acknowledged write."""
+    if step.append is not None:
+        driver.act(step, actions.append_to_wal(step.paths, step.append))
+    listing = driver.read(step.node, probes.member_files(step.paths.at("partial") + "/member"))
+    log = read_remote_log(driver.reader(step.node), listing)
+    if (log.last.term, log.last.index, log.commit) != (step.term, step.last, step.last):
+        raise CommandFailed(
+            step.node,
+            f"the copy's log ends at term {log.last.term}, index {log.last.index}, commit {log.commit}; "
+            f"expected term {step.term}, index and commit {step.last}",
+            exit_code=0,
+        )
+    driver.act(step, actions.rename_part(step.paths, "partial", "work"))
+    return f"commit {step.last}"
+
+
+def reset_in_isolation(driver: Driver, step: s.Quarantine) -> str:
+    """Run `--force-new-cluster` on the copy in an isolated container, and record what it answers."""
+    driver.rt(step.node).check_quarantine(step.spec)
+    rt = driver.rt(step.node)
+    remove = rt.remove(step.container, step.paths.run)
+    before = [remove, actions.rename_part(step.paths, "work", "booted")]
+    launch(driver, step, step.container, step.spec, before)
+    proof = replace(await_proof(driver, step), ended=step.ended)
+    end = [rt.stop(step.container), actions.write_proof(step.paths, asdict(proof))]
+    driver.act_all(step, [*end, actions.rename_part(step.paths, "booted", "reset"), remove])
+    return f"revision {proof.revision}, hash {proof.hash}, etcd {proof.version}"

@@ -1,0 +1,71 @@
+"""Handlers for the steps that only a restore has."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import asdict
+from pathlib import Path
+
+from fleetrecover import limits
+from fleetrecover import steps as s
+from fleetrecover.apply.driver import Driver
+from fleetrecover.apply.instances import describe_instance, is_ours, remove_ours
+from fleetrecover.apply.isolation import isolated_answer, read_proof
+from fleetrecover.commands import snapshots as commands
+from fleetrecover.commands.etcdctl import Etcdctl
+from fleetrecover.commands.restore import remove_part, write_note
+from fleetrecover.errors import CommandFailed, FleetRecoverError
+from fleetrecover.facts import Proof
+from fleetrecover.remote import wait_until
+from fleetrecover.runtime import LOOPBACK
+
+
+def send_snapshot(
+    driver: Driver, step: s.SendSnapshot, *, file: Path | None, progress: Callable[[str, int, int], None]
+) -> str:
+    """Bring the snapshot there; one that stands there whole is left."""
+    if file is None:
+        raise FleetRecoverError("the snapshot to be sent is not at hand")
+    there = driver.try_read(step.node, commands.digest(step.paths.at("snapshot.db"), step.size, checksum=False))
+    if there is not None and there.body == step.sha256:
+        return "already there, SHA-256 checked"
+    action = commands.receive(step.paths.at("snapshot.db"), step.size, step.sha256)
+    driver.push(step, action, lambda: file.open("rb"), lambda done: progress(f"to {step.node}", done, step.size))
+    return f"{step.size / 1e6:,.1f} MB, SHA-256 checked there"
+
+
+def trial_boot(driver: Driver, step: s.TrialBoot) -> str:
+    """Restore aside, boot without network, ask; what it answers is kept as trial.json."""
+    remove_ours(driver, step, step.container)
+    driver.act(step, remove_part(step.paths, "trial", "trial.partial"))
+    driver.act(step, step.make(driver.rt(step.node)))
+    boot = step.boot(driver.rt(step.node))
+    driver.act(step, boot, look=lambda: is_ours(driver, step, step.container))
+    proof = ask_trial(driver, step)
+    remove_ours(driver, step, step.container)
+    driver.act(step, remove_part(step.paths, "trial"))
+    if proof.revision != step.revision:
+        raise CommandFailed(
+            step.node,
+            f"booted, the snapshot is at revision {proof.revision}; its database says {step.revision}",
+            exit_code=0,
+        )
+    driver.act(step, write_note(step.paths, "trial.json", asdict(proof)))
+    return f"revision {proof.revision}, hash {proof.hash}, etcd {proof.version}"
+
+
+def ask_trial(driver: Driver, step: s.TrialBoot) -> Proof:
+    """Wait until the trial answers; its last words if it ends instead."""
+    ctl = Etcdctl(driver.rt(step.node), step.container, LOOPBACK)
+
+    wait_until(
+        isolated_answer(driver, step.node, step.container, ctl, "etcd does not run on this snapshot"),
+        what="the snapshot to answer in its trial",
+        timeout=limits.TRIAL,
+        host=step.node,
+        interval=limits.POLL_QUARANTINE,
+        describe=lambda: describe_instance(driver, step.node, step.container),
+        sleep=driver.sleep,
+    )
+    status = driver.read(step.node, ctl.status())
+    return read_proof(driver, driver.reader(step.node), ctl, status, status.header.revision)

@@ -1,0 +1,144 @@
+"""Handlers for the steps that start etcd, its unit and the containers that depend on it."""
+
+from __future__ import annotations
+
+from fleetrecover import limits
+from fleetrecover import steps as s
+from fleetrecover.apply.driver import Driver
+from fleetrecover.apply.instances import describe_instance, describe_member, is_ours, launch, link_wal_dir, remove_ours
+from fleetrecover.apply.waiting import call_election, first_healthy, has_failed, wait, wait_healthy
+from fleetrecover.cluster.members import quorum
+from fleetrecover.commands import units
+from fleetrecover.commands.restore import restore_state
+from fleetrecover.errors import CommandFailed
+from fleetrecover.remote import WaitTimeout
+
+# Every step of a recovery: already done? → act → check.
+
+
+def release_unit(driver: Driver, step: s.ReleaseUnit) -> str:
+    """Let a systemd unit start again."""
+    started = units.STARTED in driver.act(step, step.release(driver.rt(step.node))).text.split()
+    if step.waits:
+        wait_healthy(driver, step.node, step.name)
+    return f"{step.unit}, started" if started else step.unit
+
+
+def start_original(driver: Driver, step: s.StartOriginal) -> str:
+    """Start a member's own etcd."""
+    if step.replaces is not None:
+        state = driver.read(step.node, driver.rt(step.node).state(step.replaces))
+        if state is not None and state.id != step.container_id:
+            remove_ours(driver, step, step.replaces)
+    link_wal_dir(driver, step)
+    driver.update(step, step.start(driver.rt(step.node)))
+    driver.clients.pop(step.node, None)
+    if step.candidate is not None:
+        call_election(driver, step, step.candidate)
+    if step.waits_for == "health":
+        wait_healthy(driver, step.node, step.name)
+        driver.moments.setdefault("writable", driver.clock())
+    return f"{step.name}, restart policy {step.restart_policy}"
+
+
+def start_rebuilt(driver: Driver, step: s.StartRebuilt) -> str:
+    """Start an etcd whose definition had to be rebuilt."""
+    driver.rt(step.node).check_no_force(step.spec)
+    link_wal_dir(driver, step)
+    if not is_ours(driver, step, step.name):
+        launch(driver, step, step.name, driver.rt(step.node).autostarting(step.spec, step.restart_policy))
+    else:
+        driver.act(step, driver.rt(step.node).start(step.name))
+    wait_healthy(driver, step.node, step.name)
+    driver.moments.setdefault("writable", driver.clock())
+    return f"{step.name}, rebuilt: {step.reason}"
+
+
+def start_new(driver: Driver, step: s.StartNew) -> str:
+    """Start an etcd whose definition was derived from another member's."""
+    rt = driver.rt(step.node)
+    rt.check_no_force(step.spec)
+    link_wal_dir(driver, step)
+    if not is_ours(driver, step, step.name):
+        launch(driver, step, step.name, rt.autostarting(step.spec, step.restart_policy))
+    else:
+        driver.act(step, rt.start(step.name))
+    driver.clients[step.node] = rt.ctl_of(step.spec, step.name)
+    if step.waits_for == "health":
+        wait_healthy(driver, step.node, step.name)
+    return f"{step.name}: {step.reason}"
+
+
+def reopen(driver: Driver, step: s.Reopen) -> str:
+    """Restart a joined member whose client port is still closed."""
+    driver.clients[step.node] = driver.rt(step.node).ctl_of(step.spec, step.name)
+    if driver.try_read(step.node, driver.ctl(step.node).status()) is not None:
+        return "it takes clients"
+    driver.act(step, step.restart(driver.rt(step.node)))
+    wait_healthy(driver, step.node, step.name)
+    return f"{step.name}, started again"
+
+
+def await_quorum(driver: Driver, step: s.AwaitQuorum) -> str:
+    """Wait until the started members have elected a leader."""
+    called = step.candidate is not None and call_election(driver, step, step.candidate)
+    serves = first_healthy(driver, step.nodes, likely=step.node if called else "")
+    watched = [has_failed(driver, node, driver.container(node)) for node in step.nodes]
+
+    def describe() -> str:
+        return "what each member says:\n" + "\n".join(describe_member(driver, node) for node in step.nodes)
+
+    def has_quorum() -> bool:
+        if serves():
+            return True
+        if len(watched) - sum(failed() for failed in watched) < quorum(len(watched)):
+            raise WaitTimeout(step.node, f"too few of {', '.join(step.nodes)} stay up for a quorum; {describe()}")
+        return False
+
+    try:
+        wait(
+            driver,
+            has_quorum,
+            what=f"a leader among {', '.join(step.nodes)}",
+            timeout=limits.HEALTHY,
+            host=step.node,
+            interval=limits.POLL_HEALTH,
+            longest=limits.POLL_HEALTH,
+            describe=describe,
+        )
+    except WaitTimeout as error:
+        other = "have one of them reset: --survivor NAME"
+        if not step.else_reset:
+            other = f"take it back: `fleetrecover undo {step.paths.run}`"
+        hint = f"mend what they name, then run the same command again; or {other}"
+        raise WaitTimeout(error.host, error.reason, hint=hint) from error
+    driver.moments.setdefault("writable", driver.clock())
+    return "quorum stands; an election was called" if called else "quorum stands"
+
+
+def start_dependents(driver: Driver, step: s.StartNeighbours) -> str:
+    """Start the containers that the run stopped, and check that they stay up."""
+    stopped = driver.read(step.node, restore_state(step.paths)).stopped
+    names = [name for name in step.names if name in stopped]
+    if not names:
+        return "none had run"
+    # snapshots are taken again only when the rest stands
+    names.sort(key=lambda name: name == s.ROLLING)
+    driver.act(step, driver.rt(step.node).start_neighbours(names))
+    probe = driver.rt(step.node).neighbours(names)
+    before = {each.name: each for each in driver.read(step.node, probe)}
+    driver.sleep(limits.SETTLE)
+    after = {each.name: each for each in driver.read(step.node, probe)}
+    ill = [n for n in names if n not in after or not after[n].stayed_since(before.get(n))]
+    if ill:
+        told = describe_instance(driver, step.node, ill[0])
+        raise CommandFailed(step.node, f"{', '.join(ill)} did not stay up: {told}", exit_code=1)
+    return f"{', '.join(names)} run"
+
+
+def let_go(applier: Driver, held: s.Stage) -> None:
+    """Take the hold of units back, as far as it came, where nothing was stopped; what fails is told."""
+    for step in held.steps:
+        if isinstance(step, s.HoldUnit):
+            where = (step.node, step.paths, step.data, step.unit)
+            applier.step(s.ReleaseUnit(*where, "", starts=False, remakes=False, waits=False))

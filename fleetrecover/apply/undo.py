@@ -1,0 +1,53 @@
+"""Handlers for the steps of `undo` that differ from those of a recovery."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from fleetrecover import limits
+from fleetrecover import steps as s
+from fleetrecover.apply.actions import run_actions
+from fleetrecover.apply.driver import Driver
+from fleetrecover.apply.instances import instance_state
+from fleetrecover.apply.start import release_unit
+from fleetrecover.apply.waiting import wait
+from fleetrecover.commands.restore import restore_state
+from fleetrecover.errors import RemoteError
+
+
+def put_container_back(driver: Driver, step: s.PutContainerBack) -> str | None:
+    """Restore the original container."""
+    done = run_actions(driver, step)
+    if step.wait:
+        give_head_start(driver, step.node, step.name)
+    return done
+
+
+def release_restored_unit(driver: Driver, step: s.ReleaseUnit) -> str | None:
+    """As recover does it, but what is put back may have no quorum: then it only gets its head start."""
+    done = release_unit(driver, replace(step, waits=False))
+    if step.waits:
+        give_head_start(driver, step.node, step.name)
+    return done
+
+
+def give_head_start(driver: Driver, node: str, name: str) -> None:
+    """Give the member with the most data a head start: it answers, or has ended, or the time is up."""
+
+    def told() -> bool:
+        state = instance_state(driver, node, name)
+        return (state is not None and state.ended) or driver.try_read(node, driver.ctl(node).status()) is not None
+
+    try:
+        wait(driver, told, what=f"etcd on {node} to answer", timeout=limits.HEAD_START, host=node)
+    except RemoteError as error:
+        driver.events.note(f"{error.message}; the others are started all the same")
+
+
+def restart_dependents(driver: Driver, step: s.StartStopped) -> str:
+    """Start the containers that the run stopped."""
+    stopped = driver.read(step.node, restore_state(step.paths)).stopped
+    names = [name for name in step.names if name in stopped]
+    if names:
+        driver.act(step, driver.rt(step.node).start_neighbours(names))
+    return ", ".join(names) or "none had been stopped"
