@@ -1,12 +1,12 @@
 site_name: fleetrecover
-site_description: Bring an etcd cluster back from permanent quorum loss, and prove that nothing was lost
+site_description: Restore an etcd cluster after permanent quorum loss, and report which writes may have been lost
 hooks: [scripts/site_hooks.py]
 docs_dir: out/pages
 site_dir: site
-use_directory_urls: false  # the pages can be read from a disk, in a network without a way out
+use_directory_urls: false  # so that the pages can be opened from disk
 theme:
   name: material
-  font: false  # the reader's own: nothing is loaded from anywhere
+  font: false  # load no fonts from the network
   features: [navigation.indexes, navigation.top, search.highlight, content.code.copy, toc.follow]
   palette:
     - media: "(prefers-color-scheme: light)"
@@ -17,7 +17,7 @@ theme:
       primary: blue grey
 plugins:
   - search
-  - offline  # the search works from a disk, too
+  - offline  # search works from disk
   - i18n:
       docs_structure: suffix
       fallback_to_default: true
@@ -27,67 +27,37 @@ plugins:
         - locale: zh
           name: 中文
           build: true
-          site_description: 让 etcd 集群从永久失去法定人数中恢复，并证明没有丢失任何数据
+          site_description: 恢复永久失去多数派的 etcd 集群，并报告哪些写入可能已经丢失
           nav_translations:
-            Start: 开始
-            The runbook, line by line: 手册逐行对照
-            Concepts: 概念
-            What a forced reset loses: 强制重置会丢失什么
-            What people search for: 常见问题
-            Practise: 练习
-            Install: 安装
-            Comparison: 与其他工具的比较
+            Home: 首页
+            Outage: 处理故障
+            Setup: 安装配置
+            Preparation: 日常准备
+            Support: 支持范围
+            Background: 原理
             Reference: 参考
+            Overview: 概览
             Commands: 命令
             Exit codes: 退出码
             Errors: 错误
-            Findings: 发现
-            More: 更多
-            Decisions: 决定
+            Findings: 诊断项
 markdown_extensions: [admonition, attr_list, tables, toc: {permalink: true}, pymdownx.highlight, pymdownx.superfences]
 validation: {links: {anchors: warn, absolute_links: warn, unrecognized_links: warn}, nav: {omitted_files: info}}
 not_in_nav: |
   /reference/
-  /decisions/
   *.zh.md
 nav:
-  - Start: index.md
-  - The runbook, line by line: runbook.md
-  - Concepts: concepts.md
-  - What a forced reset loses: lost-writes.md
-  - What people search for:
-      - problems/no-leader.md
-      - problems/already-bootstrapped.md
-      - problems/rejoin-after-force-new-cluster.md
-      - problems/snapshot-file-missing.md
-      - problems/too-many-learners.md
-  - Practise: practice.md
-  - Install: install.md
-  - Comparison: comparison.md
+  - Home: index.md
+  - Outage: [recover.md, troubleshooting.md, runbook.md, snapshots.md]
+  - Setup: [install.md, inventory.md, ssh.md]
+  - Preparation: [check.md, lab.md]
+  - Support: [runtimes.md, versions.md]
+  - Background: [data-loss.md, how-it-works.md, design.md, testing.md, comparison.md]
   - Reference:
+      - Overview: reference.md
       - Commands: reference/commands/index.md
       - Exit codes: reference/exit-codes/index.md
       - Errors: reference/errors/index.md
       - Findings: reference/findings/index.md
-  - More:
-      - commands.md
-      - how-it-works.md
-      - check.md
-      - estates.md
-      - snapshots.md
-      - offline.md
-      - ssh.md
-      - systemd.md
-      - static-pods.md
-      - k3s-rke2.md
-      - podman.md
-      - whose-etcd.md
-      - run-config.md
-      - versions.md
       - limits.md
-      - performance.md
-      - on-node-state.md
-      - fault-matrix.md
-      - evidence.md
       - schema/README.md
-      - translating.md

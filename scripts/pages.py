@@ -1,8 +1,8 @@
-"""The pages of the site, together: those of docs/, and one for each command, exit code, error and finding, made of the code.
+"""Assemble the site: the pages of docs/, plus a generated page for each command, exit code, error and finding.
 
     python scripts/pages.py [DIR]     (out/pages)
 
-In Chinese the generated ones say what the program says with `--lang zh`.
+The generated Chinese pages use the same translations as `--lang zh`.
 """
 
 from __future__ import annotations
@@ -30,26 +30,28 @@ from tests.language.extract import Text, of_expression  # noqa: E402
 
 PACKAGE = ROOT / "fleetrecover"
 LANGUAGES: dict[str, Callable[[str], str]] = {"": str, ".zh": chinese().told}
-"""By the ending of a page's name, what says a text in its language."""
+"""The translation function for each page suffix."""
 
 WORDS = {
     "": {
-        "what": "What it says",
+        "what": "Messages",
         "do": "What to do",
         "usage": "Usage",
         "options": "Options",
         "examples": "Examples",
         "code": "Exit code",
-        "from": "Comes from",
+        "from": "Raised by",
         "commands": "Commands",
         "codes": "Exit codes",
         "errors": "Errors",
         "findings": "Findings",
         "severity": "Severity",
-        "advice": "Each message says what to type next behind an arrow: →.",
-        "none": "What is found is told in the message itself; `fleetrecover diagnose` shows it with its node.",
-        "findings-are": "What `diagnose`, `check` and `verify` may find. The code stands in `--json`.",
-        "errors-are": "Every way in which the program says no. But for one node's failures, each ends the command.",
+        "name": "Name",
+        "meaning": "Meaning",
+        "advice": "The message ends with the next step.",
+        "none": "Run `fleetrecover diagnose` to see the message and the affected node.",
+        "findings-are": "The findings of `diagnose`, `check` and `verify`, by their code in `--json`.",
+        "errors-are": "Each error ends the command, unless it affects only one node.",
     },
     ".zh": {
         "what": "提示内容",
@@ -62,82 +64,81 @@ WORDS = {
         "commands": "命令",
         "codes": "退出码",
         "errors": "错误",
-        "findings": "发现",
+        "findings": "诊断项",
         "severity": "级别",
-        "advice": "每条提示都会在箭头 → 之后说明接下来输入什么。",
+        "name": "名称",
+        "meaning": "含义",
+        "advice": "提示信息的末尾会给出下一步。",
         "none": "具体内容见提示本身；`fleetrecover diagnose` 会连同节点一起列出。",
-        "findings-are": "`diagnose`、`check` 和 `verify` 可能给出的发现。代码出现在 `--json` 中。",
+        "findings-are": "`diagnose`、`check` 和 `verify` 可能给出的诊断项。代码出现在 `--json` 中。",
         "errors-are": "程序拒绝执行的每一种方式。除了单个节点的错误，命令都会以相应的退出码结束。",
     },
 }
 
 CODES: dict[int, tuple[tuple[str, str], tuple[str, str]]] = {
     0: (
-        ("Done; for `diagnose` and `verify`: healthy.", "Nothing."),
-        ("已完成；对 `diagnose` 和 `verify` 而言：健康。", "无需任何操作。"),
+        ("Success. For `diagnose` and `verify`: healthy.", "Nothing."),
+        ("成功。对 `diagnose` 和 `verify` 而言表示健康。", "无需任何操作。"),
     ),
     1: (
-        ("A fault of the program itself.", "Run it again with `-v`, and send what `fleetrecover support RUN` packs."),
-        ("程序自身的错误。", "加上 `-v` 再执行一次，并发送 `fleetrecover support RUN` 打包的内容。"),
+        ("Internal error.", "Run the command again with `-v`, and report it with `fleetrecover support RUN`."),
+        ("内部错误。", "加上 `-v` 再次执行，并在报告问题时附上 `fleetrecover support RUN` 生成的文件。"),
     ),
     2: (("Wrong usage.", "See `fleetrecover --help`."), ("用法错误。", "见 `fleetrecover --help`。")),
     3: (
-        ("The inventory or another input file is wrong.", "The message names the file, the table and the key."),
-        ("清单或其他输入文件有误。", "提示会指出文件、表和键。"),
+        ("Invalid inventory or other input file.", "Correct the file and key that the message names."),
+        ("清单或其他输入文件有误。", "修改提示中指出的文件和配置项。"),
     ),
     10: (
         (
-            "Degraded: quorum stands, something is missing or ill; also a `recover` that ended well with fewer members than the "
-            "inventory has.",
-            "`fleetrecover diagnose` says what; `fleetrecover recover` mends it without a reset.",
+            "Degraded: the cluster has quorum but needs attention. Also a recovery that ends with fewer members than the "
+            "inventory.",
+            "Run `fleetrecover diagnose` for the cause. `fleetrecover recover` repairs missing or unhealthy members.",
         ),
         (
-            "降级运行：法定人数仍在，但有成员缺失或异常；`recover` 成功结束、但成员数少于清单时也是如此。",
-            "`fleetrecover diagnose` 说明原因；`fleetrecover recover` 无需重置即可修复。",
+            "降级：多数派仍在，但集群需要处理。恢复结束时成员数少于清单也属于此类。",
+            "用 `fleetrecover diagnose` 查看原因。`fleetrecover recover` 可以修复缺失或不健康的成员。",
         ),
     ),
     11: (
-        ("Quorum is lost.", "`fleetrecover plan`, read it, then `fleetrecover recover`."),
-        ("失去法定人数。", "先执行 `fleetrecover plan` 并阅读，再执行 `fleetrecover recover`。"),
+        ("Quorum is lost.", "Read the output of `fleetrecover plan`, then run `fleetrecover recover`."),
+        ("已失去多数派。", "先阅读 `fleetrecover plan` 的输出，再执行 `fleetrecover recover`。"),
     ),
     12: (
         (
-            "Undetermined: a voter is neither reachable nor declared dead, or the evidence contradicts itself.",
-            "Make the host reachable. Only if it is gone for good and switched off: `fleetrecover diagnose --dead NAME`.",
+            "Undetermined: a voter is neither reachable nor declared dead, or the evidence is contradictory.",
+            "Restore access to the host. If it is gone for good and powered off, run `fleetrecover diagnose --dead NAME`.",
         ),
         (
-            "无法判定：某个投票成员既无法连接也没有声明失效，或者证据自相矛盾。",
-            "使该主机可以连接。只有当它已永久失效并已关机时，才使用 `fleetrecover diagnose --dead NAME`。",
+            "无法判定：有投票成员既无法连接也未声明失效，或各节点的状态互相矛盾。",
+            "恢复该主机的连接。如果它已永久失效并已关机，请执行 `fleetrecover diagnose --dead NAME`。",
         ),
     ),
     20: (
         (
-            "Refused: doing it would not be safe; nothing was changed.",
-            "Do what stands behind the arrow, then the same command.",
+            "Refused as unsafe, or not confirmed. Nothing was changed.",
+            "Fix the cause that the message names, then run the command again.",
         ),
-        ("拒绝执行：这样做不安全；未做任何更改。", "按箭头之后的提示处理，然后再次执行同一命令。"),
+        ("因不安全或未确认而拒绝执行。未做任何更改。", "排除提示中指出的原因，再次执行该命令。"),
     ),
     21: (
-        (
-            "Stopped part-way; the message says what stands.",
-            "The same command goes on. `fleetrecover undo --last` takes it back.",
-        ),
-        ("中途停止；提示会说明已完成的部分。", "再次执行同一命令即可继续。`fleetrecover undo --last` 会撤销它。"),
+        ("Stopped part-way.", "Run the same command again to resume. The message says whether you can undo instead."),
+        ("中途停止。", "再次执行同一命令即可继续。提示会说明能否改为回滚。"),
     ),
     22: (
-        ("Done, but the final check failed.", "`fleetrecover verify` says which check, and what to do."),
-        ("已完成，但最终检查未通过。", "`fleetrecover verify` 会说明是哪一项检查以及该怎么做。"),
+        ("Finished, but the final check failed.", "`fleetrecover verify` names the check and the fix."),
+        ("已完成，但最终检查未通过。", "`fleetrecover verify` 会指出是哪一项以及如何处理。"),
     ),
     23: (
-        ("Another run holds this cluster.", "Wait until it has ended, or end it there; a dead holder does not block."),
-        ("该集群被另一个任务占用。", "等它结束，或在那里将它终止；已终止的占用者不会造成阻碍。"),
+        ("Another run holds the lock.", "Wait for that run, or stop it. A lock whose owner has died is released."),
+        ("锁被另一个任务持有。", "等待该任务结束，或将其终止。持有者已终止的锁会自动释放。"),
     ),
     130: (
-        ("Interrupted by the operator.", "The message says what was in the middle; the same command goes on."),
-        ("被操作者中断。", "提示会说明当时正在进行什么；再次执行同一命令即可继续。"),
+        ("Interrupted with Ctrl-C.", "Run the same command again to resume."),
+        ("被 Ctrl-C 中断。", "再次执行同一命令即可继续。"),
     ),
 }
-"""INTERFACE.md's codes: in English and in Chinese what each means, and what to do."""
+"""Each exit code's meaning and remedy, in English and Chinese."""
 
 
 ERRORS_ZH = {
@@ -145,8 +146,8 @@ ERRORS_ZH = {
     "UsageError": "命令或选项用法错误。",
     "InputError": "清单或其他输入文件有误。",
     "FormatError": "字节的格式不符合要求。",
-    "Degraded": "法定人数仍在，但有成员缺失或异常。",
-    "QuorumLost": "失去法定人数。",
+    "Degraded": "多数派仍在，但有成员缺失或异常。",
+    "QuorumLost": "失去多数派。",
     "Undetermined": "有投票成员下落不明，或者证据自相矛盾。",
     "Refused": "这样做不安全。未做任何更改。",
     "Unsupported": "容器或 etcd 的某项设置无法重现；会指出是哪一项。",
@@ -165,7 +166,7 @@ ERRORS_ZH = {
     "TooMuch": "节点发送的内容超过接收上限，或持续发送的时间过长。",
     "OddAnswer": "节点有应答，但无法读懂其内容。",
 }
-"""What each error is, in Chinese; in English its docstring says it."""
+"""Chinese descriptions of the errors. The English ones are their docstrings."""
 
 
 @dataclass
@@ -316,7 +317,7 @@ def command_page(entry: ManualEntry, ending: str, say: Callable[[str], str]) -> 
         f"## {words['options']}",
         "",
     ]
-    lines += ["| | |", "|---|---|"]
+    lines += [f"| {words['name']} | {words['meaning']} |", "|---|---|"]
     lines += [
         f"| `{written.replace('|', chr(92) + '|')}` | {say(help_.strip()).replace('|', chr(92) + '|')} |"
         for written, help_ in entry.options
@@ -333,14 +334,14 @@ def write(base: Path, name: str, ending: str, text: str) -> None:
     path.write_text(text, encoding="utf-8")
 
 
-def table(head: str, told: str, rows: list[tuple[str, str, str]]) -> str:
-    """A page that lists others: link, name, what it is."""
+def table(words: dict[str, str], head: str, told: str, rows: list[tuple[str, str, str]]) -> str:
+    """An index page. Each row is a link, a name and a description."""
     lines = [
         f"# {head}",
         "",
         told,
         "",
-        "| | |",
+        f"| {words['name']} | {words['meaning']} |",
         "|---|---|",
         *(f"| [{name}]({link}.md) | {what} |" for link, name, what in rows),
     ]
@@ -357,7 +358,7 @@ def commands(base: Path) -> None:
             write(base, link, ending, command_page(entry, ending, say))
             first = re.split(r"(?<=\.)\s+", " ".join(entry.help.split()))[0]
             rows.append((link, f"`{entry.path}`", say(first)))
-        write(base, "index", ending, table(WORDS[ending]["commands"], "", rows))
+        write(base, "index", ending, table(WORDS[ending], WORDS[ending]["commands"], "", rows))
 
 
 def exit_codes(base: Path) -> None:
@@ -376,7 +377,7 @@ def exit_codes(base: Path) -> None:
                 base, str(code), ending, "\n".join([*lines, *([f"{words['from']}: {', '.join(by)}", ""] if by else [])])
             )
             rows.append((str(code), str(code), what))
-        write(base, "index", ending, table(words["codes"], "", rows))
+        write(base, "index", ending, table(words, words["codes"], "", rows))
 
 
 def error_pages(base: Path) -> None:
@@ -398,7 +399,7 @@ def error_pages(base: Path) -> None:
             lines += [f"## {words['do']}", "", *(items(told[name].advice, say) or [words["advice"]]), ""]
             write(base, name, ending, "\n".join(lines))
             rows.append((name, name, what))
-        write(base, "index", ending, table(words["errors"], words["errors-are"], rows))
+        write(base, "index", ending, table(words, words["errors"], words["errors-are"], rows))
 
 
 def finding_pages(base: Path) -> None:
@@ -414,7 +415,7 @@ def finding_pages(base: Path) -> None:
             lines += [f"## {words['what']}", "", *(said or [words["none"]]), "", f"## {words['do']}", ""]
             write(base, code, ending, "\n".join([*lines, *(items(told.advice, say) or [words["advice"]]), ""]))
             rows.append((code, f"`{code}`", said[0][2:] if said else ""))
-        write(base, "index", ending, table(words["findings"], words["findings-are"], rows))
+        write(base, "index", ending, table(words, words["findings"], words["findings-are"], rows))
 
 
 def main(target: Path) -> None:
@@ -434,8 +435,8 @@ def main(target: Path) -> None:
 
 
 def _links(text: str) -> str:
-    """Links to files of the repository beside docs/ are shown as their names: the site has no such pages."""
-    return re.sub(r"\[([^\]\n]+)\]\((?:\.\./)+(?!decisions|schema)[^)]+\)", r"\1", text)
+    """Turn links to files outside docs/ into plain text, because the site does not have them."""
+    return re.sub(r"\[([^\]\n]+)\]\((?:\.\./)+(?!schema)[^)]+\)", r"\1", text)
 
 
 if __name__ == "__main__":

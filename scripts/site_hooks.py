@@ -1,8 +1,7 @@
-"""For mkdocs: the pages load nothing from anywhere.
+"""mkdocs hooks that keep the site from loading anything over the network.
 
-The theme takes a script for the search from a public server where pages are read from a disk; they are read without it, too.
-And its own script looks for a list of all pages beside each other language that a page's head names, which there is not on a
-disk: the switch in the page's header is what a reader has.
+The theme loads a search shim from a public server, which the pages work without. It also fetches a sitemap for each
+`<link rel="alternate">`, which fails on disk. The language switch in the header does not need those links.
 """
 
 from __future__ import annotations
@@ -14,10 +13,10 @@ ELSEWHERE = re.compile(r'<script src="?https?://[^>]*></script>|<link rel="?alte
 
 
 def on_post_page(output: str, **_more: Any) -> str:
-    """A finished page, without what would be loaded."""
+    """Remove the remote script and the alternate links from a page."""
     return ELSEWHERE.sub("", output)
 
 
 def on_post_template(output_content: str, **_more: Any) -> str:
-    """The same for the page that says that there is none."""
+    """Do the same for the 404 page."""
     return ELSEWHERE.sub("", output_content)

@@ -1,4 +1,4 @@
-"""What the pages say to type, typed: the first page line by line, in a shell, and each command that any page has."""
+"""Runs the commands of the documentation on the lab."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ import pytest
 from tests.e2e.conftest import Fleet
 from tests.e2e.test_init import init
 from tests.e2e.tool import ROOT, Ran
-from tests.site.test_pages import commands
+from tests.site.test_pages import WRITTEN, commands
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
-@pytest.mark.parametrize("page", ["index.md", "index.zh.md"])
+@pytest.mark.parametrize("page", ["lab.md", "lab.zh.md"])
 def test_practise_first(page: str, tmp_path: Path) -> None:
     """The path that `lab up` prints is put where the page has dots; the cluster's name is typed where it is asked for."""
     text = (ROOT / "docs" / page).read_text(encoding="utf-8")
@@ -49,89 +49,99 @@ def test_practise_first(page: str, tmp_path: Path) -> None:
 
 ELSEWHERE = {
     *("lab up", "lab break etcd2 wipe", "lab break etcd3 wipe", "lab down"),  # above
-    *("drill --interactive", "drill --runtime systemd"),  # test_drill.py, test_systemd.py
-    *("drill --runtime static-pod --etcd 3.5.16", "lab up --runtime static-pod --etcd 3.5.16"),  # test_static_pod.py
-    "lab up --runtime cri-o --etcd 3.5.30",  # test_crio.py
-    *("lab break etcd2 stale", "lab up --etcd-binaries DIR"),  # tests/lab
+    "drill --interactive",  # test_drill.py
 }
 
 
 def said() -> set[str]:
-    """Every command of the pages that a person wrote, as it stands there."""
-    pages = [*ROOT.glob("README*.md"), *(ROOT / "docs").glob("*.md"), *(ROOT / "docs" / "problems").glob("*.md")]
-    return {
-        line
-        for page in pages
-        for line in commands(page.read_text(encoding="utf-8"))
-        if line.isascii() and line and not line.startswith("COMMAND")
-    }
+    """Every command in the written pages."""
+    found = {line for page in WRITTEN for line in commands(page.read_text(encoding="utf-8"))}
+    return {line for line in found if not line.startswith("COMMAND")}
 
 
 def test_each_command_of_the_pages(fleet: Fleet, tmp_path: Path) -> None:
-    """On one fleet: a healthy day, two disks lost, everything put back, a host that is gone, a snapshot restored."""
+    """One cluster goes through setup, two lost disks, recoveries and undos, a dead host and snapshot restores."""
     lab, tool = fleet(3)
     left = said() - ELSEWHERE
-    now, yes = str(tmp_path / "now.json"), ("--yes", lab.name)
+    now, backups, yes = str(tmp_path / "now.json"), tmp_path / "backups", ("--yes", lab.name)
 
     def typed(line: str, *argv: str, codes: tuple[int, ...] = (0,), more: tuple[str, ...] = ()) -> Ran:
-        """A command of the pages; `argv` where it has placeholders, `more` what is answered at its question."""
+        """Run a documented command. `argv` replaces a line with placeholders, and `more` is appended."""
         left.remove(line)
         ran = tool.run(*(argv or line.split()), *more)
         assert ran.code in codes, f"{line}: {ran.code}\n{ran.err}\n{ran.out}"
         return ran
 
-    for line in ("hosts", "diagnose", "diagnose --lang zh", "verify", "manual", "completion bash", "run-config etcd1"):
+    for line in ("hosts", "diagnose", "diagnose -v", "verify", "manual", "completion bash", "run-config etcd1"):
         typed(line)
-    typed("run-config HOST", "run-config", "etcd2")
-    for number, line in enumerate(("init --from HOST", "init --from root@10.0.0.11")):
+    ansible = tmp_path / "inventory"
+    ansible.mkdir()
+    (ansible / "hosts").write_text("[etcd]\netcd1 ansible_host=192.0.2.11\n")
+    sources = {
+        "init --from HOST": [lab.state.hosts[0].address],
+        "init --from root@10.0.0.11": [f"root@{lab.state.hosts[1].address}"],
+        "init --from cluster.yml": [str(ROOT / "tests/cases/rke-full/cluster.yml")],
+        "init --from inventory/ --group etcd": [str(ansible), "--group", "etcd"],
+    }
+    for number, (line, source) in enumerate(sources.items()):
         left.remove(line)
-        address = ("", "root@")[number] + lab.state.hosts[number].address
-        made = init(lab, tmp_path, "init", "--from", address, "-o", str(tmp_path / f"{number}.toml"))
+        made = init(lab, tmp_path, "init", "--from", *source, "-o", str(tmp_path / f"{number}.toml"))
         assert made.returncode == 0, made.stderr
-    left.remove("init --from cluster.yml")
-    cluster = ROOT / "tests/cases/rke-full/cluster.yml"
-    made = init(lab, tmp_path, "init", "--from", str(cluster), "-o", str(tmp_path / "rke.toml"))
-    assert made.returncode == 0, made.stderr
 
     lab.client().fill("/k/", 20, 20)
+    backups.mkdir()
     typed("snapshot save everything")
-    typed("snapshot save [NAME] [--fetch DIR]", "snapshot", "save", "nightly", "--fetch", str(tmp_path))
-    typed("snapshot schedule --every 12h --keep 6 [--for 72h]", "snapshot", "schedule", "--every", "12h", "--keep", "6")
-    for line in ("snapshot list", "snapshot status", "snapshot unschedule"):
+    typed(
+        "snapshot save before-upgrade --fetch ./backups", "snapshot", "save", "before-upgrade", "--fetch", str(backups)
+    )
+    typed("snapshot list --local ./backups", "snapshot", "list", "--local", str(backups))
+    for line in ("snapshot schedule --every 12h --keep 6", "snapshot list", "snapshot status", "snapshot unschedule"):
         typed(line)
     typed("snapshot prune --keep 6", more=yes)
     typed("check")
+    typed("check --without etcd2")
+    [cron] = [line for line in left if "--prometheus" in line]
+    typed(cron, "check", "--inventory", str(lab.inventory), "--prometheus", str(tmp_path / "check.prom"))
     many = tmp_path / "many"
     many.mkdir()
     (many / "one.toml").write_text(lab.inventory.read_text())
-    typed("check --all DIR", "check", "--all", str(many))
+    typed("check --all /etc/fleetrecover/clusters", "check", "--all", str(many))
 
     copy = tmp_path / "copy"
     shutil.copytree(lab.host("etcd1").path("/var/lib/etcd"), copy)
     typed("inspect DIR", "inspect", str(copy))
     typed("inspect /path/to/a/copy", "inspect", str(copy / "member"))
-    for name in ("etcd1", "etcd2"):
+    for name in ("etcd2", "etcd3"):
         lab.wipe(name)
-    typed("survey --save now.json", "survey", "--save", now)
+    typed("survey --save now.json --redact", "survey", "--save", now, "--redact")
     typed("diagnose --from now.json", "diagnose", "--from", now, codes=(11,))
-    typed("plan --from now.json [--dead NAME]", "plan", "--from", now)
+    typed("plan --from now.json", "plan", "--from", now)
     typed("plan")
-    typed("recover --method reseed", more=yes)
-    [run] = [each["run"] for each in tool.run("runs", "--json").document["runs"]]
+    typed("diagnose --survivor n2", "diagnose", "--survivor", "etcd1", codes=(11,))
+    typed("recover --survivor n2", "recover", "--survivor", "etcd1", more=yes)
+    [run] = [each["run"] for each in typed("runs", more=("--json",)).document["runs"]]
     typed("report 84fe", "report", run[-4:])
+    typed("report ab12 --html report.html", "report", run[-4:], "--html", str(tmp_path / "report.html"))
+    typed("support RUN", "support", run, "-o", str(tmp_path / "support.tar.gz"))
     typed("undo --last", more=yes)
+    typed("recover --method reset", more=yes)
+    lab.wipe("etcd2")
     typed("recover", more=yes)
-    # 20 where the run that was undone had more elections behind it: it names the entries, and how to say that they may go
+    typed("recover --yes prod", "recover", *yes)
+    # 20 if the undone run's backup has more elections than the cluster: clean then asks for --accept-loss
     typed("clean --finished", more=yes, codes=(0, 20))
 
     lab.power_off("etcd3")
-    typed("recover --dead etcd3", more=yes, codes=(10,))
-    typed("recover --dead NAME", "recover", "--dead", "etcd3", more=yes, codes=(0, 10))
+    typed("diagnose --dead n3", "diagnose", "--dead", "etcd3", codes=(10,))
+    typed("recover --dead n3", "recover", "--dead", "etcd3", more=yes, codes=(10,))
+    database = "etcd1:/var/lib/etcd/member/snap/db"
     for line, wanted in (
-        ("snapshot restore everything", "everything"),
-        ("snapshot restore NAME", "nightly"),
-        ("snapshot restore NAME-OR-FILE", str(next(tmp_path.glob("nightly*")))),
+        ("snapshot restore everything --replace-living", "everything"),
+        ("snapshot restore before-upgrade", "before-upgrade"),
+        ("snapshot restore NAME", str(next(backups.glob("before-upgrade*")))),
     ):
         typed(line, "snapshot", "restore", wanted, "--replace-living", "--dead", "etcd3", more=yes)
+    lab.wipe("etcd2")
+    typed(f"snapshot restore {database}", more=("--dead", "etcd3", "--replace-living", *yes))
     assert lab.client().count("/k/") == 20
     assert not left, "\n".join(sorted(left))

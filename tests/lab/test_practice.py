@@ -171,7 +171,7 @@ def test_what_makes_no_sense_is_refused(words: list[str], monkeypatch: pytest.Mo
     assert root.run(["drill", *words]) == 2
 
 
-@pytest.mark.parametrize("page", ["practice.md", "practice.zh.md"])
+@pytest.mark.parametrize("page", ["lab.md", "lab.zh.md"])
 def test_the_page_tells_of_every_break(page: str) -> None:
     text = (Path(__file__).parents[2] / "docs" / page).read_text(encoding="utf-8")
     assert set(BREAKAGES) <= set(re.findall(r"`([a-z-]+)`", text))

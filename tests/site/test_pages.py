@@ -1,4 +1,4 @@
-"""What the pages say can be typed, and leads somewhere: every `fleetrecover …` in them parses, every link has its page."""
+"""The pages: every command parses, every link resolves, quoted output is current, and Chinese matches English."""
 
 from __future__ import annotations
 
@@ -15,14 +15,21 @@ from fleetrecover import errors
 from fleetrecover.cli.manpage import ManualEntry, all_entries
 from fleetrecover.cli.root import program
 from tests.report.browser import browser
+from tests.site import outputs
 
 pytestmark = pytest.mark.long
 
 ROOT = Path(__file__).parents[2]
-COMMAND = re.compile(r"(?:^ *|`|\$ |then )fleetrecover ((?:[^`\n;|#<>&]|<(?=\w))*)", re.MULTILINE)
+ARGUMENTS = r"fleetrecover ((?:[^`\n;|#<>&]|<(?=\w))*)"
+INLINE = re.compile(rf"(?:`|\$ |then ){ARGUMENTS}")
+PROMPTED = re.compile(rf"^\$ {ARGUMENTS}", re.MULTILINE)
+TYPED = re.compile(rf"^(?:.* root )?{ARGUMENTS}", re.MULTILINE)
 LINK = re.compile(r"(?<!!)\[[^\]]*\]\(([^)\s]+)\)")
 HEADING = re.compile(r"^#+ (.+)$", re.MULTILINE)
-TEST = re.compile(r"`(tests/[\w/]+\.py)::(test_\w+)`")
+PATH = re.compile(r"[` ]((?:tests|benchmarks|deploy)/[\w/.-]+|fleetrecover/language/[\w.]+)")
+MODULE = re.compile(r"python -m ([\w.]+)")
+NUMBER = re.compile(r"\d+(?:[.,]\d+)+|\d{3,}")
+WRITTEN = [*sorted(ROOT.glob("README*.md")), *sorted((ROOT / "docs").glob("*.md"))]
 TEXT = re.compile(r"^```.*?^```", re.MULTILINE | re.DOTALL)
 
 
@@ -35,9 +42,12 @@ def pages(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def commands(text: str) -> Iterator[str]:
-    """Every command line of ours in a page, without what follows it."""
-    for found in COMMAND.finditer(text):
+    """The arguments of each fleetrecover command in a page. Commands inside quoted output are left out."""
+    for found in INLINE.finditer(TEXT.sub("", text)):
         yield found[1].strip()
+    for block in TEXT.findall(text):
+        for found in (PROMPTED if block.startswith("```console") else TYPED).finditer(block):
+            yield found[1].strip()
 
 
 def problem(words: list[str], entries: dict[str, ManualEntry]) -> str:
@@ -68,15 +78,26 @@ def test_every_command_in_the_pages_parses(pages: Path) -> None:
     assert not wrong, "\n".join(wrong)
 
 
-def test_every_test_that_a_page_names_is_there() -> None:
-    """What is said to be held by a test is held by one that exists."""
-    named = {
-        found for page in (ROOT / "docs").rglob("*.md") for found in TEST.findall(page.read_text(encoding="utf-8"))
+def test_every_path_that_a_page_names_exists() -> None:
+    named = {path for page in WRITTEN for path in PATH.findall(page.read_text(encoding="utf-8"))}
+    named |= {
+        module.replace(".", "/") for page in WRITTEN for module in MODULE.findall(page.read_text(encoding="utf-8"))
     }
-    assert len(named) > 25
-    assert not [
-        f"{path}::{name}" for path, name in named if f"def {name}(" not in (ROOT / path).read_text(encoding="utf-8")
-    ]
+    assert len(named) > 10
+    assert not [path for path in named if not (ROOT / path).exists() and not (ROOT / f"{path}.py").exists()]
+
+
+def test_the_guides_show_the_current_output() -> None:
+    assert [guide.name for guide in outputs.guides()] == ["recover.md", "recover.zh.md"]
+    for guide in outputs.guides():
+        text = guide.read_text(encoding="utf-8")
+        assert text == outputs.refreshed(text), "refresh it: python -m tests.site.outputs"
+
+
+def test_the_readme_takes_its_figures_from_the_pages() -> None:
+    figures = (ROOT / "README.md").read_text(encoding="utf-8").split("## Figures")[1].split("\n## ")[0]
+    sources = "".join((ROOT / "docs" / name).read_text(encoding="utf-8") for name in ("testing.md", "data-loss.md"))
+    assert set() < set(NUMBER.findall(figures)) <= set(NUMBER.findall(sources))
 
 
 def anchors(text: str) -> set[str]:
@@ -122,22 +143,22 @@ def test_each_command_code_and_error_has_its_page_in_both_languages(pages: Path)
             assert (base / f"{name}{ending}").exists(), name + ending
 
 
-def test_a_page_that_a_person_wrote_is_there_in_both_languages() -> None:
-    for path in [ROOT / "docs" / f"{name}.md" for name in ("index", "runbook", "concepts", "comparison")] + [
-        path for path in (ROOT / "docs" / "problems").glob("*.md") if not path.name.endswith(".zh.md")
-    ]:
-        other = path.with_suffix(".zh.md")
-        assert other.exists()
-        there, said = (sorted(set(commands(each.read_text(encoding="utf-8")))) for each in (path, other))
-        assert {line.split("  ")[0] for line in there} <= {line.split("  ")[0] for line in said}, path.name
+@pytest.mark.parametrize("chinese", [page for page in WRITTEN if ".zh." in page.name], ids=lambda page: page.name)
+def test_a_chinese_page_has_the_commands_figures_and_sections_of_the_english(chinese: Path) -> None:
+    zh, en = (
+        page.read_text(encoding="utf-8") for page in (chinese, chinese.with_name(chinese.name.replace(".zh", "")))
+    )
+    assert set(commands(zh)) == set(commands(en))
+    assert set(NUMBER.findall(zh)) == set(NUMBER.findall(en))
+    assert len(HEADING.findall(TEXT.sub("", zh))) == len(HEADING.findall(TEXT.sub("", en)))
 
 
 def for_a_phone(site: Path) -> list[Path]:
-    """The pages that a person wrote, and of each kind of generated ones the first three and their list."""
+    """The written pages, plus the index and first three pages of each generated section."""
     generated: dict[Path, list[Path]] = {}
     written = []
     for path in sorted(site.rglob("*.html")):
-        if "reference" in path.parts or "decisions" in path.parts:
+        if "reference" in path.parts:
             generated.setdefault(path.parent, []).append(path)
         elif path.name != "404.html":  # a server's, which knows where the site begins
             written.append(path)
