@@ -57,7 +57,7 @@ test-all: test  ## every test, on fixed seeds: hours
 
 nightly: test-all  ## another name for test-all
 
-fault-matrix: lab-tools  ## break everything at every moment, run again; writes docs/fault-matrix.md
+fault-matrix: lab-tools  ## break everything at every moment, run again; writes benchmarks/results/fault-matrix.md
 	@$(BIN)/python -m benchmarks.fault_matrix $(ARGS)
 
 soak: lab-tools  ## 20 recoveries in a row on one lab, each from another break

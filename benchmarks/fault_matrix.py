@@ -7,7 +7,7 @@ Each cell: a fresh cluster of three is written to and loses its quorum (power cu
 is run, and at one command of one step the controller is killed, or a host loses power, network or dockerd. The host is
 mended and the same command is run again until it ends well. A client goes on writing all the while. Then every
 acknowledged write is looked for on every member, the survivor's kept data is compared with what it was, and nothing of
-ours may be left running. Every cell is a line in benchmarks/results/fault-matrix.jsonl; the table is docs/fault-matrix.md.
+ours may be left running. Every cell is a line in benchmarks/results/fault-matrix.jsonl; the table is fault-matrix.md there.
 
 With `--shape` etcd runs otherwise on the hosts: see benchmarks/shapes.py.
 
@@ -47,7 +47,7 @@ from fleetrecover.lab import EtcdFailed, Lab
 T = TypeVar("T")
 ROOT = Path(__file__).parents[1]
 RESULTS = ROOT / "benchmarks" / "results" / "fault-matrix.jsonl"
-TABLE = ROOT / "docs" / "fault-matrix.md"
+TABLE = ROOT / "benchmarks" / "results" / "fault-matrix.md"
 CORRUPT, WIPED = "etcd2", "etcd3"
 HOSTS = (SURVIVOR, CORRUPT, WIPED)
 SNAPSHOT, LATER = "snap", "/later/"
@@ -567,7 +567,7 @@ def read_results(path: Path) -> dict[tuple[str, ...], dict[str, Any]]:
 
 
 def table(rows: Sequence[dict[str, Any]]) -> str:
-    """docs/fault-matrix.md."""
+    """benchmarks/results/fault-matrix.md."""
     bad = [row for row in rows if not row["good"]]
     shaped = {shape: [row for row in rows if row.get("shape", "docker") == shape] for shape in SHAPES}
     of_job = {job: [row for row in shaped["docker"] if row.get("job", "recover") == job] for job in JOBS}

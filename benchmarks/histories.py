@@ -1,6 +1,6 @@
 """Random histories on real etcd: is every acknowledged write in the chosen log, wherever the choice says so?
 
-    python -m benchmarks.histories [--histories 120] [--seed 1] [--write docs/evidence.md]
+    python -m benchmarks.histories [--histories 120] [--seed 1] [--write benchmarks/results/histories.md]
 
 One history: a cluster of 3 or 5 members of one etcd version on loopback, with concurrent writers; members are killed
 with SIGKILL, stopped (SIGSTOP: a stale leader) and started again at random moments; in the end all are killed. Then,

@@ -1,6 +1,7 @@
 """Random histories on real etcd, reseeded: is every acknowledged write on every member, and is it one cluster again?
 
-    python -m benchmarks.reseed_histories [--histories 60] [--seed 1] [--jobs 1] [--versions 3.6.14 …] [--write docs/evidence.md]
+    python -m benchmarks.reseed_histories [--histories 60] [--seed 1] [--jobs 1] [--versions 3.6.14 …]
+                                          [--write benchmarks/results/reseed-histories.md]
 
 One history: 3 or 5 voters on loopback, perhaps a learner, with and without `.snap` files, under concurrent writers; members are
 killed, stopped and started at random; perhaps a change of membership is asked for while nobody can decide it; all are killed.

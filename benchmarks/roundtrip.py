@@ -1,6 +1,6 @@
-"""Generated containers, rebuilt by us and by runlike on one dockerd; writes the table of docs/run-config.md.
+"""Generated containers, rebuilt by us and by runlike on one dockerd; writes the table of benchmarks/results/roundtrip.md.
 
-    python benchmarks/roundtrip.py [--count 500] [--runlike PATH] [--write docs/run-config.md]
+    python benchmarks/roundtrip.py [--count 500] [--runlike PATH] [--write benchmarks/results/roundtrip.md]
 
 Needs root, dockerd, docker, busybox; runlike from requirements-compare.txt (without it, only ours is counted).
 """

@@ -1,6 +1,6 @@
 """Generated `podman create` command lines, read back from `podman inspect`, made again from our words, and compared.
 
-    python benchmarks/roundtrip_podman.py [--count 100] [--write docs/run-config.md]
+    python benchmarks/roundtrip_podman.py [--count 100] [--write benchmarks/results/roundtrip.md]
 
 Needs root and podman (4 or later) with a busybox; works in a storage of its own, which is removed. Not part of the tests,
 since podman is not among what the lab installs.

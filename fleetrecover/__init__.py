@@ -1,4 +1,4 @@
-"""Bring an etcd cluster back from permanent quorum loss, and prove that nothing was lost."""
+"""Restore an etcd cluster after permanent quorum loss, and report which writes may have been lost."""
 
 from __future__ import annotations
 

@@ -38,7 +38,7 @@ from contextlib import contextmanager
 
 
 class FleetRecoverError(Exception):
-    """Base of all errors; `code` is the exit code of INTERFACE.md."""
+    """Base of all errors; `code` is the exit code."""
 
     code = 1
 

@@ -332,7 +332,7 @@ class KeptData:
 
 @dataclass(frozen=True)
 class RunDir:
-    """One run's directory on a node: which of its parts are there. See docs/ON-NODE-STATE.md."""
+    """One run's directory on a node: which of its parts are there. See docs/reference.md."""
 
     run: str
     path: str

@@ -10,9 +10,9 @@ from types import ModuleType
 
 from fleetrecover import bounds, limits
 
-HEAD = """# How long at most, and how much at most
+HEAD = """# Limits
 
-Made of `fleetrecover/limits.py` and `fleetrecover/bounds.py` by `python -m tests.limits >docs/limits.md`; a test compares.
+Generated from `fleetrecover/limits.py` and `fleetrecover/bounds.py` by `python -m tests.limits >docs/limits.md`.
 """
 UNITS = {1 << 30: "GiB", 1 << 20: "MiB"}
 OTHER_UNITS = {
@@ -77,7 +77,9 @@ def page() -> str:
         for row in rows(module):
             if row.section != section:
                 section = row.section
-                parts.append(f"\n## {section[0].upper()}{section[1:]}\n\n| | | |\n|---|---|---|\n")
+                parts.append(
+                    f"\n## {section[0].upper()}{section[1:]}\n\n| Name | Limit | Applies to |\n|---|---|---|\n"
+                )
             parts.append(f"| `{row.name}` | {row.value} | {row.reason} |\n")
     return "".join(parts)
 

@@ -308,7 +308,7 @@ def _by_name(survey: Survey, member: Member) -> NodeFacts | None:
 
 # Members of the old cluster that came back after the others went on without them.
 #
-# A recovered cluster keeps its cluster id (docs/decisions/0004), so a member that was left behind is told that it was removed as
+# A recovered cluster keeps its cluster id (docs/how-it-works.md), so a member that was left behind is told that it was removed as
 # soon as it reaches one of the others, and ends. Until then, and again after each restart, it runs on its old data; two or more
 # of them that reach each other but not the cluster can form the old quorum, and serve what was true before the recovery.
 

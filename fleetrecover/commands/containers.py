@@ -150,7 +150,7 @@ _FULL_ID = re.compile("[0-9a-f]{64}")
 def ask_inside(
     cli: str, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str], by_engine: str
 ) -> str:
-    """A script for `CLI exec NAME PROGRAM …`, which `by_engine` is, in a third of its time (docs/decisions/0035).
+    """A script for `CLI exec NAME PROGRAM …`, which `by_engine` is, in a third of its time (docs/runtimes.md).
 
     The kernel is asked for a process of the container, and its program is run with that one's mounts and network. Where there
     is no such process, or no such program, or the container's own variables say as whom etcd is asked, the engine does it.

@@ -2,7 +2,7 @@
 
 After a start etcd waits for up to ten heartbeats more than it needs to hear of a leader: with RKE's timeouts 1 to 5 s, and up to
 10 s where there are but two members. Where it is known that there is none that is time lost. Nothing depends on it: whoever
-does not hear this, or hears it too early, stands for election by itself. See docs/decisions/0042-an-election-is-called.md.
+does not hear this, or hears it too early, stands for election by itself. See docs/how-it-works.md.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Where a run keeps its things on a node. The one place that knows; see docs/ON-NODE-STATE.md."""
+"""Where a run keeps its things on a node. The one place that knows; see docs/reference.md."""
 
 from __future__ import annotations
 

@@ -13,7 +13,7 @@ from fleetrecover.survivor.choice import Choice
 
 
 class Verdict(StrEnum):
-    """The words of INTERFACE.md."""
+    """The values appear in JSON output."""
 
     HEALTHY = "healthy"
     DEGRADED = "degraded"

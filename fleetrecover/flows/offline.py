@@ -1,7 +1,7 @@
 """A survey in a file, so that somebody else, elsewhere, can judge it: everything that `diagnose` and `plan` are a function of.
 
 Beside the survey itself stand the two looks that a judgement may ask for later: the members' content hashes where they
-serve, and the snapshots. docs/offline.md says what the file holds; `schema` grows when a reader of before would misread it.
+serve, and the snapshots. docs/reference.md says what the file holds; `schema` grows when a reader of before would misread it.
 """
 
 from __future__ import annotations

@@ -87,7 +87,7 @@ class Crio(StaticPod):
     def fetch(self, version: str, progress: Progress) -> None:
         """Make its image, and that Debian. Raises InputError where CRI-O or the kubelet cannot be had."""
         if missing():
-            raise InputError(f"no host with CRI-O can be made: {missing()}", hint="see docs/static-pods.md")
+            raise InputError(f"no host with CRI-O can be made: {missing()}", hint="see docs/lab.md")
         super().fetch(version, progress)
         podman.Podman().fetch(version, progress)
 

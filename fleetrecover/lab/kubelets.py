@@ -1,6 +1,6 @@
 """Which kubelet a host of the lab has: the STAND-IN of `lab/kubelet.py`, or a real one where $FLEETRECOVER_LAB_KUBELET names it.
 
-A real one is built from Kubernetes' Go modules, which takes a quarter of an hour: docs/static-pods.md says how. It runs as it
+A real one is built from Kubernetes' Go modules, which takes a quarter of an hour: docs/lab.md says how. It runs as it
 does alone on a machine; where ALONE is on the host, it has an apiserver that never answers.
 """
 

@@ -1,7 +1,7 @@
 """What a person reads, in the person's language; JSON, the journal and logs stay English.
 
 No message is marked where it is made. Each is translated where it goes out, as a finished text: `told` finds the template that it
-was made of (docs/decisions/0024). English costs nothing: no catalogue is read, and every function here gives back what it got.
+was made of. English costs nothing: no catalogue is read, and every function here gives back what it got.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""PURE: the JSON documents of INTERFACE.md. `schema` is 1; keys are only ever added."""
+"""PURE: the JSON documents of docs/schema. `schema` is 1; keys are only ever added."""
 
 from __future__ import annotations
 

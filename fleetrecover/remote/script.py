@@ -18,7 +18,7 @@ A here-document would be shorter, but bash writes one to $TMPDIR, and a full dis
 `timeout` would do, but busybox's kills only its child, not the group. A command ended by the alarm has exit code 124.
 
 What only reads (`Command.in_place`) shares the shell's process group, and so does what a login's rc files have started. At its
-limit only those of the group are signalled that have inherited its descriptor 8, and their children (docs/decisions/0044).
+limit only those of the group are signalled that have inherited its descriptor 8, and their children.
 
 Between commands a separator is printed on both streams: `NONCE INDEX CODE\n`. The nonce is random for each batch and
 unknown to the commands, so their output may hold any byte. What comes before the first separator (INDEX 0) is the

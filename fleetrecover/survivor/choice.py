@@ -66,14 +66,14 @@ __all__ = [
 
 
 class ProofKind(StrEnum):
-    """What is proven of a choice. The words of INTERFACE.md."""
+    """What is proven of a choice. The values appear in JSON output."""
 
     COMPLETE = "provably-complete"
     BEST = "best-available"
 
 
 CONDITION = "if disks honour fsync, and none is an older copy, was refilled after a wipe, or was reset by force"
-"""On which COMPLETE is so; no disk need show that it does not hold (docs/decisions/0047)."""
+"""On which COMPLETE is so; no disk need show that it does not hold (docs/data-loss.md)."""
 
 
 @dataclass(frozen=True)

@@ -1,4 +1,4 @@
-"""`fleetrecover hosts`, by its command line: INTERFACE.md's JSON to the letter, exit codes, and nothing connected to."""
+"""`fleetrecover hosts`, by its command line: the documented JSON, exit codes, and nothing connected to."""
 
 from __future__ import annotations
 

@@ -125,7 +125,7 @@ def test_step_by_step_with_fabric(fleet: Fleet) -> None:
 
 
 def test_every_task_is_listed() -> None:
-    """The tasks of INTERFACE.md."""
+    """The tasks of docs/runbook.md."""
     listed = json.loads(
         subprocess.run(
             [str(Path(sys.executable).parent / "fab"), "--list", "--list-format=json"],

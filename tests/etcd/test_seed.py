@@ -34,7 +34,7 @@ GONE = 0x8E9E05C52164694D
 
 
 def test_the_bytes_that_etcd_was_given() -> None:
-    """RESEED.md, section 2: tried on 3.3.25, 3.4.23, 3.5.16 and 3.5.30."""
+    """Tried on 3.3.25, 3.4.23, 3.5.16 and 3.5.30."""
     assert removal(GONE).hex() == "0800100118cdd2918bd2b881cf8e01"
     assert removal_entry(TERM, 1318, GONE).hex() == "0801108394ebdc0318a60a220f0800100118cdd2918bd2b881cf8e01"
     assert hard_state(TERM, 1318).hex() == "088394ebdc03100018a60a"

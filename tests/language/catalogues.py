@@ -8,7 +8,7 @@ from fleetrecover.language.catalogue import Translation, catalogue
 from fleetrecover.language.template import PLACE, parse
 from tests.language.extract import Text
 
-HEAD = """# fleetrecover in {language}. `python -m tests.language --write` keeps it in step with the sources: docs/translating.md
+HEAD = """# fleetrecover in {language}. `python -m tests.language --write` keeps it in step with the sources: docs/design.md
 msgid ""
 msgstr ""
 "Language: {language}\\n"

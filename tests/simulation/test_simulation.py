@@ -60,7 +60,7 @@ def test_traces_that_the_judge_had_overlooked_too(seed: str) -> None:
 def test_a_seam_behind_a_snapshot_is_told_by_no_log() -> None:
     """Two emptied disks of three have decided anew, and the third went on with them right where its entries begin.
 
-    Writes are lost whoever is chosen, and it is called complete: a limit of the proof, which docs/evidence.md names.
+    Writes are lost whoever is chosen, and it is called complete: a limit of the proof, which docs/data-loss.md names.
     """
     count = Count()
     history("20261225-75029", count)

@@ -127,7 +127,7 @@ def _within(within: str, wish: RecoverOptions, reseeding: ReseedSpec | Sequence[
 
 # About how long each way back takes, by the size of the data and by how many get it: to choose, and to tell.
 #
-# For a network of 1 Gbit/s and a disk as most have; the seconds beside the data are those of docs/performance.md.
+# For a network of 1 Gbit/s and a disk as most have; the seconds beside the data are those of docs/testing.md.
 
 
 NETWORK = 110_000_000
