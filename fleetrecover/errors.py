@@ -1,32 +1,32 @@
-"""Every way in which the program says no, and the exit code of each branch.
+"""The error classes and their exit codes.
 
-    FleetRecoverError            1   a fault of the program itself
+    FleetRecoverError            1   a bug in the program
     ├── UsageError               2   wrong usage of a command or option
     ├── InputError               3   the inventory or another input file is wrong
-    │   └── FormatError          3   bytes that are not what they should be; carries the offset
-    ├── Degraded                10   quorum stands, something is missing or ill
+    │   └── FormatError          3   malformed data; carries the offset
+    ├── Degraded                10   the cluster has quorum, but a member is missing or unhealthy
     ├── QuorumLost              11   quorum is lost
     ├── Undetermined            12   a voter is unaccounted for, or the evidence contradicts itself
     ├── Refused                 20   doing it would not be safe; nothing was changed
     │   └── Unsupported         20   a setting that cannot be reproduced; names it
-    ├── StoppedPartWay          21   something was changed; says what stands and what to run next
+    ├── StoppedPartWay          21   something was changed; gives the current state and the next command
     ├── CheckFailed             22   done, but the final check failed
-    ├── Held                    23   another run holds this cluster
+    ├── Held                    23   another run has locked this cluster
     └── Interrupted            130   by the operator
 
-    RemoteError             12   one node's failure: a value beside the others more often than an exception
+    RemoteError             12   one node's failure: usually returned as a value beside the other nodes' results
     ├── Unreachable       no connection: refused, timed out, no route, gateway down
     ├── HostKeyProblem    the host's key is unknown, changed or revoked
     ├── LoginFailed       no key was accepted
     ├── SudoFailed        `sudo -n` was refused
     ├── CommandFailed     it ran and returned an exit code that was not expected
-    ├── OddAnswer         it answered, and the answer could not be read; a FormatError, too
-    └── OutcomeUnknown    it may have run: timed out, or the connection dropped; look before doing anything else
-        ├── SudoHangs     `sudo -n` was waited for and has started nothing yet
-        └── TooMuch       it sent more, or for longer, than is taken from a node: see bounds.py
+    ├── OddAnswer         its output could not be parsed; also a FormatError
+    └── OutcomeUnknown    it may have run: timed out, or the connection dropped; check the node first
+        ├── SudoHangs     `sudo -n` timed out without starting the command
+        └── TooMuch       its output exceeded the size or time limit: see bounds.py
 
-A RemoteError that escapes before anything was changed says that something is not known: 12. One that escapes afterwards
-leaves things half done: within `changing` it becomes StoppedPartWay, 21. Nowhere else is such a code chosen.
+A RemoteError that escapes before anything was changed means that the state is unknown: 12. One that escapes
+afterwards leaves the work half done, so `changing` turns it into StoppedPartWay: 21. No other code makes that choice.
 
 An error says which node or file, what is wrong, why, and the next command to type (`hint`).
 """
@@ -38,7 +38,7 @@ from contextlib import contextmanager
 
 
 class FleetRecoverError(Exception):
-    """Base of all errors; `code` is the exit code."""
+    """The base of all errors. `code` is the process's exit code."""
 
     code = 1
 
@@ -61,9 +61,9 @@ class InputError(FleetRecoverError):
 
 
 class FormatError(InputError):
-    """Bytes are not in the format they should be in.
+    """Data is not in the expected format.
 
-    `offset` is the byte at which it was noticed, in the file `source`.
+    `offset` is the byte in the file `source` at which the problem was detected.
     """
 
     def __init__(self, message: str, *, source: str = "", offset: int | None = None, hint: str | None = None) -> None:
@@ -75,7 +75,7 @@ class FormatError(InputError):
 
 
 class Degraded(FleetRecoverError):
-    """Quorum stands, but something is missing or ill."""
+    """The cluster has quorum, but a member is missing or unhealthy."""
 
     code = 10
 
@@ -93,17 +93,17 @@ class Undetermined(FleetRecoverError):
 
 
 class Refused(FleetRecoverError):
-    """Doing it would not be safe. Nothing was changed."""
+    """The operation would not be safe. Nothing was changed."""
 
     code = 20
 
 
 class Unsupported(Refused):
-    """A setting of a container or of etcd that we could not reproduce; it is named."""
+    """A setting of a container or of etcd cannot be reproduced. The message names it."""
 
 
 class StoppedPartWay(FleetRecoverError):
-    """Something was changed before it stopped; the message says what stands and what to run next."""
+    """The run stopped after changing something. The message gives the current state and the next command."""
 
     code = 21
 
@@ -115,19 +115,19 @@ class CheckFailed(FleetRecoverError):
 
 
 class Held(FleetRecoverError):
-    """Another run holds this cluster."""
+    """Another run has locked this cluster."""
 
     code = 23
 
 
 class Interrupted(FleetRecoverError):
-    """The operator interrupted."""
+    """The operator interrupted the command."""
 
     code = 130
 
 
 class RemoteError(FleetRecoverError):
-    """Something between us and a node; `host` names it."""
+    """Communication with a node failed. `host` names the node."""
 
     kind = "remote"
     code = 12
@@ -145,13 +145,13 @@ class Unreachable(RemoteError):
 
 
 class HostKeyProblem(RemoteError):
-    """The host's key is unknown, changed or revoked: never connected to."""
+    """The host key is unknown, changed or revoked, so the connection was rejected."""
 
     kind = "host-key"
 
 
 class LoginFailed(RemoteError):
-    """The host accepted none of our keys."""
+    """The host accepted none of the SSH keys."""
 
     kind = "login"
 
@@ -176,28 +176,28 @@ class CommandFailed(RemoteError):
 class OutcomeUnknown(RemoteError):
     """A remote command may or may not have run: it timed out or the connection dropped.
 
-    Look at the node before doing anything else; only reads are repeated without looking.
+    Check the node's state before doing anything else. Only reads are retried without that check.
     """
 
     kind = "unknown"
 
 
 class SudoHangs(OutcomeUnknown):
-    """`sudo -n` has neither refused nor started anything in the time that was given to it."""
+    """`sudo -n` neither failed nor started the command before the timeout."""
 
     kind = "sudo"
 
 
 class TooMuch(OutcomeUnknown):
-    """A node sent more than is taken from it, or went on sending for longer. Asking again would give the same."""
+    """A node's output exceeded the size or time limit. A retry would give the same result."""
 
     kind = "too-much"
 
 
 class OddAnswer(RemoteError, FormatError):
-    """A node answered, and what it answered could not be read: its own failure, never an input file's.
+    """A node's output could not be parsed. This counts as the node's failure, never as a bad input file.
 
-    `source` names what it was asked.
+    `source` names the query.
     """
 
     kind = "answer"
@@ -210,7 +210,7 @@ class OddAnswer(RemoteError, FormatError):
 
     @classmethod
     def of(cls, host: str, error: FormatError, asked: str = "") -> OddAnswer:
-        """What a FormatError is once it is known whose answer it was, and to what."""
+        """Convert a FormatError into an OddAnswer that names the host and the query."""
         if isinstance(error, OddAnswer):
             return error
         prefix = "" if not asked or asked in error.source else f"{asked}: "
@@ -222,7 +222,7 @@ AGAIN = "look with `fleetrecover survey`; the same command again goes on where t
 
 @contextmanager
 def changing(hint: str = AGAIN) -> Iterator[None]:
-    """From here on something may have been changed: a RemoteError that escapes leaves things half done."""
+    """Mark a block that may change a node: a RemoteError that escapes it becomes StoppedPartWay."""
     try:
         yield
     except RemoteError as error:

@@ -1,7 +1,7 @@
-"""What is known of the nodes: the values that a survey is made of, and that every decision is a function of.
+"""The facts that a survey collects from the nodes. Every decision is a function of these values.
 
-A fact that could not be had is None, and the reason stands beside it: "not there" and "could not look" are never the
-same value. Nothing here does anything.
+A fact that could not be collected is None, with the reason in a field beside it, so that "absent" and "could not be
+read" are never the same value. This module has no side effects.
 """
 
 from __future__ import annotations
@@ -21,28 +21,30 @@ from fleetrecover.model import Fleet, Host
 from fleetrecover.systemd.unit import UnitSpec
 
 Definition = ContainerSpec | UnitSpec
-"""How a node starts an etcd: a type for each sort of runtime. Only its runtime looks into one (`runtime/`): for all others it
-is opaque. In a saved survey each but a container's says by its `TAG` what it is (`codec.py`).
+"""How a node starts etcd, with one type for each kind of runtime. Only the runtime (`runtime/`) reads its fields. In a
+saved survey, every type except ContainerSpec is identified by its `TAG` (`util/codec.py`).
 """
 
 RUN_LABEL = "fleetrecover.run"
 ROLE_LABEL = "fleetrecover.role"
 KEPT_INFIX = ".fleetrecover-"
 RESET, RESEED = "reset", "reseed"
-"""The methods: the survivor alone is reset and the others join it, or every host gets its data under its own member id."""
+"""The recovery methods. RESET: the survivor becomes a one-member cluster and the others join it. RESEED: every host
+gets the survivor's data under its own member id.
+"""
 RESTORE = "restore"
-"""The kind of a run that restores a snapshot; the others are called by their remedy."""
+"""The kind of a run that restores a snapshot. Other runs are named after their remedy."""
 FORBIDDEN, IN_CONTAINER = "forbidden", "in-container"
-"""Kinds of a Problem, and codes of the findings: data that may not be read, and data that is in no mount."""
+"""Problem kinds and finding codes: data that the login user may not read, and data that is not on a mounted volume."""
 
 
 class Role(StrEnum):
-    """What a container that carries our label is for."""
+    """The purpose of a container that fleetrecover created and labelled."""
 
-    QUARANTINE = "quarantine"  # the reset, without network; never the real container
-    JOINING = "joining"  # a joiner's, until its own container takes over
-    MEMBER = "member"  # a rebuilt container that stays, where the original could not
-    TWIN = "twin"  # stands for the node's own one, which is destroyed when it is stopped
+    QUARANTINE = "quarantine"  # boots a copy of the data without a network; never the real container
+    JOINING = "joining"  # runs a joining member until the node's own container takes over
+    MEMBER = "member"  # permanently replaces an original that could not be started again
+    TWIN = "twin"  # stands in for an original that is removed when it stops (`--rm`)
 
 
 _ROLES = {role.value: role for role in Role}
@@ -50,7 +52,7 @@ _ROLES = {role.value: role for role in Role}
 
 @dataclass(frozen=True)
 class Problem:
-    """Why a fact is not there: `kind` is a RemoteError's kind or a word of the probe's, `message` is for a person."""
+    """The reason why a fact is missing. `kind` comes from a RemoteError or from the probe; `message` is for the operator."""
 
     kind: str
     message: str
@@ -59,10 +61,10 @@ class Problem:
 
 @dataclass(frozen=True)
 class Server:
-    """The k3s or RKE2 server that an etcd is a part of. `program` is "k3s" or "rke2".
+    """The k3s or RKE2 server that embeds an etcd. `program` is "k3s" or "rke2".
 
-    `directory` is its directory `server`. `authority` is the SHA-256 of the etcd CA certificate there, or empty.
-    `token_source` says where it finds its token: "settings", "disk" (`server/token` alone) or "nowhere".
+    `directory` is the path of its `server` directory. `authority` is the SHA-256 of the etcd CA certificate there, or
+    empty. `token_source` is where the server finds its token: "settings", "disk" (only `server/token`) or "nowhere".
     """
 
     program: str
@@ -73,11 +75,11 @@ class Server:
 
 @dataclass(frozen=True)
 class Container:
-    """One etcd container of a node, running or not, under whatever name.
+    """One etcd container of a node, in any state and under any name.
 
-    `spec` and `config` are None where the container has a setting that cannot be reproduced or etcd's settings cannot be
-    known; `spec_problem` then names it. `endpoint` and `tls` are for etcdctl inside it. `forced`: it carries
-    --force-new-cluster. `data_path` is its data directory on the host.
+    `spec` and `config` are None if the container has a setting that cannot be reproduced, or if etcd's settings cannot
+    be determined; `spec_problem` then names the setting. `endpoint` and `tls` are for running etcdctl inside the
+    container. `forced` means that it has --force-new-cluster. `data_path` is its data directory on the host.
     """
 
     id: str
@@ -98,85 +100,85 @@ class Container:
     spec: Definition | None = None
     spec_problem: str | None = None
     error: str = ""
-    started_at: str = ""  # as the engine says it, ISO 8601
+    started_at: str = ""  # ISO 8601, as the container runtime reports it
     finished_at: str = ""
-    settled: bool = False  # made by a run that is closed: the node's own now
-    wal_path: str | None = None  # its WAL directory on the host, where it has one of its own
-    unseen: bool = False  # it runs, and its engine says that it does not
-    inside: str = ""  # its data directory (or WAL's), as the container names it, where that is in no mount
+    settled: bool = False  # created by a run that is closed, so it now counts as the node's own
+    wal_path: str | None = None  # its WAL directory on the host, if that is separate
+    unseen: bool = False  # it runs, although the container runtime reports it as stopped
+    inside: str = ""  # container path of a data or WAL directory that is not on a mounted volume
     server: Server | None = None
 
     @property
     def vanishes(self) -> bool:
-        """Whether it is destroyed when it is stopped, as a container made with `--rm` is."""
+        """Whether the container is removed when it stops, as with `--rm`."""
         return self.spec is not None and self.spec.auto_remove
 
     @property
     def isolated(self) -> bool:
-        """Whether it has no network: it can be no member of a cluster that serves."""
+        """Whether the container has no network, and so cannot be a member of a live cluster."""
         return self.network == "none"
 
     @property
     def peer_urls(self) -> tuple[str, ...]:
-        """The peer URLs that it gives itself; none where its settings are not known."""
+        """The advertised peer URLs; empty if etcd's settings are unknown."""
         return self.config.advertise_peer_urls if self.config else ()
 
     @property
     def etcd_name(self) -> str:
-        """etcd's name for itself; empty where its settings are not known."""
+        """The member name (`--name`); empty if etcd's settings are unknown."""
         return self.config.name if self.config else ""
 
     @property
     def running(self) -> bool:
-        """Whether its process may write to its data directory now or by itself in a moment."""
+        """Whether its process can write to the data directory, now or at any moment without being started."""
         return self.state in ("running", "restarting", "paused")
 
     @property
     def armed(self) -> bool:
-        """Whether it runs, or its engine starts it by itself, after a reboot at the latest."""
+        """Whether the container runs or has a restart policy that starts it, at the latest after a reboot."""
         return self.running or self.restart_policy not in ("no", "")
 
     @property
     def made_for(self) -> Role | None:
-        """What a run of ours made it for; None for a container that we did not make."""
+        """The role that a run created the container for; None if fleetrecover did not create it."""
         return _ROLES.get(self.labels.get(ROLE_LABEL, ""))
 
     @property
     def made_by(self) -> str | None:
-        """The run that made it; None for a container that we did not make."""
+        """The id of the run that created the container; None if fleetrecover did not create it."""
         return self.labels.get(RUN_LABEL)
 
     @property
     def role(self) -> Role | None:
-        """The role in a run that is under way; None for what is the node's own, or stands for it."""
+        """The container's role in an open run; None for the node's own container and for its twin."""
         return None if self.settled or self.made_for is Role.TWIN else self.made_for
 
     @property
     def run(self) -> str | None:
-        """The run that is under way with it or set it aside, by its label or by its name."""
+        """The id of the open run that created the container (from its label), or of the run that renamed it."""
         if self.made_by is not None and not self.settled:
             return self.made_by
         return set_aside_by(self.name)
 
     @property
     def lies_aside(self) -> bool:
-        """Whether a run has set it aside and nothing would start it: it is kept, and does no harm whatever it carries."""
+        """Whether a run renamed the container and nothing will start it. Such a backup is harmless whatever its flags."""
         return self.kept_name is not None and not self.armed
 
     @property
     def given_name(self) -> str:
-        """The name that it has, or had before a run set it aside."""
+        """The container's name, or its former name if a run renamed it as a backup."""
         return self.kept_name or self.name
 
     @property
     def kept_name(self) -> str | None:
-        """The name that it had before a run set it aside; None if none did."""
+        """The name that the container had before a run renamed it as a backup; None if no run did."""
         name, found, _ = self.name.partition(KEPT_INFIX)
         return name if found else None
 
 
 def set_aside_by(name: str) -> str | None:
-    """The run that has given a container this name, to set it aside; None if none has.
+    """Return the id of the run that gave a container this backup name; None for any other name.
 
     >>> set_aside_by("etcd.fleetrecover-r20270101T000000Z-0123-"), set_aside_by("etcd")
     ('r20270101T000000Z-0123', None)
@@ -186,9 +188,9 @@ def set_aside_by(name: str) -> str | None:
 
 
 def settle(containers: Iterable[Container], keeps: Iterable[RunDir]) -> tuple[Container, ...]:
-    """The containers; those that a closed run has made to stay (or one that was cleaned away) are the node's own.
+    """Return the containers with `settled` set on those that a closed or cleaned run left as the node's own.
 
-    A joiner is made for a while. It is the node's own only where the node has no other one that could be started.
+    A joiner is temporary. It counts as the node's own only if the node has no other container that could be started.
     """
     there = tuple(containers)
     open_runs = {keep.run for keep in keeps if not keep.closed}
@@ -203,7 +205,7 @@ def settle(containers: Iterable[Container], keeps: Iterable[RunDir]) -> tuple[Co
 
 @dataclass(frozen=True)
 class EtcdStatus:
-    """What a running etcd says of itself. `commit` is what it calls raftIndex."""
+    """The status that a running etcd reports. `commit` is etcd's `raftIndex`."""
 
     version: str
     member_id: int
@@ -219,7 +221,7 @@ class EtcdStatus:
 
     @property
     def leader(self) -> bool:
-        """Whether it is the leader itself."""
+        """Whether this member is the leader."""
         return self.leader_id == self.member_id != 0
 
 
@@ -235,17 +237,17 @@ class LiveMember:
 
     @property
     def started(self) -> bool:
-        """Whether it has ever published itself."""
+        """Whether the member has ever started and published its name."""
         return bool(self.name)
 
 
 @dataclass(frozen=True)
 class Proof:
-    """What the reset's quarantine answered: what the recovered cluster must have, at least.
+    """The state of the data as booted in isolation. The recovered cluster must have at least this.
 
-    `hash` is hashkv's at `revision`, comparable where `compact_revision` is equal; 0 where none could be had. Of a reseed,
-    `term` and `index` are those in which every host's log ends: the new term, and the commit. `ended`: the term in which the log
-    had ended that it was made of; 0 where that was not noted.
+    `hash` is the result of `hashkv` at `revision`, or 0 if there is none. Two hashes are comparable only at the same
+    `compact_revision`. In a reseed, `term` and `index` are the new term and the commit index at which every host's log
+    ends. `ended` is the last term of the source log, or 0 if that was not recorded.
     """
 
     revision: int
@@ -261,8 +263,10 @@ class Proof:
 
 @dataclass(frozen=True)
 class Restored:
-    """What a restore has made of what: the snapshot's `revision`, the last `index` that it has applied, and who voted in its
-    cluster; by how much the revision was `raised`; and the ids of the new `cluster` and its `members`.
+    """The source and result of a restore.
+
+    `revision`, `index` (the last applied) and `voters` describe the snapshot. `raised` is the revision bump. `cluster`
+    and `members` are the ids of the new cluster.
     """
 
     revision: int
@@ -275,13 +279,14 @@ class Restored:
 
 @dataclass(frozen=True)
 class RunManifest:
-    """`run.json`: what a run has written on a node, so that any bastion can finish it.
+    """`run.json`: the record that a run writes on each node, so that any bastion can resume it.
 
-    `survivor` is a host's name; `kind` the remedy; `mode` names what the node is in it. `meant`: words that were typed for the
-    dead, and the hosts or ids of members that they stood for when the run began. `names_only`: the run gives containers their
-    names back and does nothing else, so that it can be taken back while the cluster serves. `method`: how a run of the kind
-    `reset` brings the members back, RESET or RESEED. `restored`: of a restore only, and not of one that began before that was
-    noted. `host`: what the host on which this stands was called by whoever wrote it, in the inventory that has that `naming`.
+    - `survivor` is a host name, and `kind` is the remedy.
+    - `meant` maps each word that was given to `--dead` to the host or member id that it meant when the run began.
+    - `names_only`: the run only restores container names, so it can be undone while the cluster is available.
+    - `method`: how a run of kind `reset` brings the members back, RESET or RESEED.
+    - `restored` is set only for a restore, and not by older versions.
+    - `host` is this host's name in the inventory that started the run, and `naming` identifies that inventory's names.
     """
 
     run: str
@@ -299,17 +304,17 @@ class RunManifest:
     naming: str = field(default="", compare=False)
 
     def chose(self, name: str) -> bool:
-        """Whether the survivor is the host on which this stands, whatever he is called now (`name`)."""
+        """Return whether the host that stores this manifest is the survivor, even if it was since renamed to `name`."""
         return bool(self.survivor) and self.survivor == (self.host or name)
 
 
 @dataclass(frozen=True)
 class KeptData:
-    """What one `member` directory that a run keeps would serve, were it put in place: `part` names where it lies.
+    """The contents of one `member` directory in a run's backup. `part` is its subdirectory of the run's directory.
 
-    `revision` is its database's, `index` and `commit` its log's. `written` is the index of a client's last write there, and
-    `term` that write's, else the log's last. `differs` is the first of its last revisions at which what serves has another write.
-    None where that cannot be read, and `problem` says why. With neither revision nor commit, it cannot be told what is in it.
+    `revision` is read from the database, `index` and `commit` from the WAL. `written` is the index of the last client
+    write, and `term` is that write's term, or else the log's last term. `differs` is the first of its latest revisions
+    at which the live cluster has a different write. A value that cannot be read is None, and `problem` says why.
     """
 
     part: str
@@ -326,13 +331,13 @@ class KeptData:
 
     @property
     def known(self) -> bool:
-        """Whether it can be told what is in it."""
+        """Whether the revision or the commit index could be read. Without either, the contents are unknown."""
         return self.revision is not None or self.commit is not None
 
 
 @dataclass(frozen=True)
 class RunDir:
-    """One run's directory on a node: which of its parts are there. See docs/reference.md."""
+    """One run's directory on a node, and which of its parts exist. See docs/reference.md."""
 
     run: str
     path: str
@@ -345,23 +350,23 @@ class RunDir:
     reset: bool = False
     finished: bool = False
     undone: bool = False
-    undoing: bool = False  # an undo has begun here and not ended; whether it was finished counts no more
+    undoing: bool = False  # an undo began here and has not ended; this overrides `finished`
     proof: Proof | None = None
     bytes: int = 0
-    wal_bytes: int = 0  # of the WALs that were moved aside beside a WAL directory of its own; part of `bytes`
+    wal_bytes: int = 0  # backups next to a separate WAL directory; included in `bytes`
     policies: Mapping[str, str] = field(default_factory=dict)  # container id → restart policy before the run
     ran: frozenset[str] = frozenset()  # ids of the containers that ran before the run
     names: Mapping[str, str] = field(default_factory=dict)  # container id → name before the run
     no_data: bool = False  # the node had no data when the run began
-    parted: bool = False  # an interruption has parted a WAL, which lies aside here, from its data, which lies in place
+    parted: bool = False  # an interruption left the WAL in the backup and its data in place
     discarded: tuple[str, ...] = ()
-    withdrawn: tuple[str, ...] = ()  # what an undo has taken out
-    kept: tuple[KeptData, ...] | None = None  # what the data that it keeps says; None where nobody has looked
-    elsewhere: str | None = None  # with --work-dir: where the original lies, or is being copied to
+    withdrawn: tuple[str, ...] = ()  # parts that an undo moved out of the data directory
+    kept: tuple[KeptData, ...] | None = None  # contents of the backed-up data; None if it was not read
+    elsewhere: str | None = None  # with --work-dir: where the original is stored or being copied to
     elsewhere_bytes: int = 0
-    taken_back: Proof | None = None  # the proof of a reset whose copy an undo has taken out
-    noted: Proof | None = None  # the same of a finished run, as every host was told
-    stale: bool = False  # not marked as finished here, but nothing is to be done for it any more: see `close_stale`
+    taken_back: Proof | None = None  # the proof of a reset whose copy an undo has moved out
+    noted: Proof | None = None  # the proof of a finished run, as recorded on every host
+    stale: bool = False  # not marked as finished here, but has no work left: see `close_stale`
     problem: str | None = None
 
     @property
@@ -371,12 +376,12 @@ class RunDir:
 
     @property
     def copying(self) -> bool:
-        """Whether a copy of the data is being made, or lies ready, and is not in place."""
+        """Whether a copy of the data is being made or is ready, and is not installed yet."""
         return self.partial or self.work or self.booted or self.reset
 
     @property
     def reset_at(self) -> Proof | None:
-        """What the reset answered from which the run has gone on, as far as this node knows it."""
+        """The proof of the reset that the run continued from, if this node has a record of it."""
         return self.proof or self.taken_back or self.noted
 
     @property
@@ -387,11 +392,12 @@ class RunDir:
 
 @dataclass(frozen=True)
 class DataDir:
-    """A data directory as it lies on the node. Sizes in bytes.
+    """A data directory on a node. Sizes are in bytes.
 
-    `path` is as the container names it, `real` with symbolic links resolved. `keep_root` is where runs keep things:
-    beside the directory where that is the same filesystem, else inside it, so that moving is always a rename. `inner` names
-    parts of `member` that are symbolic links or mount points: the data is then not all in one place.
+    `path` is as given in the container's definition, and `real` has symbolic links resolved. `keep_root` holds the run
+    directories. It is next to the data directory if that is on the same filesystem, and otherwise inside it, so that a
+    move is always a rename. `inner` lists the parts of `member` that are symbolic links or mount points, in which case
+    the data is not all in one place.
     """
 
     path: str
@@ -407,28 +413,28 @@ class DataDir:
     symlink: bool = False
     others: tuple[str, ...] = ()
     filesystem: str = ""
-    label: str = ""  # SELinux's; empty where there is none
+    label: str = ""  # SELinux label; empty if there is none
     inner: tuple[str, ...] = ()
-    wal: str = ""  # the WAL's own directory, links resolved; empty where it is in `member`
-    wal_size: int = 0  # of that directory; it is part of `size`
-    wal_free: int = 0  # on the filesystem of that directory
-    wal_shared: bool = False  # it is on the filesystem of the data
-    wal_mount: bool = False  # it is a mount point, so it cannot be moved
-    who: str = ""  # as whom we look, for a person
-    forbidden: str = ""  # the first path that we may not read
-    unwritable: str = ""  # the first path that we may not write in
-    foreign: str = ""  # where runs keep things, but it is another user's (or a link), so that we do not look into it
-    no_engine: str = ""  # what keeps a login that is not root from being it through the container engine
+    wal: str = ""  # separate WAL directory, links resolved; empty if the WAL is in `member`
+    wal_size: int = 0  # size of that directory; included in `size`
+    wal_free: int = 0  # free space on that directory's filesystem
+    wal_shared: bool = False  # the WAL directory is on the same filesystem as the data
+    wal_mount: bool = False  # the WAL directory is a mount point, so it cannot be moved
+    who: str = ""  # the user that read the directory, for messages
+    forbidden: str = ""  # the first path that this user may not read
+    unwritable: str = ""  # the first path that this user may not write to
+    foreign: str = ""  # `keep_root` if it is a link or another user's; it is then not read
+    no_engine: str = ""  # why a non-root login cannot act as root through the container runtime
 
     @property
     def can_reflink(self) -> bool:
-        """Whether the filesystem is of a kind that may copy without taking space."""
+        """Whether the filesystem type may support reflinks, which copy a file without using space."""
         return self.filesystem in ("btrfs", "xfs", "bcachefs")
 
 
 @dataclass(frozen=True)
 class WorkDir:
-    """The directory of `--work-dir` as it is on the survivor's node. `free` in bytes; `problem`: why it will not do."""
+    """The `--work-dir` directory on the survivor's node. `free` is in bytes; `problem` says why it cannot be used."""
 
     path: str
     real: str
@@ -438,7 +444,7 @@ class WorkDir:
 
 @dataclass(frozen=True)
 class Lease:
-    """Who holds a node for a run. `beat` changes every few seconds while the holder lives."""
+    """The lock that a run holds on a node. `beat` is a heartbeat that changes every few seconds while the holder runs."""
 
     token: str
     run: str
@@ -452,7 +458,7 @@ class Lease:
 
 @dataclass(frozen=True)
 class FileFault:
-    """A file that etcd's command names, and why etcd does not start with it: `what` completes "PATH …"."""
+    """A file in etcd's configuration that keeps etcd from starting. `what` completes the sentence "PATH …"."""
 
     path: str
     what: str
@@ -460,9 +466,9 @@ class FileFault:
 
 @dataclass(frozen=True)
 class Certificate:
-    """A certificate file that etcd's configuration names, as seen on the node. Times in ISO 8601, UTC.
+    """A certificate file in etcd's configuration, as read on the node. Times are in ISO 8601, UTC.
 
-    `faults` are of the certificate itself, its key and its CA: etcd does not start, or trusts nobody, with any of them.
+    `faults` cover the certificate, its key and its CA. With any of them etcd fails to start or rejects every peer.
     """
 
     path: str
@@ -477,13 +483,13 @@ class Certificate:
     key: str = ""
     ca: str = ""
     faults: tuple[FileFault, ...] = ()
-    hidden: bool = False  # the login user may not read it: nothing is known of it
-    ca_ended: str = ""  # when the CA that has issued it expired; empty where it has not
+    hidden: bool = False  # the login user may not read the file, so the other fields are unknown
+    ca_ended: str = ""  # when the issuing CA expired; empty if it has not
 
 
 @dataclass(frozen=True)
 class LastWrite:
-    """A sign of life: a file of the data directory, and when it was last written, in seconds by the node's clock."""
+    """A file of the data directory and its modification time, in seconds by the node's clock: when etcd last ran."""
 
     name: str
     mtime: int
@@ -491,7 +497,7 @@ class LastWrite:
 
 @dataclass(frozen=True)
 class PeerPort:
-    """Whether a node reaches another's peer port: "open", "refused" (nothing listens), "silent", "unknown"."""
+    """A connection attempt to another node's peer port. `answer` is "open", "refused", "silent" or "unknown"."""
 
     name: str
     address: str
@@ -500,20 +506,22 @@ class PeerPort:
 
 
 class SupervisorKind(StrEnum):
-    """What may start a container, or an etcd, without being asked."""
+    """The kinds of supervisor that can start a container or an etcd automatically."""
 
     UNIT = "unit"
     CRON = "cron"
-    ENGINE = "engine"  # runs an etcd now: its name is the runtime's in the inventory
+    ENGINE = "engine"  # a runtime that runs an etcd now, named as in the inventory
 
 
 @dataclass(frozen=True)
 class Supervisor:
-    """One of them: a systemd unit by its name, or a file of cron's by its path; `commands`: what it runs, a line each.
+    """Something that starts etcd automatically. `name` is a systemd unit or the path of a cron file.
 
-    `active`: it runs now; `enabled`: it runs at boot; `restarts`: it starts again what has ended. Of a unit, `service` is its
-    Type and `lasting` says whether it is there when it has been stopped, and `settings` whether the login user may add to
-    systemd's. `held_by`: the run of ours whose drop-in keeps it from starting; `was_active`: whether it ran before that.
+    - `commands`: the commands that it runs, one per line.
+    - `active`: it runs now. `enabled`: it starts at boot. `restarts`: it restarts a process that exits.
+    - For a unit, `service` is its Type, `lasting` is whether it still exists after it is stopped, and `settings` is
+      whether the login user may add to systemd's configuration.
+    - `held_by`: the run whose drop-in keeps the unit from starting. `was_active`: whether it ran before that.
     """
 
     kind: SupervisorKind
@@ -530,7 +538,7 @@ class Supervisor:
 
     @property
     def to_run(self) -> bool:
-        """Whether it ran before any run of ours held it: then it is to run afterwards."""
+        """Whether it was active before any run blocked it, and so must be started again afterwards."""
         return self.was_active if self.held_by else self.active
 
 
@@ -543,8 +551,8 @@ class NodeFacts:
     problem: Problem | None = None
     hostname: str = ""
     machine: str = ""
-    boot: str = ""  # the kernel's boot id: another one after each boot, and on each machine
-    through: str = ""  # the container engine's command, where the login is root through it
+    boot: str = ""  # the kernel's boot id, which differs for each boot and each machine
+    through: str = ""  # the container CLI, if the login acts as root through it
     clock_offset: float | None = None
     cli_version: str | None = None
     cli_problem: Problem | None = None
@@ -557,23 +565,21 @@ class NodeFacts:
     log: Log | None = None
     log_problem: Problem | None = None
     log_path: str | None = None
-    log_wal: str | None = None  # where the WAL lies that was read, where that is not in `log_path`
+    log_wal: str | None = None  # directory of the WAL that was read, if it is not in `log_path`
     db: DbFacts | None = None
     db_problem: Problem | None = None
-    received: tuple[int, ...] = ()  # the indexes of databases (`*.snap.db`) that came from a leader and lie beside it
+    received: tuple[int, ...] = ()  # indexes of the `*.snap.db` files received from a leader
     status: EtcdStatus | None = None
     status_problem: Problem | None = None
     members: tuple[LiveMember, ...] | None = None
     alarms: tuple[str, ...] | None = None
     certificates: tuple[Certificate, ...] = ()
     signs: tuple[LastWrite, ...] = ()
-    made: float | None = (
-        None  # when the WAL's directory was made, by the node's clock; None where its filesystem does not tell
-    )
+    made: float | None = None  # WAL directory's creation time by the node's clock; None if the filesystem has none
     ports: tuple[PeerPort, ...] = ()
     starters: tuple[Supervisor, ...] = ()
-    starters_problem: Problem | None = None  # why it is not known who else starts etcd
-    moved: bool = False  # the log moved while we looked: etcd is running and writing
+    starters_problem: Problem | None = None  # why the supervisors of etcd could not be listed
+    moved: bool = False  # the log grew during the survey: etcd is running and writing
     raw_inspect: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
 
     @property
@@ -583,59 +589,59 @@ class NodeFacts:
 
     @property
     def serves(self) -> EtcdStatus | None:
-        """What its etcd says of itself, if it answered a linearizable read: it has quorum behind it."""
+        """The etcd status if the member answered a linearizable read, which shows that it has quorum; else None."""
         return self.status if self.status is not None and self.status.healthy else None
 
     @property
     def healthy(self) -> bool:
-        """Whether it `serves`."""
+        """Whether the member answered a linearizable read."""
         return self.serves is not None
 
     @property
     def has_member(self) -> bool:
-        """Whether data of a member lies in its data directory; False where nobody could look."""
+        """Whether the data directory holds a member's data; False if it could not be read."""
         return self.data is not None and self.data.has_member
 
     @property
     def theirs(self) -> tuple[Container, ...]:
-        """The containers that are the node's own, or stand for them: not what a run that is under way has made."""
+        """The node's own containers and their twins, without those that an open run created."""
         return tuple(container for container in self.containers if container.role is None)
 
     @property
     def up(self) -> tuple[Container, ...]:
-        """The containers whose etcd runs in the open now: a quarantine is none of them."""
+        """The containers in state "running" that have a network."""
         return tuple(c for c in self.containers if c.state == "running" and not c.isolated)
 
     @property
     def living(self) -> tuple[Container, ...]:
-        """The same, with those that run by themselves in a moment."""
+        """The containers that have a network and are running, restarting or paused."""
         return tuple(c for c in self.containers if c.running and not c.isolated)
 
     @property
     def accessible(self) -> bool:
-        """Whether we can stop etcd there: logged in, and the container command line answers."""
+        """Whether etcd can be stopped on this node: the SSH login worked and the runtime's CLI responds."""
         return self.reachable and self.cli_version is not None
 
     def keep(self, run: str) -> RunDir | None:
-        """The directory of that run, if the node has one."""
+        """Return the directory of that run, if the node has one."""
         return next((keep for keep in self.keeps if keep.run == run), None)
 
     def open_keeps(self) -> Iterator[RunDir]:
-        """Runs that have begun on this node and are neither finished nor undone."""
+        """Return the runs that began on this node and are neither finished nor undone."""
         return (keep for keep in self.keeps if keep.pin and not keep.closed)
 
     @cached_property
     def _originals(self) -> dict[str, Container | None]:
-        """What `original` has found, by name: it is asked a hundred times for each plan."""
+        """The cache of `original`, by name. Each plan calls it about a hundred times."""
         return {}
 
     def original(self, name: str) -> Container | None:
-        """The node's own etcd container: the one called `name`, or the one that a run has set aside under it.
+        """Return the node's own etcd container: the one called `name`, or the one that a run renamed from `name`.
 
-        Of several that were set aside, one that an open run found in its place when it began (something else may have made
-        another since, an earlier run have set one aside for good), else the youngest. Where none has that name, the one that
-        lived when the open run began, or lives; what an open run has set aside is the original whatever its name was.
-        `decide.own` tells which name is meant.
+        There can be several renamed ones, because a supervisor may have created another since, or an earlier run may
+        have left a backup. Prefer the one that had the name when an open run began, then the latest. If none has or had
+        that name, take the one that is active or was when the open run began. A container that an open run renamed is
+        the original whatever its name was. `cluster.instances.own_name` determines `name`.
         """
         if name not in self._originals:
             self._originals[name] = self._original(name)
@@ -655,21 +661,22 @@ class NodeFacts:
         return next(iter([*named, *kept, *others]), None)
 
     def _lived(self, container: Container) -> bool:
-        """Whether a container runs or starts by itself, or did when an open run began."""
+        """Return whether a container runs or has a restart policy, now or when an open run began."""
         policies = [container.restart_policy, *(keep.policies.get(container.id, "") for keep in self.open_keeps())]
         ran = any(container.id in keep.ran for keep in self.open_keeps())
         return container.running or ran or any(policy not in ("no", "") for policy in policies)
 
     def named(self, name: str) -> Container | None:
-        """The container with exactly that name."""
+        """Return the container with exactly that name."""
         return next((c for c in self.containers if c.name == name), None)
 
 
 @dataclass(frozen=True)
 class Survey:
-    """One look at all nodes, in the inventory's order. `taken_at` in ISO 8601, UTC.
+    """The facts of all nodes at one time, in inventory order. `taken_at` is in ISO 8601, UTC.
 
-    `decided`: what a look a moment before has shown of hosts that were ahead of what serves: (commit, revision) by host.
+    `decided` holds (commit, revision) by host, from a survey just before, for hosts that were ahead of the live
+    cluster.
     """
 
     fleet: Fleet
@@ -679,28 +686,28 @@ class Survey:
 
     @cached_property
     def answers(self) -> dict[Hashable, Any]:
-        """What questions of this one look were answered, for `decide`: it never changes, and is asked a thousand times."""
+        """A cache for values derived from this survey, which is immutable and is queried thousands of times."""
         return {}
 
     @cached_property
     def healthy(self) -> tuple[NodeFacts, ...]:
-        """The nodes whose etcd has quorum behind it."""
+        """The nodes whose etcd has quorum."""
         return tuple(node for node in self.nodes if node.healthy)
 
     @cached_property
     def serving(self) -> tuple[EtcdStatus, ...]:
-        """What the members say that have quorum behind them."""
+        """The status of each member that has quorum."""
         return tuple(said for node in self.nodes if (said := node.serves) is not None)
 
     def node(self, name: str) -> NodeFacts:
-        """The facts of the host called `name`; KeyError if there is none."""
+        """Return the facts of the host called `name`; KeyError if there is none."""
         for node in self.nodes:
             if node.name == name:
                 return node
         raise KeyError(name)
 
     def at_hand(self, name: str) -> NodeFacts | None:
-        """The facts of the host called `name`; None where there is none, or it cannot be looked at."""
+        """Return the facts of the host called `name`; None if there is none or it is not accessible."""
         return next((node for node in self.nodes if node.name == name and node.accessible), None)
 
 

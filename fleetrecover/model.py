@@ -1,7 +1,6 @@
-"""The frozen vocabulary that everything else is spoken in.
+"""The immutable types that all layers share: hosts, the inventory, remote commands, results and the transport.
 
-Only the words that several layers share stand here: a host, a fleet, a command, its result, and the transport
-that carries the one to the other. Layer-specific words live with their layer (`etcd/`, `docker/`, `decide/`).
+Types that only one layer needs are defined in that layer's package.
 """
 
 from __future__ import annotations
@@ -19,10 +18,10 @@ from fleetrecover._compat import keep_old_names
 
 @dataclass(frozen=True)
 class SshSettings:
-    """`[ssh]` of the inventory. `key`, `gateway_key`, `known_hosts`: paths with ~ expanded; `connect_timeout` in seconds.
+    """`[ssh]` of the inventory. Paths have ~ expanded, and `connect_timeout` is in seconds.
 
-    A value of None for `user`, `port`, `key`, `gateway` or `gateway_key` means: not said, so the ssh configuration
-    decides. `client` is what carries everything: "paramiko", or "openssh", the machine's own ssh(1).
+    If `user`, `port`, `key`, `gateway` or `gateway_key` is None, the SSH configuration supplies it. `client` is the SSH
+    client to use: "paramiko", or "openssh" for the local ssh(1).
     """
 
     user: str | None = None
@@ -93,9 +92,10 @@ class Fleet:
         raise KeyError(name)
 
     def root_engine(self, host: Host) -> str | None:
-        """The command by which whoever may use a host's container engine is root there; None where it makes nobody root.
+        """Return the container CLI that gives its users root access on a host; None if the runtime gives none.
 
-        Docker's daemon is root's. Podman without root gives no root, and with root it asks for sudo, as all else does.
+        Docker's daemon runs as root. Rootless Podman gives no root access, and rootful Podman needs sudo like any other
+        command.
         """
         kind = host.runtime or self.etcd.runtime
         cli = self.etcd.cli if kind == self.etcd.runtime else kind
@@ -104,15 +104,16 @@ class Fleet:
 
 @dataclass(frozen=True)
 class Command:
-    """One remote command as data: a piece of POSIX sh, and what is accepted of it.
+    """One remote command: a POSIX sh script and the limits on its result.
 
-    `script` is complete and already quoted (build it with `fleetrecover.commands.shell`). It is handed to `sh` on its
-    standard input, never on a command line, so what it holds does not show in the node's process list.
-    `shown` is what a person sees of it in a plan, a log or the journal: secrets are masked there.
-    `timeout`, seconds, is enforced on the node too, so that nothing of ours outlives it. `most` is how many bytes are
-    taken from each of its output streams. `after_good`: it is run only if the one before it in its batch had exit code 0, and
-    has exit code 99 otherwise. `in_place`: it only reads, and needs no process number (`$$`) that is nobody else's, so it is
-    run without a `sh` of its own. Every Probe is. `by_the_way`: it takes no time and is in no hurry, so it is not worth a login.
+    - `script` is complete and already quoted (build it with `fleetrecover.commands.shell`). It is sent to `sh` on
+      standard input, so its contents do not appear in the node's process list.
+    - `shown` is the script with secrets masked, for plans, logs and the journal.
+    - `timeout` is in seconds. It is also enforced on the node, so that no process outlives it.
+    - `most` is the maximum number of bytes read from each output stream.
+    - `after_good`: run only if the previous command in the batch exited with 0. Otherwise the exit code is 99.
+    - `in_place`: the command only reads and needs no unique `$$`, so it runs without its own `sh`. Every Probe sets it.
+    - `by_the_way`: the command is quick and not urgent, so it does not justify opening another SSH connection.
     """
 
     name: str
@@ -127,13 +128,13 @@ class Command:
 
     @property
     def display(self) -> str:
-        """What may be shown and logged of it."""
+        """The text of the command that is safe to show and log."""
         return self.shown or self.script
 
 
 @dataclass(frozen=True)
 class Result:
-    """What one remote command gave back; bytes, because WAL segments travel this way too."""
+    """The result of one remote command. Output is bytes, because WAL segments are also read this way."""
 
     command: Command
     exit_code: int
@@ -157,16 +158,16 @@ class Result:
 
 
 class Transport(Protocol):
-    """What carries commands to hosts. `remote.SshTransport` is the real one; the tests' fake has behaviour too.
+    """Runs commands on hosts. `remote.SshTransport` is the implementation; the tests have a fake.
 
-    Thread-safe. A connection to a host is made on first use and kept.
+    Thread-safe. A connection to a host is opened on first use and reused.
     """
 
     def batch(self, host: Host, commands: Sequence[Command]) -> list[Result]:
-        """Run the commands one after another over one channel; one result each, whatever the exit codes are.
+        """Run the commands in order over one channel, and return one result each, whatever the exit codes.
 
-        Every command gets its own stdin from /dev/null. A failing command stops only those after it that are `after_good`.
-        Raises Unreachable, HostKeyProblem, LoginFailed, SudoFailed before anything was run; OutcomeUnknown after.
+        Each command's stdin is /dev/null. A failure skips only the following commands that have `after_good`. Raises
+        Unreachable, HostKeyProblem, LoginFailed or SudoFailed before anything has run, and OutcomeUnknown afterwards.
         """
 
     def upload(
@@ -193,15 +194,15 @@ class Transport(Protocol):
         """
 
     def close(self) -> None:
-        """Drop every connection. Can be called twice."""
+        """Close every connection. Safe to call twice."""
 
 
 @runtime_checkable
 class ReportingTransport(Protocol):
-    """A transport that tells a person when something takes its time."""
+    """A transport that reports long waits to the operator."""
 
     def pausing(self, nodes: Sequence[str], text: str, limit: float) -> AbstractContextManager[None]:
-        """While these nodes are only given time: why, and for how many seconds at most."""
+        """Return a context that reports a deliberate wait on these nodes, with its reason and its limit in seconds."""
 
 
 keep_old_names(__name__)

@@ -1,8 +1,12 @@
-"""For each step: already done? → journal → act → check → journal.
+"""Run stages and steps, and write each intent, command and result to the journal.
 
-A step's failure on one node is a value beside the others. What may have run without telling (a dropped connection, a
-timeout) is looked at before anything else is done: every script in `commands/actions.py` looks before it acts, and one
-that may still be running on the node is waited for.
+A step's failure on one node is returned as a value, and the other nodes continue. After a dropped connection or a
+timeout a command may or may not have run, so the node is checked first: every action script checks the state before it
+acts, and the driver waits for a script that is still running.
+
+Consecutive steps of a lane that only send commands go to the node as one batch. Each script runs only if the previous
+one succeeded, and each step gets its own result, so a failure or interruption leaves as much information as sending
+them one by one.
 """
 
 from __future__ import annotations
@@ -51,15 +55,15 @@ Handlers = Mapping[type[s.Step], Callable[["Driver", Any], str | None]]
 """The function that runs each class of step. It returns a short result for the progress line."""
 
 REFUSALS = {**actions.REFUSALS, **units.REFUSALS}
-"""What the exit codes of our own scripts mean."""
+"""The meaning of each exit code of the action scripts."""
 
 
 @dataclass
 class Driver:
     """Runs stages and steps, and gives their handlers access to the nodes.
 
-    `survey` is what the plan was made from: it says how to reach a node's etcd, not what state it is in now. `clients` replaces
-    that for the nodes whose etcd this run has started under another definition.
+    `survey` is the one that the plan was made from: it says how to reach a node's etcd, not its current state.
+    `clients` overrides it for nodes whose etcd this run started from a different definition.
     """
 
     survey: Survey
@@ -81,9 +85,9 @@ class Driver:
     # --- stages and steps ---
 
     def stage(self, stage: s.Stage) -> dict[str, FleetRecoverError]:
-        """Do all lanes of a stage beside each other. Returns the failures by node.
+        """Run the lanes of a stage in parallel, and return the failures by node.
 
-        Raises StoppedPartWay if a node failed that the rest cannot do without; Held if another run has taken any over.
+        Raises StoppedPartWay if an essential node failed, and Held if another run has taken over any node's lock.
         """
         self.events.stage_begins(stage)
         self.journal.write("stage", name=stage.name, title=stage.title)
@@ -118,17 +122,17 @@ class Driver:
         return failed
 
     def step(self, step: s.Step) -> StepResult:
-        """Do one step; its failure is a value."""
+        """Run one step. A failure is returned in the result, not raised."""
         self.begin(step)
         return self.conclude(step, self.clock(), lambda: self.do(step))
 
     def begin(self, step: s.Step) -> None:
-        """Say, and write down, that a step begins."""
+        """Report the start of a step, and write it to the journal."""
         self.events.step_begins(step)
         self.journal.write("intent", step=type(step).__name__, node=step.node)
 
     def conclude(self, step: s.Step, begun: float, work: Callable[[], str | None]) -> StepResult:
-        """Do a step that was begun then, and say and write down what has come of it."""
+        """Run the work of a step that started at `begun`, then report and journal its result."""
         name = type(step).__name__
         error: FleetRecoverError | None = None
         detail = ""
@@ -143,13 +147,16 @@ class Driver:
         return outcome
 
     def ends(self, step: s.Step, outcome: StepResult) -> None:
-        """Write down, and say, what has come of a step."""
+        """Write a step's result to the journal, and report it."""
         told = {"seconds": outcome.seconds, "detail": outcome.detail, "error": outcome.error and outcome.error.message}
         self.journal.write("result", step=outcome.step, node=outcome.node, **told)
         self.events.step_ends(step, outcome)
 
     def taken_over(self, step: s.Step) -> Held | None:
-        """The reason behind any failure of a run that slept for long (a stopped process, a laptop's lid), if it is that."""
+        """Return Held if another run has taken the node's lock.
+
+        That is the real cause of any failure after this process was suspended for long (SIGSTOP, a closed laptop).
+        """
         command = actions.still_held().guarded(step.paths.hold, self.token)
         try:
             [result] = self.transport.batch(self.host(step.node), [command])
@@ -167,37 +174,37 @@ class Driver:
                 return self.handlers[kind](self, step)
         raise FleetRecoverError(f"{step.node}: no way is known to do this: {step.words}")
 
-    # --- the means ---
+    # --- services for handlers ---
 
     def rt(self, node: str) -> Runtime:
-        """What runs etcd on that node."""
+        """Return the runtime of that node."""
         return runtime_of(self.survey.fleet, node)
 
     def container(self, node: str) -> str:
-        """What the node's own container is called."""
+        """Return the name of the node's own etcd container."""
         return own_name(self.survey, self.survey.node(node))
 
     def host(self, name: str) -> Host:
-        """The host of that name."""
+        """Return the host of that name."""
         return self.survey.fleet.host(name)
 
     def reader(self, name: str) -> NodeReader:
-        """What reads that node."""
+        """Return a reader for that node."""
         return NodeReader(self.host(name), self.transport)
 
     def read(self, node: str, probe: Probe[T]) -> T:
-        """Run one probe, repeated where the connection fails."""
+        """Run one probe, with retries if the connection fails."""
         return self.reader(node).read(probe)
 
     def try_read(self, node: str, probe: Probe[T]) -> T | None:
-        """Run one probe; None where it gives no value now."""
+        """Run one probe; return None if it fails or its output cannot be parsed."""
         try:
             return self.read(node, probe)
         except (FormatError, RemoteError):
             return None
 
     def ctl(self, name: str) -> Etcdctl:
-        """How to ask the etcd of a node, under its real name."""
+        """Return the etcdctl client for a node's etcd, addressed by the container's own name."""
         if name in self.clients:
             return self.clients[name]
         own = own_of(self.survey.fleet, self.survey.node(name))
@@ -206,24 +213,24 @@ class Driver:
         return replace(self.rt(name).ctl(own), container=self.container(name))
 
     def can_ask(self, name: str) -> bool:
-        """Whether `ctl` knows how to ask that node."""
+        """Return whether `ctl` can build a client for that node."""
         return name in self.clients or own_of(self.survey.fleet, self.survey.node(name)) is not None
 
     def members(self, leader: str) -> tuple[Member, ...]:
-        """The member list, as a node with quorum gives it now. Raises FormatError, RemoteError."""
+        """Return the current member list from a node that has quorum. Raises FormatError, RemoteError."""
         return self.read(leader, self.ctl(leader).members())
 
     def member_at(self, leader: str, peer_urls: Sequence[str]) -> Member | None:
-        """The member that has one of these peer URLs; None if there is none, or the list cannot be had now."""
+        """Return the member with one of these peer URLs; None if there is none or the list is unavailable."""
         found = self.try_read(leader, self.ctl(leader).members()) or ()
         return member_with(found, peer_urls)
 
     def is_member(self, leader: str, member_id: int) -> bool:
-        """Whether the member list has that id. Raises FormatError, RemoteError."""
+        """Return whether the member list has that id. Raises FormatError, RemoteError."""
         return any(member.id == member_id for member in self.members(leader))
 
     def known_members(self, leader: str) -> tuple[Member, ...]:
-        """The member list; where a voter that was just added took the quorum, and none is given, from the leader's log."""
+        """Return the member list. Fall back to the leader's WAL, because adding a voter can cost the cluster its quorum."""
         try:
             return self.members(leader)
         except (FormatError, RemoteError):
@@ -234,15 +241,15 @@ class Driver:
             return read_remote_log(self.reader(leader), files).configuration_at_end.members
 
     def paths_on(self, step: s.Step, node: str) -> RunPaths:
-        """The same run's paths on another node."""
+        """Return this run's paths on another node."""
         facts = self.survey.node(node)
         return RunPaths.of(facts.data, step.paths.run) if facts.data else step.paths
 
     def act(self, step: s.Step, action: Action, *, look: Callable[[], bool] | None = None) -> Result:
-        """Run one action under the run's hold. Raises CommandFailed, Held, OutcomeUnknown.
+        """Run one action under the run's lock. Raises CommandFailed, Held, OutcomeUnknown.
 
-        Where the outcome is not known the node is waited for, and looked at: by `look` (True: it was done), else by the
-        action's own script, which can be run again because it looks before it acts.
+        If the outcome is unknown, wait for the node and call `look`, which returns True if the action took effect.
+        Otherwise run the action again, which is safe because its script checks the state first.
         """
         command = action.guarded(step.paths.hold, self.token)
         self.sends(step, command)
@@ -267,10 +274,10 @@ class Driver:
     def act_all(
         self, step: s.Step, acts: Sequence[Action], then: Sequence[Probe[Any]] = (), *, passing: bool = True
     ) -> NodeReader:
-        """Run actions in one go, each only after a good one. Raises what `act` does. The reader has the answers to `then`.
+        """Run actions as one batch that stops at the first failure. Return a reader that has the results of `then`.
 
-        What has not ended well, or may not have, is done by itself again, and so is the rest: each looks before it acts.
-        `passing`: the engine may refuse one for a reason that passes.
+        The first action not known to have succeeded, and all after it, are then sent one by one; each is safe to
+        repeat. `passing` retries transient failures of the container runtime. Raises the same errors as `act`.
         """
         send = self.update if passing else self.act
         if len(acts) == 1 and not then:
@@ -290,9 +297,9 @@ class Driver:
         reader: NodeReader | None = None,
         of: Sequence[s.Step] = (),
     ) -> int:
-        """Run actions in one go, each only after a good one; how many have surely ended well. `reader` is given the answers.
+        """Run actions as one batch that stops at the first failure, and return how many are known to have succeeded.
 
-        `of`: the step of each action, where they are of several.
+        `reader` receives the results of `then`. `of` gives the step of each action, if they belong to several steps.
         """
         commands = [action.guarded(step.paths.hold, self.token) for action in acts]
         for command, each in zip(commands, of or [step] * len(acts), strict=True):
@@ -309,12 +316,12 @@ class Driver:
         return min(good, len(acts))
 
     def sends(self, step: s.Step, command: Command) -> None:
-        """Write down what is sent, before it is."""
+        """Write a command to the journal before it is sent."""
         name = type(step).__name__
         self.journal.write("command", node=step.node, step=name, name=command.name, shown=command.display)
 
     def unsure(self, step: s.Step, name: str, error: RemoteError) -> None:
-        """Say that it is not known what came of a command, and what is done about that."""
+        """Journal and report that a command's outcome is unknown and that the node will be checked."""
         self.journal.write("unknown", node=step.node, name=name, error=error.message)
         self.events.note(
             f"{step.node}: {error.reason}; looking at what is there before going on, for which it is waited up to "
@@ -322,10 +329,10 @@ class Driver:
         )
 
     def unhindered(self, step: s.Step, result: Result, attempt: Callable[[], Result]) -> Result:
-        """The result, once no earlier script of ours runs on the node: one that does is waited for as long as it may take.
+        """Repeat `attempt` while an earlier script is still running on the node, up to that script's timeout.
 
-        So a connection that was lost in a long copy does not end the run: when the node answers again the copy is waited
-        for, and looked at. Raises OutcomeUnknown where it does not even end at its limit.
+        A connection lost during a long copy therefore does not end the run: once the node is back, the copy is awaited
+        and checked. Raises OutcomeUnknown if the script outlasts its timeout.
         """
         begun, told, busy = self.clock(), 0.0, busy_with(result)
         deadline = begun + busy.seconds if busy is not None else begun
@@ -349,7 +356,7 @@ class Driver:
         return result
 
     def retry(self, work: Callable[[], T]) -> T:
-        """Repeat what can be repeated until the node answers again, for a bounded time."""
+        """Retry repeatable work until the node responds again, for a bounded time."""
         return RECONNECT_POLICY.with_sleep(self.sleep, self.clock).run(work)
 
     def push(
@@ -359,7 +366,7 @@ class Driver:
         open_it: Callable[[], AbstractContextManager[IO[bytes]]],
         told: Callable[[int], None] | None = None,
     ) -> None:
-        """Run one action that takes a file on its standard input, whole or not at all; each try opens it anew."""
+        """Run an all-or-nothing action that reads a file from standard input. Each attempt reopens the file."""
         command = action.guarded(step.paths.hold, self.token)
         self.sends(step, command)
 
@@ -373,9 +380,9 @@ class Driver:
         self.judge(step, command, self.retry(attempt))
 
     def relay(self, step: s.Step, source: str, read: Command, action: Action, what: str, *, again: bool = False) -> int:
-        """Give what a command prints on another node to an action of this one; how many bytes were moved.
+        """Pipe the output of a command on `source` into an action on the step's node, and return the bytes transferred.
 
-        With `again` it is tried until the node answers again, for a bounded time: the action begins anew each time.
+        With `again`, retry from the start until the node responds, for a bounded time.
         """
         write = action.guarded(step.paths.hold, self.token)
         self.sends(step, write)
@@ -396,11 +403,11 @@ class Driver:
         return moved
 
     def update(self, step: s.Step, action: Action) -> Result:
-        """Run an action that changes a container's restart policy, again where the engine refuses it in passing."""
+        """Run an action that changes a restart policy, and retry transient failures of the container runtime."""
         return FENCE_POLICY.with_sleep(self.sleep, self.clock).run(lambda: self.act(step, action))
 
     def judge(self, step: s.Step, command: Command, result: Result) -> Result:
-        """Return a good result; raise for the others."""
+        """Return the result if it succeeded. Raise Held if the lock was lost, and otherwise CommandFailed."""
         if result.ok:
             return result
         if result.exit_code == LOST_HOLD:
@@ -421,7 +428,7 @@ def member_with(members: Sequence[Member], peer_urls: Sequence[str]) -> Member |
 
 
 def scrubbed(survey: Survey, said: str) -> str:
-    """What a container or an engine said, without the secrets of any container: etcd logs variables it does not know."""
+    """Mask every container's secrets in a node's output. etcd logs environment variables that it does not recognize."""
     for node in survey.nodes:
         for container in node.containers:
             known = runtime_of(survey.fleet, node.name).secrets(container.spec) if container.spec is not None else ()
@@ -431,7 +438,7 @@ def scrubbed(survey: Survey, said: str) -> str:
 
 
 def stopped(stage: s.Stage, error: FleetRecoverError, *, undoable: bool = True) -> FleetRecoverError:
-    """The error that ends the run after a failure on a node that it cannot do without."""
+    """Return the error that ends the run after an essential node failed."""
     return StoppedPartWay(
         f"{stage.title}: {error.message}",
         hint=(error.hint + "; " if error.hint else "")
@@ -440,17 +447,14 @@ def stopped(stage: s.Stage, error: FleetRecoverError, *, undoable: bool = True) 
     )
 
 
-# The steps of one lane, one after another. Those that only act go to the node as one batch: nobody waits between them.
-#
-# Each one's script looks before it acts and runs only after a good one, and each step has its own result: after an
-# interruption, or a failure, nothing is known less than if they had gone one by one.
+# --- lanes ---
 
 
 NOT_BEGUN = "not begun, since the step before it failed"
 
 
 def in_one_go(lane: Sequence[s.Step]) -> list[s.ActionStep]:
-    """The steps at the beginning of a lane that need no answer in between; none where that is no more than one."""
+    """Return the leading steps of a lane that can be sent as one batch; empty if there are fewer than two."""
     first = lane[0].node
     found = takewhile(lambda step: isinstance(step, s.ActionStep) and not step.alone and step.node == first, lane)
     several = [step for step in found if isinstance(step, s.ActionStep)]
@@ -458,7 +462,7 @@ def in_one_go(lane: Sequence[s.Step]) -> list[s.ActionStep]:
 
 
 def walk(driver: Driver, lane: Sequence[s.Step]) -> tuple[str, FleetRecoverError] | None:
-    """Do the steps until one fails. Returns its node, and why."""
+    """Run a lane's steps until one fails. Return that step's node and error, or None."""
     rest = list(lane)
     while rest:
         several = in_one_go(rest)
@@ -470,7 +474,7 @@ def walk(driver: Driver, lane: Sequence[s.Step]) -> tuple[str, FleetRecoverError
 
 
 def together(driver: Driver, several: Sequence[s.ActionStep]) -> list[StepResult]:
-    """Do steps that only act. What has not surely ended well is done again by itself, as that step does it alone."""
+    """Run action steps as one batch. A step that is not known to have succeeded is run again on its own."""
     begun = driver.clock()
     for step in several:
         driver.begin(step)
@@ -490,7 +494,7 @@ def together(driver: Driver, several: Sequence[s.ActionStep]) -> list[StepResult
 
 
 def finish(driver: Driver, step: s.ActionStep, rest: Sequence[Action]) -> str:
-    """Do what is left of a step that was partly done; what is worth telling of it."""
+    """Run the remaining actions of a partly completed step, and return its progress detail."""
     if rest:
         driver.act_all(step, rest, passing=step.passing)
     return step.told()

@@ -9,19 +9,19 @@ from fleetrecover.records.results import StepResult
 
 
 class Events(Protocol):
-    """What an onlooker is told, as it happens."""
+    """Receives the progress of a run as it happens."""
 
     def stage_begins(self, stage: s.Stage) -> None:
-        """A stage begins."""
+        """Report that a stage has started."""
 
     def step_begins(self, step: s.Step) -> None:
-        """A step begins; from any thread."""
+        """Report that a step has started. Called from any thread."""
 
     def step_ends(self, step: s.Step, outcome: StepResult) -> None:
-        """A step has ended, well or not; from any thread."""
+        """Report that a step has succeeded or failed. Called from any thread."""
 
     def note(self, message: str) -> None:
-        """Something that a person would want to know now."""
+        """Show a message to the operator immediately."""
 
     def moved(self, what: str, done: int, *, ended: bool = False) -> None:
-        """So many bytes of something long have been moved; from any thread."""
+        """Report the bytes transferred so far in a long transfer. Called from any thread."""

@@ -14,15 +14,15 @@ from fleetrecover.facts import Definition
 from fleetrecover.runtime import InstanceState
 
 SAID_LINES = 20
-"""How many of a container's last lines are looked at for the reason, not counting those of a stack trace."""
+"""The number of final log lines searched for the cause of a failure, not counting stack traces."""
 STACK_LINES = 1000
-"""How many more are fetched, so that the line before a stack trace is among them."""
+"""The number of extra lines fetched, so that the line before a stack trace is included."""
 
 
 FATAL = re.compile(r'"level":"(?:fatal|panic)"|(?:^|\s)C \||\bpanic:|\bfatal error:')
-"""How etcd marks what it dies of: JSON logs (3.4 and later), capnslog before, and Go itself."""
+"""The marks of a fatal error in JSON logs (3.4 and later), in capnslog (before 3.4) and from the Go runtime."""
 _GRAVE = re.compile(FATAL.pattern + r'|"level":"error"|(?:^|\s)E \||no such file|permission denied|refused to start')
-"""Those, and the errors that it may go on after."""
+"""Fatal errors, and errors that etcd may survive."""
 _STACK = re.compile(
     r"(?:\S+ std(?:out|err) [FP](?: |$))?"  # a pod's log file has this before each line
     r"(?:|goroutine \d+ .*:|created by .*|\[signal .*|[\w./*()%@\[\]-]+\([^()]*\)|\s*\S+\.(?:go|s):\d+(?: .*0x\w+)?)"
@@ -31,23 +31,23 @@ _STACK = re.compile(
 
 
 def instance_state(driver: Driver, node: str, name: str) -> InstanceState | None:
-    """An instance as it is now; None where there is none of that name, or it cannot be told now."""
+    """Return an instance's current state; None if it does not exist or cannot be queried."""
     return driver.try_read(node, driver.rt(node).state(name))
 
 
 def ssh_command(driver: Driver, node: str, command: str) -> str:
-    """How a person has that run on a node."""
+    """Return the command line with which the operator can run `command` on a node."""
     return on_host(driver.survey.fleet, driver.survey.node(node).host, command)
 
 
 def last_lines(driver: Driver, node: str, container: str) -> list[str]:
-    """The end of a container's log, without stack traces and secrets."""
+    """Return the last lines of a container's log, without stack traces and secrets."""
     log = driver.try_read(node, driver.rt(node).logs(container, SAID_LINES + STACK_LINES)) or ""
     return [line for line in scrubbed(driver.survey, log).splitlines() if not _STACK.fullmatch(line)][-SAID_LINES:]
 
 
 def describe_instance(driver: Driver, node: str, container: str) -> str:
-    """The state of a container and its panic or fatal line, else its last five lines, for an error."""
+    """Describe a container for an error message: its state, and its fatal log line or else its last five lines."""
     state, lines = instance_state(driver, node, container), last_lines(driver, node, container)
     fatal = [line for line in lines if FATAL.search(line)]
     said = fatal[-1].strip()[:600] if fatal else "\n".join(lines[-5:]).strip()[-600:]
@@ -56,7 +56,7 @@ def describe_instance(driver: Driver, node: str, container: str) -> str:
 
 
 def describe_member(driver: Driver, node: str) -> str:
-    """What a started member says of itself: its state, the reason first, then its last words, each with the node's name."""
+    """Describe a started member: its state, the likely cause and its last log lines, each prefixed with the node name."""
     container = driver.container(node)
     state, lines = instance_state(driver, node, container), last_lines(driver, node, container)
     status = state.status if state else "gone"
@@ -66,7 +66,7 @@ def describe_member(driver: Driver, node: str) -> str:
 
 
 def launch(driver: Driver, step: s.Step, name: str, definition: Definition, before: Sequence[Action] = ()) -> None:
-    """Make and start an instance, in one go with what comes `before`; its environment stays off the command line."""
+    """Create and start an instance, in one batch with `before`. Its environment stays off the command line."""
     try:
         action = driver.rt(step.node).launch(definition, name)
     except Unsupported as error:
@@ -80,24 +80,24 @@ def launch(driver: Driver, step: s.Step, name: str, definition: Definition, befo
 
 
 def is_ours(driver: Driver, step: s.Step, name: str) -> bool:
-    """Whether an instance of that name stands and carries this run's mark."""
+    """Return whether an instance of that name exists and was created by this run."""
     state = driver.read(step.node, driver.rt(step.node).state(name))
     return state is not None and state.made_by == step.paths.run
 
 
 def remove_ours(driver: Driver, step: s.Step, name: str) -> None:
-    """Stop and remove an instance of this run, if it stands."""
+    """Stop and remove an instance of this run, if it exists."""
     driver.update(step, driver.rt(step.node).remove(name, step.paths.run))
 
 
 def link_wal_dir(driver: Driver, step: s.Step) -> None:
-    """Before an etcd is started, or a run is closed: see that a WAL directory of its own lies with its data."""
+    """Reunite a separate WAL directory with its data. Call this before starting etcd or closing a run."""
     for action in s.together(step, driver.rt(step.node)):
         driver.act(step, action)
 
 
 def reason_of(lines: Sequence[str]) -> tuple[str, list[str]]:
-    """The last line of a log that tells why etcd ended or cannot go on, the most fatal first; and the other lines.
+    """Return the last fatal line of a log, or else its last error line, and the remaining lines.
 
     >>> reason_of(["I | starting", "C | etcdmain: open /ca.pem: no such file or directory", "I | bye"])
     ('C | etcdmain: open /ca.pem: no such file or directory', ['I | starting', 'I | bye'])

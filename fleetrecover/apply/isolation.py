@@ -24,9 +24,10 @@ from fleetrecover.survey.reader import NodeReader
 def isolated_answer(
     driver: Driver, node: str, name: str, ctl: Etcdctl, ended: str, more: Sequence[Probe[Any]] = ()
 ) -> Callable[[], NodeReader | None]:
-    """Whether a copy in quarantine answers now, to be asked again and again; CommandFailed with `ended` once it has ended.
+    """Return a poll function for an isolated etcd, which returns a reader once etcd is healthy and None until then.
 
-    The reader that is returned has the answers to `more`, too.
+    The reader also has the results of `more`. If the container exits, the function raises CommandFailed with the text
+    `ended`.
     """
 
     def answers() -> NodeReader | None:
@@ -44,9 +45,10 @@ def isolated_answer(
 
 
 def read_proof(driver: Driver, reader: NodeReader, ctl: Etcdctl, status: EndpointStatus, revision: int) -> Proof:
-    """What a copy in quarantine answers, and its content's hash at that revision. Raises FormatError, RemoteError.
+    """Return the proof of an isolated etcd, with its hash at `revision`. Raises FormatError, RemoteError.
 
-    It is mostly the present one, which alone can be hashed when it was compacted; a lease may have ended since.
+    `revision` is usually the current one, but a lease may have expired since. If it was compacted and is no longer
+    current, it cannot be hashed and the hash is 0.
     """
     content = reader.read(ctl.hashkv(0))
     if content.header.revision != revision:
@@ -63,7 +65,7 @@ def read_proof(driver: Driver, reader: NodeReader, ctl: Etcdctl, status: Endpoin
 
 
 def await_proof(driver: Driver, step: s.Quarantine | s.ProveSeed, copy: BootResult | None = None) -> Proof:
-    """Wait until the quarantined etcd answers, and check that it is what it must be."""
+    """Wait until the isolated etcd responds, check its member id and revision, and return the proof."""
     ctl = Etcdctl(driver.rt(step.node), step.container, LOOPBACK)
 
     soon = (ctl.status(), ctl.members(), ctl.hashkv(0), *([copy.written] if copy else []))

@@ -1,9 +1,10 @@
-"""One run at a time: a run holds every node that it may touch, and shows that it lives.
+"""Allow one run at a time: a run locks every node that it may change, and sends heartbeats.
 
-The hold is a directory on the node (`mkdir` is the lock), so it works from any bastion. A holder writes a counter there
-every few seconds. Whoever finds a node held watches that counter: if it moves on any node, the holder lives (exit 23);
-if it stands still everywhere, or the holder was a process of this machine that is gone, the hold is broken and taken.
-No clocks are compared. A holder that slept through this finds out at its next write: each one is guarded by the token.
+The lock is a directory on the node, taken with `mkdir`, so it works from any bastion. The holder writes a counter there
+every few seconds. A run that finds a node locked watches that counter. If it changes on any node, the holder is alive
+(exit 23). If it changes nowhere, or the holder was a local process that has exited, the lock is broken and taken. No
+clocks are compared. A holder that was suspended meanwhile fails at its next write, because every write checks the
+lock's token.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ from fleetrecover.util.clock import now
 
 @dataclass(frozen=True)
 class LeaseHolder:
-    """Who we are, as the other one will read it."""
+    """The identity that this process writes into a lock, for other runs to read."""
 
     token: str
     run: str
@@ -56,7 +57,7 @@ class LeaseHolder:
 
 
 def born(pid: int) -> str:
-    """The start time of a process (field 22 of /proc/PID/stat, clock ticks), or "" if there is none."""
+    """Return the start time of a process (field 22 of /proc/PID/stat, in clock ticks), or "" if it does not exist."""
     try:
         return Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2].split()[19]
     except (OSError, IndexError):
@@ -64,13 +65,13 @@ def born(pid: int) -> str:
 
 
 def make_holder(run: str) -> LeaseHolder:
-    """This process as a holder."""
+    """Return this process's identity as a lock holder, with a new token."""
     pid = os.getpid()
     return LeaseHolder(secrets.token_hex(16), run, getpass.getuser(), this_machine(), pid, born(pid), now())
 
 
 def this_machine() -> str:
-    """This machine's name and boot id: what tells a dead local holder from one elsewhere."""
+    """Return this machine's host name and boot id, which distinguish a local lock holder from a remote one."""
     try:
         boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
     except OSError:
@@ -79,12 +80,12 @@ def this_machine() -> str:
 
 
 def surely_dead(hold: HoldFacts) -> bool:
-    """Whether the holder was a process of this machine that is no more."""
+    """Return whether the lock holder was a process on this machine that has exited."""
     return hold.host == this_machine() and bool(hold.born) and born(hold.pid) != hold.born
 
 
 def not_taken(node: NodeFacts, keep_root: str, result: Result) -> FleetRecoverError:
-    """Why a node's hold could not be taken: nothing was changed there, nor anywhere else that is not let go again."""
+    """Return the error for a lock that could not be taken. Nothing has changed, and locks already taken are released."""
     said, where = result.error_text[-200:], posixpath.dirname(keep_root)
     full = "No space left on device" in said or "Disk quota exceeded" in said
     if full or (node.data is not None and node.data.free < 1 << 20):
@@ -105,7 +106,7 @@ def not_taken(node: NodeFacts, keep_root: str, result: Result) -> FleetRecoverEr
 
 
 class NodeLease:
-    """Hold the nodes for as long as the context lasts. Raises Held."""
+    """A context manager that locks the accessible nodes. Raises Held."""
 
     def __init__(
         self,
@@ -126,17 +127,17 @@ class NodeLease:
         self.token = holder.token
         self._sleep = sleep
         self._note = note
-        self._memory = memory  # of the look that comes now: its questions are asked in one go with the hold
+        self._memory = memory  # cache for the next survey, whose probes are batched with taking the lock
         self._taken: list[Host] = []
-        self._still: dict[str, Result] = {}  # whether something of an earlier run was running when it was taken
+        self._still: dict[str, Result] = {}  # by node: whether an earlier run's script was running at lock time
         self.at_once = all(node.hold is None for node in nodes)
-        """Whether no other run was met, neither by who looked nor by who took the hold."""
+        """True while neither the survey nor taking the locks has met another run."""
         self._stop = threading.Event()
         self._threads: list[threading.Thread] = []
 
     def __enter__(self) -> NodeLease:
         try:
-            # the first one alone: of two runs that begin at the same time one has it, and the other has none
+            # Lock the first node alone, so that of two simultaneous runs one gets it and the other locks nothing.
             self._take_all(self.nodes[:1])
             self._take_all(self.nodes)
             for host in self._taken:
@@ -161,8 +162,8 @@ class NodeLease:
         self._end()
 
     def refuse_living(self) -> None:
-        """Raise Held where another run that lives holds one of the nodes; nothing is taken, and nothing changed."""
-        watched = set()  # one run holds many nodes, and its life is looked for on all of them
+        """Raise Held if another live run has locked any of the nodes. This takes no lock and changes nothing."""
+        watched = set()  # one run locks many nodes, and `_watch` checks its heartbeat on all of them
         for node in self.nodes:
             hold = self._look(node)
             if hold is None or hold.token in watched or (hold.host, hold.pid) == (self.holder.host, self.holder.pid):
@@ -197,7 +198,7 @@ class NodeLease:
         return self._memory.changing(node) if self._memory is not None else ()
 
     def _look_ahead(self, host: Host) -> None:
-        """Ask a node that is held what will be asked now; where that fails the look itself will say so."""
+        """Prefetch the next survey's probes from a locked node. Errors are ignored here: the survey reports them."""
         wanted, begun = self._ahead(host.name), time.time()
         if self._memory is not None and wanted:
             with suppress(RemoteError):
@@ -222,10 +223,10 @@ class NodeLease:
         raise Held(f"{node.name} is held by another run, again and again")
 
     def _settle(self, node: NodeFacts, still: Result) -> None:
-        """Wait until nothing that an earlier run has begun on the node runs there any more, for as long as it may take.
+        """Wait until no script of an earlier run is running on the node, up to that script's timeout.
 
-        `still` is what was said of that when the hold was taken.
-        Only then is what a look shows what is. Raises Held where it does not end.
+        Until then a survey would see a state that is still changing. `still` is the result of the check made when the
+        lock was taken. Raises Held if the script does not end.
         """
         command = actions.still_held().guarded(self.paths[node.name].hold, self.token)
         waited, told = 0.0, -limits.TELL_HOLD
@@ -250,7 +251,7 @@ class NodeLease:
             [still] = self._run(node.host, command)
 
     def _run(self, host: Host, *commands: Command) -> list[Result]:
-        # taking or breaking the same hold twice is harmless, so an unknown outcome may be repeated
+        # Taking or breaking the same lock twice is harmless, so an unknown outcome can be retried.
         return READ_POLICY.run(lambda: self.transport.batch(host, commands))
 
     def _break_if_dead(self, node: NodeFacts) -> None:
@@ -271,7 +272,7 @@ class NodeLease:
         return {name: hold.beat for name, hold in found.items() if isinstance(hold, HoldFacts) and hold.token == token}
 
     def _watch(self, node: NodeFacts, hold: HoldFacts) -> None:
-        """Raise Held if the holder shows any life while it is watched."""
+        """Watch the lock's heartbeat for `limits.WATCH` seconds, and raise Held if it changes."""
         self._note(
             f"{node.name} is held by run {hold.run} of {hold.who} since {hold.since}; watching for up to "
             f"{limits.WATCH:.0f} s whether it lives"
@@ -282,7 +283,7 @@ class NodeLease:
             self._sleep(limits.HEARTBEAT)
             waited += limits.HEARTBEAT
             after = self._beats(hold.token)
-            # no counter is no life: a dead one's hold that is taken away meanwhile is seen half gone
+            # A missing counter is not a heartbeat: a dead holder's lock can be read while it is half removed.
             if any(after[name] not in {"", beat} for name, beat in before.items() if name in after):
                 machine = hold.host.split(" ")[0]
                 raise Held(
@@ -291,14 +292,16 @@ class NodeLease:
                 )
 
     def _beat(self, host: Host) -> None:
-        """Move one node's counter. Each node has its own thread: one that is silent must not make the others look dead."""
+        """Send heartbeats to one node. Each node has a thread, so that an unresponsive one cannot delay the others."""
         count = 0
         while not self._stop.wait(limits.HEARTBEAT):
             count += 1
             self._quietly(host, actions.beat(self.paths[host.name], self.token, count))
 
     def _quietly(self, host: Host, action: Action) -> bool:
-        """Run it; a node that does not answer keeps its hold until the next run finds it dead."""
+        """Run an action and return whether it succeeded. An unreachable node stays locked until a later run breaks the
+        lock.
+        """
         try:
             [result] = self.transport.batch(host, [action.command])
         except (RemoteError, OutcomeUnknown):

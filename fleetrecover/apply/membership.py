@@ -1,4 +1,4 @@
-"""Changes of the member list, and the joiner that comes with one: each is looked at before it is asked for again."""
+"""Handlers that change the member list and start joining members. A change is checked before it is retried."""
 
 from __future__ import annotations
 
@@ -41,10 +41,10 @@ def remove_member(driver: Driver, step: s.RemoveMember) -> str:
 def change_membership(
     driver: Driver, step: s.AddMember | s.RemoveMember, action: Callable[[Etcdctl], Action], done: Callable[[], bool]
 ) -> str:
-    """Add or remove a member through `step.leader`, or through the next voter if it keeps refusing; returns etcdctl's output.
+    """Add or remove a member through `step.leader`, or the next voter if it keeps refusing. Return etcdctl's output.
 
-    "unhealthy cluster" is the view of the member that is asked. It can hold a peer for inactive long after one failed
-    request, while another voter accepts the same change.
+    "unhealthy cluster" is only the view of the member that gets the request. It can consider a peer inactive long after
+    one failed request, while another voter accepts the same change.
     """
     voter, since, said = step.leader, driver.clock(), ""
 
@@ -65,7 +65,7 @@ def change_membership(
 
 
 def next_voter(driver: Driver, step: s.AddMember | s.RemoveMember, current: str) -> str:
-    """The next host of the inventory that serves as a voter of the same cluster; `current` where there is no other."""
+    """Return the next host in the inventory that is a live voter of the same cluster; `current` if there is none."""
     listed = driver.try_read(step.leader, driver.ctl(step.leader).members()) or ()
     voters = {member.id for member in listed if not member.learner}
     if isinstance(step, s.RemoveMember):
@@ -126,7 +126,7 @@ def add_member(driver: Driver, step: s.AddMember) -> str:
 
 
 def refuse_other(driver: Driver, step: s.AddMember, there: Member) -> None:
-    """Raise CommandFailed where the member that has the URL is another host's: it would never be this one's."""
+    """Raise CommandFailed if the member with this peer URL runs on another host, since this host could never join as it."""
     mine = driver.survey.node(step.node)
     other = next((n.name for n in driver.survey.nodes if n is not mine and own_id(n) == there.id), None)
     if other is not None:
@@ -159,13 +159,13 @@ def start_joiner(driver: Driver, step: s.Join) -> str:
 
 
 def is_joining(driver: Driver, step: s.Join) -> bool:
-    """Whether the joining container of this run stands and runs."""
+    """Return whether this run's joining container exists and is running."""
     state = driver.read(step.node, driver.rt(step.node).state(step.name))
     return state is not None and state.running and state.made_by == step.paths.run
 
 
 def await_joined(driver: Driver, step: s.Join, me: Member) -> None:
-    """Wait until the joiner has really started: its own log is there, and by that it is a member."""
+    """Wait until the joiner has written a WAL in which it is a member."""
 
     def started() -> bool | None:
         state = instance_state(driver, step.node, step.name)
@@ -188,9 +188,10 @@ def await_joined(driver: Driver, step: s.Join, me: Member) -> None:
 
 
 def has_own_log(driver: Driver, step: s.Join, me: Member) -> bool:
-    """Whether the joiner's log lies on its disk and has the member in it, so that whatever starts there goes on as that.
+    """Return whether the joiner's WAL is on disk and lists the member, so that any etcd started on it resumes as that
+    member.
 
-    Its etcd says so itself a good deal later: only when its name was published.
+    etcd itself reports this much later, only after the member has published its name.
     """
     reader, member = driver.reader(step.node), f"{step.data}/member"
     try:
@@ -230,13 +231,13 @@ def promote(driver: Driver, step: s.Promote) -> str:
 
 
 def await_voter(driver: Driver, step: s.Promote) -> None:
-    """Wait until the new voter serves, so that it counts when the next one is made one."""
+    """Wait until the new voter is healthy, so that it counts towards quorum when the next learner is promoted."""
     if step.waits:
         wait_healthy(driver, step.node, step.waits)
 
 
 def remove_failed_learner(driver: Driver, stage: s.Stage) -> None:
-    """After a failed join: a learner that stays behind would block the next one, so it is removed again."""
+    """Remove the learner of a failed join, because it would block the next learner from being added."""
     join = next((step for step in stage.steps if isinstance(step, s.Join)), None)
     add = next((step for step in stage.steps if isinstance(step, s.AddMember)), None)
     if join is None or add is None or not add.learner:
@@ -258,10 +259,10 @@ def remove_failed_learner(driver: Driver, stage: s.Stage) -> None:
 
 
 def labelled(listed: Sequence[Member], me: Member, name: str) -> dict[str, str]:
-    """The members for a joiner's `--initial-cluster`: name → peer URLs, separated by commas. `me` is called `name` there.
+    """Return a joiner's `--initial-cluster` as name → comma-separated peer URLs, with `me` called `name`.
 
-    etcd compares the URLs, and takes the names only to tell them apart: whoever has none, an odd one or another's (a copied disk
-    brings its name along) is called by its id.
+    etcd compares only the URLs, and needs the names only to be distinct. A member whose name is empty, contains `,` or
+    `=`, or is a duplicate (a cloned disk keeps its name) is called by its id.
     """
     names = Counter([name, *(member.name for member in listed if member.id != me.id)])
 
@@ -275,10 +276,11 @@ def labelled(listed: Sequence[Member], me: Member, name: str) -> dict[str, str]:
 
 
 def retry_change(driver: Driver, policy: Policy, work: Callable[[], Any], done: Callable[[], bool]) -> None:
-    """Repeat a change of membership while etcd refuses it for a reason that passes. After a try that may have been heard
-    `done` is asked first.
+    """Retry a membership change while etcd refuses it transiently. If an attempt may have been applied, call `done`
+    first.
 
-    etcd's strict reconfiguration check wants all voters connected for 5 s; a fresh leader is not ready yet.
+    etcd's strict reconfiguration check requires all voters to have been connected for 5 s, so a new leader refuses at
+    first.
     """
 
     begun, told, refused = driver.clock(), driver.clock(), True

@@ -1,7 +1,8 @@
-"""How the steps of a reseed are done: every host gets the survivor's data as it lies there, and its log a head of its own.
+"""Handlers for a reseed: every host gets the survivor's files, with its own member id at the head of the WAL.
 
-The data goes from the survivor to each host through this machine, which holds a few megabytes of it at most. Nothing counts as
-made before the reader that chose has read the survivor's, and all others have the same, by the SHA-256 of what is in common.
+The data is streamed from the survivor to each host through the bastion, which holds a few megabytes at most. Staged
+data is accepted only after it is read back. The survivor's new WAL is parsed by the same reader that chose the
+survivor, and on every host the shared content must have the source's SHA-256.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ from fleetrecover.survey.wal import read_remote_log
 
 
 def make(applier: Driver, step: s.SeedData) -> str:
-    """Make a host's new data in `partial/`, compare it, and call it `work/`; what is there already and equal is left."""
+    """Stage a host's new data in `partial/`, verify it and rename it to `work/`. Reuse a `work/` that already matches."""
     legacy = applier.heritage.of(applier, step, step.source)
     if (legacy.log.last, legacy.log.cluster_id) != (step.end, step.seed.cluster_id):
         raise CommandFailed(
@@ -74,7 +75,7 @@ def _cleared(applier: Driver, step: s.SeedData | s.BootSeed | s.AdoptSeed) -> tu
 def _copied(
     step: s.SeedData | s.BootSeed, legacy: SeedPayload, pieces: Sequence[Piece], part: str
 ) -> tuple[Action, Action]:
-    """What makes new data on the survivor's own host."""
+    """Return the actions that stage the new data on the survivor's own host."""
     return (
         commands.copy_database(step.paths, posixpath.join(legacy.place, commands.DATABASE), part, legacy.size),
         commands.settle(step.paths, part, step.data, pieces, source=legacy.place),
@@ -82,7 +83,7 @@ def _copied(
 
 
 def _bring(applier: Driver, step: s.SeedData, legacy: SeedPayload, pieces: Sequence[Piece]) -> None:
-    """What all have in common, from the survivor's host to this one."""
+    """Transfer the content that all hosts share from the survivor's host to this one."""
     ranges = commands.common(legacy.sent, pieces)
     size = sum(most for _, _, most in ranges)
     if legacy.content:
@@ -98,7 +99,7 @@ def _bring(applier: Driver, step: s.SeedData, legacy: SeedPayload, pieces: Seque
 def _to_read(
     step: s.SeedData, legacy: SeedPayload, pieces: Sequence[Piece], part: str
 ) -> tuple[Probe[Any], Probe[Any], *tuple[Probe[Any], ...]]:
-    """What tells what lies on a node: which files, and what they hold. The survivor's own log is read as a whole, too."""
+    """Return the probes that list and hash the staged files. On the survivor they also read the WAL."""
     root, edges, same = step.paths.at(part), list[commands.Range](), [(commands.DATABASE, 0, legacy.size)]
     for piece in pieces:
         edges += [(piece.path, 0, len(piece.head)), (piece.path, len(piece.head) + piece.size, len(piece.behind))]
@@ -109,7 +110,7 @@ def _to_read(
 
 
 def _flaw(reader: NodeReader, step: s.SeedData, legacy: SeedPayload, pieces: Sequence[Piece], part: str) -> str:
-    """What of a host's new data is not as it must be, as it lies on the node; empty where all is."""
+    """Read back a host's staged data and return the first mismatch; empty if there is none."""
     listing, contents, *log = _to_read(step, legacy, pieces, part)
     reader.foresee([listing, contents, *log])
     listed, root = reader.read(listing), step.paths.at(part)
@@ -132,7 +133,7 @@ def _flaw(reader: NodeReader, step: s.SeedData, legacy: SeedPayload, pieces: Seq
 
 
 def _wrong_log(step: s.SeedData, legacy: SeedPayload, log: Log) -> str:
-    """What is wrong with the survivor's new log, as the reader sees it; empty where nothing is."""
+    """Return what is wrong with the survivor's new log as parsed; empty if it is correct."""
     last = Position(step.seed.term, step.seed.end) if step.seed.removed else legacy.log.last
     wanted = (step.seed.node_id, step.seed.cluster_id, last, HardState(step.seed.term, 0, step.seed.end))
     if (log.node_id, log.cluster_id, log.last, log.hard_state) != wanted:
@@ -151,9 +152,10 @@ def _ids(members: Sequence[int]) -> str:
 
 
 def boot(applier: Driver, step: s.BootSeed) -> str:
-    """Start a copy of the survivor's new data, alone by its log, without network: it is proven when the rest is made.
+    """Boot a copy of the survivor's new data as a one-member cluster without a network.
 
-    Where it is alone with that data, the data itself: a run that is interrupted then makes it anew.
+    It is queried after the other hosts are staged. With `step.itself` the new data itself is booted, and an interrupted
+    run stages it again.
     """
     applier.rt(step.node).check_no_force(step.spec)
     applier.rt(step.node).check_isolated(step.spec)
@@ -171,7 +173,7 @@ def boot(applier: Driver, step: s.BootSeed) -> str:
 
 
 def prove(applier: Driver, step: s.ProveSeed) -> str:
-    """What the new data answers that was booted is the proof."""
+    """Query the booted data, remove its container and record the proof."""
     proof = replace(
         await_proof(applier, step, applier.heritage.booted), term=step.term, index=step.index, ended=step.ended
     )
@@ -181,10 +183,10 @@ def prove(applier: Driver, step: s.ProveSeed) -> str:
 
 
 def adopt(applier: Driver, step: s.AdoptSeed) -> str:
-    """Put a host's new data in place, if it is what it must be; where it is in place already its script does nothing.
+    """Check a host's staged data and install it. The script does nothing if the data is already installed.
 
-    What this very run has made, with no quarantine left, and read back, is not looked at once more: nobody else writes there
-    while it holds the node.
+    Data that this process staged and verified is not checked again: no isolated container is left on it, and nothing
+    else writes there while the node is locked.
     """
     made = applier.heritage.whole.get(step.node)
     known = made is not None and (made.node_id, made.cluster_id, made.term, made.end) == (
@@ -201,12 +203,12 @@ def adopt(applier: Driver, step: s.AdoptSeed) -> str:
 
 
 def _look_at_ready(applier: Driver, step: s.AdoptSeed) -> None:
-    """Raise CommandFailed where what lies ready is not what it must be."""
+    """Raise CommandFailed if the staged WAL has the wrong member id, cluster id, term or commit index."""
     member = posixpath.join(step.paths.at("work"), "member")
     reader = applier.reader(step.node)
     try:
         files = reader.read(probes.member_files(member))
-    except FormatError:  # it does not lie there: then it must be in place
+    except FormatError:  # nothing is staged, so it must already be installed
         applier.read(step.node, probes.member_files(posixpath.join(step.data, "member")))
         return
     log = read_remote_log(reader, files)

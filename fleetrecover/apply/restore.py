@@ -23,7 +23,7 @@ from fleetrecover.runtime import LOOPBACK
 def send_snapshot(
     driver: Driver, step: s.SendSnapshot, *, file: Path | None, progress: Callable[[str, int, int], None]
 ) -> str:
-    """Bring the snapshot there; one that stands there whole is left."""
+    """Upload the snapshot, unless the node already has a copy with the same SHA-256."""
     if file is None:
         raise FleetRecoverError("the snapshot to be sent is not at hand")
     there = driver.try_read(step.node, commands.digest(step.paths.at("snapshot.db"), step.size, checksum=False))
@@ -35,7 +35,7 @@ def send_snapshot(
 
 
 def trial_boot(driver: Driver, step: s.TrialBoot) -> str:
-    """Restore aside, boot without network, ask; what it answers is kept as trial.json."""
+    """Restore into a scratch directory, boot it without a network, and record its revision and hash in trial.json."""
     remove_ours(driver, step, step.container)
     driver.act(step, remove_part(step.paths, "trial", "trial.partial"))
     driver.act(step, step.make(driver.rt(step.node)))
@@ -55,7 +55,7 @@ def trial_boot(driver: Driver, step: s.TrialBoot) -> str:
 
 
 def ask_trial(driver: Driver, step: s.TrialBoot) -> Proof:
-    """Wait until the trial answers; its last words if it ends instead."""
+    """Wait until the trial etcd responds and return its proof. If it exits, the error has its last log lines."""
     ctl = Etcdctl(driver.rt(step.node), step.container, LOOPBACK)
 
     wait_until(

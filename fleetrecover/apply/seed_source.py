@@ -24,17 +24,17 @@ from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
 
 AHEAD = 16 * bounds.MIB
-"""By so much bbolt makes a database's file longer than it needs (`DefaultAllocSize`)."""
+"""The amount by which bbolt grows a database file beyond its used size (`DefaultAllocSize`)."""
 TORN = bounds.MIB // 4
-"""Bytes behind its last page that a transaction which was cut off has mostly kept within."""
+"""The bytes after the last page within which an interrupted transaction usually wrote."""
 WRITTEN = 1 << 16
-"""Bytes of what a booted copy has added to its log that are looked at: some 500 entries."""
+"""The bytes read of what a booted copy appended to its WAL: about 500 entries."""
 LITTLE = 4 * bounds.MIB
-"""So much is fetched once for all hosts: a stream for each takes a login for each."""
+"""Data up to this size is fetched once for all hosts, because a stream to each host costs an SSH login each."""
 WORTH_TRYING = 16 * bounds.MIB
-"""Less is sent as it is: to try would take as long as it could save."""
+"""Smaller data is sent uncompressed, because testing compression would take as long as it could save."""
 SAVING = 0.7
-"""Packed, a sample must take less than this part of the time and of the bytes: every host unpacks, too."""
+"""A compressed sample must take less than this fraction of the time and bytes, since every host also decompresses."""
 
 
 class NodeAccess(Protocol):
@@ -56,11 +56,11 @@ class NodeAccess(Protocol):
 
 @dataclass(frozen=True)
 class SeedPayload:
-    """What everybody gets: the survivor's data, which lies at `place`.
+    """The survivor's data that every host receives, stored at `place`.
 
-    `sizes` are those of its files, bytes, by their paths there; `begins` has the first bytes of each segment of the log;
-    `hashes` are the SHA-256 of the database and of what all logs have in common, by path. The database ends with
-    so many `zeros`, which are not sent. `content` is all that is sent, where that is LITTLE.
+    `sizes` has the file sizes in bytes, by relative path. `begins` has the first bytes of each WAL segment. `hashes`
+    has, by path, the SHA-256 of the database and of the WAL content that all hosts share. `zeros` counts the trailing
+    zero bytes of the database, which are not sent. `content` is the whole payload if it is no larger than LITTLE.
     """
 
     place: str
@@ -73,16 +73,16 @@ class SeedPayload:
 
     @property
     def size(self) -> int:
-        """Bytes of the database."""
+        """The size of the database in bytes."""
         return self.sizes[commands.DATABASE]
 
     @property
     def sent(self) -> int:
-        """Those of them that are sent."""
+        """The number of database bytes that are sent."""
         return self.size - self.zeros
 
     def pieces(self, seed: Seed) -> tuple[Piece, ...]:
-        """The files of a host's log, and the snapshot that it begins at. Raises FormatError."""
+        """Return the files of a host's WAL, and the snapshot file that it starts from. Raises FormatError."""
         lengths = {name: self.sizes[posixpath.join(commands.WAL, name)] for name in self.log.segments}
         made = segments(self.log, self.begins, lengths, seed)
         found = [replace(each, path=posixpath.join(commands.WAL, each.path)) for each in made]
@@ -94,20 +94,20 @@ class SeedPayload:
 
 @dataclass(frozen=True)
 class BootResult:
-    """A copy that is thrown away: the `index` at which its log ended, and what reads what it has `written` since."""
+    """A booted throwaway copy. Its log ended at `index` before the boot, and `written` reads what it appended since."""
 
     index: int
     written: Probe[list[bytes]]
 
     def revision(self, reader: NodeReader, status: EndpointStatus) -> int:
-        """One that the new data has, too. Leases end in the copy while the data is sent, and each may make one of its own."""
+        """Return a revision that the staged data also has. Leases that expire in the copy can each add a revision."""
         [written] = reader.read(self.written)
         return status.header.revision - leases_ended(written, status.raft_index - self.index)
 
 
 @dataclass
 class SeedSource:
-    """Reads what everybody gets, once. `whole` are the hosts whose new data was compared and lies ready."""
+    """Reads the survivor's data once and caches it. `whole` has the hosts whose staged data has been verified."""
 
     found: dict[str, SeedPayload] = field(default_factory=dict)
     whole: dict[str, Seed] = field(default_factory=dict)
@@ -117,7 +117,7 @@ class SeedSource:
     trying: threading.Lock = field(default_factory=threading.Lock)
 
     def packs(self, applier: NodeAccess, source: str, place: str, ranges: Sequence[commands.Range]) -> bool:
-        """Whether the data comes sooner through gzip, which is slower than a data centre's network: tried once, on a sample."""
+        """Return whether gzip speeds up the transfer, tested once on a sample. gzip is slower than a data centre network."""
         reader = applier.reader(source)
 
         def tried(*, packed: bool) -> tuple[float, int]:
@@ -132,7 +132,7 @@ class SeedSource:
             return self.packed
 
     def of(self, applier: NodeAccess, step: s.SeedData | s.BootSeed, source: str) -> SeedPayload:
-        """What was moved aside on the survivor. Raises CommandFailed, RemoteError."""
+        """Return the payload, read from the survivor's backup. Raises CommandFailed, RemoteError."""
         with self.lock:
             if source not in self.found:
                 self.found[source] = _read(applier, step, source)
@@ -142,7 +142,7 @@ class SeedSource:
 def _read(applier: NodeAccess, step: s.SeedData | s.BootSeed, source: str) -> SeedPayload:
     place = step.kept.at("original")
     member, reader, log = posixpath.join(place, "member"), applier.reader(source), applier.survey.node(source).log
-    if log is None or log.last != step.end or log.hard_state.term >= step.seed.term:  # that is of what lies in place
+    if log is None or log.last != step.end or log.hard_state.term >= step.seed.term:  # the survey saw other data
         log = read_remote_log(reader, reader.read(probes.member_files(member)))
     reader.foresee([probes.member_files(member), _begins(place, log)])
     sizes = {posixpath.relpath(file.path, place): file.size for file in reader.read(probes.member_files(member))}
@@ -165,11 +165,11 @@ def _read(applier: NodeAccess, step: s.SeedData | s.BootSeed, source: str) -> Se
 
 
 def _begins(place: str, log: Log) -> Probe[tuple[Any, ...]]:
-    """What each segment of the log begins with."""
+    """Return the probe that reads the head of each WAL segment."""
     return commands.contents(place, [(posixpath.join(commands.WAL, name), 0, HEAD) for name in log.segments], ())
 
 
 def first_of(log: Log, member: str) -> tuple[Probe[bytes], ...]:
-    """What the reading of that log begins with, where it lies in this `member` directory."""
+    """Return the first probes that reading this log from the directory `member` needs, for prefetching."""
     names = [posixpath.join("wal", log.segments[0]), *([f"snap/{log.snap_name}"] if log.snap_name else [])]
     return tuple(probes.wal_file(posixpath.join(member, name)) for name in names)

@@ -13,8 +13,6 @@ from fleetrecover.commands.restore import restore_state
 from fleetrecover.errors import CommandFailed
 from fleetrecover.remote import WaitTimeout
 
-# Every step of a recovery: already done? → act → check.
-
 
 def release_unit(driver: Driver, step: s.ReleaseUnit) -> str:
     """Let a systemd unit start again."""
@@ -122,7 +120,7 @@ def start_dependents(driver: Driver, step: s.StartNeighbours) -> str:
     names = [name for name in step.names if name in stopped]
     if not names:
         return "none had run"
-    # snapshots are taken again only when the rest stands
+    # Start the snapshot container last, after everything else is up.
     names.sort(key=lambda name: name == s.ROLLING)
     driver.act(step, driver.rt(step.node).start_neighbours(names))
     probe = driver.rt(step.node).neighbours(names)
@@ -137,7 +135,7 @@ def start_dependents(driver: Driver, step: s.StartNeighbours) -> str:
 
 
 def let_go(applier: Driver, held: s.Stage) -> None:
-    """Take the hold of units back, as far as it came, where nothing was stopped; what fails is told."""
+    """Unblock the units of a stage that ended before anything was stopped. Failures are reported, not raised."""
     for step in held.steps:
         if isinstance(step, s.HoldUnit):
             where = (step.node, step.paths, step.data, step.unit)

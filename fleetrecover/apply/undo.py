@@ -24,7 +24,7 @@ def put_container_back(driver: Driver, step: s.PutContainerBack) -> str | None:
 
 
 def release_restored_unit(driver: Driver, step: s.ReleaseUnit) -> str | None:
-    """As recover does it, but what is put back may have no quorum: then it only gets its head start."""
+    """Unblock a unit. The restored member may have no quorum, so it gets a head start instead of a health check."""
     done = release_unit(driver, replace(step, waits=False))
     if step.waits:
         give_head_start(driver, step.node, step.name)
@@ -32,7 +32,7 @@ def release_restored_unit(driver: Driver, step: s.ReleaseUnit) -> str | None:
 
 
 def give_head_start(driver: Driver, node: str, name: str) -> None:
-    """Give the member with the most data a head start: it answers, or has ended, or the time is up."""
+    """Give the member with the most data a head start: wait until it responds or exits, or the timeout passes."""
 
     def told() -> bool:
         state = instance_state(driver, node, name)

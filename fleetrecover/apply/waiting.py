@@ -14,14 +14,11 @@ from fleetrecover.commands.election import ElectionCandidate
 from fleetrecover.errors import FormatError, RemoteError
 from fleetrecover.remote import WaitTimeout, look_at, wait_until
 
-# How a node's etcd is asked and waited for, and what it says; instances that a run makes.
-
-
 T = TypeVar("T")
 
 
 def is_healthy(driver: Driver, node: str, *, timeout: int = limits.STATUS) -> bool:
-    """Whether the node's etcd answers a linearizable read now. Without a leader it is not asked: that takes 8 s."""
+    """Return whether the node's etcd answers a linearizable read. Without a leader, skip the read: it would take 8 s."""
     reader, ctl = driver.reader(node), driver.ctl(node)
     status = ctl.status(timeout, insist=True)
     try:
@@ -32,7 +29,7 @@ def is_healthy(driver: Driver, node: str, *, timeout: int = limits.STATUS) -> bo
 
 
 def wait(driver: Driver, probe: Callable[[], T | None], *, what: str, timeout: float, host: str, **how: Any) -> T:
-    """Wait for something, for a bounded time; where it takes long, say now and then what is waited for."""
+    """Poll until `probe` returns a value or the timeout passes, and report progress during a long wait."""
     begun, told = driver.clock(), driver.clock()
 
     def tell(seen: str) -> None:
@@ -57,9 +54,9 @@ def wait(driver: Driver, probe: Callable[[], T | None], *, what: str, timeout: f
 
 
 def first_healthy(driver: Driver, nodes: Sequence[str], likely: str = "") -> Callable[[], str | None]:
-    """Which of these nodes, whose etcd was just started, answers a linearizable read now; asked again and again.
+    """Return a poll function that gives the first of these newly started nodes to answer a linearizable read.
 
-    Who is `likely` to is asked first, alone.
+    Its first call queries only `likely`, if that is given.
     """
     begun, asked = driver.clock(), [likely] if likely else nodes
 
@@ -74,7 +71,7 @@ def first_healthy(driver: Driver, nodes: Sequence[str], likely: str = "") -> Cal
 
 
 def call_election(driver: Driver, step: s.Step, candidate: ElectionCandidate) -> bool:
-    """Have a member that was just started stand for election now; whether it heard. Else its timer does it."""
+    """Make a newly started member start an election, and return whether that worked. If not, its election timer will."""
     try:
         said = driver.act(step, election.call(candidate)).text.strip()
     except RemoteError as error:
@@ -86,7 +83,7 @@ def call_election(driver: Driver, step: s.Step, candidate: ElectionCandidate) ->
 
 
 def wait_healthy(driver: Driver, node: str, container: str) -> None:
-    """Wait until the node's etcd has quorum behind it, or has failed; says what it last saw."""
+    """Wait until the node's etcd has quorum. If it crashes or times out, the error gives its last known state."""
     serves, check = first_healthy(driver, [node]), failure_check(driver, node, container)
     wait(
         driver,
@@ -101,9 +98,10 @@ def wait_healthy(driver: Driver, node: str, container: str) -> None:
 
 
 def has_failed(driver: Driver, node: str, container: str) -> Callable[[], bool]:
-    """Whether an etcd that was just started has exited for good or is crash-looping; to be asked again and again.
+    """Return a poll function that says whether a newly started etcd has exited for good or is crash-looping.
 
-    One look cannot tell: a unit or a kubelet starts it a little later, and until then the state and the log are the old ones.
+    One probe is not enough: a unit or kubelet starts etcd with a delay, and until then the state and log are the old
+    ones.
     """
     crashes: set[tuple[str, ...]] = set()
     exited_at: float | None = None
@@ -129,7 +127,7 @@ def has_failed(driver: Driver, node: str, container: str) -> Callable[[], bool]:
 
 
 def failure_check(driver: Driver, node: str, container: str) -> Callable[[], None]:
-    """A check for each round of a wait: it raises WaitTimeout once that etcd `has_failed`."""
+    """Return a check for each round of a wait. It raises WaitTimeout once that etcd `has_failed`."""
     failed = has_failed(driver, node, container)
 
     def check() -> None:

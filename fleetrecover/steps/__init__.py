@@ -1,4 +1,4 @@
-"""PURE: the steps of a plan, as values; each knows itself. How those are done that ask and wait: `apply/`."""
+"""The steps of a plan, as immutable values that describe themselves. The handlers that run them are in `apply/`."""
 
 from __future__ import annotations
 

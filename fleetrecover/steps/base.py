@@ -1,7 +1,7 @@
-"""PURE: what a step is, and how steps are put together.
+"""The base classes of steps, and the stages that group them.
 
-A step knows itself: what a person calls it, which task of `fab` does it, how long it may take, its words and its exact
-commands. It names everything that it needs and nothing that it does not, so that a plan can be saved, printed and compared.
+A step defines its display name, its `fab` tasks, its time limit, its description and its exact commands. Its fields are
+exactly what it needs to run, so that a plan can be saved, printed and compared.
 """
 
 from __future__ import annotations
@@ -19,10 +19,10 @@ from fleetrecover.runtime import Runtime
 
 @dataclass(frozen=True)
 class Explained:
-    """A step for the eye: what it does, with which commands, what is checked before and after, and how it is undone.
+    """The description of a step: what it does, its commands, the checks before and after, and how it is undone.
 
-    `seconds` is the limit of its commands all together, 0 where it is not known from them. What is only known later (the
-    initial cluster of a joiner, a member's id) stands in angle brackets.
+    `seconds` is the sum of its commands' timeouts, or 0 if unknown. Values that are known only at run time (a joiner's
+    initial cluster, a member id) are shown in angle brackets.
     """
 
     title: str
@@ -35,65 +35,66 @@ class Explained:
 
 @dataclass(frozen=True)
 class Step:
-    """One thing done on one node. `paths` are the run's on that node, `data` is its data directory (real path)."""
+    """One operation on one node. `paths` are the run's paths there, and `data` is the real path of the data directory."""
 
     words: ClassVar[str] = ""
-    """Its name wherever a person reads it; programs (the journal, `--json`) know it by its class."""
+    """The name shown to the operator. The journal and `--json` use the class name."""
     tasks: ClassVar[tuple[str, ...]] = ()
-    """The tasks of `fab` that do it; none where only a whole command does."""
+    """The `fab` tasks that run this step; empty if only a full command does."""
     patience: ClassVar[float] = 0.0
-    """Seconds that it may wait, beside the limits of its commands."""
+    """Seconds that the step may wait, in addition to its commands' timeouts."""
     moves: ClassVar[bool] = False
-    """Whether it may take as long as anything moves."""
+    """Whether the step transfers data, and so has no time limit while the transfer makes progress."""
 
     node: str
     paths: RunPaths
     data: str
 
     def explain(self, rt: Runtime) -> Explained:
-        """In words, and in its exact commands; `rt` is what runs etcd on its node."""
+        """Return the step's description and exact commands. `rt` is the runtime of its node."""
         raise NotImplementedError(f"no words are known for {type(self).__name__}")
 
     def longest_wait(self) -> float:
-        """Seconds that this one may wait, beside the limits of its commands."""
+        """Return the seconds that this step may wait, in addition to its commands' timeouts."""
         return self.patience
 
 
 @dataclass(frozen=True)
 class ActionStep(Step):
-    """A step that is nothing but actions: those that are shown are those that are sent, in that order."""
+    """A step that only sends commands. The commands in the plan are the ones that are sent, in the same order."""
 
     passing: ClassVar[bool] = False
-    """Whether the engine may refuse an action for a reason that passes, as a change of its autostart while a container ends."""
+    """Whether an action can fail transiently, such as a restart policy update while the container is exiting."""
     alone: ClassVar[bool] = False
-    """Whether more may be asked and waited for with it, so that it cannot go with others as one batch."""
+    """Whether the step's handler also queries or waits, so that it cannot be batched with other steps."""
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        """What is sent, in order; each looks before it acts, so that it can be sent again."""
+        """Return the actions in order. Each checks the node's state first, so it is safe to repeat."""
         raise NotImplementedError(f"nothing is known that {type(self).__name__} would do")
 
     def told(self) -> str:
-        """What is worth telling when it is done."""
+        """Return the detail that the progress line shows when the step is done."""
         return self.node
 
     def said(self, title: str, before: str = "", after: str = "", *, rt: Runtime, undo: str | None = None) -> Explained:
-        """Its actions with these words around them."""
+        """Return the description of this step's actions, with the given title and checks."""
         return said(title, self.actions(rt), before, after, undo)
 
 
 class OwnAffair:
-    """What a step makes sure of for its own node alone, and as often as it is asked.
+    """Marks a repeatable step that only concerns its own node.
 
-    A survey does not see whether it was done, so every plan has it anew: it stands before that node's next steps, and
-    before no other node's.
+    A survey cannot see whether the step was done, so every plan includes it again. It must precede the later steps of
+    its node, but not those of any other node.
     """
 
 
 @dataclass(frozen=True)
 class Stage:
-    """Lanes run beside each other, the steps of a lane one after another.
+    """A group of lanes. Lanes run in parallel, and the steps of a lane run in order.
 
-    A failure on a node in `essential` ends the plan after this stage; on another node it is told, and the rest goes on.
+    A failure on a node in `essential` ends the plan after this stage. A failure on another node is reported, and the
+    plan continues.
     """
 
     name: str
@@ -107,19 +108,19 @@ class Stage:
         return tuple(step for lane in self.lanes for step in lane)
 
     def without(self, failed: Collection[str]) -> Stage | None:
-        """The stage without the steps on nodes that failed; None if none is left."""
+        """Return the stage without the steps on failed nodes; None if no step is left."""
         lanes = [[step for step in lane if step.node not in failed] for lane in self.lanes]
         return stage(self.name, self.title, lanes, tuple(self.essential))
 
 
 def stage(name: str, title: str, lanes: Sequence[Sequence[Step]], essential: Sequence[str] = ()) -> Stage | None:
-    """A stage of the lanes that have any step; None if none has."""
+    """Return a stage of the non-empty lanes; None if all are empty."""
     filled = tuple(tuple(lane) for lane in lanes if lane)
     return Stage(name, title, filled, frozenset(essential)) if filled else None
 
 
 def said(title: str, did: Sequence[Action], before: str, after: str, undo: str | None = None) -> Explained:
-    """A step in words, with the actions that it sends; without `undo`, the actions say how they are undone."""
+    """Return the description of a step that sends these actions. `undo` defaults to the actions' own undo texts."""
     commands = tuple(action.command.display for action in did)
     seconds = sum(action.command.timeout for action in did)
     how = "; ".join(action.undo for action in did if action.undo) if undo is None else undo
@@ -127,7 +128,7 @@ def said(title: str, did: Sequence[Action], before: str, after: str, undo: str |
 
 
 def together(step: Step, rt: Runtime) -> tuple[Action, ...]:
-    """What comes before an etcd is started, or a run is closed: its WAL directory lies with its data, if it has one."""
+    """Return the action that reunites a separate WAL directory with its data, due before etcd starts or a run closes."""
     return (actions.reunite(rt.quiet, step.paths, step.data),) if step.paths.wal else ()
 
 

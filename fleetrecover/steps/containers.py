@@ -1,4 +1,4 @@
-"""PURE: steps that concern an etcd's container, and the images and files that it needs."""
+"""Steps for etcd's container, and for the image and files that it needs."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from fleetrecover.steps.base import ActionStep, Explained, OwnAffair, Step, said
 
 @dataclass(frozen=True)
 class FenceTarget:
-    """A container to be stopped and set aside. `keep_as` is the name that it gets."""
+    """A container to stop and keep as a backup under the name `keep_as`."""
 
     id: str
     name: str
@@ -27,7 +27,7 @@ class FenceTarget:
 
 @dataclass(frozen=True)
 class Fence(ActionStep):
-    """Stop every etcd of the node gently, take restart policies away, set the containers aside."""
+    """Stop every etcd on the node gracefully, remove the restart policies, and rename the containers as backups."""
 
     words: ClassVar[str] = "stop and set aside"
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
@@ -53,7 +53,7 @@ class Fence(ActionStep):
 
 @dataclass(frozen=True)
 class Preserve(ActionStep):
-    """Make a container like one that is destroyed when it stops, which a unit makes anew: what follows needs one that stays."""
+    """Create a stopped twin of a container that a unit runs with `--rm`, because later steps need one that persists."""
 
     words: ClassVar[str] = "keep a container like it"
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
@@ -75,7 +75,7 @@ class Preserve(ActionStep):
 
 @dataclass(frozen=True)
 class EnsureImage(Step, OwnAffair):
-    """See that the node has the image that it is to run; bring it from `source` if not."""
+    """Check that the node has the etcd image, and copy it from the host `source` if not."""
 
     words: ClassVar[str] = "bring etcd itself"
     tasks: ClassVar[tuple[str, ...]] = (
@@ -99,7 +99,7 @@ class EnsureImage(Step, OwnAffair):
 
 @dataclass(frozen=True)
 class CheckFiles(Step, OwnAffair):
-    """See that every file that the joiner's command names is on the node. `hint` is shown if one is missing."""
+    """Check that every file in the joiner's command exists on the node. `hint` is shown if one is missing."""
 
     words: ClassVar[str] = "check the files that etcd needs"
     tasks: ClassVar[tuple[str, ...]] = (
@@ -123,11 +123,11 @@ class CheckFiles(Step, OwnAffair):
 
 @dataclass(frozen=True)
 class StartOriginal(Step):
-    """Give a node's own container its name and restart policy back, and start it with its unchanged command.
+    """Restore the name and restart policy of the node's own container, and start it with its unchanged command.
 
-    `waits_for`: "health" (a linearizable read succeeds) or "nothing" (quorum will come with the others).
-    `replaces` is a container of ours that stands in its place and is removed first.
-    `candidate`: it is the only voter, and is told to stand for election.
+    `waits_for` is "health" (until a linearizable read succeeds) or "nothing" (quorum needs the other members).
+    `replaces` is a container of this run that has taken its place and is removed first. `candidate` is set if the
+    member is the only voter, to trigger an election at once.
     """
 
     words: ClassVar[str] = "start its own etcd"
@@ -151,7 +151,7 @@ class StartOriginal(Step):
         )
 
     def start(self, rt: Runtime) -> Action:
-        """What starts it."""
+        """Return the action that starts the container."""
         return rt.start_own(self.container_id, self.name, self.restart_policy, self.data)
 
     def longest_wait(self) -> float:
@@ -160,7 +160,7 @@ class StartOriginal(Step):
 
 @dataclass(frozen=True)
 class StartRebuilt(Step):
-    """Start a rebuilt container in place of an original that must not be started again (it carries the force flag)."""
+    """Start a rebuilt container instead of an original that has --force-new-cluster and must not start again."""
 
     words: ClassVar[str] = "start it rebuilt, without the force flag"
     tasks: ClassVar[tuple[str, ...]] = ("start",)
@@ -185,8 +185,8 @@ class StartRebuilt(Step):
 class AwaitQuorum(Step):
     """Wait until the started members have elected a leader.
 
-    `else_reset`: if none comes, one of them may be reset, as `--survivor` asks; not where all were given one's data.
-    `candidate`: who is told to stand for election, where its timer need not be waited for.
+    `else_reset`: on a timeout, suggest resetting one member with `--survivor`. It is False after a reseed, where all
+    members have the same data. `candidate` is the member that starts an election without waiting for its timer.
     """
 
     words: ClassVar[str] = "wait for a leader"
@@ -205,7 +205,7 @@ class AwaitQuorum(Step):
 
 @dataclass(frozen=True)
 class GiveNameBack(ActionStep):
-    """Give a container that serves under another name, `was`, its own one back; its etcd runs on meanwhile."""
+    """Rename a running container from `was` to its own name, without stopping etcd."""
 
     words: ClassVar[str] = "give its etcd its name back"
     tasks: ClassVar[tuple[str, ...]] = ("start",)
@@ -228,7 +228,7 @@ class GiveNameBack(ActionStep):
 
 @dataclass(frozen=True)
 class RestorePolicy(ActionStep):
-    """Give a container that stays its restart policy."""
+    """Set the restart policy of a container that stays after the run."""
 
     words: ClassVar[str] = "give the restart policy back"
     tasks: ClassVar[tuple[str, ...]] = ("start",)
@@ -249,10 +249,11 @@ class RestorePolicy(ActionStep):
 
 @dataclass(frozen=True)
 class Reopen(Step):
-    """See that a rebuilt member takes clients, and start it again if not.
+    """Check that a rebuilt member accepts clients, and restart it if not.
 
-    One that came in by a raft snapshot opens its client port 15 s after its start, for it waits so long for an election that
-    it takes no part in; started as a voter, at once. `spec` says how it is asked.
+    A member that joined through a Raft snapshot opens its client port only 15 s after it starts, because it waits for
+    an election in which it takes no part. Restarted as a voter, it opens the port at once. `spec` gives the endpoint
+    and TLS settings.
     """
 
     words: ClassVar[str] = "see that it takes clients"
@@ -263,7 +264,7 @@ class Reopen(Step):
     name: str
 
     def restart(self, rt: Runtime) -> Action:
-        """What starts it again."""
+        """Return the action that restarts the container."""
         return rt.restart(self.name)
 
     def explain(self, rt: Runtime) -> Explained:
@@ -277,7 +278,7 @@ class Reopen(Step):
 
 @dataclass(frozen=True)
 class RemoveLeftover(ActionStep):
-    """Stop and remove a container that an earlier run, `made_by`, made for a while and left standing."""
+    """Stop and remove a temporary container that an earlier run, `made_by`, left behind."""
 
     words: ClassVar[str] = "remove what an earlier run left"
     tasks: ClassVar[tuple[str, ...]] = ("start",)
@@ -318,7 +319,10 @@ class RemoveOurs(ActionStep):
 
 @dataclass(frozen=True)
 class PutContainerBack(ActionStep):
-    """Give a container its name and restart policy back, and start it if it ran; `wait` until it answers, before others."""
+    """Restore a container's name and restart policy, and start it if it was running.
+
+    With `wait`, wait until it responds before other members are started.
+    """
 
     words: ClassVar[str] = "put its etcd back"
     alone: ClassVar[bool] = True
@@ -347,7 +351,7 @@ class PutContainerBack(ActionStep):
 
 @dataclass(frozen=True)
 class RemoveKept(ActionStep):
-    """Remove the containers that the run set aside and that are not needed: (id, name)."""
+    """Remove the run's backup containers that are no longer needed, given as (id, name)."""
 
     words: ClassVar[str] = "remove what was set aside"
 

@@ -1,4 +1,4 @@
-"""PURE: steps that concern the data: kept, copied, reset in quarantine, put in place."""
+"""Steps that back up the data, copy it, reset the copy in isolation and install it."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ from fleetrecover.steps.base import ActionStep, Explained, Step, said
 
 
 def quarantine_removed(step: Step, rt: Runtime, names: Iterable[str]) -> tuple[Action, ...]:
-    """What comes before a run's copy is touched: no container that an interruption has left runs on it."""
+    """Return the actions that remove containers left by an interrupted run, so that none runs on a copy that is changed."""
     return tuple(rt.remove(name, step.paths.run) for name in names)
 
 
 @dataclass(frozen=True)
 class KeepData(ActionStep):
-    """Move the node's data aside, whole. `part` is where to: original/, or discarded-N/ for a join that failed."""
+    """Move all of the node's data into the run's directory. `part` is original/, or discarded-N/ after a failed join."""
 
     words: ClassVar[str] = "move the data aside"
     tasks: ClassVar[tuple[str, ...]] = ("keep-data",)
@@ -47,7 +47,7 @@ class KeepData(ActionStep):
 
 @dataclass(frozen=True)
 class ProbeReflink(ActionStep):
-    """See that a copy takes no space on the node's filesystem, before anything is stopped for it."""
+    """Check that the node's filesystem can make reflink copies, before anything is stopped."""
 
     words: ClassVar[str] = "see that a copy takes no space"
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
@@ -65,9 +65,9 @@ class ProbeReflink(ActionStep):
 
 @dataclass(frozen=True)
 class KeepElsewhere(ActionStep):
-    """With `--work-dir`: copy the data there, compare byte by byte; what stands in place becomes the working copy.
+    """Back up the data to `--work-dir` and compare it byte by byte. The data in place becomes the working copy.
 
-    `work` is the directory (real path), `need` in bytes.
+    `work` is the real path of that directory, and `need` is in bytes.
     """
 
     words: ClassVar[str] = "keep a compared copy in the work directory"
@@ -96,7 +96,7 @@ class KeepElsewhere(ActionStep):
 
 @dataclass(frozen=True)
 class CopyData(ActionStep):
-    """Copy the kept original and compare the copy byte by byte. `need` in bytes; `reflink`: it must take no space."""
+    """Copy the backup and compare the copy byte by byte. `need` is in bytes; `reflink` requires a reflink copy."""
 
     words: ClassVar[str] = "copy the data and compare"
     tasks: ClassVar[tuple[str, ...]] = ("reset",)
@@ -125,7 +125,10 @@ class CopyData(ActionStep):
 
 @dataclass(frozen=True)
 class RaiseCommit(Step):
-    """On the copy, raise the commit to the last index, so that the reset keeps every entry. None: it is there already."""
+    """Advance the copy's commit index to its last entry, so that the reset keeps every entry.
+
+    `append` is None if the commit index is already there.
+    """
 
     words: ClassVar[str] = "raise the copy's commit"
     tasks: ClassVar[tuple[str, ...]] = ("reset",)
@@ -147,7 +150,7 @@ class RaiseCommit(Step):
 
 @dataclass(frozen=True)
 class Quarantine(Step):
-    """Reset the copy in a container without network, make it answer, record the proof, stop it."""
+    """Reset the copy in a container without a network, query it, record the proof and stop it."""
 
     words: ClassVar[str] = "reset the copy in quarantine"
     tasks: ClassVar[tuple[str, ...]] = ("reset",)
@@ -181,7 +184,7 @@ class Quarantine(Step):
 
 @dataclass(frozen=True)
 class Adopt(ActionStep):
-    """Move the proven copy to where the survivor's etcd looks for its data."""
+    """Move the verified copy into the survivor's data directory."""
 
     words: ClassVar[str] = "put the proven copy in place"
     tasks: ClassVar[tuple[str, ...]] = ("reset",)
@@ -200,11 +203,11 @@ class Adopt(ActionStep):
 
 @dataclass(frozen=True)
 class PutDataBack(ActionStep):
-    """Move what the run put in place out of it, and the original back: byte for byte, since it is a rename."""
+    """Move out the data that the run installed, and move the original back. A rename restores it byte for byte."""
 
     words: ClassVar[str] = "put the data back"
 
-    server: str = ""  # the directory `server` of k3s or RKE2
+    server: str = ""  # the `server` directory of k3s or RKE2
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         files = (restore_bootstrap(rt.quiet, self.paths, self.data, self.server),) if self.server else ()

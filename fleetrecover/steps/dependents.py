@@ -1,4 +1,4 @@
-"""PURE: steps that concern containers that live by etcd: apiservers, and RKE's that takes snapshots."""
+"""Steps for the containers that depend on etcd: the Kubernetes control plane and RKE's snapshot container."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from fleetrecover.runtime import Runtime
 from fleetrecover.steps.base import ActionStep, Explained, Step, said
 
 ROLLING = "etcd-rolling-snapshots"
-"""RKE's container that takes snapshots; without quorum it takes none but goes on removing old ones."""
+"""RKE's snapshot container. Without quorum it takes no snapshots but keeps deleting old ones."""
 
 
 @dataclass(frozen=True)
 class StopNeighbours(ActionStep):
-    """Stop the containers that live by etcd, noting which of them ran."""
+    """Stop the containers that depend on etcd, and record which of them were running."""
 
     words: ClassVar[str] = "stop what lives by etcd"
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
@@ -34,7 +34,7 @@ class StopNeighbours(ActionStep):
 
 @dataclass(frozen=True)
 class StartNeighbours(Step):
-    """Start again, in order, those that the run has stopped, and see that they stay up."""
+    """Start the containers that the run stopped, in order, and check that they stay up."""
 
     words: ClassVar[str] = "start again what lives by etcd"
 
@@ -47,7 +47,7 @@ class StartNeighbours(Step):
 
 @dataclass(frozen=True)
 class StartStopped(Step):
-    """Start those of these neighbours (snapshots, apiservers) that the run had stopped; whether they stay up is theirs."""
+    """Start the dependent containers that the run stopped, without checking that they stay up."""
 
     words: ClassVar[str] = "start what had been stopped beside etcd"
 

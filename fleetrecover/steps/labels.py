@@ -1,6 +1,6 @@
-"""PURE: one name for each step, in words, wherever a person reads it; and how long one may take.
+"""The display name and time limit of each step.
 
-Programs (the journal, `--json`) know a step by its class; a person never sees that.
+The journal and `--json` identify a step by its class name, which the operator never sees.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from fleetrecover.runtime import runtime_of
 
 
 def kinds(of: type[s.Step] = s.Step) -> Iterator[type[s.Step]]:
-    """Every kind of step that a plan may have."""
+    """Yield every step class that a plan can contain."""
     for kind in of.__subclasses__():
         if kind is not s.ActionStep and kind.__module__.startswith("fleetrecover."):
             yield kind
@@ -22,7 +22,7 @@ def kinds(of: type[s.Step] = s.Step) -> Iterator[type[s.Step]]:
 
 
 def name_of(step: s.Step | str) -> str:
-    """What a person calls a step, or the class of that name; a class that is not known is shown in plain words.
+    """Return the display name of a step or step class name. An unknown class name is split into words.
 
     >>> name_of("AwaitQuorum"), name_of("SomethingNew")
     ('wait for a leader', 'something new')
@@ -34,12 +34,12 @@ def name_of(step: s.Step | str) -> str:
 
 
 def kind_called(name: str) -> type[s.Step] | None:
-    """The kind of step with that class name; None where there is none, as in the journal of another version."""
+    """Return the step class of that name; None if there is none, as in a journal from another version."""
     return next((kind for kind in kinds() if kind.__name__ == name), None)
 
 
 def waits(name: str) -> bool:
-    """Whether a step, by its class's name, is mostly waiting for something to happen.
+    """Return whether the step class of that name spends most of its time waiting.
 
     >>> waits("AwaitQuorum"), waits("KeepData")
     (True, False)
@@ -49,25 +49,25 @@ def waits(name: str) -> bool:
 
 
 def headline(step: s.Step, fleet: Fleet) -> tuple[str, s.Explained]:
-    """A step's name and what it does, for a plan; and the rest of what is to be said of it."""
+    """Return a step's headline for a plan, and its full description."""
     said, name = step.explain(runtime_of(fleet, step.node)), step.words
     return (said.title if said.title.startswith(name) else f"{name}: {said.title}"), said
 
 
 def limit_of(step: s.Step, fleet: Fleet) -> float | None:
-    """How long a step may take at most, in seconds; None where that depends on how much there is to move."""
+    """Return a step's time limit in seconds; None if it depends on the amount of data to transfer."""
     if step.moves:
         return None
     told = step.longest_wait()
     try:
         acts = step.explain(runtime_of(fleet, step.node)).seconds
-    except (FleetRecoverError, TypeError):  # whoever looks on must never stop a run
+    except (FleetRecoverError, TypeError):  # progress reporting must never stop a run
         acts = 0.0
     return told + acts or None
 
 
 def limit_text(seconds: float | None) -> str:
-    """The limit in words.
+    """Format a time limit.
 
     >>> limit_text(90.0), limit_text(3600.0), limit_text(None)
     ('at most 90 s', 'at most 60 min', 'for as long as anything moves')

@@ -1,4 +1,4 @@
-"""PURE: steps that concern the member list."""
+"""Steps that change the member list."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ from fleetrecover.steps.base import Explained, Step
 
 
 def asked(rt: Runtime, leader: str, words: str) -> tuple[str, ...]:
-    """What etcdctl is asked on the leader's node, for the eye."""
+    """Return the etcdctl command that runs on the leader's node, for display only."""
     return (" ".join((*rt.exec("…", (), ("etcdctl", words)), f"  (on {leader})")),)
 
 
 @dataclass(frozen=True)
 class RemoveMember(Step):
-    """Remove a member that is dead or whose data is gone. Asked of `leader`, a node that has quorum behind it."""
+    """Remove a member that is dead or has lost its data. The request goes to `leader`, a node that has quorum."""
 
     words: ClassVar[str] = "remove the old member"
     tasks: ClassVar[tuple[str, ...]] = ("member-add",)
@@ -41,9 +41,9 @@ class RemoveMember(Step):
 
 @dataclass(frozen=True)
 class UpdateMember(Step):
-    """Give a member other peer URLs: those of the host that it runs on. Asked of `leader`.
+    """Set a member's peer URLs to those of the host that it runs on. The request goes to `leader`.
 
-    `detour`: only for a moment, so that another member can get the URL that it has now.
+    `detour` marks a temporary URL, which frees the member's current URL for another member.
     """
 
     words: ClassVar[str] = "give the member its host's peer URL"
@@ -73,7 +73,7 @@ class UpdateMember(Step):
 
 @dataclass(frozen=True)
 class AddMember(Step):
-    """Add the node as a member, as a learner from 3.4 on. `leader` is the node that is asked."""
+    """Add the node as a member, as a learner on etcd 3.4 and later. The request goes to `leader`."""
 
     words: ClassVar[str] = "add as a member"
     tasks: ClassVar[tuple[str, ...]] = ("member-add",)
@@ -98,9 +98,10 @@ class AddMember(Step):
 
 @dataclass(frozen=True)
 class Join(Step):
-    """Start the joiner with an empty data directory, its initial cluster as the member list has it now.
+    """Start the joiner with an empty data directory, and with the current member list as its initial cluster.
 
-    `replacements` is what the identity exchange replaced, for the eye; empty where it is the node's own old command.
+    `replacements` lists, for display, what was changed to derive its command from another member's. It is empty if the
+    node's own command is reused.
     """
 
     words: ClassVar[str] = "join"
@@ -139,7 +140,7 @@ class Join(Step):
 
 @dataclass(frozen=True)
 class Promote(Step):
-    """Make the learner a voter when it has caught up. `waits`: the container whose etcd must then answer; empty for none."""
+    """Promote the learner once it has caught up. If `waits` names a container, wait until its etcd is healthy."""
 
     words: ClassVar[str] = "make it a voter"
     tasks: ClassVar[tuple[str, ...]] = ("promote",)

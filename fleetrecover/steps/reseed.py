@@ -1,4 +1,4 @@
-"""PURE: steps of a reseed: every host's new data is made, proven, and only then put in place."""
+"""Steps of a reseed. Every host's new data is staged and verified before it is installed."""
 
 from __future__ import annotations
 
@@ -21,18 +21,19 @@ from fleetrecover.steps.data import quarantine_removed
 
 
 def removals(made: Seed) -> str:
-    """Which members a log removes, in words."""
+    """Describe which members the seed's log removes."""
     names = ", ".join(f"{member:x}" for member in made.removed)
     return f"removes {names}" if names else "removes nobody"
 
 
 @dataclass(frozen=True)
 class SeedData(Step):
-    """Make the node's new data beside what it has: the survivor's database, and its log as this node's member's.
+    """Stage the node's new data next to its old data: the survivor's database, and its WAL under this member's id.
 
-    `source` is the survivor's host, `kept` its paths; what is read there was moved aside. `end` is where its log ends, and
-    `voters` are those of the new log. `quarantine` names what an interruption has left on another host than the survivor's.
-    `need` in bytes; `owner` gets the data; `mode` and `label` are for a directory that has to be made.
+    `source` is the survivor's host. The data is read from its backup, under the paths `kept`. `end` is the end of the
+    survivor's log, and `voters` are those of the new log. `quarantine` names containers that an interrupted run left on
+    a host other than the survivor's. `need` is in bytes. `owner` will own the data, and `mode` and `label` apply if the
+    data directory must be created.
     """
 
     words: ClassVar[str] = "make the survivor's data its own, beside what it has"
@@ -50,7 +51,7 @@ class SeedData(Step):
     quarantine: tuple[str, ...] = ()
 
     def begin(self) -> Action:
-        """Make the directories. On the survivor's host what is booted may be running."""
+        """Return the action that creates the directories. It spares `booted/` on the survivor, where that may be in use."""
         booted = () if self.node == self.source else ("booted",)
         return seed.begin(self.paths, "partial", ("partial", "work", *booted), need=self.need)
 
@@ -75,10 +76,10 @@ class SeedData(Step):
 
 @dataclass(frozen=True)
 class BootSeed(Step):
-    """Start a copy of the survivor's new data without network. In its log, of which `seed` tells, the survivor is alone.
+    """Boot a copy of the survivor's new data without a network. `seed` describes its log, which has only that member.
 
-    `kept`, `end` and `need` are as in SeedData. `quarantine` names what an interruption may have left there. With `itself` it is
-    no copy: what is booted is what is put in place.
+    `kept`, `end` and `need` are as in SeedData. `quarantine` names containers that an interrupted run may have left.
+    With `itself`, the data that will be installed is booted instead of a copy.
     """
 
     words: ClassVar[str] = "boot a copy of the new data in quarantine"
@@ -94,7 +95,7 @@ class BootSeed(Step):
     itself: bool = False
 
     def boot(self) -> tuple[Action, ...]:
-        """The new data itself is booted."""
+        """Return the actions that prepare to boot the new data itself."""
         return seed.throw_away(self.paths, "booted"), actions.rename_part(self.paths, "work", "booted")
 
     def explain(self, rt: Runtime) -> Explained:
@@ -116,9 +117,10 @@ class BootSeed(Step):
 
 @dataclass(frozen=True)
 class ProveSeed(Step):
-    """Record what the new data answers that was booted, and end it.
+    """Query the booted data, record the proof and remove the container.
 
-    `min_revision` is what it must have at least. The proof also says where the log of every host's data ends: `term` and `index`.
+    The revision must be at least `min_revision`. The proof also records `term` and `index`, where every host's log
+    ends.
     """
 
     words: ClassVar[str] = "ask the new data in quarantine"
@@ -133,7 +135,7 @@ class ProveSeed(Step):
     ended: int = 0  # the term in which the original's log ends
 
     def afterwards(self) -> Action:
-        """What has become of the data that was booted."""
+        """Return the action that keeps the booted data as `work/`, or deletes it if it was a copy."""
         return (
             actions.rename_part(self.paths, "booted", "work") if self.itself else seed.throw_away(self.paths, "booted")
         )
@@ -157,7 +159,7 @@ class ProveSeed(Step):
 
 @dataclass(frozen=True)
 class AdoptSeed(Step):
-    """Move the node's new data to where its etcd looks for it, if it is the member's, and its log is of that term and commit."""
+    """Move the staged data into the data directory, if its log has the expected member id, term and commit index."""
 
     words: ClassVar[str] = "put the new data in place"
 
@@ -166,14 +168,14 @@ class AdoptSeed(Step):
     term: int
     index: int
     quarantine: tuple[str, ...] = ()
-    foreign_server: str = ""  # the directory `server` of a k3s or RKE2 that has another cluster's certificates
+    foreign_server: str = ""  # the `server` directory of a k3s or RKE2 with another cluster's certificates
 
     def server_files(self) -> tuple[Action, ...]:
-        """What moves those certificates aside first."""
+        """Return the actions that first back up the other cluster's certificates."""
         return (keep_bootstrap(self.paths, self.data, self.foreign_server),) if self.foreign_server else ()
 
     def adopt(self) -> Action:
-        """What is sent, once the new data was read again."""
+        """Return the action that installs the staged data after it has been checked."""
         return actions.adopt(self.paths, self.data, "work")
 
     def explain(self, rt: Runtime) -> Explained:

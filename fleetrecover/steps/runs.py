@@ -1,4 +1,4 @@
-"""PURE: steps that concern a run's own record on a node."""
+"""Steps that maintain a run's record on a node."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from fleetrecover.steps.base import ActionStep, Explained, together
 
 @dataclass(frozen=True)
 class OpenRun(ActionStep):
-    """Make the run's directory, pin the survivor, save what the containers were."""
+    """Create the run's directory, record the survivor, and save the state of the containers."""
 
     words: ClassVar[str] = "note the run down"
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
@@ -38,7 +38,7 @@ class OpenRun(ActionStep):
 
 @dataclass(frozen=True)
 class FinishRun(ActionStep):
-    """Mark the run as finished on the node. `proof`: what its reset answered, if it was one."""
+    """Mark the run as finished on the node. `proof` is the proof of its reset, if it had one."""
 
     words: ClassVar[str] = "mark the run as finished"
 
@@ -57,7 +57,7 @@ class FinishRun(ActionStep):
 
 @dataclass(frozen=True)
 class CloseEarlier(ActionStep):
-    """Mark an earlier run, for which nothing is to be done any more, as finished on the node."""
+    """Mark an earlier run that has no work left as finished on the node."""
 
     words: ClassVar[str] = "close an earlier run"
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
@@ -77,7 +77,7 @@ class CloseEarlier(ActionStep):
 
 @dataclass(frozen=True)
 class BeginUndo(ActionStep):
-    """Mark that the run is being taken back on the node, before anything is changed there."""
+    """Record on the node that an undo has begun, before anything is changed there."""
 
     words: ClassVar[str] = "note that the run is taken back"
 
@@ -109,7 +109,7 @@ class MarkUndone(ActionStep):
 
 @dataclass(frozen=True)
 class RemoveRun(ActionStep):
-    """Remove the run's directory. `frees` in bytes."""
+    """Remove the run's directory. `frees` is in bytes."""
 
     words: ClassVar[str] = "remove what was kept"
 

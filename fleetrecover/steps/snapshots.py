@@ -1,4 +1,4 @@
-"""PURE: steps that concern the restore of a snapshot."""
+"""Steps that restore a snapshot."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from fleetrecover.steps.base import ActionStep, Explained, Step, said
 
 @dataclass(frozen=True)
 class NoteRestore(ActionStep):
-    """Write restore.json: what is restored, with which token and members, so that any bastion can finish it."""
+    """Write restore.json with the snapshot, the cluster token and the members, so that any bastion can resume."""
 
     words: ClassVar[str] = "note the restore down"
 
@@ -35,7 +35,7 @@ class NoteRestore(ActionStep):
 
 @dataclass(frozen=True)
 class SendSnapshot(Step):
-    """Bring the snapshot to the node, whole and with that hash, or not at all. `size` in bytes."""
+    """Upload the snapshot to the node. It is kept only if its size (in bytes) and SHA-256 match."""
 
     words: ClassVar[str] = "bring the snapshot"
     moves: ClassVar[bool] = True
@@ -51,7 +51,7 @@ class SendSnapshot(Step):
 
 @dataclass(frozen=True)
 class TrialBoot(Step):
-    """Restore into a scratch directory and boot it without network: it must answer, and have the snapshot's revision."""
+    """Restore into a scratch directory and boot it without a network. It must report the snapshot's revision."""
 
     words: ClassVar[str] = "try the snapshot in quarantine"
     patience: ClassVar[float] = limits.TRIAL
@@ -64,12 +64,12 @@ class TrialBoot(Step):
     environment: tuple[str, ...]
 
     def make(self, rt: Runtime) -> Action:
-        """Restore into the scratch directory."""
+        """Return the action that restores into the scratch directory."""
         identity = trial_identity(self.paths.run)
         return rt.restore_into(self.image, self.tool, self.paths, "trial", identity, size=self.size, bump=0, owner="")
 
     def boot(self, rt: Runtime) -> Action:
-        """Start it."""
+        """Return the action that boots the scratch directory."""
         return rt.boot_proof(self.image, self.paths, self.container, self.environment)
 
     def explain(self, rt: Runtime) -> Explained:
@@ -84,7 +84,7 @@ class TrialBoot(Step):
 
 @dataclass(frozen=True)
 class RestoreData(ActionStep):
-    """Restore beside the old data, in a container without network. `owner` is uid:gid, `size` in bytes."""
+    """Restore next to the old data, in a container without a network. `owner` is uid:gid, and `size` is in bytes."""
 
     words: ClassVar[str] = "make the data from the snapshot"
 
@@ -118,7 +118,7 @@ class RestoreData(ActionStep):
 
 @dataclass(frozen=True)
 class AdoptRestored(ActionStep):
-    """Move the restored data to where etcd looks for it."""
+    """Move the restored data into the data directory."""
 
     words: ClassVar[str] = "put the restored data in place"
 
@@ -134,7 +134,10 @@ class AdoptRestored(ActionStep):
 
 @dataclass(frozen=True)
 class StartNew(Step):
-    """Start a container that was made from another node's, or without the force flag. `waits_for` is as in StartOriginal."""
+    """Start a container derived from another node's, or rebuilt without --force-new-cluster.
+
+    `waits_for` is as in StartOriginal.
+    """
 
     words: ClassVar[str] = "create and start etcd"
 
@@ -155,6 +158,6 @@ class StartNew(Step):
 
 
 def trial_identity(run: str) -> RestoredIdentity:
-    """Who the trial is: alone, on its own loopback."""
+    """Return the identity of a trial boot: a one-member cluster on its own loopback."""
     url = "http://127.0.0.1:2380"
     return RestoredIdentity("trial", (url,), (("trial", (url,)),), f"trial-{run}")

@@ -1,4 +1,4 @@
-"""PURE: steps that concern a systemd unit that starts an etcd."""
+"""Steps for a systemd unit that starts etcd."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from fleetrecover.steps.containers import FenceTarget
 
 @dataclass(frozen=True)
 class HoldUnit(ActionStep):
-    """Keep a systemd unit that starts the node's etcd from starting, whatever starts it. Nothing is stopped by this."""
+    """Add a drop-in that keeps a systemd unit from starting etcd. This does not stop the unit."""
 
     words: ClassVar[str] = "keep the unit from starting"
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
@@ -35,7 +35,7 @@ class HoldUnit(ActionStep):
 
 @dataclass(frozen=True)
 class StopUnit(ActionStep):
-    """Stop a unit that is held, and what it runs, gently; its containers (called `name`) are set aside before that."""
+    """Gracefully stop a blocked unit and its processes, after renaming its containers (called `name`) as backups."""
 
     words: ClassVar[str] = "stop the unit and its container"
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
@@ -62,9 +62,10 @@ class StopUnit(ActionStep):
 
 @dataclass(frozen=True)
 class ReleaseUnit(Step):
-    """Let a unit start again, and start it if `starts`: it ran before it was held.
+    """Unblock a unit, and start it if `starts`, which means that it was active before it was blocked.
 
-    `remakes`: it makes its container (`name`) anew when it starts. `waits`: until a linearizable read succeeds there.
+    `remakes`: the unit recreates its container (`name`) when it starts. `waits`: wait until a linearizable read
+    succeeds.
     """
 
     words: ClassVar[str] = "give the unit back"
@@ -77,7 +78,7 @@ class ReleaseUnit(Step):
     waits: bool = True
 
     def release(self, rt: Runtime) -> Action:
-        """What is sent."""
+        """Return the action that unblocks the unit."""
         return rt.release_unit(self.paths, self.unit, self.name, remakes=self.remakes)
 
     def explain(self, rt: Runtime) -> Explained:
