@@ -1,1 +1,1 @@
-"""One module for each job that the program does from start to end. `session` is the loop that all changing jobs share."""
+"""One module for each end-to-end operation. `session` has the loop shared by all operations that change nodes."""

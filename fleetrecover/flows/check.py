@@ -1,4 +1,4 @@
-"""`check`: looks at one cluster, or at many, and says what would stop a recovery. Read only."""
+"""`check`: survey one or many clusters and report what would block a recovery. Read-only."""
 
 from __future__ import annotations
 
@@ -31,13 +31,13 @@ from fleetrecover.snapshots.listing import list_snapshots
 from fleetrecover.survey.reader import NodeReader
 
 AT_ONCE = 8
-"""So many clusters are looked at at the same time: each asks its own hosts at once."""
+"""The number of clusters checked in parallel. Each also queries its own hosts in parallel."""
 NEWEST = 1
-"""So many of each host's snapshots are looked into."""
+"""The number of latest snapshots inspected on each host."""
 
 
 def check(fleet: Fleet, transport: Transport, without: str | None = None) -> CheckReport:
-    """Look at one cluster. Raises InputError where `without` is no host of it."""
+    """Check one cluster. Raises InputError if `without` is not one of its hosts."""
     if without is not None and without not in {host.name for host in fleet.hosts}:
         names = ", ".join(host.name for host in fleet.hosts)
         raise InputError(f"--without {without}: there is no such host in the inventory", hint=f"hosts: {names}")
@@ -48,7 +48,7 @@ def check(fleet: Fleet, transport: Transport, without: str | None = None) -> Che
 
 
 def observe(fleet: Fleet, transport: Transport, survey: Survey, conclusion: Conclusion) -> Observed:
-    """What only `check` asks for, beside the survey: images and snapshots."""
+    """Collect what `check` needs in addition to the survey: images and snapshots."""
     bare = Observed(survey, conclusion)
     there = reachable(fleet, survey)
     images = _images(there, transport, survey, wanted_images(bare))
@@ -59,7 +59,7 @@ def observe(fleet: Fleet, transport: Transport, survey: Survey, conclusion: Conc
 def _images(
     fleet: Fleet, transport: Transport, survey: Survey, wanted: Sequence[str]
 ) -> dict[str, dict[str, str | None]]:
-    """For each host with an engine that answers the id of each wanted image, or None; a host that fails is left out."""
+    """Return, by host, the id of each wanted image or None. Hosts that are inaccessible or fail are omitted."""
 
     def one(host: Host) -> dict[str, str | None]:
         reader, rt = NodeReader(host, transport), runtime_of(fleet, host)
@@ -73,7 +73,7 @@ def _images(
 
 
 def _snapshots(fleet: Fleet, transport: Transport) -> tuple[tuple[SnapshotSeen, ...], str]:
-    """The newest of each host, and what its schedule says; why they could not be looked at, where that is so."""
+    """Return each host's latest snapshot and schedule problem, and the reason if no snapshot could be listed."""
     try:
         found = list_snapshots(fleet, transport, newest=NEWEST)
         late = {row.node: row.problem for row in schedule.status(fleet, transport) if row.status is not None}
@@ -86,7 +86,7 @@ def _snapshots(fleet: Fleet, transport: Transport) -> tuple[tuple[SnapshotSeen, 
 
 
 def _newest(catalogue: Catalogue) -> dict[str, SnapshotSeen]:
-    """The newest of each host."""
+    """Return the latest snapshot of each host."""
     files = [file for row in catalogue.rows for file in row.files if file.node is not None]
     files.sort(key=lambda file: file.time)
     whole = SnapshotState.WHOLE
@@ -95,7 +95,7 @@ def _newest(catalogue: Catalogue) -> dict[str, SnapshotSeen]:
 
 @dataclass(frozen=True)
 class ClusterRow:
-    """One inventory's row of `--all`: what is kept of it. `verdict` is "" and `error` says why where it could not be judged."""
+    """One inventory's row in `check --all`. If it could not be checked, `verdict` is empty and `error` says why."""
 
     inventory: str
     cluster: str
@@ -115,10 +115,11 @@ def check_many(
     *,
     at_once: int = AT_ONCE,
 ) -> list[ClusterRow]:
-    """A row for each inventory (`*.toml`) of a directory, in their order; `keep` is called with each report, one at a time.
+    """Return a row for each inventory (`*.toml`) in a directory, sorted by path. `keep` gets each report, one at a
+    time.
 
-    Of a cluster nothing is held but its row once it has been judged, so memory is that of `at_once` of them. An inventory
-    that is wrong, or a fault while it is looked at, is its row. Raises InputError where there is no inventory.
+    Only the row is retained for a finished cluster, so at most `at_once` reports are in memory. An invalid inventory or
+    an unexpected exception becomes that cluster's row. Raises InputError if there is no inventory.
     """
     if not directory.is_dir():
         raise InputError(f"--all {directory}: there is no such directory")
@@ -152,14 +153,16 @@ def check_many(
 
 
 def _named_twice(paths: Sequence[Path]) -> dict[Path, ClusterRow]:
-    """The row of each inventory whose cluster is called as another one's before it: in a table they would be one."""
+    """Return an error row for each inventory that repeats an earlier cluster name, since tables could not tell them
+    apart.
+    """
     names: dict[str, Path] = {}
     found: dict[Path, ClusterRow] = {}
     for path in paths:
         try:
             fleet = load_fleet(path)
         except FleetRecoverError:
-            continue  # its row says so when its turn comes
+            continue  # `_one` reports this error in the inventory's row
         first = names.setdefault(fleet.cluster, path)
         if first != path:
             error = f"{path}: its cluster is called {fleet.cluster!r} like that of {first}: give each its own `cluster`"
@@ -174,7 +177,7 @@ def _in_order(
     while len(rows) < len(paths):
         try:
             path, found = done.get(timeout=limits.WAKE)
-        except queue.Empty:  # so that Ctrl-C is heard
+        except queue.Empty:  # wake up regularly so that Ctrl-C is handled
             continue
         if isinstance(found, BaseException):
             raise found
@@ -196,7 +199,7 @@ def _one(
             report = check(fleet, transport)
     except FleetRecoverError as error:
         return ClusterRow(str(path), cluster, hosts, error.code, error=error.message)
-    except Exception as error:  # a fault of ours must not take the other clusters' rows along
+    except Exception as error:  # a bug must not lose the other clusters' rows
         told = f"a fault of the program itself: {type(error).__name__}: {error}"
         return ClusterRow(str(path), cluster, hosts, FleetRecoverError.code, error=told)
     with lock:
@@ -205,7 +208,7 @@ def _one(
 
 
 def row_of(inventory: str, report: CheckReport) -> ClusterRow:
-    """What is kept of a report."""
+    """Summarize a report as a row."""
     found = report.findings
     first = next((each.message for each in found if each.severity.value != "info"), "")
     return ClusterRow(
@@ -224,7 +227,8 @@ _WORST = (11, 12, 10, 0)
 
 
 def worst(rows: Sequence[ClusterRow]) -> int:
-    """The exit code for many: lost before undetermined before degraded; 3 where only inventories are wrong besides.
+    """Return the exit code for many clusters: quorum lost, else undetermined, else degraded, else the highest other
+    code.
 
     >>> worst([Cluster("a", "a", 3, 0), Cluster("b", "b", 3, 12), ClusterRow("c", "c", 3, 10)])
     12

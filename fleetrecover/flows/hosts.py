@@ -1,4 +1,4 @@
-"""`fleetrecover hosts`: where and how SSH reaches each host of the inventory, as it is resolved; nothing is connected to."""
+"""`fleetrecover hosts`: show the resolved SSH settings of each host in the inventory, without connecting."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from fleetrecover.remote.fanout import fan_out
 
 
 def targets(fleet: Fleet, settings: TargetResolver | None = None) -> list[tuple[Host, Target]]:
-    """Resolve all hosts, several at a time, in the inventory's order. InputError where the ssh configuration is wrong."""
+    """Resolve all hosts in parallel and return them in inventory order. Raises InputError for a bad SSH configuration."""
     resolver = settings or TargetResolver(fleet)
     found = fan_out(fleet.hosts, resolver.target)
     return [(host, target) for host in fleet.hosts if isinstance(target := found[host.name], Target)]
@@ -53,7 +53,7 @@ def _paths(paths: Sequence[Path]) -> list[str]:
 
 
 def lines(fleet: Fleet, reached: Sequence[tuple[Host, Target]]) -> list[str]:
-    """Return the text for a person: a paragraph for each host."""
+    """Return the text output, with a paragraph for each host."""
     found: list[str] = []
     for host, target in reached:
         alias = f", as {target.alias}" if target.alias else ""
@@ -75,7 +75,7 @@ def _through(target: Target) -> str:
 
 
 def _rights(fleet: Fleet, host: Host, target: Target) -> str:
-    """As whom scripts run there, as far as that is known without asking the host."""
+    """Describe the user that scripts run as, as far as that is known without connecting."""
     if fleet.ssh.sudo:
         return "root, by sudo -n"
     if target.user == "root":

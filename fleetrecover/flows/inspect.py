@@ -1,4 +1,4 @@
-"""`inspect`: what a path on this machine is, also where it is packed as RKE, Rancher and `snapshot save` pack snapshots."""
+"""`inspect`: identify and read a local path, including snapshot archives of RKE, Rancher and `snapshot save`."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from fleetrecover.snapshots import archive
 from fleetrecover.util.signals import scratch
 
 SPARE = 256 << 20
-"""Bytes that are left free here when something is unpacked."""
+"""Bytes of local disk space to leave free when unpacking."""
 
 
 def inspect(path: Path, *, full: bool = False) -> Inspection:
@@ -31,14 +31,14 @@ def _bare(path: Path, full: bool) -> Inspection:
         return local.inspect(path, full=full)
     except FormatError:
         known = path.is_dir() or ".wal" in path.name or ".snap" in path.name
-        if not known:  # why it is nothing at all says more than why it is no database
+        if not known:  # `recognise` gives a more useful error than "not a database"
             with path.open("rb") as file:
                 archive.recognise(file.read(archive.HEAD), path.stat().st_size, path.name)
         raise
 
 
 def _packing(path: Path) -> archive.ArchiveKind | None:
-    """In what a file is packed; None for what is no archive. The first bytes tell, not the name."""
+    """Return a file's archive format, from its first bytes and not its name; None if it is not an archive."""
     if not path.is_file():
         return None
     with path.open("rb") as file:

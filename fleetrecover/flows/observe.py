@@ -35,9 +35,10 @@ Confirm = Callable[[Survey, Diagnosis, Plan], None]
 
 @dataclass(frozen=True)
 class RecoverEnvironment:
-    """What a recovery needs from outside. `confirm` raises if the operator does not say yes; `unasked`: it asks nobody.
+    """The dependencies of a recovery.
 
-    `memory`: what was read so far.
+    `confirm` raises unless the operator agrees, and `unasked` means that it does not prompt. `memory` caches reads
+    between surveys.
     """
 
     fleet: Fleet
@@ -54,7 +55,7 @@ class RecoverEnvironment:
 def look(
     means: RecoverEnvironment, wish: RecoverOptions, run: str | None = None
 ) -> tuple[Survey, Diagnosis, Plan | None]:
-    """Survey, judge, and plan; the plan is None where there is nothing to do. Raises Undetermined, Refused."""
+    """Survey, diagnose and plan. The plan is None if there is nothing to do. Raises Undetermined, Refused."""
     survey, wish = survey_for(means.fleet, means.transport, wish, means.sleep, means.memory)
     with unless_held(means, survey):
         diagnosis = diagnose(survey, wish)
@@ -74,7 +75,9 @@ def planned(
     started: str = "",
     work: WorkDir | None = None,
 ) -> tuple[Survey, Diagnosis, Plan | None]:
-    """The plan of a judgement, None where there is nothing to do; asks no node. Raises Undetermined, Refused."""
+    """Make the plan for a diagnosis without querying any node; None if there is nothing to do. Raises Undetermined,
+    Refused.
+    """
     refuse(diagnosis)
     if diagnosis.remedy is Remedy.NONE:
         return survey, diagnosis, None
@@ -90,15 +93,16 @@ def survey_for(
     sleep: Callable[[float], None] = time.sleep,
     memory: ReadCache | None = None,
 ) -> tuple[Survey, RecoverOptions]:
-    """A fresh survey, in which no run is open that nothing is to be done for, and the wish with what the open one was told.
+    """Take a survey, and return it and the options as `with_runs` adjusts them.
 
-    Of the wish, the dead are hosts and ids from here on. Raises Refused where a host that was declared dead answers.
+    In the returned options, `dead` holds only host names and member ids. Raises Refused if a host that was declared
+    dead responds.
     """
     return with_runs(settled_survey(fleet, transport, sleep, memory), wish)
 
 
 def with_runs(survey: Survey, wish: RecoverOptions) -> tuple[Survey, RecoverOptions]:
-    """The same of a survey that was taken: as it is judged, and the wish with what an open run was told. Raises Refused."""
+    """Return the survey with stale runs closed, and the options merged with those of the open run. Raises Refused."""
     refuse_living_dead(survey, wish)
     survey = close_stale(survey, effective(wish, survey))
     return survey, effective(wish, survey)
@@ -107,10 +111,11 @@ def with_runs(survey: Survey, wish: RecoverOptions) -> tuple[Survey, RecoverOpti
 def settled_survey(
     fleet: Fleet, transport: Transport, sleep: Callable[[float], None] = time.sleep, memory: ReadCache | None = None
 ) -> Survey:
-    """A survey; where a leader is named though nothing is decided, one from after the time in which a dead one is dropped.
+    """Take a survey, and repeat it up to twice after an election timeout if the cluster's state may be changing.
 
-    A follower drops its leader after one to two election timeouts without a word from it, a leader its own place after one.
-    So, too, where a member that does not answer well knows more than what serves: it may have moved on while we looked.
+    A member can name a leader although nothing commits: a follower drops a silent leader only after one to two election
+    timeouts, and a leader steps down after one. Likewise, an unhealthy member that is ahead of the live cluster may
+    just have advanced during the survey.
     """
     survey = take_survey(fleet, transport, memory=memory)
     timeout = election_timeout(survey)
@@ -126,7 +131,7 @@ def settled_survey(
 def look_at_work_dir(
     means: RecoverEnvironment, wish: RecoverOptions, survey: Survey, diagnosis: Diagnosis
 ) -> WorkDir | None:
-    """The directory of `--work-dir` as it is on the survivor's node; None where none was named or nothing is reset."""
+    """Read `--work-dir` on the survivor's node; None if the option is not given or the remedy is not a reset."""
     if wish.work_dir is None or diagnosis.remedy is not Remedy.RESET or diagnosis.choice is None:
         return None
     run = diagnosis.open_run
@@ -137,12 +142,12 @@ def look_at_work_dir(
 
 
 def with_snapshots(means: RecoverEnvironment, survey: Survey, diagnosis: Diagnosis) -> Diagnosis:
-    """The diagnosis, and what it should say of snapshots; nothing is ever restored by itself."""
+    """Add advice on snapshots to the diagnosis. A snapshot is never restored automatically."""
     return advice.advised(means.fleet, means.transport, survey, diagnosis, means.memory)
 
 
 def effective(wish: RecoverOptions, survey: Survey) -> RecoverOptions:
-    """The wish, and what the run that is under way was told: whoever was dead then is not waited for now."""
+    """Return the options with the hosts added that the open run declared dead and that still do not respond."""
     wish, run = resolved(survey, wish), find_open_run(survey)
     if run is None or not run.pinned:
         return wish
@@ -152,7 +157,7 @@ def effective(wish: RecoverOptions, survey: Survey) -> RecoverOptions:
 
 
 def refuse(diagnosis: Diagnosis) -> None:
-    """Raise what the verdict calls for, where nothing safe can be done."""
+    """Raise Refused or Undetermined if the diagnosis allows no safe action."""
     forbids = diagnosis.refusal
     if forbids is not None:
         raise Refused(f"{forbids.message}; nothing was changed", hint=forbids.advice or None)
@@ -167,9 +172,9 @@ def refuse(diagnosis: Diagnosis) -> None:
 def concluded(
     survey: Survey, diagnosis: Diagnosis, transport: Transport, wish: RecoverOptions | None = None
 ) -> Conclusion:
-    """What is to be said of a diagnosis: only a cluster that seems healthy is asked for its members' content hashes, too.
+    """Return the conclusion of a diagnosis. Member hashes are compared only if the cluster looks healthy.
 
-    With the wish it is seen whether `recover` would do what the diagnosis promises.
+    With `wish`, also check that `recover` would do what the diagnosis promises.
     """
     hashes = take_hashes(survey, transport) if diagnosis.verdict is Verdict.HEALTHY else None
     return combine(survey, diagnosis, hashes, wish)

@@ -1,7 +1,7 @@
-"""The whole restore: survey → find and check the snapshot → plan → confirm → prove → restore beside → switch → start → verify.
+"""Restore a snapshot: survey, fetch and check it, plan, confirm, trial boot, stage, install, start and verify.
 
-The same command again resumes: the plan is made from what the nodes show. It shares with `recover` the steps, the hold, the
-journal and the directory in which the old data is kept, so `undo` and `clean` work on it, too.
+Repeating the command resumes it, because the plan is made from the nodes' state. It shares the steps, the lock, the
+journal and the backup directory with `recover`, so `undo` and `clean` also work on a restore.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ from fleetrecover.util.text import by_host, counted
 
 @dataclass(frozen=True)
 class RestoreEnvironment:
-    """What a restore needs from outside. `confirm` raises if the operator does not say yes."""
+    """The dependencies of a restore. `confirm` raises unless the operator agrees."""
 
     fleet: Fleet
     transport: Transport
@@ -84,7 +84,7 @@ class RestoreEnvironment:
 
 @dataclass(frozen=True)
 class RestoreOptions:
-    """What the operator asked for: a snapshot's name or file, who is dead, and the options of the command."""
+    """The command's arguments: a snapshot's name or path, the hosts declared dead, and the options."""
 
     snapshot: str
     dead: frozenset[str] = frozenset()
@@ -96,7 +96,7 @@ class RestoreOptions:
 
 @dataclass(frozen=True)
 class RestoreReport:
-    """What a restore did. Seconds count from the confirmation; `trial` is what the trial boot answered."""
+    """The result of a restore. Seconds count from the confirmation, and `trial` is the proof of the trial boot."""
 
     run: str
     outcome: str
@@ -158,7 +158,7 @@ class _Restore(Flow[r.RestorePlan, RestoreReport]):
         }
 
     def judged(self, result: RestoreReport) -> RestoreReport:
-        """Return a good report; raise for one that is not, with what stands and what to do next."""
+        """Return the report of a complete restore. Otherwise raise an error with the current state and the next command."""
         if not result.judgement.ok:
             bad = "; ".join(f"{check.name}: {check.detail}" for check in result.judgement.checks if not check.ok)
             raise CheckFailed(
@@ -174,14 +174,14 @@ class _Restore(Flow[r.RestorePlan, RestoreReport]):
         return result
 
 
-# --- looking ---
+# --- survey and plan ---
 
 
 @dataclass
 class _Looker:
-    """Surveys and plans. The snapshot is fetched and checked once; `file` is where it lies.
+    """Surveys and plans. The snapshot is fetched and checked once, and kept as `file`.
 
-    An image is asked once what it can do: `known` holds the answers by the image's id.
+    `known` caches each image's restore tool by image id.
     """
 
     means: RestoreEnvironment
@@ -199,7 +199,7 @@ class _Looker:
             return survey, self.plan(survey, run or new_run(survey), token)
 
     def plan(self, survey: Survey, run: str, token: str) -> r.RestorePlan:
-        """What is to be done with such nodes. Raises Refused, Undetermined."""
+        """Make the restore plan for a survey. Raises Refused, Undetermined."""
         under_way = find_open_run(survey)
         mine = under_way if under_way is not None and under_way.kind == r.KIND else None
         states = self.states(survey, mine.run) if mine else {}
@@ -238,7 +238,7 @@ class _Looker:
         return _good(look_at([node.host for node in nodes], one))
 
     def remembered(self, survey: Survey, states: Mapping[str, RestoreState], told: tuple[str, ...]) -> frozenset[str]:
-        """Whoever was declared dead when data was first moved is not waited for now."""
+        """Return the unreachable hosts that the open run declared dead, once that run has moved any data."""
         if not any("original" in state.parts or state.adopted for state in states.values()):
             return frozenset()
         return frozenset(told) & {node.name for node in survey.nodes if not node.reachable}
@@ -246,7 +246,7 @@ class _Looker:
     def choose(
         self, survey: Survey, note: Mapping[str, Any] | None, states: Mapping[str, RestoreState], run: str
     ) -> ChosenSnapshot:
-        """Find the snapshot, fetch it, check it. A restore that is under way goes on with the snapshot that it noted."""
+        """Find, fetch and check the snapshot. A resumed restore uses the snapshot that it recorded."""
         if self.chosen is not None:
             return self.chosen
         path, member = local_file(self.wanted.snapshot), named_member(survey, self.wanted.snapshot)
@@ -254,7 +254,7 @@ class _Looker:
         members = MemberFetcher(survey, self.means.transport, self.directory, self.means.progress)
         sent = None
         if path is None and note is not None and note.get("snapshot") == name:
-            # whoever has brought it to the nodes may be gone, with the bastion or the host on which it lay
+            # Prefer the copy already on the nodes: the bastion or host that had the original may be gone.
             sent = members.sent(run, states, note)
         if path is not None:
             name = str(path)
@@ -300,9 +300,9 @@ class _Looker:
     def tools(
         self, survey: Survey, situation: RestoreInputs
     ) -> tuple[dict[str, RestoreTool], dict[str, tuple[str, str]]]:
-        """What every target's image restores with, and who gives the image to those that lack it: host and image id.
+        """Return each target's restore tool, and a source (host, image id) for each target that lacks the image.
 
-        Raises Refused where no node has the image, or it cannot restore.
+        Raises Refused if no node has the image, or the image cannot restore a snapshot.
         """
         targets = [n for n in survey.nodes if n.accessible and n.name not in situation.dead]
         wanted = {node.name: self.image(survey, situation, node) for node in targets}
@@ -368,7 +368,7 @@ class _Looker:
         )
 
     def like(self, survey: Survey) -> dict[str, Any]:
-        """The container's inspect document that the operator gave, or that a run has left on a node, as a spec."""
+        """Return the RestoreInputs fields for the model definition from `--like`, or else from a run's record on a node."""
         if self.wanted.like is not None:
             return _fields(self.given(self.wanted.like))
         if any(own_of(survey.fleet, node) is not None for node in survey.nodes):
@@ -378,7 +378,7 @@ class _Looker:
         return _fields(self.recorded) if self.recorded is not None else {}
 
     def given(self, path: Path) -> _Like:
-        """What the operator gave."""
+        """Read the definition from the `--like` file."""
         try:
             found = _like(runtime_of(self.means.fleet), load_json(read_bytes(path, bounds.JSON), str(path)), str(path))
         except OSError as error:
@@ -388,7 +388,7 @@ class _Looker:
         return found
 
     def left_by_a_run(self, survey: Survey) -> _Like | None:
-        """What the youngest run that saw an etcd container has kept of it on its node; None where none has. Raises Refused."""
+        """Return the etcd definition from the latest run that recorded one; None if none did. Raises Refused."""
         kept = [(keep, node) for node in survey.nodes for keep in node.keeps if keep.containers]
         bad: list[str] = []
         for keep, node in sorted(kept, key=lambda pair: pair[0].run, reverse=True):
@@ -417,32 +417,32 @@ class _Looker:
 
 @dataclass(frozen=True)
 class _Like:
-    """A container after which others are made, and the host name that it had."""
+    """A definition that serves as the model for new instances, and the name of its host."""
 
     like: Definition
     like_hostname: str
 
 
 def _fields(found: _Like | None) -> dict[str, Any]:
-    """As the fields of a Situation."""
+    """Return the model as keyword arguments of RestoreInputs."""
     return {} if found is None else {"like": found.like, "like_hostname": found.like_hostname}
 
 
 def _like(rt: Runtime, value: Any, source: str) -> _Like | None:
-    """The etcd's definition in what a run has recorded; None where it lists none. Raises FormatError, Refused."""
+    """Parse the etcd definition in a run's record; None if it has none. Raises FormatError, Refused."""
     found = rt.recorded(value, source)
     return None if found is None else _Like(*found)
 
 
 def _good(found: Mapping[str, Any]) -> dict[str, Any]:
-    """Every host's value. Raises Undetermined for a node that went away since it was surveyed: nothing is known of it then."""
+    """Return every host's value. Raises Undetermined if a node has failed since the survey, as its state is then unknown."""
     for value in found.values():
         if isinstance(value, RemoteError):
             raise Undetermined(f"{value.message}; nothing was changed", hint="run the same command again") from value
     return dict(found)
 
 
-# --- doing ---
+# --- apply ---
 
 
 @dataclass
@@ -497,7 +497,7 @@ class _Run:
         )
 
     def after_hold(self, applier: Driver, held: s.Stage, plan: r.RestorePlan) -> tuple[Survey, r.RestorePlan]:
-        """Hold the units, and look again: from now on no container is made behind our back, so that ids stay what they are."""
+        """Block the units and survey again. No unit can recreate a container from here on, so container ids are stable."""
         try:
             applier.stage(held)
             survey, fresh = self.looker.look(plan.run, plan.token)
@@ -512,7 +512,7 @@ class _Run:
         return survey, fresh
 
     def apply(self, applier: Driver, plan: r.RestorePlan, held: s.Stage | None) -> None:
-        """Stage by stage. Where one fails before anything is stopped, the units that were `held` just now are let go."""
+        """Run the stages. If one fails before anything was stopped, unblock the units that `held` blocked."""
         try:
             for stage in plan.stages:
                 if any(isinstance(step, (s.StopNeighbours, s.StopUnit, *TOUCHING)) for step in stage.steps):
@@ -524,7 +524,7 @@ class _Run:
             raise
 
     def trial(self, survey: Survey, plan: r.RestorePlan) -> Proof | None:
-        """What the trial boot answered, as it was noted on whichever node it ran."""
+        """Read the trial boot's proof from whichever node recorded it."""
         for node in survey.nodes:
             if not node.accessible:
                 continue
@@ -532,13 +532,13 @@ class _Run:
             try:
                 state = reader.read(restore_state(run_paths(node, plan.run)))
             except (FormatError, RemoteError):
-                continue  # it went away meanwhile: the final check tells of it
+                continue  # the node has failed since; the final check reports it
             if state.trial is not None:
                 return probes.parse_proof(json.dumps(state.trial))
         return None
 
     def verify(self, plan: r.RestorePlan, trial: Proof | None) -> Verification:
-        """Verify; what is only not yet so is looked at again for a while."""
+        """Verify the cluster, and retry a few times while it is still settling."""
 
         def wanted(seen: Survey) -> Expectation:
             return expectation(seen, tuple(plan.targets), dict(plan.left_out), trial)

@@ -1,6 +1,6 @@
-"""The command that recreates a node's etcd as it is started: read only. Stopped and renamed containers are read, too.
+"""Produce the command that recreates a node's etcd. Read-only; stopped and renamed containers are included.
 
-Where a node has none any more, it is made after another node's.
+If the node has no etcd left, the command is derived from another node's.
 """
 
 from __future__ import annotations
@@ -22,9 +22,9 @@ from fleetrecover.survey.reader import NodeReader
 
 @dataclass(frozen=True)
 class RunConfig:
-    """A container of a host: the command that makes it anew, ready to paste, and its definition as JSON.
+    """A host's container: the command that recreates it, ready to paste, and its definition as JSON.
 
-    `like`: the host after whose it is made, where this one has none.
+    `like` names the host that it was derived from, if this host has none.
     """
 
     host: Host
@@ -36,10 +36,11 @@ class RunConfig:
 
 
 def read_config(fleet: Fleet, transport: Transport, host: str, container: str | None = None) -> RunConfig:
-    """A container's definition: the one named, else the node's etcd, also where a run has set it aside, else one like another's.
+    """Return the named container's definition, else that of the node's etcd or its backup, else one derived from a
+    peer's.
 
-    Raises InputError for a host or container that is not there, Unsupported or Refused for one that cannot be
-    reproduced, RemoteError where the node cannot be reached.
+    Raises InputError for an unknown host or container, Unsupported or Refused if it cannot be reproduced, and
+    RemoteError if the node is unreachable.
     """
     try:
         target = fleet.host(host)
@@ -55,13 +56,14 @@ def read_config(fleet: Fleet, transport: Transport, host: str, container: str | 
 
 
 class _Bare(InputError):
-    """The host has no etcd, and nothing that may be one under another name."""
+    """The host has no etcd, and no candidate under another name."""
 
 
 def _like_another(fleet: Fleet, transport: Transport, host: Host, bare: _Bare) -> RunConfig:
-    """A definition for a host without one: another's, with this host's own name and addresses. Not started, where that can be.
+    """Derive a definition from another host's, with this host's name and addresses.
 
-    Beside a member whose disk was emptied, one that starts on old data would be a quorum, and that data is chosen by nobody.
+    Where possible the command creates the instance without starting it. Started on old data, it could form a quorum
+    with a wiped member, and the cluster would continue from data that nobody chose.
     """
     survey = take_survey(fleet, transport)
     node = survey.node(host.name)
@@ -96,7 +98,7 @@ def _defined(fleet: Fleet, reader: NodeReader, container: str | None) -> Defined
 
 
 def _others(fleet: Fleet, reader: NodeReader) -> tuple[str, ...] | None:
-    """The names of what may be an etcd there; None where that cannot be told."""
+    """Return the names of the instances that may be an etcd; None if they cannot be listed."""
     rt = runtime_of(fleet, reader.host)
     try:
         return tuple(rt.names(reader.read(rt.listing(wanted_name(fleet, reader.host)))))

@@ -1,11 +1,11 @@
-"""The one loop of whatever changes nodes: look → ask → hold → look again → write down → act → write down how it ended.
+"""The loop shared by every operation that changes nodes: survey, confirm, lock, survey again, journal and apply.
 
-What is looked for, when two looks are the same, and what is done are a Flow's: recover, restore, undo, clean and the single
-steps of `fab` each have one. The order, and what holds for all of them, stands here:
+A Flow supplies the survey, the comparison of two surveys and the work. recover, restore, undo, clean and the single
+`fab` steps each have one. This module guarantees for all of them:
 
-- nothing is changed before the operator has said yes, every node is held, and a second look has shown what he said yes to.
-  Where nobody was asked there is nothing that could have changed meanwhile: what was seen a moment ago counts;
-- whatever happens then stands in the run's journal, an interruption too, and the nodes are let go.
+- Nothing changes until the operator has confirmed, every node is locked, and a second survey matches what was
+  confirmed. Without a prompt no time has passed, so a survey that was just taken is not repeated.
+- Everything after that is written to the run's journal, including an interruption, and the locks are released.
 """
 
 from __future__ import annotations
@@ -33,36 +33,36 @@ from fleetrecover.survey.reader import ReadCache
 P = TypeVar("P")
 R = TypeVar("R")
 CHANGED = "the fleet changed while the plan was being read; nothing was changed"
-"""What is said where the second look shows something else than the first."""
+"""The error message for a second survey that differs from the first."""
 
 
 class Environment(Protocol):
-    """What every flow needs from outside."""
+    """The dependencies of every flow."""
 
     @property
     def fleet(self) -> Fleet:
-        """The hosts."""
+        """The inventory."""
         ...
 
     @property
     def transport(self) -> Transport:
-        """What reaches them."""
+        """The transport to the hosts."""
         ...
 
     @property
     def events(self) -> Events:
-        """Who is told what happens."""
+        """The receiver of progress events."""
         ...
 
     @property
     def sleep(self) -> Callable[[float], None]:
-        """What is waited with; seconds."""
+        """The sleep function; its argument is in seconds."""
         ...
 
 
 @dataclass(frozen=True)
 class Observation(Generic[P]):
-    """What a look has found: the nodes, the run that it is about, and what is to be done."""
+    """A survey, the id of the run that it is for, and the plan made from it."""
 
     survey: Survey
     run: str
@@ -71,14 +71,14 @@ class Observation(Generic[P]):
 
 @dataclass(frozen=True)
 class NothingToDo(Generic[R]):
-    """A look after which there is nothing to do; `result` is what is to be said of that."""
+    """The outcome of a survey that leaves nothing to do. `result` is the flow's result."""
 
     result: R
 
 
 @dataclass(frozen=True)
 class RunHandle:
-    """What acting takes: where it is written down, and the token without which no change is made on a held node."""
+    """The run's journal, and the lock token that every change on a node must present."""
 
     journal: Journal
     token: str
@@ -88,47 +88,47 @@ class Flow(ABC, Generic[P, R]):
     """One kind of run."""
 
     command: str
-    """How the journal calls it."""
+    """The command's name in the journal."""
     memory: ReadCache | None = None
-    """What its looks remember, if they do."""
+    """The read cache that its surveys share, if any."""
     stopped = "stopped"
-    """The outcome in the journal where it was not brought to its end."""
+    """The outcome that the journal records if the run ends with an error."""
     unasked = False
-    """Whether nobody is asked: then one look is enough, if the nodes are held a moment after it."""
+    """Whether there is no prompt. One survey is then enough, if the nodes are locked right after it."""
 
     @abstractmethod
     def look(self, agreed: Observation[P] | None) -> Observation[P] | NothingToDo[R]:
-        """Look at the nodes and plan; the second time with what was agreed to. Raises Refused, Undetermined."""
+        """Survey the nodes and plan. The second call gets the confirmed observation. Raises Refused, Undetermined."""
 
     @abstractmethod
     def confirm(self, seen: Observation[P]) -> None:
-        """Ask the operator. Raises Refused if he does not say yes."""
+        """Ask the operator to confirm. Raises Refused otherwise."""
 
     @abstractmethod
     def compare(self, agreed: Observation[P], fresh: Observation[P]) -> None:
-        """Raise Refused where what would be done now is not what was agreed to."""
+        """Raise Refused if the fresh plan differs from the confirmed one."""
 
     @abstractmethod
     def begun(self, seen: Observation[P]) -> Mapping[str, Any]:
-        """What the journal is told at the beginning."""
+        """Return the fields of the journal's `begin` record."""
 
     @abstractmethod
     def work(self, seen: Observation[P], grip: RunHandle) -> R:
-        """Do it. From here on things may have been changed."""
+        """Apply the plan. Nodes may change from here on."""
 
     @abstractmethod
     def ended(self, result: R) -> Mapping[str, Any]:
-        """What the journal is told at the end, `outcome` among it."""
+        """Return the fields of the journal's `end` record, including `outcome`."""
 
     def judged(self, result: R) -> R:
-        """The result, if it is a good one; raises what the others call for."""
+        """Return the result if it is a success; otherwise raise the matching error."""
         return result
 
 
 def carry_out(flow: Flow[P, R], means: Environment) -> R:
-    """Run a flow from its first look to its end.
+    """Run a flow from its first survey to its end.
 
-    Raises Refused, Undetermined, Held, InputError before anything was changed; StoppedPartWay, CheckFailed after.
+    Raises Refused, Undetermined, Held or InputError before any change, and StoppedPartWay or CheckFailed after.
     """
     begun = time.monotonic()
     agreed = flow.look(None)
@@ -159,7 +159,7 @@ def carry_out(flow: Flow[P, R], means: Environment) -> R:
 def recorded(
     cluster: str, run: str, command: str, begun: Mapping[str, Any], stopped: str = Flow.stopped
 ) -> Iterator[Journal]:
-    """The run's journal, begun; where what is inside does not come to its end, the journal says why."""
+    """Open the run's journal and write its `begin` record. If the block raises, write an `end` record with the error."""
     journal = Journal.open(cluster, run)
     try:
         journal.write("begin", command=command, cluster=cluster, **begun)
@@ -173,7 +173,7 @@ def recorded(
 
 
 def hold_nodes(means: Environment, nodes: Sequence[NodeFacts], run: str, memory: ReadCache | None = None) -> NodeLease:
-    """What holds these nodes for a run; those that cannot be reached are left out. `memory`: of the look that follows."""
+    """Return the lock on the accessible ones of these nodes. `memory` is the cache of the survey that follows."""
     return NodeLease(
         means.transport,
         nodes,
@@ -187,7 +187,7 @@ def hold_nodes(means: Environment, nodes: Sequence[NodeFacts], run: str, memory:
 
 @contextmanager
 def unless_held(means: Environment, survey: Survey) -> Iterator[None]:
-    """Around what is concluded from a survey: amid another's run nodes look like anything. Raises Held then, no refusal."""
+    """Raise Held instead of a refusal if another run is active, since the nodes can be in any state during a run."""
     try:
         yield
     except (Refused, Undetermined):
@@ -197,14 +197,14 @@ def unless_held(means: Environment, survey: Survey) -> Iterator[None]:
 
 
 def new_run(survey: Survey | None = None) -> str:
-    """An id for a new run: sortable by its beginning, and unlike any other.
+    """Return a unique run id that sorts by start time.
 
-    It comes after those that the nodes know, though another bastion's clock may have been ahead.
+    It sorts after every run on the nodes, even if another bastion's clock was ahead.
     """
     known = (keep.run for node in survey.nodes for keep in node.keeps) if survey is not None else ()
     moment = datetime.now(UTC)
     for begun in filter(None, map(_BEGUN.match, known)):
-        with suppress(ValueError, OverflowError):  # a name that is no date, or the last one, is no run's of ours
+        with suppress(ValueError, OverflowError):  # an invalid or maximal date is not a real run id
             moment = max(moment, datetime.strptime(begun[1], _ID).replace(tzinfo=UTC) + timedelta(seconds=1))
     return f"r{moment:{_ID}}-{secrets.token_hex(2)}"
 

@@ -1,7 +1,8 @@
-"""Boot a copy of each candidate in quarantine, before anything is touched: what would each be as survivor?
+"""`diagnose --trial`: boot a copy of each candidate in isolation, to show what it would give as the survivor.
 
-The data is only read. The copy, its commit raised as `recover` raises it, runs in a container without network; what it
-answers is reported, and both are removed. Whatever an interrupted trial has left is removed by the next one.
+The data is only read. The copy has its commit index advanced as in `recover`, and runs in a container without a
+network. Its state is reported, and then the copy and the container are removed. The next trial removes whatever an
+interrupted one left.
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ from fleetrecover.survey.wal import read_remote_log
 
 @dataclass(frozen=True)
 class Trial:
-    """What the copy of one candidate answered, or why it did not. Comparable hashes have an equal `compact_revision`."""
+    """The result or error of one candidate's trial. Hashes are comparable only at the same `compact_revision`."""
 
     node: str
     seconds: float
@@ -50,7 +51,7 @@ class Trial:
 
 @dataclass(frozen=True)
 class _Means:
-    """What holding nodes takes."""
+    """The dependencies of `hold_nodes`."""
 
     fleet: Fleet
     transport: Transport
@@ -59,7 +60,7 @@ class _Means:
 
 
 def candidates(survey: Survey, diagnosis: Diagnosis) -> list[NodeFacts]:
-    """The nodes whose data could survive: a voter's sound log, and a container that tells how etcd is started."""
+    """Return the nodes that could be the survivor: those with a voter's intact WAL and a known etcd definition."""
     voters = {seat.id for seat in diagnosis.voters}
     out = {aside.host for aside in diagnosis.choice.aside} if diagnosis.choice else set()
     return [
@@ -83,7 +84,7 @@ def try_all(
     *,
     sleep: Callable[[float], None] = time.sleep,
 ) -> list[Trial]:
-    """Try every candidate, all nodes at once. Raises Refused where quorum stands; Held where another run is at work."""
+    """Try all candidates in parallel. Raises Refused if the cluster has quorum, and Held if another run is active."""
     if diagnosis.verdict in (Verdict.HEALTHY, Verdict.DEGRADED):
         raise Refused("quorum stands, so there is nobody to choose and nothing to try")
     chosen = candidates(survey, diagnosis)
@@ -123,7 +124,7 @@ def _try(applier: Driver, node: NodeFacts, paths: RunPaths) -> Trial:
 
 
 def _boot(applier: Driver, node: NodeFacts, step: s.Step) -> tuple[int, int, int, int]:
-    """Copy, raise the commit, boot, ask: (revision, keys, hash, compact revision)."""
+    """Copy the data, advance its commit index, boot it, and return (revision, keys, hash, compact revision)."""
     own = own_of(applier.survey.fleet, node)
     if own is None or own.spec is None or node.log is None or node.data is None:
         raise Refused(f"{node.name}: it is not known how its etcd is started")

@@ -1,6 +1,7 @@
-"""`undo`: put everything back as it was before a run. `clean`: remove what a run kept, once the cluster is well.
+"""`undo` restores the state from before a run. `clean` deletes a run's backups once the cluster is healthy.
 
-Both go through the loop of `session.py`, and look once more when they have acted. Both can be interrupted and given again.
+Both use the loop in `session.py`, and both can be interrupted and repeated. `undo` checks its result with a final
+survey.
 """
 
 from __future__ import annotations
@@ -45,7 +46,7 @@ from fleetrecover.util.text import by_host
 
 @dataclass(frozen=True)
 class UndoEnvironment:
-    """What undo and clean need from outside. `confirm` is shown what would be done; it raises if the answer is not yes."""
+    """The dependencies of undo and clean. `confirm` shows the plan, and raises unless the operator agrees."""
 
     fleet: Fleet
     transport: Transport
@@ -57,7 +58,7 @@ class UndoEnvironment:
 
 @dataclass(frozen=True)
 class UndoReport:
-    """What came of it. `outcome`: undone, cleaned, or nothing (it had been done before)."""
+    """The result of undo or clean. `outcome` is "undone", "cleaned", or "nothing" if it was already done."""
 
     run: str
     outcome: str
@@ -69,9 +70,9 @@ class UndoReport:
 
 
 def undo(means: UndoEnvironment, wanted: str, accepted: AcceptedLoss | None = None) -> UndoReport:
-    """Put back what was before the run. `accepted` is what the operator has said may be lost by it, beside his yes.
+    """Restore the state from before the run. `accepted` is the data loss that the operator explicitly accepted.
 
-    Raises InputError, Refused, Held before anything was changed; else StoppedPartWay.
+    Raises InputError, Refused or Held before any change, and StoppedPartWay after.
     """
     return carry_out(_Undo(means, wanted, accepted or AcceptedLoss()), means)
 
@@ -118,7 +119,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
 
 
 def _run_meant(survey: Survey, wanted: str) -> str:
-    """The run's id. Raises InputError; Undetermined where it may lie on a node that cannot be looked at now."""
+    """Resolve a run id. Raises InputError, or Undetermined if the run may be on an inaccessible node."""
     away = [node.name for node in survey.nodes if not node.accessible]
     known = any(keep.run.startswith(wanted) for node in survey.nodes for keep in node.keeps)
     try:
@@ -133,7 +134,7 @@ def _run_meant(survey: Survey, wanted: str) -> str:
 
 
 def _plan(means: UndoEnvironment, survey: Survey, run: str) -> u.UndoPlan:
-    """Plan the undo; how far a restore has come is read from the nodes."""
+    """Plan the undo. For a restore, first read its progress from the nodes."""
     nodes = {node.name: node for node in survey.nodes if node.accessible and node.keep(run) is not None}
     states: dict[str, RestoreState] = {}
     if any((keep := node.keep(run)) and keep.pin and keep.pin.kind == RESTORE for node in nodes.values()):
@@ -150,7 +151,7 @@ def _plan(means: UndoEnvironment, survey: Survey, run: str) -> u.UndoPlan:
 
 
 def _refuse_blind(plan: u.UndoPlan, accepted: AcceptedLoss) -> None:
-    """Nobody takes data out of service of which it is not known what clients wrote to it, unless that was said, too."""
+    """Refuse to take data with unknown client writes out of service, unless `--accept-loss unknown` was given."""
     if plan.hides and not accepted.unknown:
         raise Refused(
             f"{plan.hides}: the undo of run {plan.run} would leave it behind; nothing was changed",
@@ -167,18 +168,18 @@ def _refuse_blind(plan: u.UndoPlan, accepted: AcceptedLoss) -> None:
 
 
 SLACK = 1000
-"""So many revisions may be written while an operator reads, without his yes being for something else."""
+"""The number of revisions that clients may write while the operator reads the plan, before the confirmation is void."""
 
 
 def _same(agreed: u.UndoPlan, fresh: u.UndoPlan) -> bool:
-    """Whether what was agreed to is what would be done now."""
+    """Return whether the fresh plan is still the one that was confirmed."""
     more = (fresh.written_since or 0) > (agreed.written_since or 0) + SLACK
     known = fresh.written_since is not None or agreed.written_since is None
     return fresh.nodes == agreed.nodes and set(fresh.held_back) == set(agreed.held_back) and known and not more
 
 
 def _rest(plan: u.UndoPlan) -> str:
-    """What to type where nodes are left: one that is gone for good is nothing to wait for."""
+    """Return the hint for nodes that are not undone yet, including what to do if one is gone for good."""
     again = f"when that is mended, give the same command again: fleetrecover undo {plan.run}"
     return again + Again("recover", frozenset()).if_gone(plan.silent)
 
@@ -213,10 +214,10 @@ def _judge_undo(
 
 
 def clean(means: UndoEnvironment, wanted: str, accepted: AcceptedLoss | None = None) -> UndoReport:
-    """Remove what a run kept. `accepted` is what the operator has said may be lost by it, beside his yes.
+    """Delete a run's backups. `accepted` is the data loss that the operator explicitly accepted.
 
-    Raises Refused unless the run is closed, the cluster is whole and healthy, and nothing that is kept is ahead of it: before
-    the question, and after it.
+    Raises Refused unless the run is closed, the cluster is complete and healthy, and no backup is ahead of it. This is
+    checked both before and after the confirmation.
     """
     return carry_out(_Clean(means, wanted, accepted or AcceptedLoss()), means)
 
@@ -229,7 +230,7 @@ class _Clean(Flow[CleanPlan, UndoReport]):
     command = "clean"
 
     def look(self, agreed: Observation[CleanPlan] | None) -> Observation[CleanPlan]:
-        """What was well when the question was put may have burned down before it was answered: it is all looked at again."""
+        """Run every check each time, because the cluster may have failed while the prompt was open."""
         survey, run, plan = _look_to_clean(self.means, agreed.run if agreed else self.wanted, self.accepted)
         return Observation(survey, run, plan)
 
@@ -260,7 +261,7 @@ class _Clean(Flow[CleanPlan, UndoReport]):
 
 
 def _look_to_clean(means: UndoEnvironment, wanted: str, accepted: AcceptedLoss) -> tuple[Survey, str, CleanPlan]:
-    """A fresh look at the cluster and at what the run keeps. Raises Refused where it may still be needed."""
+    """Survey the cluster and the run's backups. Raises Refused if they may still be needed."""
     survey, judgement = verify(means.fleet, means.transport, None, take_survey(means.fleet, means.transport))
     refuse_without_rights(survey.nodes, "nothing was removed")
     with unless_held(means, survey):

@@ -1,1 +1,1 @@
-"""Snapshots: list, save, restore and schedule them. `archive` and `catalogue` are pure; the rest are flows."""
+"""List, save, fetch, prune and schedule snapshots. `archive` and `catalogue` do not touch any host."""

@@ -1,12 +1,12 @@
-"""PURE: what a snapshot file really is, and how its database is taken out of it without trusting it.
+"""Identify a snapshot file's format, and extract its database without trusting the file.
 
-RKE and Rancher write a snapshot bare (old), as `.zip`, or, for a while, as `.gz` that in fact is a zip. The zip has one
-entry whose name is absolute, `/backup/NAME`, and sometimes a second one, `/etc/kubernetes/NAME.rkestate`, which holds secrets
-and is never read here (rke-tools, main.go, AddFileToZip and decompressFile: its restore looks for exactly `/backup/NAME`
-in `NAME.zip`, so a zip that was renamed is of no use to RKE).
+RKE and Rancher write a snapshot bare (old versions), as `.zip`, or in some versions as a `.gz` that is really a zip.
+The zip has one entry with the absolute name `/backup/NAME`. It may have a second, `/etc/kubernetes/NAME.rkestate`,
+which holds secrets and is never read here. RKE's restore looks for exactly `/backup/NAME` in `NAME.zip`, so it cannot
+use a renamed zip (rke-tools, main.go, AddFileToZip and decompressFile).
 
-Names in an archive are only compared, never used as paths. What is taken out is bounded by what the archive announces, by
-a limit, and by the first bytes having to be those of an etcd database.
+Names in an archive are only compared, never used as paths. The output is bounded by the size that the archive declares
+and by a limit, and must start like an etcd database.
 """
 
 from __future__ import annotations
@@ -27,9 +27,9 @@ from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.snapshot import has_trailer
 
 MAX_SIZE = 16 << 30
-"""More than this is no etcd database: 8 GiB is the most that etcd advises."""
+"""The largest accepted database. etcd recommends at most 8 GiB."""
 MAX_RATIO = 200
-"""A database that packs better than this is a bomb, if it is large: real ones pack 3 to 12 to 1."""
+"""Above BOMB_SIZE, a higher compression ratio means a zip bomb. Real databases compress by a factor of 3 to 12."""
 BOMB_SIZE = 256 << 20
 MAX_ENTRIES = 64
 HEAD = 128
@@ -39,7 +39,7 @@ _META_MAGIC = struct.Struct("<I")
 
 
 class ArchiveKind(StrEnum):
-    """What a snapshot file is."""
+    """The format of a snapshot file."""
 
     BARE = "bare"
     ZIP = "zip"
@@ -49,13 +49,13 @@ class ArchiveKind(StrEnum):
 
     @property
     def packed(self) -> bool:
-        """Whether the database has to be taken out of it."""
+        """Whether the database must be extracted."""
         return self in (ArchiveKind.ZIP, ArchiveKind.GZ_ZIP, ArchiveKind.GZIP)
 
 
 @dataclass(frozen=True)
 class Unpacked:
-    """What was taken out. `entry` is the name inside of a zip, `notes` is what a person should know of it."""
+    """The result of an extraction. `entry` is the name inside a zip, and `notes` are warnings for the operator."""
 
     kind: ArchiveKind
     size: int
@@ -64,7 +64,7 @@ class Unpacked:
 
 
 def check_name(name: str) -> str:
-    """Return a snapshot's name as it may be given to a new one, without `.zip`. Raises InputError."""
+    """Validate the name of a new snapshot, and return it without `.zip`. Raises InputError."""
     bare = name.removesuffix(".zip")
     if not _NAME.fullmatch(bare):
         raise InputError(
@@ -75,7 +75,7 @@ def check_name(name: str) -> str:
 
 
 def recognise(head: bytes, size: int, name: str, *, source: str = "") -> ArchiveKind:
-    """Tell from the first HEAD bytes, the size and the name. Raises FormatError with the reason."""
+    """Identify the format from the first HEAD bytes, the size and the name. Raises FormatError with the reason."""
     source = source or name
     if size == 0:
         raise FormatError("the file is empty", source=source)
@@ -93,12 +93,12 @@ def recognise(head: bytes, size: int, name: str, *, source: str = "") -> Archive
 
 
 def is_database(head: bytes) -> bool:
-    """Whether these are the first bytes of a bbolt file: its magic stands after the page's header."""
+    """Return whether these bytes start a bbolt file, which has its magic number after the page header."""
     return len(head) >= 20 and _META_MAGIC.unpack_from(head, 16)[0] == bbolt.MAGIC
 
 
 def base_name(name: str) -> str:
-    """The name without what the packing added.
+    """Return the name without its archive suffix.
 
     >>> base_name("c-x-rl-1.zip"), base_name("2019-01-01T00:00:00Z_etcd")
     ('c-x-rl-1', '2019-01-01T00:00:00Z_etcd')
@@ -112,9 +112,10 @@ def base_name(name: str) -> str:
 def unpack(
     file: IO[bytes], sink: IO[bytes], name: str, *, limit: int = MAX_SIZE, progress: Callable[[int], None] | None = None
 ) -> Unpacked:
-    """Write the database of a snapshot file, with its checksum if it has one, to `sink`. Raises FormatError.
+    """Write the database of a snapshot file to `sink`, including its checksum if it has one. Raises FormatError.
 
-    `file` is seekable. `limit` is the most that may come out, bytes; `progress` is told bytes as they are written.
+    `file` must be seekable. `limit` is the maximum output in bytes, and `progress` receives the size of each chunk
+    written.
     """
     size = file.seek(0, 2)
     file.seek(0)
@@ -134,7 +135,7 @@ def _chunks(file: IO[bytes]) -> Iterator[bytes]:
 
 
 def _gunzip(file: IO[bytes], source: str) -> Iterator[bytes]:
-    """Decompress gzip, a bounded piece at a time: one member after another, as gzip(1) does; zeros may pad its end."""
+    """Decompress gzip in bounded chunks. Like gzip(1), accept several members and trailing zero padding."""
     stream = zlib.decompressobj(wbits=31)
     try:
         for chunk in _chunks(file):
@@ -156,7 +157,7 @@ def _gunzip(file: IO[bytes], source: str) -> Iterator[bytes]:
 def _write(
     chunks: Iterator[bytes], sink: IO[bytes], source: str, limit: int, progress: Callable[[int], None] | None
 ) -> int:
-    """Copy, at most `limit` bytes, and only if it begins as a database does."""
+    """Copy at most `limit` bytes, and only if they start like a database."""
     written = 0
     head = b""
     for chunk in chunks:
@@ -202,9 +203,9 @@ def _entry_chunks(stream: IO[bytes], entry: zipfile.ZipInfo, source: str) -> Ite
 
 
 def choose_entry(entries: list[zipfile.ZipInfo], source: str) -> zipfile.ZipInfo:
-    """The one entry that is the snapshot. Raises FormatError for a zip that is not of the shape RKE and Rancher write.
+    """Return the snapshot's entry. Raises FormatError unless the zip has the layout that RKE and Rancher write.
 
-    Accepted are `/backup/NAME`, `backup/NAME` and `NAME`, once; beside it `….rkestate`, which is left alone.
+    Exactly one of `/backup/NAME`, `backup/NAME` and `NAME` must be present. A `.rkestate` entry is ignored.
     """
     if len(entries) > MAX_ENTRIES:
         raise FormatError(f"a zip with {len(entries)} entries is no snapshot", source=source)

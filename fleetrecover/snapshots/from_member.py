@@ -1,8 +1,8 @@
-"""The database of a member that cannot serve any more, as a snapshot: it is read where it lies, and nothing changes there.
+"""Use the database of a member that can no longer run as a snapshot. It is read in place and not changed.
 
-It is called by its place, `NODE:/var/lib/etcd/member/snap/db`. It has no checksum of its own: it is hashed on the node, must
-arrive as it was hashed, and gets that hash as etcd writes it at the end of a snapshot (see `etcd/snapshot.py`). bbolt writes
-the first pages last, so a file that was written to in between does not arrive as it was hashed.
+It is named by its location, `NODE:/var/lib/etcd/member/snap/db`. It has no checksum, so it is hashed on the node,
+checked on arrival, and given that hash as the trailer that etcd appends to a snapshot (see `etcd/snapshot.py`). bbolt
+writes its meta pages last, so a write between the hash and the transfer causes a mismatch.
 """
 
 from __future__ import annotations
@@ -24,12 +24,12 @@ from fleetrecover.snapshots.transfer import Obtained, Progress, accepted, fetch,
 from fleetrecover.survey.reader import NodeReader
 
 END = "/member/snap/db"
-"""How the path of a member's database ends, wherever its data directory is."""
+"""The suffix of every member database's path."""
 _ATTEMPTS = 3
 
 
 def named_member(survey: Survey, wanted: str) -> tuple[str, str] | None:
-    """The host and the path that are meant by `NODE:/…/member/snap/db`; None where something else is."""
+    """Parse `NODE:/…/member/snap/db` into (host, path); None if `wanted` has another form."""
     node, colon, path = wanted.partition(":")
     known = any(each.name == node for each in survey.nodes)
     return (node, path) if colon and known and path.startswith("/") and path.endswith(END) else None
@@ -37,7 +37,7 @@ def named_member(survey: Survey, wanted: str) -> tuple[str, str] | None:
 
 @dataclass(frozen=True)
 class MemberFetcher:
-    """Fetches what a member has into `directory`, as a snapshot that may be restored."""
+    """Fetches a database from a node into `directory`, as a snapshot that can be restored."""
 
     survey: Survey
     transport: Transport
@@ -45,7 +45,7 @@ class MemberFetcher:
     progress: Progress
 
     def database(self, name: str, path: str) -> Obtained:
-        """A member's own database. Raises Undetermined, InputError where there is none, Refused."""
+        """Fetch a member's own database. Raises Undetermined, Refused, or InputError if it does not exist."""
         node, wanted, reason = self.survey.node(name), f"{name}:{path}", ""
         if not node.accessible:
             why = node.problem.message if node.problem else f"{name} cannot be looked at"
@@ -66,22 +66,22 @@ class MemberFetcher:
         )
 
     def sent(self, run: str, states: Mapping[str, RestoreState], note: Mapping[str, Any]) -> Obtained | None:
-        """The snapshot as an interrupted restore has brought it to a node, since the database may lie elsewhere by now.
+        """Fetch the snapshot that an interrupted restore uploaded to a node, since the source database may have moved.
 
-        None where it has reached none whole. Raises Refused where it cannot be restored.
+        Returns None if no node has a complete copy. Raises Refused if it cannot be restored.
         """
         for name in (name for name, state in states.items() if "snapshot.db" in state.parts):
             node = self.survey.node(name)
             try:
                 found = self._obtained(node, run_paths(node, run).at("snapshot.db"), int(note["size"]), sealed=True)
             except FormatError:
-                continue  # it may have been interrupted there, and another node has it whole
+                continue  # the upload may have been interrupted here and be complete elsewhere
             if found.content.identity == note["identity"]:
                 return found
         return None
 
     def _obtained(self, node: NodeFacts, path: str, size: int, *, sealed: bool) -> Obtained:
-        """Fetch a file that is `sealed` with its checksum, or seal it here. Raises FormatError, Refused."""
+        """Fetch a file, and append a checksum unless it is already `sealed`. Raises FormatError, Refused."""
         packed, plain, name = self.directory / "fetched", self.directory / "snapshot.db", f"{node.name}:{path}"
         digest = NodeReader(node.host, self.transport).read(commands.digest(path, size, checksum=False)).body
         fetch(node.host, self.transport, path, size, digest, packed, self.progress)

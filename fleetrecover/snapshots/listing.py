@@ -1,4 +1,4 @@
-"""Every snapshot on every node, and in a directory here: what it is, and whether it is whole."""
+"""List the snapshots on every node and in a local directory, with their contents and integrity."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ from fleetrecover.util.parsing import moment
 from fleetrecover.util.signals import scratch
 
 COUNTED = 64 << 20
-"""Bare files up to this size, bytes, are fetched whole, so that their keys can be counted; of larger ones a few pages."""
+"""Bare files up to this many bytes are fetched so that their keys can be counted. Of larger files, only a few pages are."""
 OLD_PART = ".part"
 
 
@@ -52,9 +52,10 @@ def list_snapshots(
     newest: int | None = None,
     memory: ReadCache | None = None,
 ) -> Catalogue:
-    """Look at all nodes at once. With a survey, each row says what it would lose. A node that fails is a problem.
+    """List the snapshots of all nodes in parallel. A node that fails is recorded in the catalogue's `problems`.
 
-    With `newest`, only so many of the youngest files of each node are looked into. `memory` is what the survey was taken with.
+    With `survey`, each row says what a restore would lose; `memory` is that survey's cache. With `newest`, only that
+    many of each node's latest files are inspected.
     """
     lister = _Lister(fleet, transport, progress, newest, memory or ReadCache())
     found = look_at(fleet.hosts, lister.node, timeout=bounds.SNAPSHOTS)
@@ -69,18 +70,18 @@ def list_snapshots(
             files += value
     if local is not None:
         files += list_local(local)
-    # where only the youngest matter, it matters to nobody what none is compared with
+    # With `newest` and no snapshots, there is nothing to compare the latest data with.
     best = best_of(survey, transport) if survey is not None and (files or newest is None) else None
     return make_catalogue(files, best, problems, time_there(survey) if survey is not None else None)
 
 
 def time_there(survey: Survey) -> datetime:
-    """What time it is by the node whose clock is furthest ahead: this machine's may be late."""
+    """Return the current time by the clock that is furthest ahead, because the local one may be behind the nodes'."""
     return datetime.now(UTC) + timedelta(seconds=max([0.0, *(node.clock_offset or 0.0 for node in survey.nodes)]))
 
 
 def list_local(directory: Path) -> list[SnapshotCopy]:
-    """The snapshots in a directory here; one that cannot be read is a row, too. Raises InputError."""
+    """Return the snapshots in a local directory, including unreadable ones. Raises InputError."""
     if not directory.is_dir():
         raise InputError(f"--local {directory}: there is no such directory")
     found = []
@@ -100,7 +101,7 @@ def list_local(directory: Path) -> list[SnapshotCopy]:
 
 @dataclass
 class _Lister:
-    """Looks at nodes. The same packed file on several nodes is fetched once: `_seen` holds contents by the file's hash."""
+    """Lists the snapshots of nodes. `_seen` caches contents by file hash, so a file on several nodes is fetched once."""
 
     fleet: Fleet
     transport: Transport
@@ -112,7 +113,7 @@ class _Lister:
     _busy: dict[tuple[str, int], threading.Lock] = field(default_factory=dict)
 
     def node(self, host: Host) -> list[SnapshotCopy] | str:
-        """All files of one node; the reason where its directory cannot be read."""
+        """Return all snapshots of one node, or the reason why its directory cannot be read."""
         reader = NodeReader(host, self.transport, self.memory.by_the_way(host.name))
         try:
             directory = reader.read(commands.listing(self.fleet.etcd.snapshots))
@@ -128,7 +129,7 @@ class _Lister:
         return [self.file(reader, file) for file in wanted]
 
     def file(self, reader: NodeReader, file: commands.SnapshotFile) -> SnapshotCopy:
-        """One file: hashed on the node; a packed or small one is fetched, of a large one a few pages are."""
+        """Inspect one file. It is hashed on the node and fetched if compressed or small; otherwise a few pages are read."""
         row = SnapshotCopy(reader.host.name, file.path, file.name, file.size, file.mtime, SnapshotState.UNREADABLE)
         if not file.readable:
             return replace(row, reason="it may not be read by the login user")
@@ -144,7 +145,7 @@ class _Lister:
             return replace(row, reason=error.reason)
 
     def content(self, reader: NodeReader, file: commands.SnapshotFile) -> Content:
-        """What is in a file, fetched unless the same file was fetched from another node."""
+        """Return a file's contents, fetching it unless an identical file was fetched from another node."""
         digest = reader.read(commands.digest(file.path, file.size, checksum=False))
         key = (digest.body, file.size)
         with self._lock:
@@ -168,7 +169,7 @@ class _Lister:
     def from_pages(
         self, reader: NodeReader, file: commands.SnapshotFile, row: SnapshotCopy, kind: ArchiveKind
     ) -> SnapshotCopy:
-        """A large bare one: the checksum on the node, and the facts from a few of its pages."""
+        """Inspect a large bare snapshot: verify its checksum on the node, and read its facts from a few pages."""
         digest = reader.read(commands.digest(file.path, file.size))
         trailing = snapshot.has_trailer(file.size)
         state = SnapshotState.WHOLE if digest.sound else SnapshotState.DAMAGED if trailing else SnapshotState.UNCHECKED
@@ -196,7 +197,7 @@ class _Lister:
 
 
 def best_of(survey: Survey, transport: Transport) -> LatestData | None:
-    """The living cluster, or the survivor that would be chosen: how far it is, and when it last wrote."""
+    """Return the revision and last write time of the live cluster, or else of the survivor that would be chosen."""
     living = [(said.revision, node.name) for node in survey.nodes if (said := node.serves) is not None]
     if living:
         revision, name = max(living)
@@ -227,20 +228,20 @@ def best_of(survey: Survey, transport: Transport) -> LatestData | None:
 
 
 def readable_log(survey: Survey) -> bool:
-    """Whether any node's log could be read."""
+    """Return whether any node's log could be read."""
     return any(node.log is not None for node in survey.nodes)
 
 
 def local_file(wanted: str) -> Path | None:
-    """The file here that is meant; None where there is none, so that a name or a path on the nodes is meant."""
+    """Return the local file that `wanted` names; None if there is none, in which case it names a snapshot on the nodes."""
     path = Path(os.path.expanduser(wanted))  # noqa: PTH111  # raises nothing for a home of nobody
     return path if path.is_file() else None
 
 
 def named_by_path(catalogue: Catalogue, wanted: str, directory: str) -> str:
-    """The name of what is meant by a path on the nodes, also as `NODE:PATH`; a name stays as it is. Raises InputError.
+    """Convert a path on the nodes, or `NODE:PATH`, to a snapshot name. A name is returned as is. Raises InputError.
 
-    `directory` is the nodes' snapshot directory as the inventory has it; a node may have it elsewhere, behind a link.
+    `directory` is the inventory's snapshot directory, which on a node may be a link to another path.
     """
     if "/" not in wanted:
         return wanted
@@ -263,5 +264,5 @@ def _same_path(path: str, file: SnapshotCopy, directory: str) -> bool:
 
 
 def hosts_by_name(hosts: Sequence[Host]) -> dict[str, Host]:
-    """Hosts by their names."""
+    """Return the hosts by name."""
     return {host.name: host for host in hosts}

@@ -1,4 +1,4 @@
-"""Whether the login may read and write where snapshots lie: asked before a snapshot is saved, scheduled or removed."""
+"""Check that the login user can read and write the snapshot directory, before a save, schedule or prune."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from fleetrecover.survey.reader import NodeReader
 
 
 def may_not_read(directory: commands.SnapshotDirectory) -> str:
-    """Why the directory is not known: the login may not look; empty where it may."""
+    """Return the message for a directory that the login user may not read; empty if it is readable."""
     if not directory.forbidden:
         return ""
     add = what_to_add(directory.who, engine=directory.no_engine)
@@ -19,7 +19,7 @@ def may_not_read(directory: commands.SnapshotDirectory) -> str:
 
 
 def refuse_without_snapshots(fleet: Fleet, transport: Transport) -> None:
-    """Raise Refused where a login that is not root may not read or write the snapshot directory of a node that answers."""
+    """Raise Refused if a non-root login may not read or write the snapshot directory of a reachable node."""
 
     def one(host: Host) -> commands.SnapshotDirectory:
         return NodeReader(host, transport).read(commands.listing(fleet.etcd.snapshots))

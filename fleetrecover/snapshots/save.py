@@ -1,7 +1,7 @@
-"""Take a snapshot from the best member, with or without quorum, and put it on every node that can be reached.
+"""Take a snapshot from the best member, with or without quorum, and store it on every reachable node.
 
-The file is the zip that RKE's own restore accepts. It is checked three times: where etcdctl wrote it, when it has arrived
-here, and on every node after it was written.
+The file is a zip that RKE's own restore accepts. It is verified three times: where etcdctl wrote it, on the bastion,
+and on every node after the upload.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ from fleetrecover.util.signals import scratch
 
 @dataclass(frozen=True)
 class SavedSnapshot:
-    """A snapshot that was taken. `placed` says for each node whether it is there, at `path`: "" or the reason why not."""
+    """A saved snapshot. `placed` maps each node to "" if the file is at `path` there, or else to the reason why not."""
 
     name: str
     source: str
@@ -62,14 +62,14 @@ class SavedSnapshot:
 
 
 def default_name(now: datetime | None = None) -> str:
-    """As RKE names one that was asked for."""
+    """Return a name in the format that RKE uses for on-demand snapshots."""
     return f"rke_etcd_snapshot_{now or datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}"
 
 
 def source_of(survey: Survey) -> NodeFacts:
-    """The member to take it from: one with quorum behind it, else the one that has applied the most. Raises Refused.
+    """Choose the source member: one with quorum, else the one with the highest revision. Raises Refused.
 
-    Never a learner: 3.4's hangs when it is asked for a snapshot.
+    A learner is never chosen, because in etcd 3.4 a snapshot request to a learner hangs.
     """
     asked = [
         node
@@ -98,7 +98,7 @@ def save(
     fetch_to: Path | None = None,
     progress: Progress = silent,
 ) -> SavedSnapshot:
-    """Take one now. Raises Refused before anything was written, StoppedPartWay where a node lacks it in the end."""
+    """Take a snapshot now. Raises Refused before anything is written, and StoppedPartWay if no node received it."""
     bare = archive.check_name(name or default_name())
     if fetch_to is not None and not fetch_to.is_dir():
         raise InputError(f"--fetch {fetch_to}: there is no such directory")
@@ -129,7 +129,7 @@ def save(
 
 
 def take(fleet: Fleet, transport: Transport, node: NodeFacts, name: str, target: Path, progress: Progress) -> None:
-    """Have the node's etcd write a snapshot, bring it here, check it, and remove it there."""
+    """Have the node's etcd write a snapshot, verify it, download it, and remove it from the node."""
     container = running_container(fleet, node)
     if container is None or node.status is None:
         raise Refused(f"{node.name}: its etcd does not run")
@@ -161,7 +161,7 @@ def take(fleet: Fleet, transport: Transport, node: NodeFacts, name: str, target:
 
 
 def check_packed(packed: Path, content: Content, plain: Path) -> None:
-    """Read the zip back. Raises FormatError if it does not hold what was put in."""
+    """Read the zip back. Raises FormatError if its contents differ from the original."""
     again = look_inside(packed, packed.name, plain, count_keys=False)
     if (again.identity, again.state, again.size) != (content.identity, SnapshotState.WHOLE, content.size):
         raise FormatError("the zip does not hold what was put in", source=packed.name)
@@ -170,7 +170,7 @@ def check_packed(packed: Path, content: Content, plain: Path) -> None:
 def place(
     fleet: Fleet, transport: Transport, survey: Survey, packed: Path, sha256: str, progress: Progress
 ) -> dict[str, str]:
-    """Put the zip on every node that answers, and check it there. Node → "" or the reason why it is not there."""
+    """Upload the zip to every reachable node and verify it there. Return, by node, "" or the reason for a failure."""
     path = posixpath.join(fleet.etcd.snapshots, packed.name)
     size = packed.stat().st_size
     action = commands.receive(path, size, sha256)

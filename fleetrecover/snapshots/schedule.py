@@ -1,4 +1,4 @@
-"""Snapshots that the nodes take by themselves: a script on each, run by systemd, cron, or a loop where there is neither."""
+"""Scheduled snapshots: a script on each node, run by systemd, by cron, or by a shell loop if the node has neither."""
 
 from __future__ import annotations
 
@@ -31,12 +31,12 @@ from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader
 
 LATE = 2.5
-"""A schedule that has had no good snapshot for so many intervals is a problem."""
+"""A schedule is reported as late after this many intervals without a good snapshot."""
 
 
 @dataclass(frozen=True)
 class ScheduleRow:
-    """One node's schedule. `rolling` is RKE's own container, if the node has one; `problem` is "" where all is well."""
+    """One node's schedule. `rolling` is RKE's snapshot container, if any; `problem` is empty if all is well."""
 
     node: str
     status: ScheduleStatus | None
@@ -45,7 +45,7 @@ class ScheduleRow:
 
 
 def schedule(fleet: Fleet, transport: Transport, events: Events, wanted: Schedule) -> tuple[ScheduleRow, ...]:
-    """Install it on every node that answers. Raises Refused where no node can, StoppedPartWay where one lacks it."""
+    """Install the schedule on every accessible node. Raises Refused if there is none, and StoppedPartWay if any fails."""
     if wanted.keep_for and wanted.keep_for < wanted.every:
         raise InputError("--for is shorter than --every: each snapshot would be removed before the next one")
     survey = take_survey(fleet, transport, logs=False)
@@ -78,7 +78,7 @@ def schedule(fleet: Fleet, transport: Transport, events: Events, wanted: Schedul
 
 
 def install(fleet: Fleet, transport: Transport, node: NodeFacts, paths: SchedulePaths, wanted: Schedule) -> str:
-    """Install it on one node; returns what runs it there. Raises CommandFailed."""
+    """Install the schedule on one node, and return the scheduler that runs it. Raises CommandFailed."""
     own = own_of(fleet, node)
     if own is None or own.config is None or not own.config.data_dir or not own.data_path:
         why = own.spec_problem if own else f"there is no etcd {runtime_of(fleet, node.host).hand.noun}"
@@ -99,7 +99,7 @@ def install(fleet: Fleet, transport: Transport, node: NodeFacts, paths: Schedule
 
 
 def unschedule(fleet: Fleet, transport: Transport) -> tuple[ScheduleRow, ...]:
-    """Take it away everywhere. The snapshots stay. Raises Refused, StoppedPartWay."""
+    """Remove the schedule from every node, keeping the snapshots. Raises Refused, StoppedPartWay."""
     refuse_without_snapshots(fleet, transport)
     action = remove_schedule(SchedulePaths(fleet.etcd.snapshots))
     found = fan_out(fleet.hosts, lambda host: _run(transport, host, action))
@@ -119,7 +119,7 @@ def _run(transport: Transport, host: Host, action: Action) -> None:
 
 
 def status(fleet: Fleet, transport: Transport) -> tuple[ScheduleRow, ...]:
-    """Every node's schedule, and what came of it; read only."""
+    """Return every node's schedule and its latest result. Read-only."""
     probe = schedule_status(SchedulePaths(fleet.etcd.snapshots))
 
     def one(host: Host) -> ScheduleRow:
@@ -137,7 +137,7 @@ def status(fleet: Fleet, transport: Transport) -> tuple[ScheduleRow, ...]:
 
 
 def problem_of(status: ScheduleStatus) -> str:
-    """What is wrong with a node's schedule; "" where nothing is, or nothing is scheduled."""
+    """Return what is wrong with a node's schedule; empty if it is fine or not installed."""
     if not status.installed:
         return ""
     if not status.means:

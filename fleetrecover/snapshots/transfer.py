@@ -1,4 +1,4 @@
-"""Fetch snapshot files to this machine and look inside; bring files to nodes. Memory stays flat, every file is hashed."""
+"""Download, inspect and upload snapshot files. Files are streamed in constant memory, and every file is hashed."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from fleetrecover.snapshots.catalogue import LOCAL, SnapshotCopy, SnapshotRow, S
 from fleetrecover.util.signals import scratch
 
 Progress = Callable[[str, int, int], None]
-"""Told what is moved, bytes so far, bytes in all."""
+"""Receives a description of the transfer, the bytes done and the total bytes."""
 
 __all__ = [
     "Content",
@@ -47,7 +47,7 @@ _SPARE = 256 << 20
 
 @dataclass(frozen=True)
 class Content:
-    """What is inside of a snapshot file. `identity`: SHA-256 of the database without its checksum."""
+    """The contents of a snapshot file. `identity` is the SHA-256 of the database without its checksum."""
 
     kind: ArchiveKind
     state: SnapshotState
@@ -66,7 +66,7 @@ class Content:
 
 @dataclass(frozen=True)
 class Obtained:
-    """A snapshot that lies here, taken out of whatever it was packed in. `sha256` is of the file at `path`."""
+    """A snapshot that is extracted to a local file. `sha256` is that of the file at `path`."""
 
     path: Path
     name: str
@@ -77,17 +77,17 @@ class Obtained:
 
 
 def silent(_what: str, _done: int, _all: int) -> None:
-    """Progress that nobody looks at."""
+    """Discard a progress report."""
 
 
 def sha256_of(path: Path) -> str:
-    """The hash of a file here, hexadecimal."""
+    """Return a local file's SHA-256 in hexadecimal."""
     with path.open("rb") as file:
         return hashlib.file_digest(file, "sha256").hexdigest()
 
 
 def look_inside(path: Path, name: str, plain: Path, *, count_keys: bool = True) -> Content:
-    """Take the database out of the file at `path` into `plain`, and read it. Raises FormatError where it cannot be read."""
+    """Extract the database from the file at `path` into `plain`, and read it. Raises FormatError if it is unreadable."""
     room = shutil.disk_usage(plain.parent).free - _SPARE
     with path.open("rb") as file, _private(plain) as sink:
         unpacked = archive.unpack(file, sink, name, limit=max(1, min(room, archive.MAX_SIZE)))
@@ -133,7 +133,7 @@ def look_inside(path: Path, name: str, plain: Path, *, count_keys: bool = True) 
 
 
 def with_content(found: SnapshotCopy, content: Content) -> SnapshotCopy:
-    """The row of a file, and what is in it."""
+    """Return the file's row with its contents filled in."""
     return replace(
         found,
         kind=content.kind,
@@ -153,7 +153,7 @@ def with_content(found: SnapshotCopy, content: Content) -> SnapshotCopy:
 def fetch(
     host: Host, transport: Transport, path: str, size: int, sha256: str, target: Path, progress: Progress = silent
 ) -> None:
-    """Copy a file of a node to this machine, and check it. A broken connection begins anew. Raises FormatError."""
+    """Download a file from a node, and check it if `sha256` is given. A broken transfer restarts. Raises FormatError."""
     if shutil.disk_usage(target.parent).free < size + _SPARE:
         raise Refused(
             f"{size / 1e6:,.0f} MB of {host.name} do not fit on this machine ({target.parent})",
@@ -181,9 +181,9 @@ def _private(path: Path) -> Iterator[IO[bytes]]:
 
 
 def push(host: Host, transport: Transport, action: Action, source: Path, progress: Progress = silent) -> Result:
-    """Send a file to a node with an action of `commands.snapshots.receive`. Raises CommandFailed.
+    """Upload a file to a node with an action from `commands.snapshots.receive`. Raises CommandFailed.
 
-    The action writes the file whole or not at all and looks first, so an unknown outcome is simply tried again.
+    The action checks the state first and writes the file atomically, so an unknown outcome is simply retried.
     """
     size = source.stat().st_size
 
@@ -204,11 +204,11 @@ def push(host: Host, transport: Transport, action: Action, source: Path, progres
     return result
 
 
-# --- getting hold of one -----------------------------------------------------------------------------------------------
+# --- obtaining a snapshot to restore ---
 
 
 def obtain_local(path: Path, directory: Path) -> Obtained:
-    """A snapshot that lies on this machine, ready to be restored. Raises InputError, FormatError, Refused."""
+    """Prepare a local snapshot for a restore. Raises InputError, FormatError, Refused."""
     if not path.is_file():
         raise InputError(f"{path}: there is no such file")
     plain = directory / "snapshot.db"
@@ -219,7 +219,7 @@ def obtain_local(path: Path, directory: Path) -> Obtained:
 def obtain(
     row: SnapshotRow, hosts: dict[str, Host], transport: Transport, directory: Path, progress: Progress
 ) -> Obtained:
-    """Fetch a row's snapshot from whichever node still gives it as it was. Raises Refused with every reason."""
+    """Fetch a row's snapshot from the first place where it is unchanged. Raises Refused with every place's reason."""
     packed, plain = directory / "fetched", directory / "snapshot.db"
     reasons = []
     for file in row.files:
@@ -240,7 +240,7 @@ def obtain(
 
 
 def accepted(found: Obtained) -> Obtained:
-    """Return it if it may be restored. Raises Refused: damaged, or without a checksum."""
+    """Return the snapshot if it can be restored. Raises Refused if it is damaged or has no checksum."""
     if found.content.state is not SnapshotState.WHOLE:
         raise Refused(
             f"{found.name} ({found.source}) is {found.content.state.value}: {found.content.reason}; nothing was changed",

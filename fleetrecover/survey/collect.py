@@ -1,7 +1,7 @@
-"""Every probe on every node, all nodes at once, read only. A node that does not answer is a row, not an error.
+"""Take a survey: run every probe on all nodes in parallel. Read-only; an unreachable node is a row, not an error.
 
-Three rounds on each node: who it is and what containers it has; its data directory and what its etcd says; then the WAL
-segments and database pages that are needed to judge its log, and no more.
+Each node is read in three rounds: its identity and containers; its data directory and etcd status; and only those WAL
+segments and database pages that are needed to assess its log.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ __all__ = ["NodeReader", "ReadCache", "read_remote_db", "read_remote_log", "take
 
 
 REREADS = 4
-"""So often at most logs are read again that were read too early."""
+"""The maximum number of rounds in which logs that were read too early are read again."""
 
 
 def take_survey(
@@ -68,10 +68,11 @@ def take_survey(
     clock: Callable[[], float] = time.monotonic,
     memory: ReadCache | None = None,
 ) -> Survey:
-    """Look at all nodes at once. Without `logs` the WAL and the database are left out: enough to judge a living cluster.
+    """Survey all nodes in parallel. Without `logs`, skip the WAL and database, which a live cluster's health does not
+    need.
 
-    Members that may just be electing a leader are asked again for a few election timeouts. What `memory` has of an earlier
-    look, and has not changed, is not read again.
+    Members that may be electing a leader are queried again for a few election timeouts. Data that is in `memory` and
+    has not changed is not read again.
     """
     memory = memory or ReadCache()
     begun, memory.begun = memory.begun, None
@@ -115,16 +116,16 @@ def _take(
 
 
 def _told(transport: Transport, names: Sequence[str], most: float) -> AbstractContextManager[None]:
-    """Whoever waits is told why, where the transport knows somebody to tell."""
+    """Return a context that reports the wait for an election, if the transport can report."""
     if isinstance(transport, ReportingTransport):
         return transport.pausing(names, "its etcd has no leader yet: it is given the time of an election", most)
     return nullcontext()
 
 
 def just_started(survey: Survey) -> frozenset[str]:
-    """The nodes whose etcd does not serve, but others' do, and that began to run a moment ago: they may only need that moment.
+    """Return the unhealthy nodes of a live cluster whose etcd has only just started, and may just need more time.
 
-    Who ends and is started again and again is not waited for twice: its engine starts it later each time.
+    A crash-looping etcd is not waited for twice, because its runtime restarts it with a growing delay.
     """
     if not survey.healthy:
         return frozenset()
@@ -142,10 +143,10 @@ def just_started(survey: Survey) -> frozenset[str]:
 
 
 def begin_survey(fleet: Fleet, transport: Transport, memory: ReadCache) -> None:
-    """Begin a survey, and return at once: the next one that is taken with that memory is it.
+    """Start a survey in the background. The next `take_survey` with the same `memory` returns it.
 
-    So the nodes answer while the rest of the program is being imported, which takes as long. They are asked for their snapshots,
-    too: where quorum is lost, somebody will want to know.
+    The nodes then respond while the rest of the program is imported, which takes about as long. Their snapshots are
+    listed too, because they will be needed if quorum is lost.
     """
     memory.along = (listing(fleet.etcd.snapshots),)
     ended: queue.SimpleQueue[Survey | BaseException] = queue.SimpleQueue()
@@ -169,7 +170,7 @@ def begin_survey(fleet: Fleet, transport: Transport, memory: ReadCache) -> None:
 
 
 def _ask_again(survey: Survey, transport: Transport, only: Set[str] | None = None) -> Survey:
-    """Ask every running etcd once more, or only some; all else stays as it was seen."""
+    """Query the status of every running etcd again, or of those in `only`. All other facts are kept."""
     fleet = survey.fleet
 
     def ask(host: Host) -> NodeFacts:
@@ -202,7 +203,7 @@ def _look(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache) -> 
     def further(host: Host) -> NodeFacts:
         node = looked[host.name]
         reader = readers.pop(host.name, None)
-        if reader is None:  # who is looked at again is asked again
+        if reader is None:  # a node that is read again gets a new reader, without cached results
             reader = NodeReader(host, transport)
         places = _places(fleet, node) or default
         if logs:
@@ -226,7 +227,7 @@ def _look(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache) -> 
 
 
 def _without_other_clusters(fleet: Fleet, nodes: Sequence[NodeFacts]) -> dict[str, NodeFacts]:
-    """The nodes by name, each with only the etcd instances that can belong to this cluster."""
+    """Return the nodes by name, each with only the etcd instances that can belong to this cluster."""
     wanted = {node.name: wanted_name(fleet, node.host) for node in nodes}
     kept = across_hosts({node.name: node.containers for node in nodes}, wanted)
     return {node.name: replace(node, containers=kept[node.name]) for node in nodes}
@@ -237,10 +238,10 @@ def read_again(
     seen: Mapping[str, NodeFacts],
     read: Callable[[frozenset[str]], Mapping[str, NodeFacts | RemoteError]],
 ) -> dict[str, NodeFacts | RemoteError]:
-    """What was read too early, read again by `read`, until nothing is. `seen` is what was read first, by node.
+    """Call `read` for the nodes that were read too early, until none is left. `seen` has the first results by node.
 
-    What is read again may show that another one was read too early: without a quorum there is a new term every few
-    seconds. So it goes on, REREADS times at most; a log that still lags then is judged as one that has forgotten.
+    A second read can show that another node was read too early, because without quorum a new term starts every few
+    seconds. After REREADS rounds, a log that still lags is treated as having lost entries.
     """
     fresh: dict[str, NodeFacts | RemoteError] = {}
     rounds = dict.fromkeys(seen, 0)
@@ -255,10 +256,10 @@ def read_again(
 
 
 def read_early(fleet: Fleet, nodes: Iterable[NodeFacts], rounds: Mapping[str, int]) -> frozenset[str]:
-    """The nodes with a living etcd whose log may only seem to lack what a peer's log says that it had, being read first.
+    """Return the nodes with a running etcd whose log may lag behind a peer's only because it was read first.
 
-    `rounds` says when each was read. A log that was read after its peer's and still lacks it has forgotten it. A cluster
-    that serves is left alone: there the logs are no evidence of anything.
+    `rounds` gives the round in which each was read. A log that was read after its peer's and still lags has lost
+    entries. In a live cluster this returns nothing, because the logs are not used as evidence there.
     """
     read = [(node, node.log) for node in nodes if node.log is not None]
     if any(node.healthy for node, _ in read):
@@ -274,7 +275,9 @@ def read_early(fleet: Fleet, nodes: Iterable[NodeFacts], rounds: Mapping[str, in
 
 
 def _row(host: Host, found: NodeFacts | RemoteError, looked: NodeFacts | None) -> NodeFacts:
-    """The node's row. One that answers, but oddly, is reachable: what was known of it before stays, and the rest is missing."""
+    """Return the node's facts. A node with unparsable or oversized output counts as reachable and keeps its earlier
+    facts.
+    """
     if isinstance(found, NodeFacts):
         return found
     problem = Problem(found.kind, found.message, found.hint)
@@ -286,12 +289,12 @@ def _row(host: Host, found: NodeFacts | RemoteError, looked: NodeFacts | None) -
 
 
 def _places(fleet: Fleet, node: NodeFacts) -> tuple[str, str] | None:
-    """Where a node's etcd has its data, and its WAL if that has a directory of its own; None where no container tells."""
+    """Return a node's data directory and separate WAL directory (or ""); None if no container gives them."""
     own = own_of(fleet, node) or next(iter(node.containers), None)
     return (own.data_path, own.wal_path or "") if own and own.data_path else None
 
 
-# --- first round: who is it, which containers ---
+# --- first round: identity and containers ---
 
 
 def _first_look(fleet: Fleet, reader: NodeReader, memory: ReadCache, *, logs: bool) -> NodeFacts:
@@ -309,7 +312,7 @@ def _first_look(fleet: Fleet, reader: NodeReader, memory: ReadCache, *, logs: bo
     listed = found or Listed(())
     containers, odd = reader.tried("containers", lambda: rt.instances(listed, lambda probe: memory.read(reader, probe)))
     if found is None or containers is None:
-        # what runs there is not known, so nothing there can be stopped
+        # Its containers are unknown and so cannot be stopped: mark the node as inaccessible.
         engine, engine_problem = None, engine_problem or listing_problem or odd
     return NodeFacts(
         host=reader.host,
@@ -328,7 +331,7 @@ def _first_look(fleet: Fleet, reader: NodeReader, memory: ReadCache, *, logs: bo
 
 
 def _offset(clock: float, before: float, after: float) -> float:
-    """Seconds by which the node's clock is ahead of ours; 0 where it is within the time the question took."""
+    """Return the seconds by which the node's clock is ahead of the local one; 0 if within the round trip."""
     if before - 0.5 <= clock <= after + 0.5:
         return 0.0
     return round(clock - (before + after) / 2, 1)
@@ -338,21 +341,21 @@ def _offset(clock: float, before: float, after: float) -> float:
 
 
 def _inside(fleet: Fleet, node: NodeFacts, places: tuple[str, str]) -> tuple[Probe[Any], ...]:
-    """What the second round begins with: what lies in the data directory on the host, and what its etcd says of itself."""
+    """Return the first probes of the second round: the data directory listing and the etcd status."""
     asked, own = _status_probe(fleet, node), own_of(fleet, node)
     listing = () if own is not None and own.inside else (probes.data_listing(*places),)
     return *listing, *([asked] if asked else ())
 
 
 def _soon(fleet: Fleet, reader: NodeReader, node: NodeFacts, places: tuple[str, str]) -> tuple[Probe[Any], ...]:
-    """The same, and what is asked of a member with a leader, right after its status: where that is known, it is known, too."""
+    """Return the probes of `_inside` and `_of_the_living`. If the status is already prefetched, so are the latter."""
     begin = _inside(fleet, node, places)
     known = not begin or begin[-1].command in reader.ahead
     return begin if known else (*begin, *_of_the_living(fleet, node))
 
 
 def when_it_serves(survey: Survey, name: str, version: str) -> tuple[Probe[Any], ...]:
-    """What a node and its own etcd will be asked when that runs again, its hash last; nothing where none is known."""
+    """Return the probes for a node once its own etcd runs again, with the hash last; empty if it has no known etcd."""
     node = survey.node(name)
     own = own_of(survey.fleet, node)
     if own is None:
@@ -364,10 +367,10 @@ def when_it_serves(survey: Survey, name: str, version: str) -> tuple[Probe[Any],
 
 
 def _of_the_living(fleet: Fleet, node: NodeFacts) -> tuple[Probe[Any], ...]:
-    """What a member that has a leader is asked: a linearizable read, and if that succeeds who the members are.
+    """Return the probes for a member that has a leader: a linearizable read and, if that succeeds, the member list.
 
-    Without a leader no such read can succeed, and etcdctl takes 8 s to find that out: right after its status it is only asked
-    where that names one.
+    Without a leader the read cannot succeed, and etcdctl takes 8 s to fail. The probes therefore follow the status
+    probe, and run only if that names a leader.
     """
     container = running_container(fleet, node)
     return _with_a_leader(runtime_of(fleet, node.host).ctl(container)) if container is not None else ()
@@ -380,10 +383,10 @@ def _with_a_leader(ctl: Etcdctl) -> tuple[Probe[Any], ...]:
 def _second_look(
     fleet: Fleet, reader: NodeReader, node: NodeFacts, places: tuple[str, str], memory: ReadCache | None
 ) -> NodeFacts:
-    """Data and status; the log and the database only with a `memory` for them."""
+    """Read the data directory and the etcd status. Read the WAL and database only if `memory` is given."""
     own = own_of(fleet, node)
     if own is not None and own.inside:
-        # what lies on the host under the path of another node's data is not this one's
+        # Do not list the default path on the host: whatever is stored there is not this member's data.
         where = Problem(IN_CONTAINER, f"its data directory {own.inside} is in no mount: it is in the container itself")
         node = replace(node, log_problem=where, db_problem=where)
         asked = _status_probe(fleet, node)
@@ -421,7 +424,7 @@ def _not_allowed(node: NodeFacts, data: DataDir) -> NodeFacts:
 
 
 def running_container(fleet: Fleet, node: NodeFacts) -> Container | None:
-    """The etcd container that runs in the open on a node; the quarantine is not one."""
+    """Return the node's running etcd container, preferring its own. Isolated containers do not count."""
     named = own_of(fleet, node)
     others = [c for c in node.containers if not c.isolated]
     return next((c for c in [*([named] if named else []), *others] if c.state == "running"), None)
@@ -433,7 +436,7 @@ def _status_probe(fleet: Fleet, node: NodeFacts) -> Probe[EndpointStatus] | None
 
 
 def _live(fleet: Fleet, reader: NodeReader, node: NodeFacts, status: Result) -> tuple[Probe[Any], ...]:
-    """What is asked of a member with that status, if it has a leader."""
+    """Return the follow-up probes for a member with this status; empty if it has no leader."""
     asked = _status_probe(fleet, node)
     said = reader.attempt(asked, status)[0] if asked is not None else None
     container = running_container(fleet, node)
@@ -446,7 +449,7 @@ def _live(fleet: Fleet, reader: NodeReader, node: NodeFacts, status: Result) -> 
 def _with_status(
     fleet: Fleet, reader: NodeReader, node: NodeFacts, asked: Probe[EndpointStatus], result: Result
 ) -> NodeFacts:
-    """What the member says of itself; of one that has a leader also what `_live` asks."""
+    """Add the member's status to the facts, and the results of the `_live` probes if it has a leader."""
     said, problem = reader.attempt(asked, result)
     container = running_container(fleet, node)
     if said is None or container is None:
@@ -480,7 +483,7 @@ def _with_status(
 
 
 def live_members(found: Iterable[Member]) -> tuple[LiveMember, ...]:
-    """Rows of a member list."""
+    """Convert a member list to LiveMember rows."""
     return tuple(LiveMember(m.id, m.name, m.peer_urls, m.client_urls, m.learner) for m in found)
 
 
@@ -488,7 +491,7 @@ def live_members(found: Iterable[Member]) -> tuple[LiveMember, ...]:
 
 
 def _evidence_of(node: NodeFacts, listing: probes.DataListing) -> tuple[str, Sequence[probes.WalFile]]:
-    """Where the evidence lies, and its files: what a run has moved aside where it has, else what lies in place."""
+    """Return the `member` directory to assess and its files: a run's backup if it moved the data, else the data in place."""
     moved = moved_by(node)
     if moved is not None:
         return _original_of(moved, listing)
@@ -500,12 +503,12 @@ def _newest(node: NodeFacts) -> list[RunDir]:
 
 
 def _third_look(reader: NodeReader, node: NodeFacts, listing: probes.DataListing, memory: ReadCache) -> NodeFacts:
-    """Read the evidence."""
+    """Read the WAL and the database."""
     root, files = _evidence_of(node, listing)
     seen = _read_evidence(reader, node, root, files, memory)
     if moved_by(node) is not None:
         return seen
-    # in the survivor's place may lie what is not the copy that its run has proven
+    # If the survivor's data directory does not hold the copy that its run verified, assess the backup instead.
     stranger = next(
         (k for k in _newest(node) if _is_open_original(k, node) and k.proof and not adopted(seen, k.run)), None
     )
@@ -517,18 +520,18 @@ def _original_of(keep: RunDir, listing: probes.DataListing) -> tuple[str, Sequen
 
 
 def _is_open_original(keep: RunDir, node: NodeFacts) -> bool:
-    """Whether an open run that has chosen this node keeps its original."""
+    """Return whether this is an open run that chose this node as the survivor and has backed up its data."""
     return bool(keep.pin and keep.pin.chose(node.name) and keep.original and not keep.closed)
 
 
 def _apart(root: str, files: Sequence[probes.WalFile]) -> str:
-    """The WAL's own directory; empty where it has none."""
+    """Return the separate WAL directory; empty if there is none."""
     segments = {posixpath.dirname(file.path) for file in files if file.path.endswith(".wal")}
     return next(iter(sorted(segments - {posixpath.join(root, "wal")})), "")
 
 
 def _ahead(reader: NodeReader, memory: ReadCache, root: str, files: Sequence[probes.WalFile]) -> tuple[Probe[Any], ...]:
-    """What the reading of the evidence begins with; nothing where that is known. Of the segments one at a time is held."""
+    """Return the first probes for the WAL and database; empty if they are cached. Only one segment is prefetched."""
     apart = _apart(root, files)
     if memory.of(reader, root, apart) is not None:
         return ()
@@ -568,7 +571,7 @@ def _read_files(reader: NodeReader, node: NodeFacts, root: str, files: Sequence[
 
 
 def _with_names(reader: NodeReader, node: NodeFacts) -> NodeFacts:
-    """The node; a log without a .snap file gets its members' names from the database, or is none for its etcd."""
+    """Add the member names from the database to a log without a .snap file, or drop the log if its etcd could not use it."""
     log, db = node.log, node.db
     if log is None or not log.by_record:
         return node
@@ -576,13 +579,13 @@ def _with_names(reader: NodeReader, node: NodeFacts) -> NodeFacts:
     return replace(node, log=found, log_problem=Problem("corrupt", bad.message) if bad else None)
 
 
-# --- what etcd stands on ---
+# --- certificates, peer ports and supervisors ---
 
 
 def _outside(
     fleet: Fleet, node: NodeFacts, peers: Mapping[str, tuple[str, int]]
 ) -> tuple[Probe[Any], Probe[Any], Probe[Any]]:
-    """Certificates, whether the other nodes' peer ports can be reached, and who else starts etcd there."""
+    """Return the probes for the certificates, the other nodes' peer ports and the supervisors of etcd."""
     targets = [(name, address, port) for name, (address, port) in peers.items() if name != node.name]
     own = own_of(fleet, node)
     files = certificate_files(fleet, node.host, own) if own is not None else ()
@@ -590,7 +593,7 @@ def _outside(
 
 
 def _surroundings(fleet: Fleet, reader: NodeReader, node: NodeFacts, peers: Mapping[str, tuple[str, int]]) -> NodeFacts:
-    """Signs of life, and what `_outside` asks."""
+    """Add the file modification times and the results of the `_outside` probes to the facts."""
     root = node.log_path or posixpath.join(node.data.real if node.data else DEFAULT_DATA, "member")
     from fleetrecover.cluster.certificates import read_certificate  # noqa: PLC0415 - imported while the nodes answer
 
@@ -616,7 +619,7 @@ def _surroundings(fleet: Fleet, reader: NodeReader, node: NodeFacts, peers: Mapp
 
 
 def certificate_files(fleet: Fleet, host: Host, container: Container) -> tuple[evidence.CertificateFiles, ...]:
-    """The certificates that an etcd's command names, each with its key and CA once, as paths on the host."""
+    """Return the host paths of the certificates in an etcd's configuration, with key and CA, without duplicates."""
     config = container.config
     if container.spec is None or config is None:
         return ()

@@ -1,4 +1,4 @@
-"""What the data says that a run keeps on the nodes: read before anything is done that takes it back, or away for ever."""
+"""Read the backups that a run keeps on the nodes, before `undo` restores them or `clean` deletes them."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ from fleetrecover.survey.reader import NodeReader, never_written, read_last_writ
 from fleetrecover.survey.wal import read_remote_log
 
 Writes = Mapping[bytes, bytes]
-"""A digest of what stands at each of the last revisions, by the revision as etcd's key of it."""
+"""A digest of the write at each of the latest revisions, keyed by etcd's encoding of the revision."""
 
 
 def look_at_kept(survey: Survey, transport: Transport, run: str) -> Survey:
-    """The survey, with what the run's kept data says on each node that can be reached; a part that cannot be read says so."""
+    """Add the contents of the run's backups on each accessible node to the survey. An unreadable part has a `problem`."""
     wanted = {
         node.name: node
         for node in survey.nodes
@@ -50,9 +50,10 @@ def look_at_kept(survey: Survey, transport: Transport, run: str) -> Survey:
 
 
 def _served(survey: Survey, transport: Transport, known: Sequence[Writes]) -> Writes:
-    """What stands in what serves from the first to the last revision of each, unless a compaction has taken it away.
+    """Return the live cluster's writes in the revision range of each backup, except those that were compacted.
 
-    etcd may write over a page before it is read: then the next member is asked. Raises RemoteError where three did not help.
+    etcd may overwrite a page before it is read, in which case the next member is tried. Raises RemoteError after three
+    failures.
     """
     spans = [(min(writes), max(writes)) for writes in known]
     for left, node in zip((2, 1, 0), cycle(survey.healthy), strict=False):
@@ -66,7 +67,7 @@ def _served(survey: Survey, transport: Transport, known: Sequence[Writes]) -> Wr
 
 
 def _first_difference(writes: Writes, served: Writes) -> int | None:
-    """The first revision at which another write stands; None where what can be compared is the same."""
+    """Return the first revision at which the two have different writes; None if all common revisions match."""
     differing = [revision for revision, digest in writes.items() if served.get(revision, digest) != digest]
     return int.from_bytes(min(differing)[:8], "big") if differing else None
 
@@ -82,11 +83,11 @@ def _looked(survey: Survey, run: str, found: dict[str, tuple[KeptData, ...]]) ->
 
 
 def _parts(keep: RunDir) -> list[str]:
-    """The directories with a `member` that a run may keep, as paths."""
-    # what a reseed has made, and never put in place, may be the last copy of its survivor's data
+    """Return the paths of the run's directories that may contain a `member` directory."""
+    # Data that a reseed staged but never installed may be the last copy of the survivor's data.
     made = ["work"] if keep.work and keep.pin is not None and keep.pin.method == RESEED else []
     if keep.booted and not (keep.original or made):
-        made = ["booted"]  # an undo had put back what it was made of, and that may be gone since
+        made = ["booted"]  # an undo restored its source, which may have been lost since
     parts = [posixpath.join(keep.path, part) for part in (*keep.discarded, *keep.withdrawn, *made)]
     if keep.original:
         parts.insert(0, posixpath.join(keep.path, "original"))
@@ -97,13 +98,13 @@ def _parts(keep: RunDir) -> list[str]:
 
 
 def _read_all(reader: NodeReader, keep: RunDir, serving: Collection[int]) -> Iterator[tuple[KeptData, Writes]]:
-    """What the run keeps on a node; and of data of a cluster that serves, the last writes."""
+    """Yield each of the run's backups on a node, with its latest writes if it belongs to a live cluster."""
     for path in _parts(keep):
         member = posixpath.join(path, "member")
         files = reader.read(
             evidence.kept_files(member, posixpath.join(keep.path, f"wal-of-{posixpath.basename(path)}"))
         )
-        if files and not _never_begun(reader, files):  # a directory without a file that etcd would read holds nothing
+        if files and not _never_begun(reader, files):  # a directory without etcd's files holds no data
             yield _read(reader, path, files, serving)
 
 
@@ -112,7 +113,7 @@ def _database(files: Sequence[probes.WalFile]) -> probes.WalFile | None:
 
 
 def _never_begun(reader: NodeReader, files: Sequence[probes.WalFile]) -> bool:
-    """Whether a member was only about to begin there: an emptied disk whose container was started again."""
+    """Return whether this is only an empty database, as left by a container that restarted on a wiped disk."""
     database = _database(files)
     begun = any(file.path.endswith((".wal", ".snap")) for file in files)
     return database is not None and not begun and never_written(reader, database)

@@ -1,4 +1,4 @@
-"""How one node is read: its answers, what is asked ahead of its time, and what need not be read again."""
+"""Read from one node: run probes, prefetch results, and cache what has not changed between surveys."""
 
 from __future__ import annotations
 
@@ -23,11 +23,12 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class NodeReader:
-    """Reads one node: runs probes, repeats them when the connection fails, makes sense of the answers.
+    """Runs probes on one node, retries them if the connection fails, and parses the results.
 
-    `ahead` has answers to what will be asked soon: they came with others, to save a round trip. Each is given out once.
-    `asked` is all that was asked, in its order. `since`: when the first answers in `ahead` were asked for, seconds since 1970.
-    `steady` are the answers to what hardly changes.
+    - `ahead` has prefetched results, which came with another batch to save a round trip. Each is used once.
+    - `asked` has every command that was sent, in order.
+    - `since` is the Unix time at which the first results in `ahead` were requested.
+    - `steady` has the results of the STEADY probes.
     """
 
     host: Host
@@ -38,9 +39,9 @@ class NodeReader:
     steady: dict[Command, Result] = field(default_factory=dict, compare=False)
 
     def batch(self, wanted: Sequence[Probe[Any]]) -> list[Result]:
-        """Run all of them in one go; reads may be repeated freely."""
+        """Return the probes' results, fetching the missing ones in one batch. Reads are safe to repeat."""
         self.foresee(wanted)
-        missing = [probe.command for probe in wanted if probe.command not in self.ahead]  # not run, or asked for twice
+        missing = [probe.command for probe in wanted if probe.command not in self.ahead]  # skipped, or requested twice
         if missing:
             self._ask(missing)
         found = [self.ahead[probe.command] for probe in wanted]
@@ -49,11 +50,11 @@ class NodeReader:
         return found
 
     def foresee(self, wanted: Sequence[Probe[Any]]) -> None:
-        """Ask now, in one go, what will be asked soon."""
+        """Prefetch the results of these probes in one batch."""
         self.expect([probe.command for probe in wanted])
 
     def expect(self, wanted: Sequence[Command]) -> None:
-        """The same of commands."""
+        """Prefetch the results of these commands in one batch."""
         commands = [command for command in wanted if command not in self.ahead]
         if commands:
             self._ask(commands)
@@ -66,15 +67,15 @@ class NodeReader:
         self.steady.update({command: result for command, result in found.items() if command.name in STEADY})
 
     def read(self, probe: Probe[T]) -> T:
-        """Run one probe. Raises RemoteError, of which OddAnswer is a FormatError, too."""
+        """Run one probe and return its value. Raises RemoteError; OddAnswer is also a FormatError."""
         [result] = self.batch([probe])
         return self.parse(probe, result)
 
     def parse(self, probe: Probe[T], result: Result) -> T:
-        """Make sense of a result; raises OddAnswer where the command failed, or its answer cannot be read."""
+        """Parse a result. Raises OddAnswer if the command failed or its output cannot be parsed."""
         try:
             if not result.ok:
-                # what was cut off is an answer, not a reason: a container's variables, it may be
+                # Never quote truncated output: it is data, not an error, and may hold a container's environment.
                 cut = result.exit_code == TIMED_OUT or result.exit_code > SIGNALLED
                 said = result.error_text or ("" if cut or probe.command.name in DATA else result.text.strip())
                 raise FormatError(f"exit code {result.exit_code}: {said[-300:]}", source=probe.command.name)
@@ -83,11 +84,13 @@ class NodeReader:
             raise OddAnswer.of(self.host.name, error, probe.command.name) from error
 
     def attempt(self, probe: Probe[T], result: Result) -> tuple[T | None, Problem | None]:
-        """The value, or why there is none."""
+        """Parse a result, and return (value, None) or (None, problem)."""
         return self.tried(probe.command.name, lambda: self.parse(probe, result))
 
     def tried(self, asked: str, work: Callable[[], T]) -> tuple[T | None, Problem | None]:
-        """What `work` makes of this node's answers to what was `asked`, or why there is nothing."""
+        """Call `work`, which parses this node's output for the query `asked`, and return (value, None) or (None,
+        problem).
+        """
         try:
             return understood(asked, work), None
         except FormatError as error:
@@ -95,17 +98,18 @@ class NodeReader:
 
 
 def run(commands: Sequence[Command], results: Sequence[Result]) -> dict[Command, Result]:
-    """The results of those commands that were run."""
+    """Return the results by command, without the commands that were skipped."""
     return {c: r for c, r in zip(commands, results, strict=False) if r.exit_code != NOT_RUN}
 
 
 @dataclass
 class ReadCache:
-    """What was read of files that have not changed since. For one run of the program; thread-safe.
+    """Caches reads between the surveys of one process. Thread-safe.
 
-    Files are the same where their number, size and times are; what was written less than a moment before it was read may have
-    been written again within one tick of the node's clock, so that counts for nothing. `begun`: gives the survey
-    that is under way, once. `along` is asked together with what a look asks; whoever wants to know it later has it `by_the_way`.
+    Files count as unchanged if their number, sizes and times are the same. A file written just before it was read is
+    not cached, because it may have been written again within one tick of the node's clock. `begun` returns the survey
+    that is running in the background, once. The probes in `along` are sent with each survey, and `by_the_way` returns
+    their results.
     """
 
     begun: Callable[[], Survey] | None = None
@@ -120,31 +124,31 @@ class ReadCache:
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
     def likely(self, name: str, *, logs: bool) -> tuple[Command, ...]:
-        """What the next look at a node will ask if it is as it was, with its logs or without."""
+        """Return the commands that the next survey will send to an unchanged node, with or without logs."""
         with self._lock:
             return self._asked.get((name, logs), ())
 
     def changing(self, name: str) -> tuple[Command, ...]:
-        """The same without what a look that has just ended has found, and nobody changes in a moment."""
+        """Return the `likely` commands, without the STEADY ones if their results are still fresh."""
         with self._lock:
             known, at = self._steady.get(name, ({}, 0.0))
         steady = known if time.monotonic() - at < limits.FRESH else {}
         return tuple(each for each in self.likely(name, logs=True) if each not in steady)
 
     def give(self, name: str, results: dict[Command, Result], since: float) -> None:
-        """Remember answers to what is `changing`, which came with something else, for the look that comes now."""
+        """Store results of the `changing` commands, which came with another batch, for the next survey."""
         with self._lock:
             self._given[name] = self._steady.get(name, ({}, 0.0))[0] | results, since
 
     def stopped(self) -> None:
-        """Every etcd was just stopped: what a look of a moment ago has found beside them is taken from it in the next one."""
+        """Note that every etcd was just stopped, so that the next survey reuses the fresh BESIDE results."""
         with self._lock:
             for name, (known, at) in self._steady.items():
                 if time.monotonic() - at < limits.FRESH:
                     self._lasting[name] = {each: known[each] for each in known if each.name in BESIDE}
 
     def reader(self, host: Host, transport: Transport) -> NodeReader:
-        """What reads a node in a new look; it has the answers that were just given, if they are."""
+        """Return a node's reader for a new survey, preloaded with the results from `give` if they are fresh."""
         with self._lock:
             results, since = self._given.pop(host.name, ({}, 0.0))
             lasting = self._lasting.pop(host.name, {})
@@ -153,7 +157,7 @@ class ReadCache:
         return NodeReader(host, transport, dict(results), dict.fromkeys(results), since)
 
     def note(self, reader: NodeReader, *, logs: bool) -> None:
-        """Remember what a whole look has asked of a node: all but contents, which are asked for only where they changed."""
+        """Record the commands that a survey sent to a node, except CONTENTS, which are read only after a change."""
         came = {each.command: reader.ahead.pop(each.command) for each in self.along if each.command in reader.ahead}
         with self._lock:
             self._by_the_way[reader.host.name] = came
@@ -163,14 +167,15 @@ class ReadCache:
                 self._steady[reader.host.name] = self._version(reader.host.name) | reader.steady, time.monotonic()
 
     def by_the_way(self, name: str) -> dict[Command, Result]:
-        """The answers of a node to what was asked `along`; once."""
+        """Return a node's results for the `along` probes, and forget them."""
         with self._lock:
             return self._by_the_way.pop(name, {})
 
     def foretell(self, name: str, wanted: Sequence[Probe[Any]]) -> None:
-        """What a look without logs will ask of a node: who it is, what runs there, and this of the etcd that serves now.
+        """Set the commands of the next survey without logs: the node's identity and instances, and `wanted` for its
+        etcd.
 
-        The version of the engine that runs it was asked for at the beginning.
+        The runtime's version is reused from the first survey.
         """
         with self._lock:
             self._lasting[name] = self._version(name)
@@ -183,7 +188,7 @@ class ReadCache:
         return {each: steady[each] for each in steady if each.name == VERSION}
 
     def read(self, reader: NodeReader, probe: Probe[T]) -> T:
-        """Read it, unless it is of images, which do not change, and is known."""
+        """Run a probe. Results about images are cached, because images are immutable."""
         if probe.command.name != IMAGES:
             return reader.read(probe)
         key = (reader.host.name, probe.command)
@@ -191,30 +196,30 @@ class ReadCache:
             result = self._images.get(key)
         if result is None:
             [result] = reader.batch([probe])
-            if result.exit_code == 0:  # none of them was missing
+            if result.exit_code == 0:  # every image was found
                 with self._lock:
                     self._images[key] = result
         return reader.parse(probe, result)
 
     def probes(self, name: str) -> tuple[Probe[Any], ...]:
-        """What tells whether a node's data is as it was when it was read."""
+        """Return the probes that show whether a node's cached data has changed."""
         with self._lock:
             known = self._data.get(name)
         return stamped(known[0], known[1]) if known else ()
 
     def of(self, reader: NodeReader, root: str, apart: str) -> NodeFacts | None:
-        """The node as it was when its data was read there, if that has not changed; None where it has, or was not read there."""
+        """Return the cached facts of the data at `root`; None if it has changed or was not read from there."""
         with self._lock:
             known = self._data.get(reader.host.name)
         if known is None or known[:2] != (root, apart):
             return None
         probe = probes.stamps(root, apart)
         [result] = reader.batch([probe])
-        reader.ahead[probe.command] = result  # asked once for each look
+        reader.ahead[probe.command] = result  # keep it, so that each survey sends it only once
         return known[3] if result.stdout == known[2] else None
 
     def keep(self, node: NodeFacts, stamps: bytes) -> None:
-        """Remember what was read of the node's data, which had these stamps before."""
+        """Cache the facts of a node's data, with the stamps that were taken before it was read."""
         with self._lock:
             self._data.pop(node.name, None)
             if stamps:
@@ -222,46 +227,47 @@ class ReadCache:
 
 
 def stamped(root: str, apart: str) -> tuple[Probe[Any], ...]:
-    """When the data in a `member` directory was written, in three ways; `apart` is its WAL's own directory, if it has one."""
+    """Return the three probes for a `member` directory's file times. `apart` is its separate WAL directory, if any."""
     return probes.stamps(root, apart), evidence.signs(root, apart), evidence.made(root, apart)
 
 
 IMAGES = "images"
 VERSION = "cli-version"
 BESIDE = (VERSION, "certificates", "peer-ports")
-"""What is the same whether or not etcd runs, or better known while it does."""
+"""Probes whose result does not depend on whether etcd runs, or is more accurate while it does."""
 STEADY = (*BESIDE, "starters")
-"""What a second look, within a moment after the first, takes from that."""
+"""Probes whose results a second survey reuses if it immediately follows the first."""
 CONTENTS = (IMAGES, "wal-file", "ranges")
-"""What is asked of things that have mostly not changed since."""
+"""Probes that read content which rarely changes between surveys."""
 DATA = ("wal-file", "ranges", "seed-contents", "seed-send", "server-configuration")
-"""What prints a cluster's data, with its secrets: never quoted."""
+"""Probes that print cluster data, including secrets. Their output is never quoted in a message."""
 AROUND = (
     *("endpoint-status", "endpoint-health", "member-list", "alarm-list"),
     *("stamps", "signs", "made", "certificates", "peer-ports", "starters"),
 )
-"""What is asked of an etcd as it was before, and of what it stands on."""
+"""Probes about the etcd from before the run and its environment, which `foretell` drops."""
 HEAD = bounds.MIB
-"""Bytes of a database that are fetched in one go: many are no larger, and of the others the pages that tell are mostly there,
-since bbolt writes to the lowest free ones."""
+"""Bytes of a database fetched in the first request. Many databases are no larger, and in the others the relevant pages
+are usually within it, because bbolt writes to the lowest free pages.
+"""
 METAS = (0, bbolt.PAGE_SIZES[-1] + 4096)
 
 
 def database_head(path: str) -> Probe[list[bytes]]:
-    """The beginning of a database, and after that its first pages once more: by them it is seen whether it has changed."""
+    """Return a probe that reads the start of a database, then its meta pages again to detect a concurrent write."""
     return probes.ranges(path, [(0, HEAD), METAS])
 
 
 def _pages(reader: NodeReader, path: str) -> bbolt.ReadPages:
-    """What gives the pages of a node's database, each batch in one go."""
+    """Return a function that reads pages of a node's database, with one request per batch."""
     return lambda wanted: reader.read(probes.ranges(path, wanted))
 
 
 def never_written(reader: NodeReader, file: probes.WalFile) -> bool:
-    """Whether nothing at all stands in a database.
+    """Return whether a database is completely empty.
 
-    etcd makes it first, then asks the other members, and ends where they do not answer: without a log, its buckets empty or
-    not there.
+    etcd creates the database first, then contacts the other members, and exits if they do not respond. That leaves no
+    WAL, and buckets that are empty or missing.
     """
     try:
         buckets = bbolt.walk_buckets(_pages(reader, file.path), file.path)
@@ -271,16 +277,16 @@ def never_written(reader: NodeReader, file: probes.WalFile) -> bool:
 
 
 def read_remote_db(reader: NodeReader, file: probes.WalFile) -> bbolt.DbFacts:
-    """Fetch the few pages of the database that tell its facts. Raises FormatError."""
+    """Read a database's facts by fetching only the pages that hold them. Raises FormatError."""
     path, size = file.path, file.size
     head, again = reader.read(database_head(path))
     looks, beyond = 0, False
 
     def pages(wanted: Sequence[tuple[int, int]]) -> list[bytes]:
         nonlocal looks, beyond
-        looks += wanted[0][0] == 0  # each look begins with the first pages, and ends with them
+        looks += wanted[0][0] == 0  # each attempt starts and ends by reading the meta pages
         known, most = ((head, HEAD), (again, METAS[1]))[min(looks, 2) - 1]
-        # one that came short has the whole file
+        # A short read means that the whole file was fetched.
         enough = len(known) < most or all(offset + length <= len(known) for offset, length in wanted)
         if looks <= 2 and not beyond and enough:
             return [known[offset : offset + length] for offset, length in wanted]
@@ -293,7 +299,7 @@ def read_remote_db(reader: NodeReader, file: probes.WalFile) -> bbolt.DbFacts:
 def read_last_writes(
     reader: NodeReader, path: str, spans: Sequence[tuple[bytes, bytes]] = ((b"", b"\xff"),)
 ) -> dict[bytes, bytes]:
-    """The last writes of a database, or those within some spans of revisions: see `bbolt.writes_plan`. Raises OddAnswer."""
+    """Return a database's latest writes, optionally within revision ranges (`bbolt.writes_plan`). Raises OddAnswer."""
     plan = bbolt.together([bbolt.writes_plan(path, *span) for span in spans])
     try:
         found = bbolt.drive(plan, _pages(reader, path))

@@ -1,4 +1,4 @@
-"""A fresh survey and the content hash of every member → a judgement. Read only."""
+"""Verify a cluster with a fresh survey and the content hash of every member. Read-only."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ from fleetrecover.survey.collect import running_container, take_survey, when_it_
 from fleetrecover.survey.reader import NodeReader, ReadCache
 
 FUTURE = "future revision"
-"""In what etcd says to who asks for a revision that it does not have (mvcc.ErrFutureRev)."""
+"""Part of etcd's error for a revision that it does not have yet (mvcc.ErrFutureRev)."""
 COMPACTED = "has been compacted"
-"""… and for one that was compacted (mvcc.ErrCompacted), even if it is its present one: that it hashes when asked for 0."""
+"""Part of etcd's error for a compacted revision (mvcc.ErrCompacted). If that is the current one, `hashkv 0` still works."""
 
 __all__ = ["expectation", "foretell", "take_hashes", "verify", "whole_fleet"]
 
@@ -36,9 +36,9 @@ def verify(
     seen: Survey | None = None,
     memory: ReadCache | None = None,
 ) -> tuple[Survey, Verification]:
-    """Look at the cluster afresh and judge it by what is expected of what is seen: else every host must be a member.
+    """Survey the cluster and check it against `expected`. By default, every host must be a member.
 
-    `seen` is a survey that was just taken, to be judged instead; its `memory` may have the hashes, too.
+    `seen` is a survey that was just taken, to use instead of a new one. Its `memory` may already have the hashes.
     """
     survey = seen if seen is not None else take_survey(fleet, transport, logs=False)
     wanted = (expected or whole_fleet)(survey)
@@ -46,7 +46,7 @@ def verify(
 
 
 def foretell(memory: ReadCache, before: Survey, hosts: Sequence[str]) -> None:
-    """Have the next look without logs ask each of these hosts all at once, for the hash at its present revision, too."""
+    """Make the next survey without logs query each of these hosts in one batch, including its current hash."""
     memory.along = ()
     for name in hosts:
         asked = when_it_serves(before, name, version_of(before, before.node(name)))
@@ -57,10 +57,11 @@ def foretell(memory: ReadCache, before: Survey, hosts: Sequence[str]) -> None:
 def take_hashes(
     survey: Survey, transport: Transport, proof: Proof | None = None, memory: ReadCache | None = None
 ) -> Hashes | None:
-    """hashkv of every healthy member at the highest revision that any of them had when they were surveyed.
+    """Return `hashkv` of every healthy member at the highest revision that any of them had in the survey.
 
-    Who does not have it is asked again after a linearizable read, by which it has applied all that was decided: who does not
-    have it then never will. (A log that `--force-new-cluster` has cut off below its database gives the others less.)
+    A member that lacks that revision is queried again after a linearizable read, which makes it apply everything
+    committed. If it still lacks it, it always will. That happens when `--force-new-cluster` truncates a log below its
+    database, so that the other members receive less.
     """
     asked = {node.name: node for node in survey.healthy}
     if not asked:
@@ -77,7 +78,7 @@ def take_hashes(
         return now
 
     def by_keys(host: Host) -> HashKV | Literal[False] | None:
-        """During an upgrade from 3.2 only some members have `hashkv`: the hash of the keys is what all can give."""
+        """Hash the keys instead: during an upgrade from 3.2, only some members support `hashkv`."""
         return _hash(survey.fleet, asked[host.name], NodeReader(host, transport), revision, of_keys=True)
 
     found = look_at([node.host for node in asked.values()], one)
@@ -92,20 +93,20 @@ def _pair(hashed: object) -> tuple[int, int] | None:
 
 
 def _present(reader: NodeReader, ctl: Etcdctl, revision: int) -> HashKV | None:
-    """The hash at the member's present revision, if it is that one."""
+    """Return the hash at the member's current revision, if that equals `revision`."""
     found, _ = reader.attempt(ctl.hashkv(0), reader.batch([ctl.hashkv(0)])[0])
     return found if found is not None and found.header.revision == revision else None
 
 
 def _beyond(hashed: Result) -> bool:
-    """Whether the member says that it does not have that revision."""
+    """Return whether the member reports that it does not have the revision yet."""
     return not hashed.ok and FUTURE in f"{hashed.error_text}\n{hashed.text}"
 
 
 def _hash(
     fleet: Fleet, node: NodeFacts, reader: NodeReader, revision: int, *, of_keys: bool = False
 ) -> HashKV | Literal[False] | None:
-    """The hash; False where the member does not have that revision, None where it could not be asked."""
+    """Return the hash; False if the member lacks that revision, and None if it could not be queried."""
     container = running_container(fleet, node)
     if container is None:
         return None
@@ -126,14 +127,16 @@ def _hash(
         return None
 
 
-# How much the look at the end of a run takes in.
-#
-# What the members say tells whether the cluster is whole. Logs, databases, certificates and units are read again only where
-# `diagnose` may find something in them, so that both end alike: a long log takes as long to read as it took to send.
+# --- the scope of the final survey ---
 
 
 def reads_all(before: Survey, plan: Plan) -> bool:
-    """Whether it is a whole survey; `before` is what the plan was made from."""
+    """Return whether the survey at the end of a run must be a full one. `before` is the plan's survey.
+
+    The members' status shows whether the cluster is healthy. Logs, databases, certificates and units are read again
+    only if `diagnose` could find something in them, so that both commands agree. A long log takes as long to read as it
+    took to send.
+    """
     if any(map(_something_around, before.nodes)):
         return True
     return running_version(before) >= FIRST and not _sound_copies(before, plan)
@@ -145,7 +148,7 @@ def _something_around(node: NodeFacts) -> bool:
 
 
 def _sound_copies(before: Survey, plan: Plan) -> bool:
-    """Whether every host gets a copy of data that would not stop an upgrade, and the members stay as they are in it."""
+    """Return whether every host gets a copy of data that would not block an upgrade, with its membership unchanged."""
     seeded = {step.node: step for step in plan.steps if isinstance(step, SeedData)}
     changes = any(isinstance(step, AddMember | RemoveMember | UpdateMember) for step in plan.steps)
     if changes or len(seeded) != len(before.nodes):

@@ -18,7 +18,7 @@ from fleetrecover.survey.reader import NodeReader
 
 
 def first_files(files: Sequence[probes.WalFile]) -> tuple[Probe[Any], ...]:
-    """What the reading of a log begins with: its first segment, and the snapshot before it."""
+    """Return the first probes for reading a log: its first segment, and the snapshot before it."""
     by_name = {posixpath.basename(file.path): file for file in files}
     try:
         needed = wal.needed_files(*_sizes(by_name))
@@ -29,13 +29,13 @@ def first_files(files: Sequence[probes.WalFile]) -> tuple[Probe[Any], ...]:
 
 
 def received(paths: Iterable[str]) -> tuple[int, ...]:
-    """The indexes in the names of databases that a leader has sent, and that a crash has left beside the one in use."""
+    """Return the indexes of the `*.snap.db` files: databases received from a leader and left behind by a crash."""
     found = (re.fullmatch(r"([0-9a-f]{16})\.snap\.db", posixpath.basename(path)) for path in paths)
     return tuple(int(match[1], 16) for match in found if match)
 
 
 def _sizes(by_name: Mapping[str, probes.WalFile]) -> tuple[dict[str, int], dict[str, int]]:
-    """The sizes in bytes of segments and of snapshots, by name."""
+    """Return the sizes in bytes of the segments and of the snapshots, by name."""
     segments = {name: file.size for name, file in by_name.items() if name.endswith(".wal")}
     return segments, {name: file.size for name, file in by_name.items() if name.endswith(".snap")}
 
@@ -48,14 +48,14 @@ def read_remote_log(reader: NodeReader, files: Sequence[probes.WalFile]) -> wal.
         raise FormatError("there is no WAL", source="member/wal")
 
     def content(names: Sequence[str]) -> Generator[tuple[str, bytes], None, None]:
-        """One file at a time is asked for, and held here; while one is read, no other log is."""
+        """Fetch and yield one file at a time. Only one log is parsed at a time, to bound memory."""
         for name in names:
             probe = probes.wal_file(by_name[name].path)
             with _RECEIVING:
                 [result] = reader.batch([probe])
             with _READING:
                 yield name, reader.parse(probe, result)
-            del result  # before the next one comes
+            del result  # free it before fetching the next one
 
     with ExitStack() as asked:
 
@@ -63,7 +63,7 @@ def read_remote_log(reader: NodeReader, files: Sequence[probes.WalFile]) -> wal.
             check_log_size(needed, segments)
             files = content(needed.segments), content([needed.snap] if needed.snap else [])
             for each in files:
-                asked.enter_context(closing(each))  # whoever reads them may stop in the middle
+                asked.enter_context(closing(each))  # the parser may stop early
             return files
 
         return wal.load_log(segments, snaps, fetch)
@@ -74,7 +74,7 @@ _READING = threading.Lock()
 
 
 def check_log_size(needed: wal.Needed, sizes: Mapping[str, int]) -> None:
-    """Raise FormatError for a log that is not asked for at all, since it is larger than any log of etcd."""
+    """Raise FormatError, before anything is fetched, for a log that is larger than etcd would ever write."""
     if len(needed.segments) > bounds.LOG_SEGMENTS:
         raise FormatError(f"{len(needed.segments)} segments, more than {bounds.LOG_SEGMENTS}", source="member/wal")
     if needed.size > bounds.LOG:
