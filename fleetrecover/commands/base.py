@@ -125,3 +125,12 @@ def busy_with(result: Result) -> Busy | None:
         return None
     found = re.search(r"^busy: ([A-Za-z0-9._ -]{1,60}), at most (\d{1,6}) s more$", result.error_text, re.MULTILINE)
     return Busy(found[1], float(min(int(found[2]), busy.LONGEST))) if found else Busy("a command", 120.0)
+
+
+def snapshot_action(
+    name: str, lines: Sequence[str], *, timeout: float = limits.CHANGE, undo: str = "", shown: str = ""
+) -> Action:
+    """As `Action.of`, but with the node's own umask: a schedule's unit is for systemd and cron to read."""
+    return Action(
+        Command(name, "\n".join(["set -eu", *lines, ""]), timeout=timeout, shown=shown or "\n".join(lines)), undo=undo
+    )

@@ -10,11 +10,11 @@ from typing import Any
 
 from fleetrecover import limits
 from fleetrecover.commands import ownership, wal_dir
-from fleetrecover.commands.base import Action, Probe
+from fleetrecover.commands.base import Action, Probe, snapshot_action
 from fleetrecover.commands.codes import NO_SPACE, OCCUPIED
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import join, quote, write_file
-from fleetrecover.commands.snapshots import SYNC, snapshot_action
+from fleetrecover.commands.snapshots import SYNC
 from fleetrecover.commands.space import unless_free
 from fleetrecover.errors import FormatError
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role

@@ -8,11 +8,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from fleetrecover import limits
-from fleetrecover.commands.base import Action, Probe
+from fleetrecover.commands.base import Action, Probe, snapshot_action
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.restore import ON_HOST
 from fleetrecover.commands.shell import join, quote, write_file
-from fleetrecover.commands.snapshots import snapshot_action
 from fleetrecover.commands.space import free_kib
 from fleetrecover.errors import FormatError
 from fleetrecover.model import Command

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from fleetrecover import bounds, limits
 from fleetrecover._compat import keep_old_names
-from fleetrecover.commands.base import Action, Probe
+from fleetrecover.commands.base import Action, Probe, snapshot_action
 from fleetrecover.commands.codes import DIFFERS, NAME_TAKEN, NO_SPACE, OCCUPIED
 from fleetrecover.commands.environment import WHO
 from fleetrecover.commands.etcdctl import Etcdctl
@@ -34,15 +34,6 @@ SHA = (
     " | cut -d' ' -f1; }\n"
 )
 SYNC = "sync -f {0} 2>/dev/null || sync"
-
-
-def snapshot_action(
-    name: str, lines: Sequence[str], *, timeout: float = limits.CHANGE, undo: str = "", shown: str = ""
-) -> Action:
-    """As `Action.of`, but with the node's own umask: a schedule's unit is for systemd and cron to read."""
-    return Action(
-        Command(name, "\n".join(["set -eu", *lines, ""]), timeout=timeout, shown=shown or "\n".join(lines)), undo=undo
-    )
 
 
 # --- looking ---------------------------------------------------------------------------------------------------------

@@ -14,12 +14,12 @@ from pathlib import Path
 from typing import Any
 
 from fleetrecover import __version__, bounds
-from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.options import AUTO, RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.errors import FleetRecoverError, InputError, Refused
-from fleetrecover.facts import Container, NodeFacts, Survey
+from fleetrecover.facts import RESET, Container, NodeFacts, Survey
 from fleetrecover.flows.observe import planned, settled_survey, with_runs
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.conclusion import Conclusion, combine
@@ -29,6 +29,7 @@ from fleetrecover.records.redact import redacted as redact
 from fleetrecover.runtime import Runtime, runtime_of
 from fleetrecover.snapshots.advice import advised_by, youngest
 from fleetrecover.snapshots.catalogue import Catalogue
+from fleetrecover.steps import StartNew
 from fleetrecover.survey.verify import take_hashes
 from fleetrecover.util.codec import decode, encode
 from fleetrecover.util.documents import parse_json
@@ -36,10 +37,14 @@ from fleetrecover.util.files import read_bytes
 from fleetrecover.util.text import dumps
 
 KIND = "fleetrecover-survey"
-SCHEMA = 1
+SCHEMA = 2
+"""Version 2 added facts that version 1 readers reject, and is planned with today's defaults (see `plan_of`)."""
 MOST = bounds.SAVED_FILE
 """Bytes that a file may have; the log of one member takes some six for each of its entries."""
 AGAIN = "save one: fleetrecover survey --save FILE"
+EARLIER_RELEASE = (
+    "An earlier release saved this survey, so this is that release's plan. For today's plan, save a new survey."
+)
 
 
 @dataclass(frozen=True)
@@ -50,6 +55,7 @@ class SavedSurvey:
     hashes: Hashes | None = None
     snapshots: Catalogue | None = None
     no_snapshots: str = ""
+    version: int = SCHEMA  # of the file's format; it is stored in the file's head
 
 
 def take(fleet: Fleet, transport: Transport) -> SavedSurvey:
@@ -89,8 +95,8 @@ def catalogue_of(saved: SavedSurvey) -> Catalogue:
 
 def text_of(saved: SavedSurvey, *, redacted: bool = False) -> str:
     """The file's text. What is or may be secret in a container's definition is replaced by stars."""
-    body = encode(hidden(saved))
-    head = {"schema": SCHEMA, "kind": KIND, "tool": f"fleetrecover {__version__}", "redacted": redacted}
+    body = encode(replace(hidden(saved), version=SCHEMA))  # a default is left out
+    head = {"schema": saved.version, "kind": KIND, "tool": f"fleetrecover {__version__}", "redacted": redacted}
     return dumps({**head, "digest": digest(body), "saved": body}) + "\n"
 
 
@@ -125,7 +131,7 @@ def parse(data: bytes, source: str) -> SavedSurvey:
     names = [host.name for host in found.survey.fleet.hosts]
     if names != [node.name for node in found.survey.nodes] or len(set(names)) != len(names):
         raise InputError(f"{source}: saved.survey.nodes: not one for each host of the inventory", hint=AGAIN)
-    return found
+    return replace(found, version=document["schema"])
 
 
 def _body(document: Any, source: str) -> Any:
@@ -212,7 +218,22 @@ def outline(saved: SavedSurvey) -> tuple[Any, ...]:
 def plan_of(
     saved: SavedSurvey, wish: RecoverOptions, *, run: str, started: str
 ) -> tuple[Survey, Diagnosis, Plan | None]:
-    """What `plan` says of it: the plan is None where there is nothing to do. Raises Undetermined, Refused."""
+    """Return what `plan` says of a saved survey; the plan is None if there is nothing to do. Raises Undetermined, Refused.
+
+    A survey is saved so that a second person can review the plan that the operator has. A version 1 survey comes from a
+    release with other defaults, so it is planned with those, and its fingerprint matches the operator's.
+    """
     survey, wish, diagnosis = judged(saved, wish)
     diagnosis = advised_by(lambda: catalogue_of(saved), survey, diagnosis)
-    return planned(survey, diagnosis, wish, run, started=started)
+    made = planned(survey, diagnosis, wish, run, started=started)
+    earlier = _options_of_version_1(wish, made[2]) if saved.version == 1 else wish
+    if earlier == wish:
+        return made
+    survey, diagnosis, plan = planned(survey, diagnosis, earlier, run, started=started)
+    return survey, diagnosis, plan and replace(plan, notes=(*plan.notes, EARLIER_RELEASE))
+
+
+def _options_of_version_1(wish: RecoverOptions, plan: Plan | None) -> RecoverOptions:
+    """Return the options that give the earlier releases' plan: they reset where a reseed has to build a definition."""
+    builds = plan is not None and plan.method is not None and any(isinstance(step, StartNew) for step in plan.steps)
+    return replace(wish, method=RESET) if builds and wish.method == AUTO else wish

@@ -234,7 +234,7 @@ def test_a_joiner_is_given_the_members_by_their_names_and_a_directory_as_it_was(
     bench.applier.do(replace(JOIN, owner=owner, mode=mode))
     scripts = {asked.name: asked.command.script for asked in bench.transport.asked}
     assert f"--initial-cluster=etcd-n2={URL[2]},n1={URL[1]}" in scripts["run etcd-join"]
-    assert ("chown 0:0 /d" in scripts["data-dir"], "chmod 0700 /d" in scripts["data-dir"]) == (bool(owner), bool(mode))
+    assert ("owner=0:0\n" in scripts["data-dir"], "chmod 0700 /d" in scripts["data-dir"]) == (bool(owner), bool(mode))
     assert ("chown" in scripts["data-dir"], "chmod" in scripts["data-dir"]) == (bool(owner), bool(mode))
 
 

@@ -13,6 +13,7 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.apply import reset
 from fleetrecover.apply.driver import Driver
+from fleetrecover.apply.isolation import await_proof
 from fleetrecover.apply.seed_source import BootResult
 from fleetrecover.commands import probes
 from fleetrecover.commands.paths import RunPaths
@@ -68,7 +69,7 @@ def applier(tmp_path: Path, hosts: dict[str, Any], nodes: tuple[Any, ...] = ()) 
 
 
 def test_a_quarantine_that_answers_as_it_must(tmp_path: Path) -> None:
-    proof = applier(tmp_path, {"etcd1": answers()}).interrogate(QUARANTINE)
+    proof = await_proof(applier(tmp_path, {"etcd1": answers()}), QUARANTINE)
     assert (proof.revision, proof.hash, proof.member_id, proof.cluster_id) == (41, 7, 1, 9)
 
 
@@ -83,9 +84,10 @@ def test_a_quarantine_that_answers_as_it_must(tmp_path: Path) -> None:
 )
 def test_a_quarantine_with_less_or_with_others_is_no_proof(tmp_path: Path, more: dict[str, Any], said: str) -> None:
     with pytest.raises(CommandFailed, match=said):
-        applier(
-            tmp_path, {"etcd1": answers(**{key.replace("_", "-"): value for key, value in more.items()})}
-        ).interrogate(QUARANTINE)
+        await_proof(
+            applier(tmp_path, {"etcd1": answers(**{key.replace("_", "-"): value for key, value in more.items()})}),
+            QUARANTINE,
+        )
 
 
 @pytest.mark.parametrize(
@@ -97,13 +99,13 @@ def test_what_leases_made_of_a_copy_is_no_part_of_the_proof(
 ) -> None:
     said = answers(ranges=gzip.compress(written(b"", *[REVOKE] * ended)).hex().encode(), hashkv=hashed(compacted))
     copy = BootResult(59 - ended, probes.ranges("/booted.wal", [(0, 1 << 16)]))
-    proof = applier(tmp_path, {"etcd1": said}).interrogate(replace(QUARANTINE, min_revision=least), copy)
+    proof = await_proof(applier(tmp_path, {"etcd1": said}), replace(QUARANTINE, min_revision=least), copy)
     assert (proof.revision, proof.hash) == proven
 
 
 def test_a_revision_that_is_just_reached_is_enough(tmp_path: Path) -> None:
     more = {"endpoint-status": status(revision=40)}
-    assert applier(tmp_path, {"etcd1": answers() | more}).interrogate(QUARANTINE).revision == 40
+    assert await_proof(applier(tmp_path, {"etcd1": answers() | more}), QUARANTINE).revision == 40
 
 
 @pytest.mark.parametrize(

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.commands import actions, containers, evidence, pods, probes, services, snapshots
-from fleetrecover.commands.base import Action
+from fleetrecover.commands import actions, containers, evidence, pods, probes, services
+from fleetrecover.commands.base import Action, snapshot_action
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.restore import write_note
 from fleetrecover.model import Command
@@ -29,7 +29,7 @@ def test_a_probe_depends_on_the_one_before_it_only_where_that_is_asked() -> None
         lambda: Action.of("x", ["mv a b", "sync"]),
         lambda: pods._action("x", ["mv a b", "sync"]),
         lambda: services._action("x", "mv a b", "sync"),
-        lambda: snapshots.snapshot_action("x", ["mv a b", "sync"]),
+        lambda: snapshot_action("x", ["mv a b", "sync"]),
     ],
 )
 def test_a_person_is_shown_an_actions_own_lines_and_not_what_every_script_begins_with(

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.commands import containers, etcdctl, snapshots, trial, units
+from fleetrecover.commands import containers, etcdctl, restore, schedule, snapshots, trial, units
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.restore import RestoredIdentity, RestoreTool
@@ -38,7 +38,7 @@ def _value(name: str, hint: Any) -> Any:
 
 def scripts() -> Iterator[tuple[str, Command]]:
     """Of every function of `commands/` that takes the engine's command line tool."""
-    for module in (containers, snapshots, trial, units):
+    for module in (containers, restore, schedule, snapshots, trial, units):
         for name, function in inspect.getmembers(module, inspect.isfunction):
             hints = typing.get_type_hints(function)
             gives = typing.get_origin(hints.get("return")) or hints.get("return")
@@ -61,7 +61,7 @@ SCRIPTS = dict(scripts())
 @pytest.mark.parametrize("name", SCRIPTS)
 def test_it_is_quoted(name: str) -> None:
     script = SCRIPTS[name].script
-    assert "my tools" in script or name == "snapshots.scheduler", "it is not used at all"
+    assert "my tools" in script or name == "schedule.scheduler", "it is not used at all"
     assert CLI not in script, "as it is it would be several words, and open a quote"
     assert script.count("'/opt/my tools/doc'\"'\"'ker'") == script.count("my tools")
     subprocess.run(["sh", "-n"], input=script, text=True, check=True, timeout=60)

@@ -141,9 +141,9 @@ def refused(document: Any, *, seal: bool = True) -> str:
 
 
 def test_a_file_that_is_too_new_is_refused_by_name() -> None:
-    document = good() | {"schema": 2, "tool": "fleetrecover 9.9"}
+    document = good() | {"schema": 3, "tool": "fleetrecover 9.9"}
     told = refused(document)
-    assert "s.json: schema: it is of version 2, written by fleetrecover 9.9" in told
+    assert "s.json: schema: it is of version 3, written by fleetrecover 9.9" in told
 
 
 @pytest.mark.parametrize(
@@ -201,7 +201,7 @@ def test_more_values_than_any_survey_has_are_refused(monkeypatch: pytest.MonkeyP
 
 def test_the_codec_runs_nothing() -> None:
     """No pickle, no eval, no class that the data names."""
-    text = Path(offline.__file__).with_name("codec.py").read_text()
+    text = Path(codec.__file__).read_text()
     called = {n.func.id for n in ast.walk(ast.parse(text)) if isinstance(n, ast.Call) and isinstance(n.func, ast.Name)}
     assert not called & {"eval", "exec", "__import__", "globals", "import_module"}
     assert "pickle" not in text
@@ -307,3 +307,17 @@ def test_a_healthy_one_without_hashes_is_not_called_whole() -> None:
     held = SavedSurvey(survey(one))
     assert all_told(again(held), RecoverOptions()) == all_told(held, RecoverOptions())
     assert effective(RecoverOptions(), held.survey) == RecoverOptions()
+
+
+def test_a_survey_of_the_first_format_gets_the_plan_of_the_release_that_saved_it() -> None:
+    """Two of its hosts have no container: that release reset the cluster, and today's reseeds it."""
+    first = offline.read(Path(__file__).parents[1] / "compat/stored/8c61c399/survey.json")
+    current = offline.parse(offline.text_of(replace(first, version=offline.SCHEMA)).encode(), "s.json")
+
+    def plan(saved: SavedSurvey, **options: Any) -> Any:
+        return offline.plan_of(saved, RecoverOptions(**options), run=RUN, started=STARTED)[2]
+
+    assert (first.version, current.version) == (1, 2)
+    assert plan(first).method.name == "reset" and offline.EARLIER_RELEASE in plan(first).notes
+    assert plan(first, method="reseed").method.name == "reseed"
+    assert plan(current).method.name == "reseed" and offline.EARLIER_RELEASE not in plan(current).notes

@@ -11,6 +11,8 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
+from fleetrecover.apply import start
+from fleetrecover.apply import undo as apply_undo
 from fleetrecover.apply.driver import Driver
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.paths import RunPaths
@@ -143,17 +145,22 @@ BASE = ("etcd1", RunPaths("/d.fleetrecover", "r1"), "/d")
 RELEASE = s.ReleaseUnit(*BASE, "etcd.service", "etcd", starts=True, remakes=True, waits=True)
 
 
-def applier(kind: type[Driver], tmp_path: Path, answers: dict[str, object], waited: list[str]) -> Driver:
+@pytest.fixture
+def waited(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """The members whose health is waited for."""
+    members: list[str] = []
+    monkeypatch.setattr(start, "wait_healthy", lambda _, node, container: members.append(f"{node} {container}"))
+    return members
+
+
+def applier(kind: Callable[..., Driver], tmp_path: Path, answers: dict[str, object]) -> Driver:
     transport = FakeTransport({"etcd1": answers})
     journal, events = Journal(tmp_path / "r1.jsonl", "r1"), Silent()
-    made = kind(surveys.survey(surveys.node(1)), transport, "t", journal, events, lambda _: None)  # type: ignore[arg-type]
-    made.wait_healthy = lambda node, container: waited.append(f"{node} {container}")  # type: ignore[method-assign]
-    return made
+    return kind(surveys.survey(surveys.node(1)), transport, "t", journal, events, lambda _: None)
 
 
-def test_a_unit_that_is_given_back_is_waited_for(tmp_path: Path) -> None:
-    waited: list[str] = []
-    made = applier(recovery_driver, tmp_path, {"release-unit": "started\n", "hold-unit": b"", "stop-unit": b""}, waited)
+def test_a_unit_that_is_given_back_is_waited_for(tmp_path: Path, waited: list[str]) -> None:
+    made = applier(recovery_driver, tmp_path, {"release-unit": "started\n", "hold-unit": b"", "stop-unit": b""})
     assert made.do(s.HoldUnit(*BASE, "etcd.service")) == "etcd.service"
     targets = (s.FenceTarget("c" * 64, "etcd", "etcd.kept"),)
     assert made.do(s.StopUnit(*BASE, "etcd.service", "etcd", targets)) == "etcd.service, etcd.kept"
@@ -163,16 +170,17 @@ def test_a_unit_that_is_given_back_is_waited_for(tmp_path: Path) -> None:
     assert waited == ["etcd1 etcd"]
 
 
-def test_undo_waits_for_nothing_that_may_have_no_quorum(tmp_path: Path) -> None:
-    waited: list[str] = []
-    made = applier(undo_driver, tmp_path, {"release-unit": "started\n"}, waited)
+def test_undo_waits_for_nothing_that_may_have_no_quorum(
+    tmp_path: Path, waited: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    made = applier(undo_driver, tmp_path, {"release-unit": "started\n"})
     given: list[str] = []
-    made.let_it_answer = lambda node, name: given.append(f"{node} {name}")  # type: ignore[attr-defined]
+    monkeypatch.setattr(apply_undo, "give_head_start", lambda _, node, name: given.append(f"{node} {name}"))
     assert made.do(RELEASE) == "etcd.service, started"
     assert (waited, given) == ([], ["etcd1 etcd"])
 
 
 def test_a_refusal_says_what_it_means(tmp_path: Path) -> None:
-    made = applier(recovery_driver, tmp_path, {"hold-unit": failed(76), "still-held": b""}, [])
+    made = applier(recovery_driver, tmp_path, {"hold-unit": failed(76), "still-held": b""})
     with pytest.raises(CommandFailed, match="systemd does not take the drop-in for that unit"):
         made.do(s.HoldUnit(*BASE, "etcd.service"))

@@ -12,7 +12,18 @@ from pprint import pformat
 from types import SimpleNamespace
 from typing import Any
 
-from fleetrecover.commands import containers, etcdctl, evidence, pods, probes, programs, snapshots, supervisors
+from fleetrecover.commands import (
+    containers,
+    etcdctl,
+    evidence,
+    pods,
+    probes,
+    programs,
+    restore,
+    schedule,
+    snapshots,
+    supervisors,
+)
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.restore import RestoreState
@@ -256,23 +267,23 @@ def _snapshots() -> Iterator[Asked]:
     for said in ("17\n", ""):
         yield f"file_size {said.strip() or 'nothing'}", s.file_size("/f"), said
         yield f"last_written {said.strip() or 'nothing'}", s.last_written("/m"), said
-    tool = s.restore_tool("docker", "etcd:v3")
+    tool = restore.restore_tool("docker", "etcd:v3")
     yield "restore_tool", tool, "tool=etcdutl\nbumps=1\nversion= 3.5.16 \n"
     yield "restore_tool old", tool, "tool=etcdctl\n"
     yield "restore_tool none", tool, "tool=none\nversion=1\n"
     note = '{"token": "t"}'
-    state = s.restore_state(RunPaths("/k", "r1"))
+    state = restore.restore_state(RunPaths("/k", "r1"))
     yield (
         "restore_state",
         state,
         f"part=snapshot.db\npart=adopted\nstopped=a\nstopped=b\nnote={note}\ntrial={note}\nodd\n",
     )
     yield "restore_state nothing", state, ""
-    neighbours = s.neighbours("docker", ["x"])
+    neighbours = restore.neighbours("docker", ["x"])
     yield "neighbours", neighbours, "/a id running always 2026 3\n/b id exited 2026 0\n/c id\n"
-    yield "scheduler", s.scheduler("docker"), "systemd\n"
-    yield "scheduler nothing", s.scheduler("docker"), "\n"
-    status = s.schedule_status(s.SchedulePaths("/s"))
+    yield "scheduler", schedule.scheduler("docker"), "systemd\n"
+    yield "scheduler nothing", schedule.scheduler("docker"), "\n"
+    status = schedule.schedule_status(schedule.SchedulePaths("/s"))
     full = "installed=1\nmeans=cron\nevery=60\nkeep=6\nfor=7\nlast=8\noutcome=ok\nmessage=m=n\ngood=9\nname=x\nfailures=2\n"
     yield "schedule_status", status, full + "clock=10\nclock=11\n"
     yield "schedule_status nothing", status, "last=0\ngood=\n"

@@ -20,6 +20,8 @@ from fleetrecover.commands import (
     inspect,
     pods,
     probes,
+    restore,
+    schedule,
     seed,
     services,
     shell,
@@ -241,45 +243,48 @@ def _shell() -> Iterator[Made]:
 def _snapshots() -> Iterator[Made]:
     s = snapshots
     for odd, paths in PLACES:
-        yield f"adopt_restored{odd}", s.adopt_restored(paths, "/d")
-        yield f"restore_state{odd}", s.restore_state(paths)
-    for odd, tool, bump in (("", s.Tool("etcdctl", False), 0), (" raised", s.Tool("etcdutl", True), 10**9)):
+        yield f"adopt_restored{odd}", restore.adopt_restored(paths, "/d")
+        yield f"restore_state{odd}", restore.restore_state(paths)
+    for odd, tool, bump in (
+        ("", restore.RestoreTool("etcdctl", False), 0),
+        (" raised", restore.RestoreTool("etcdutl", True), 10**9),
+    ):
         more: dict[str, Any] = {"size": 1 << 20, "bump": bump, "owner": "0:0"}
-        yield f"restore_into{odd}", s.restore_into("docker", "etcd:v3", tool, PLAIN, "restored", ONE, **more)
-    yield "boot_proof", s.boot_proof("docker", "etcd:v3", PLAIN, "etcd-q", ["A=1"])
+        yield f"restore_into{odd}", restore.restore_into("docker", "etcd:v3", tool, PLAIN, "restored", ONE, **more)
+    yield "boot_proof", restore.boot_proof("docker", "etcd:v3", PLAIN, "etcd-q", ["A=1"])
     yield "digest", s.digest("/f", 1 << 20)
     yield "digest no checksum", s.digest("/f", 1 << 20, checksum=False)
     yield "fetch", s.fetch("/f", 1 << 20)
     yield "file_size", s.file_size("/f")
-    script = s.schedule_script("docker", CTL, "etcd", "/in/x", "/d/x", WHERE, s.Schedule(3600, 6, 86400))
+    script = schedule.schedule_script("docker", CTL, "etcd", "/in/x", "/d/x", WHERE, schedule.Schedule(3600, 6, 86400))
     yield "schedule_script", script
     yield (
         "schedule_script plain",
-        s.schedule_script("podman", BARE, "etcd-1", "/in/x", "/d/x", WHERE, s.Schedule(60, 1)),
+        schedule.schedule_script("podman", BARE, "etcd-1", "/in/x", "/d/x", WHERE, schedule.Schedule(60, 1)),
     )
     for means in ("systemd", "cron"):
-        yield f"install_schedule {means}", s.install_schedule(WHERE, "echo\n", means, 300)
+        yield f"install_schedule {means}", schedule.install_schedule(WHERE, "echo\n", means, 300)
     yield "last_written", s.last_written("/d/member")
     yield "last_written wal apart", s.last_written("/d/member", "/fast/wal")
     yield "listing", s.listing("/opt/rke/etcd-snapshots")
-    yield "neighbours", s.neighbours("docker", ["kube-apiserver", "x"])
-    yield "neighbours none", s.neighbours("docker", [])
+    yield "neighbours", restore.neighbours("docker", ["kube-apiserver", "x"])
+    yield "neighbours none", restore.neighbours("docker", [])
     yield "prune_files", s.prune_files(["/a", "/b c"])
     yield "prune_files none", s.prune_files([])
     yield "receive", s.receive("/f", 1 << 20, "ab" * 32)
     yield "remove_file", s.remove_file("/f")
-    yield "remove_part", s.remove_part(PLAIN, "restored", "trial")
-    yield "remove_schedule", s.remove_schedule(WHERE)
-    yield "restore_tool", s.restore_tool("docker", "etcd:v3")
+    yield "remove_part", restore.remove_part(PLAIN, "restored", "trial")
+    yield "remove_schedule", schedule.remove_schedule(WHERE)
+    yield "restore_tool", restore.restore_tool("docker", "etcd:v3")
     yield "save_by_copy", s.save_by_copy("docker", CTL, "/in/x", "/w/x", need=5000)
     yield "save_in_data_dir", s.save_in_data_dir(CTL, "/in/x", "/d/x", "/w/x", need=5000)
-    yield "schedule_status", s.schedule_status(WHERE)
-    yield "scheduler", s.scheduler("docker")
-    yield "start_neighbours", s.start_neighbours("docker", ["kube-apiserver", "x"])
-    yield "start_neighbours none", s.start_neighbours("docker", [])
-    yield "stop_neighbours", s.stop_neighbours("docker", PLAIN, ["kube-apiserver", "x"])
-    yield "systemd_units", [f"{name}:\n{text}" for name, text in s.systemd_units(WHERE, 300).items()]
-    yield "write_note", s.write_note(PLAIN, "restore.json", {"token": "t"})
+    yield "schedule_status", schedule.schedule_status(WHERE)
+    yield "scheduler", schedule.scheduler("docker")
+    yield "start_neighbours", restore.start_neighbours("docker", ["kube-apiserver", "x"])
+    yield "start_neighbours none", restore.start_neighbours("docker", [])
+    yield "stop_neighbours", restore.stop_neighbours("docker", PLAIN, ["kube-apiserver", "x"])
+    yield "systemd_units", [f"{name}:\n{text}" for name, text in schedule.systemd_units(WHERE, 300).items()]
+    yield "write_note", restore.write_note(PLAIN, "restore.json", {"token": "t"})
 
 
 def _space() -> Iterator[Made]:

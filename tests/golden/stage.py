@@ -122,20 +122,21 @@ def _exchanged(situation: Situation) -> Iterator[tuple[Any, str, Any]]:
     def hashes(*_: object) -> Hashes | None:
         return alike(situation)
 
-    settled = fleetrecover.flows.observe.settled_survey
+    observe = fleetrecover.flows.observe
+    settled = observe.settled_survey
     recover, undo, restore = fleetrecover.flows.recover, fleetrecover.flows.undo, fleetrecover.flows.restore
-    for module in (recover, undo, restore, fleetrecover.survey.verify, fleetrecover.survey.collect):
+    for module in (observe, recover, undo, restore, fleetrecover.survey.verify, fleetrecover.survey.collect):
         yield module, "take_survey", survey
-    for module in (recover, fleetrecover.survey.verify):
+    for module in (observe, fleetrecover.survey.verify):
         yield module, "take_hashes", hashes
-    for module in (recover, restore):
+    for module in (observe, restore):
         yield module, "new_run", lambda *_: RUN
         yield module, "now", lambda: NOW
     yield fleetrecover.survey.collect, "begin_survey", lambda *_: None
-    yield recover, "settled_survey", lambda fleet, transport, *_: settled(fleet, transport, lambda _s: None)
-    yield recover, "look_at_work_dir", lambda *_: situation.work_dir
+    yield observe, "settled_survey", lambda fleet, transport, *_: settled(fleet, transport, lambda _s: None)
+    yield observe, "look_at_work_dir", lambda *_: situation.work_dir
     yield undo, "look_at_kept", lambda found, *_: found
-    yield undo, "Reader", type("States", (_States,), {"situation": situation})
+    yield undo, "NodeReader", type("States", (_States,), {"situation": situation})
     yield secrets, "token_hex", lambda _n=8: "70ce"
     yield restore._Looker, "states", lambda *_: dict(situation.states)
     yield restore._Looker, "choose", lambda *_: situation.chosen

@@ -98,9 +98,10 @@ def test_what_is_made_of_answers() -> None:
 
 @pytest.mark.parametrize("module", MADE)
 def test_no_command_is_left_out(module: str) -> None:
-    found = importlib.import_module(f"fleetrecover.commands.{module}")
+    parts = (module, "restore", "schedule") if module == "snapshots" else (module,)  # they share one golden file
+    found = [importlib.import_module(f"fleetrecover.commands.{part}") for part in parts]
     called = {label.split()[0] for label, _ in MADE[module]()}
-    ours = [each for each in vars(found).items() if getattr(each[1], "__module__", "") == found.__name__]
+    ours = [each for one in found for each in vars(one).items() if getattr(each[1], "__module__", "") == one.__name__]
     makers = {name for name, each in ours if inspect.isfunction(each) and not name.startswith("_") and _makes(each)}
     assert makers <= called
 

@@ -8,6 +8,7 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.apply.driver import Driver
+from fleetrecover.apply.instances import describe_instance
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.docker.spec import ContainerSpec
@@ -41,7 +42,7 @@ def make(tmp_path: Path) -> Driver:
 
 def test_the_last_words_of_a_container(tmp_path: Path) -> None:
     """etcd logs every variable that begins with ETCD_ and that it does not know, with its value."""
-    told = make(tmp_path).describe("etcd1", "etcd")
+    told = describe_instance(make(tmp_path), "etcd1", "etcd")
     assert "unrecognized environment variable ETCD_ROOT_SECRET=***" in told
     assert SECRET not in told
 

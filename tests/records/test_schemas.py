@@ -158,7 +158,7 @@ def test_the_validator_can_fail() -> None:
         assert wrong(bad, schema("runs"), schema("runs"), "x"), bad
     assert wrong("A b", {"pattern": "^[a-z]+$"}, {}, "x") and wrong(3, {"enum": [4]}, {}, "x")
     for path in sorted(HOME.glob("*.json")):
-        assert schema(path.stem)["$id"] == f"{path.stem}-1"
+        assert schema(path.stem)["$id"] == f"{path.stem}-{2 if path.stem == 'saved-survey' else 1}"
 
 
 SHOWN = ("check", "report", "hosts", "run-config", "inspect", "snapshot-list")

@@ -147,6 +147,7 @@ MENDED = {
     47014848: "a host that is cut off and serves alone on another's disk, whose own lies at hand on that other one",
     47019486: "an undo that could not ask its survivor, which had taken a write and burned",
     48033944: "nothing was ever written, and one member has applied more than emptied ones that serve",
+    44029720: "the host with the data burns during a reseed, and another has no container",
 }
 """Worlds that once ended wrongly, and what they have."""
 
@@ -159,7 +160,6 @@ def test_what_was_wrong_once(product: None, seed: int) -> None:
 
 BEYOND_A_LOG = {
     44010950: "the side that was chosen burns, and another host during the undo that is to bring back what it had",
-    44029720: "the only host with data burns, and another has no container",
     44033945: "two clusters, and the most of the one that serves in a database without a log",
     44034199: "the same, where the other cluster has one host",
 }

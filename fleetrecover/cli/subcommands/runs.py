@@ -12,7 +12,6 @@ import typer
 
 from fleetrecover.cli.context import ask, open_fleet, planned, print_json, say, settings
 from fleetrecover.cli.params import Yes
-from fleetrecover.cluster.run_ids import LAST
 from fleetrecover.errors import FleetRecoverError, UsageError
 from fleetrecover.util.text import counted
 
@@ -43,6 +42,7 @@ def undo(
     accept_loss: AcceptLoss = None,
 ) -> None:
     """Put everything back as it was before a run: containers, restart policies, data. The same command again resumes."""
+    from fleetrecover.cluster.run_ids import LAST
     from fleetrecover.flows.undo import undo as work
     from fleetrecover.report.tables import prose
 
