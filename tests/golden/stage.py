@@ -161,9 +161,9 @@ def _connected(_fleet: object, _asked: object) -> Iterator[Nobody]:
 
 
 _PLANNERS = (
-    (fleetrecover.flows.recover, "make_plan"),
+    (fleetrecover.flows.observe, "make_plan"),
     (fleetrecover.planning.undo, "make_undo"),
-    (fleetrecover.planning.undo, "make_clean"),
+    (fleetrecover.flows.undo, "make_clean"),
     (fleetrecover.planning.restore, "make_restore_plan"),
 )
 
