@@ -31,21 +31,21 @@ if TYPE_CHECKING:
 
 
 def say(text: str) -> None:
-    """Tell a person."""
+    """Print a message to stderr."""
     from fleetrecover.report.tables import prose
 
     prose(settings.err, text)
 
 
 def say_wait(text: str) -> None:
-    """Tell of a wait."""
+    """Report a wait on stderr and as an event."""
     settings.lines.write("wait", text=text.strip())
     say(text)
 
 
 @dataclass
 class GlobalOptions:
-    """The options that stand before or after any command."""
+    """The options that can be given before or after any command."""
 
     inventory: Path | None = None
     json: bool = False
@@ -56,17 +56,17 @@ class GlobalOptions:
     lines: Lines = field(default_factory=lambda: Lines(say))
     greeted: bool = False
     by_hand: str | None = None
-    """Set where `fab` goes step by step: the options that its next task needs."""
+    """Set when running step by step through `fab`: the options that the next task needs."""
     _consoles: dict[bool, Any] = field(default_factory=dict)
 
     def clear_greeting(self) -> None:
-        """Take away what `start` has said before there was anything to say."""
+        """Clear the start-up line that `entry.greet` printed."""
         if self.greeted:
             os.write(2, b"\x1b[K")
         self.greeted = False
 
     def console(self, *, stderr: bool) -> Console:
-        """Where to print: the answer on stdout, the story on stderr."""
+        """Return the console for stdout (results) or stderr (progress)."""
         if stderr not in self._consoles:
             self.clear_greeting()
             from fleetrecover.report.terminal import SafeConsole
@@ -77,23 +77,23 @@ class GlobalOptions:
 
     @property
     def out(self) -> Console:
-        """For what was asked for."""
+        """The console for results."""
         return self.console(stderr=False)
 
     @property
     def err(self) -> Console:
-        """For progress and prose."""
+        """The console for progress and messages."""
         return self.console(stderr=True)
 
     def events(self, fleet: Fleet) -> Events:
-        """What tells the story on stderr, waits too, and to whom listens to it as lines."""
+        """Return the receiver that prints progress and waits to stderr, and writes them to `--log` and `--events`."""
         from fleetrecover.report.console import ConsoleEvents
 
         self.waits.watch()
         return LinedEvents(ConsoleEvents(self.err, fleet, verbose=self.verbose, waits=self.waits), self.lines)
 
     def view(self, hosts: Sequence[str]) -> AbstractContextManager[object]:
-        """What shows on a terminal what goes on, for as long as the context lasts; nothing where plain lines are wanted."""
+        """Return a context that shows the live view. It shows nothing with `--json`, `--no-color`, `--log` or `--events`."""
         if self.json or self.no_color or self.lines.heard:
             return nullcontext()
         from fleetrecover.report.live import shown
@@ -105,7 +105,7 @@ settings = GlobalOptions()
 
 
 def show_odd_answers() -> None:
-    """Show the traceback of what nobody foresaw in a node's answer: it may be a fault of this program."""
+    """Print the traceback of each unexpected exception in parsing a node's output, which may be a bug."""
     import logging
 
     from fleetrecover.util import parsing
@@ -121,7 +121,7 @@ def show_odd_answers() -> None:
 
 @contextmanager
 def open_fleet(only: str | None = None) -> Iterator[tuple[Fleet, Transport]]:
-    """The fleet of the inventory, and what reaches it; says at once who is asked (`only`: one host)."""
+    """Load the inventory, print which hosts are queried, and yield it with its transport. `only` selects one host."""
     from fleetrecover.inventory.loader import load_fleet
 
     fleet = load_fleet(settings.inventory)
@@ -134,7 +134,7 @@ def open_fleet(only: str | None = None) -> Iterator[tuple[Fleet, Transport]]:
 
 @contextmanager
 def connected(fleet: Fleet, asked: Sequence[str]) -> Iterator[Transport]:
-    """What reaches the hosts of a fleet, of which some are asked now; tells where one takes its time."""
+    """Yield a transport that starts connecting to the hosts in `asked`, and that reports slow hosts."""
     from fleetrecover.remote import open_transport
 
     sweep()
@@ -149,14 +149,14 @@ def connected(fleet: Fleet, asked: Sequence[str]) -> Iterator[Transport]:
 
 
 def print_json(document: dict[str, Any]) -> None:
-    """The one JSON document."""
+    """Print the command's single JSON document."""
     sys.stdout.write(dumps(document, indent=2) + "\n")
 
 
 def environment(
     fleet: Fleet, transport: Transport, yes: str | None, command: str = "recover", memory: ReadCache | None = None
 ) -> RecoverEnvironment:
-    """What a recovery needs from outside."""
+    """Build the environment of a recovery."""
     from fleetrecover.flows.observe import RecoverEnvironment
     from fleetrecover.survey.reader import ReadCache
 
@@ -172,14 +172,14 @@ def environment(
 
 
 def planned(plan: Any) -> None:
-    """Tell which stages come, in their order, to who shows where we are."""
-    closing = getattr(plan, "closing", None)  # what undoes or cleans has none
+    """Give the plan's stage order to the live view, and record whether the run can be undone."""
+    closing = getattr(plan, "closing", None)  # undo and clean plans have none
     settings.waits.plan = tuple(part.name for part in (*plan.stages, *([closing] if closing else ())))
     settings.waits.undoable = getattr(plan, "undoable", True)
 
 
 def confirmer(fleet: Fleet, yes: str | None) -> Any:
-    """What asks the operator: shows the plan, wants the cluster's name."""
+    """Return the function that shows the plan and asks the operator to type the cluster's name."""
 
     def confirm(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
         from fleetrecover.report.diagnosis import print_question
@@ -202,13 +202,13 @@ def ask(cluster: str, yes: str | None) -> None:
             "nobody can be asked here, since this is no terminal; nothing was changed",
             hint=f"the same command with --yes {cluster} does it",
         )
-    # not through the console: what it holds back when it is interrupted would be printed again
+    # Bypass the console: after an interruption it would print its buffered text again.
     asked = told(f"\nType the cluster's name ({visible(cluster)}) to do this, anything else to leave: ")
     print(asked, end="", file=sys.stderr)
     sys.stderr.flush()
     try:
         while not select.select([sys.stdin], [], [], 0.5)[0]:
-            pass  # a Ctrl-C that came right before the read would be noticed by nobody
+            pass  # poll, because a Ctrl-C just before a blocking read would be missed
         answer = input()
     except EOFError:
         answer = ""

@@ -10,11 +10,11 @@ import sys
 from fleetrecover import of_locale
 
 GARBAGE = 500_000
-"""So many new objects are looked through for garbage at a time: what is imported stays, and looking costs time."""
+"""The garbage collector's first threshold. Most objects come from imports and never die, so scanning them wastes time."""
 
 
 def collect_seldom() -> None:
-    """Look for garbage as befits a short program: seldom, and not once more at its end."""
+    """Tune the garbage collector for a short-lived program: collect rarely, and not at exit."""
     gc.set_threshold(GARBAGE, 50, 50)
     atexit.register(gc.freeze)
 
@@ -23,9 +23,10 @@ GREETINGS = ("fleetrecover begins ...\r", "fleetrecover 正在启动 ...\r")
 
 
 def greet(words: list[str]) -> bool:
-    """Say at a terminal that we have begun, on a line that the first word after it clears; whether it was said.
+    """Print a start-up line on a terminal, which the next output clears. Return whether it was printed.
 
-    Plain lines are promised to whom has no such terminal, or asks for no colours, JSON or a log.
+    It is skipped wherever plain lines are promised: without a capable terminal, or with `--no-color`, `--json` or a
+    log.
     """
     plain = {word.partition("=")[0] for word in words} & {"--json", "--no-color", "--log", "--events", "--help", "-h"}
     dumb = os.environ.get("TERM", "dumb") in ("dumb", "unknown")

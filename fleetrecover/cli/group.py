@@ -1,4 +1,4 @@
-"""How a group of commands behaves: its help is never cut off, and an interruption is told by us."""
+"""Typer command groups with untruncated help, lazy imports and their own handling of Ctrl-C."""
 
 from __future__ import annotations
 
@@ -13,17 +13,17 @@ from fleetrecover.errors import Interrupted
 
 
 class CommandGroup(TyperGroup):
-    """A group whose list of commands has whole sentences, and which turns Ctrl-C into an error of ours.
+    """A group that lists its commands with full sentences, and turns Ctrl-C into Interrupted.
 
-    Typer makes an exit code of a KeyboardInterrupt, and no word is said; so it is caught below it.
+    Typer would turn KeyboardInterrupt into an exit code without any message, so it is caught here first.
     """
 
     def get_params(self, ctx: Any) -> list[Any]:
-        """The group's own options."""
+        """Return the group's own options."""
         return [spared(option) for option in super().get_params(ctx)]
 
     def get_command(self, ctx: Any, cmd_name: str) -> Any:
-        """The command of that name, or None."""
+        """Return the command of that name, or None."""
         command = super().get_command(ctx, cmd_name)
         if command is not None:
             command.epilog = epilog(f"{ctx.command_path} {cmd_name}") or command.epilog
@@ -32,7 +32,7 @@ class CommandGroup(TyperGroup):
         return command
 
     def invoke(self, ctx: Any) -> Any:
-        """Run the command. Raises Interrupted where the operator interrupts."""
+        """Run the command. Raises Interrupted if the operator interrupts it."""
         try:
             return super().invoke(ctx)
         except (KeyboardInterrupt, typer.Abort) as error:
@@ -65,17 +65,17 @@ EXAMPLES: dict[str, tuple[str, ...]] = {
     "completion": ("completion bash > /etc/bash_completion.d/fleetrecover",),
     "manual": ("manual > /usr/local/share/man/man1/fleetrecover.1",),
 }
-"""Command lines to begin with, for the help and the manual."""
+"""Example command lines for the help and the manual."""
 
 
 def epilog(path: str) -> str:
-    """What stands at the end of a command's help; `path`: the program's name, and the command's."""
+    """Return the examples that end a command's help. `path` is the program's name followed by the command's."""
     told = EXAMPLES.get(path.partition(" ")[2], ())
     return "\b\nExamples:\n" + "\n".join(f"  fleetrecover {each}" for each in told) if told else ""
 
 
 def spared(option: Any) -> Any:
-    """An option that stays None where it was not given: to turn nothing into a value, Typer would import Pydantic."""
+    """Make an omitted option skip value conversion, for which Typer would import Pydantic."""
     work, callback = option.process_value, option.callback
     if not option.required and option.default is None and (callback is None or option.name == "help"):
         option.process_value = lambda ctx, value: None if value is None else work(ctx, value)
@@ -83,9 +83,9 @@ def spared(option: Any) -> Any:
 
 
 def part(module: str, told: str) -> typer.Typer:
-    """A group of commands whose module (its `app`) is imported when one of them is wanted, and not for its line of help.
+    """Return a command group that imports its module's `app` only when one of its commands is needed.
 
-    The lab alone took longer to import than all else that `--help` needs.
+    The lab alone takes longer to import than everything else that `--help` needs.
     """
 
     class Part(CommandGroup):
@@ -111,7 +111,7 @@ def part(module: str, told: str) -> typer.Typer:
 
 
 def first_sentence(text: str) -> str:
-    """The first sentence of a command's help, on one line.
+    """Return the first sentence of a command's help, on one line.
 
     >>> first_sentence("The main job: bring the\\ncluster back. The same command again resumes.")
     'The main job: bring the cluster back.'

@@ -1,4 +1,4 @@
-"""The help of commands in the reader's language: what the parser writes, translated and broken where wide characters allow it."""
+"""Translate the help of commands, and wrap it correctly for wide characters."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from rich.cells import cell_len
 from fleetrecover.language import spoken
 from fleetrecover.language.layout import wide_lines
 
-# Typer 0.29 carries its own Click, earlier ones use the package: its class is reached by way of one that both export.
+# Typer 0.29 vendors Click and earlier versions import it, so reach Click's class through one that both export.
 CONTEXT: Any = typer.Context.__mro__[1]
 KEEP = "\b"
-"""What stands before a paragraph whose lines stay as they are."""
+"""Click's marker for a paragraph that must not be rewrapped."""
 MOST = 30
-"""Columns for the names of options; what is wider has its help on the next line."""
+"""The width of the option column. A longer option has its help on the next line."""
 
 
 @cache
@@ -26,7 +26,7 @@ def install_help_formatter() -> None:
     base: Any = CONTEXT.formatter_class
 
     class Formatter(base):  # type: ignore[misc]
-        """Writes as the parser does, in English; else translates, and counts columns."""
+        """Writes English as Click does. In another language it translates, and measures terminal cells."""
 
         def write_usage(self, prog: str, args: str = "", prefix: str | None = None) -> None:
             reader = spoken()

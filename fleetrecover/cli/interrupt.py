@@ -1,4 +1,4 @@
-"""Ctrl-C: what was in the middle, what may still run on which node, and what to type next."""
+"""Handle Ctrl-C: report which steps were interrupted, what may still run on which node, and the next command."""
 
 from __future__ import annotations
 
@@ -17,37 +17,37 @@ READS = frozenset(
 )
 """Commands that change nothing."""
 ASKS = frozenset({"recover", "step", "undo", "clean", "restore"})
-"""Commands whose every change is a step."""
+"""Commands that make all of their changes through steps."""
 
 
 @dataclass
 class Interruption:
-    """What was going on when the operator pressed Ctrl-C first."""
+    """The SIGINT handler. It records the steps that were running at the first Ctrl-C."""
 
     waits: Waits
     pressed: bool = False
     steps: tuple[Wait, ...] = ()
 
     def __call__(self, number: int, frame: FrameType | None) -> None:
-        """Handle the signal: remember, say at once that it was heard, and unwind."""
+        """Record the running steps, acknowledge the signal at once, and raise KeyboardInterrupt."""
         if not self.pressed:
             self.pressed = True
             self.steps = self.waits.steps()
             held = "interrupted; letting go of the nodes: some seconds (Ctrl-C again ends at once)\n"
             cleared = self.waits.view.leave() if self.waits.view is not None else ""
-            # no console and no lock: this runs in the middle of anything
+            # Use neither the console nor a lock, because a signal handler can interrupt any code.
             os.write(2, (f"{cleared}\n" + (held if self.waits.run else "")).encode())
         raise KeyboardInterrupt
 
     def error(self, command: str) -> Interrupted:
-        """The error to end with. `command` is the program's command that ran."""
+        """Return the error to exit with. `command` is the subcommand that was running."""
         steps = self.steps if self.pressed else self.waits.steps()
         return told(command, steps, self.waits.ended_steps, self.waits.run, undoable=self.waits.undoable)
 
 
 @contextmanager
 def listening(waits: Waits) -> Iterator[Interruption]:
-    """Hear Ctrl-C for as long as the context lasts; where it is ignored, or somebody else's, it stays so."""
+    """Handle Ctrl-C inside the context. If SIGINT is ignored or has another handler, leave it unchanged."""
     heard = Interruption(waits)
     try:
         before = signal.getsignal(signal.SIGINT)
@@ -64,7 +64,7 @@ def listening(waits: Waits) -> Iterator[Interruption]:
 
 
 def told(command: str, steps: tuple[Wait, ...], ended: int, run: str, *, undoable: bool = True) -> Interrupted:
-    """The words: `steps` were in the middle, `ended` were done, of `run`."""
+    """Return the error for an interruption of `run`, with `steps` in progress and `ended` steps completed."""
     if steps:
         what = "; ".join(f"{wait.node}: {wait.step}" for wait in steps)
         where = ", ".join(dict.fromkeys(wait.node for wait in steps))
@@ -83,7 +83,7 @@ def told(command: str, steps: tuple[Wait, ...], ended: int, run: str, *, undoabl
 def _next(command: str, run: str, *, undoable: bool) -> str:
     if command in ("undo", "clean"):
         return f"`fleetrecover {command} {run}` goes on"
-    if command == "drill":  # its fleet is gone with it
+    if command == "drill":  # the drill's lab has already been removed
         return "`fleetrecover drill` begins anew"
     again = "the same command again goes on" if command == "restore" else "`fleetrecover recover` goes on"
     return f"{again}, `fleetrecover undo {run}` takes it back" if undoable else again

@@ -1,4 +1,4 @@
-"""The manual page and the shells' completion, made of the commands themselves: what `--help` says and nothing else."""
+"""Generate the manual page and the shell completion scripts from the commands' own help."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ SHELLS = ("bash", "zsh", "fish")
 
 @dataclass(frozen=True)
 class ManualEntry:
-    """A command by its words ("snapshot restore"; empty for the program), and each of its options as written, with its help."""
+    """One command's help. `path` is its words ("snapshot restore"; empty for the program), `parts` its subcommands."""
 
     path: str
     usage: str
@@ -25,7 +25,7 @@ class ManualEntry:
 
 
 def entries(command: Any, ctx: Any) -> Iterator[ManualEntry]:
-    """The program and every command of it that is not hidden, each before its parts."""
+    """Yield the entry of a command, then those of its visible subcommands."""
     records = [(param, param.get_help_record(ctx)) for param in command.get_params(ctx)]
     names = command.list_commands(ctx) if hasattr(command, "list_commands") else []
     inner = {name: command.get_command(ctx, name) for name in names}
@@ -52,7 +52,7 @@ def all_entries(command: Any) -> list[ManualEntry]:
 
 
 def page(command: Any) -> str:
-    """The manual page, in roff's man macros."""
+    """Return the manual page in roff's man macros."""
     program, *commands = all_entries(command)
     lines = [f'.TH FLEETRECOVER 1 "" "fleetrecover {__version__}" "User Commands"', ".SH NAME"]
     lines += [f"fleetrecover \\- {_roff(first_sentence(program.help)).rstrip('.')}", ".SH SYNOPSIS", ".B fleetrecover"]
@@ -74,7 +74,7 @@ def _paragraphs(text: str) -> str:
 
 
 def _roff(text: str) -> str:
-    """Text in which nothing is a request or an escape."""
+    """Escape text so that roff reads no request or escape in it."""
     safe = text.replace("\\", "\\e").replace("-", "\\-")
     return "\\&" + safe if safe[:1] in (".", "'") else safe
 
@@ -83,7 +83,7 @@ def _roff(text: str) -> str:
 
 
 def completion(command: Any, shell: str) -> str:
-    """The shell's script. It asks nobody: all words stand in it, so it answers at once."""
+    """Return the shell's completion script. It contains every word, so completion never runs the program."""
     return {"bash": _bash, "zsh": _zsh, "fish": _fish}[shell](all_entries(command))
 
 

@@ -1,4 +1,4 @@
-"""`survey --save`, `diagnose --from`, `plan --from`: a second pair of eyes on another machine."""
+"""`survey --save`, `diagnose --from` and `plan --from`: review a survey on another machine."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 def save(fleet: Fleet, transport: Transport, target: Path, *, redact: bool) -> Survey:
-    """Take a survey and write it to a file, 0600. Returns it as it is in the file."""
+    """Take a survey and write it to a file with mode 0600. Return the survey as it was saved."""
     from fleetrecover.report.tables import prose
     from fleetrecover.util.files import write_private
 
@@ -38,7 +38,7 @@ def save(fleet: Fleet, transport: Transport, target: Path, *, redact: bool) -> S
 
 
 def diagnose_file(origin: Path, wish: RecoverOptions) -> int:
-    """Print the diagnosis of a saved survey; returns the exit code."""
+    """Print the diagnosis of a saved survey, and return the exit code."""
     from fleetrecover.records.documents import diagnosis_document
     from fleetrecover.report.diagnosis import print_diagnosis
 
@@ -53,7 +53,7 @@ def diagnose_file(origin: Path, wish: RecoverOptions) -> int:
 
 
 def plan_file(origin: Path, wish: RecoverOptions) -> tuple[Survey, Diagnosis, Plan | None]:
-    """The plan for a saved survey. Raises UsageError for a work directory, which nobody has looked at."""
+    """Return the plan for a saved survey. Raises UsageError for `--work-dir`, which needs access to the node."""
     if wish.work_dir is not None:
         raise UsageError("--work-dir is looked at on its node, and --from asks no node", hint="leave one of them out")
     return offline.plan_of(offline.read(origin), wish, run=new_run(), started=now())

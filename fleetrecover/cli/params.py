@@ -68,7 +68,7 @@ def recover_options(
     *,
     writable_first: bool = False,
 ) -> RecoverOptions:
-    """The options as a wish."""
+    """Validate the options and return them as RecoverOptions. Raises UsageError."""
     from fleetrecover.cluster.options import RecoverOptions
     from fleetrecover.facts import RESET
     from fleetrecover.planning.methods.registry import METHODS

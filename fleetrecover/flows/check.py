@@ -230,7 +230,7 @@ def worst(rows: Sequence[ClusterRow]) -> int:
     """Return the exit code for many clusters: quorum lost, else undetermined, else degraded, else the highest other
     code.
 
-    >>> worst([Cluster("a", "a", 3, 0), Cluster("b", "b", 3, 12), ClusterRow("c", "c", 3, 10)])
+    >>> worst([ClusterRow("a", "a", 3, 0), ClusterRow("b", "b", 3, 12), ClusterRow("c", "c", 3, 10)])
     12
     """
     codes = {row.exit_code for row in rows}

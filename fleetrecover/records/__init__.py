@@ -1,1 +1,1 @@
-"""What the program writes down on the bastion: journals, JSON documents and saved plans."""
+"""The records kept on the bastion: journals, JSON documents and saved plans."""

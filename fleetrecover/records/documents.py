@@ -1,4 +1,4 @@
-"""PURE: the JSON documents of docs/schema. `schema` is 1; keys are only ever added."""
+"""Build the JSON documents of docs/schema. `schema` is 1, and keys are only ever added."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ SCHEMA = 1
 
 
 def survey_document(survey: Survey) -> dict[str, Any]:
-    """`survey --json`."""
+    """Return the document of `survey --json`."""
     return {
         "schema": SCHEMA,
         "cluster": survey.fleet.cluster,
@@ -36,7 +36,7 @@ def survey_document(survey: Survey) -> dict[str, Any]:
 
 
 def diagnosis_document(survey: Survey, diagnosis: Diagnosis) -> dict[str, Any]:
-    """`diagnose --json`."""
+    """Return the document of `diagnose --json`."""
     return {
         "schema": SCHEMA,
         "cluster": survey.fleet.cluster,
@@ -64,9 +64,10 @@ def diagnosis_document(survey: Survey, diagnosis: Diagnosis) -> dict[str, Any]:
 
 
 def log_document(node: NodeFacts) -> dict[str, Any] | None:
-    """A node's log; None where there is none, or it was not read. It is sound where it was read, and agrees with the database.
+    """Return a node's log as JSON; None if it has none or it was not read.
 
-    What a crash has torn off at its end is sound all the same: etcd repairs that, and nothing acknowledged was in it.
+    `sound` means that the log was read and the database is not ahead of it. A log with a torn final record is still
+    sound: etcd repairs that, and the record was never acknowledged.
     """
     log = node.log
     if log is None:
@@ -98,7 +99,7 @@ def _certificate_document(found: Certificate) -> dict[str, Any]:
 
 
 def _data_document(data: DataDir) -> dict[str, Any]:
-    """A data directory; its WAL's own, where it has one."""
+    """Return a data directory as JSON, with its separate WAL directory if it has one."""
     return {
         "path": data.real,
         "present": data.has_member,
@@ -110,7 +111,7 @@ def _data_document(data: DataDir) -> dict[str, Any]:
 
 
 def node_document(survey: Survey, node: NodeFacts) -> dict[str, Any]:
-    """One node of a survey; None where a fact could not be had."""
+    """Return one node of a survey as JSON. Facts that could not be collected are null."""
     container = standing_container(survey, node) or own_container(survey, node)
     status = node.status
     return {
@@ -156,7 +157,7 @@ def node_document(survey: Survey, node: NodeFacts) -> dict[str, Any]:
 
 
 def container_document(container: Container | None) -> dict[str, Any] | None:
-    """One container."""
+    """Return a container as JSON."""
     if container is None:
         return None
     return {
@@ -176,7 +177,7 @@ def container_document(container: Container | None) -> dict[str, Any] | None:
 
 
 def choice_document(choice: Choice | None) -> dict[str, Any] | None:
-    """The survivor."""
+    """Return the choice of the survivor as JSON."""
     if choice is None:
         return None
     return {
@@ -198,7 +199,7 @@ def choice_document(choice: Choice | None) -> dict[str, Any] | None:
 
 
 def finding_document(finding: Finding) -> dict[str, Any]:
-    """One finding."""
+    """Return a finding as JSON."""
     return {
         "severity": finding.severity.value,
         "node": finding.node,
@@ -209,7 +210,7 @@ def finding_document(finding: Finding) -> dict[str, Any]:
 
 
 def plan_document(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> dict[str, Any]:
-    """`plan --json` and the file that `plan -o` writes."""
+    """Return the document of `plan --json`, which `plan -o` also writes."""
     parts = [*plan.stages, *([plan.closing] if plan.closing else [])]
     return {
         "schema": SCHEMA,
@@ -230,12 +231,12 @@ def plan_document(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> dict[str,
 
 
 def excluded_document(found: Excluded) -> dict[str, Any]:
-    """Why a host was not chosen, or is left out."""
+    """Return, as JSON, why a host was not chosen or is left out."""
     return {"host": found.host, "code": found.code, "reason": found.reason}
 
 
 def judgement_document(judgement: Verification) -> dict[str, Any]:
-    """`verify --json`, without the findings."""
+    """Return the document of `verify --json`, without the findings."""
     return {
         "schema": SCHEMA,
         "whole": judgement.ok,
@@ -247,12 +248,12 @@ def judgement_document(judgement: Verification) -> dict[str, Any]:
 
 
 def checks_document(judgement: Verification) -> list[dict[str, Any]]:
-    """The checks. `ok` says that a check does not fail the command; `status` also tells whether it could be made."""
+    """Return the checks as JSON. `ok` means that a check does not fail the command; `status` also shows whether it ran."""
     return [{"name": c.name, "ok": c.ok, "status": c.status, "detail": c.detail} for c in judgement.checks]
 
 
 def report_document(report: RecoveryReport) -> dict[str, Any]:
-    """`recover --json`."""
+    """Return the document of `recover --json`."""
     judgement = report.judgement
     return {
         "schema": SCHEMA,
@@ -277,7 +278,7 @@ def report_document(report: RecoveryReport) -> dict[str, Any]:
 
 
 def outcome_document(outcome: StepResult) -> dict[str, Any]:
-    """What came of one step."""
+    """Return a step's result as JSON."""
     return {
         "step": outcome.step,
         "node": outcome.node,
@@ -288,17 +289,14 @@ def outcome_document(outcome: StepResult) -> dict[str, Any]:
 
 
 def error_document(error: FleetRecoverError) -> dict[str, Any]:
-    """What `--json` prints where the command ends in an error."""
+    """Return the document that `--json` prints when a command fails."""
     report = getattr(error, "report", None)
     base = report_document(report) if isinstance(report, RecoveryReport) else {"schema": SCHEMA, "outcome": "error"}
     return base | {"error": error.message, "hint": error.hint, "exit_code": error.code}
 
 
-# The steps of any plan as JSON: for `--json`, for saved plans and for the journal.
-
-
 def stages_document(survey: Survey, stages: Sequence[Stage]) -> dict[str, Any]:
-    """The steps of any plan: what is done on which node, by which commands, and how it is taken back."""
+    """Return a plan's steps as JSON, for `--json`, saved plans and the journal: node, commands, checks and undo."""
     return {
         "stages": [
             {

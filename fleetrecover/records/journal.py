@@ -1,8 +1,8 @@
-"""The journal: what a run meant to do and what came of it, one JSON object a line, appended and fsynced.
+"""The journal of a run's intents and results: one JSON object per line, appended and fsynced.
 
-It is a record, not a source of truth: a rerun looks at the nodes. Files are 0600 below a directory that is 0700:
-`$FLEETRECOVER_STATE`, else `$XDG_STATE_HOME/fleetrecover`, else `~/.local/state/fleetrecover`. Commands are recorded in the
-form that may be shown, never with what they hold.
+It is a record, not a source of truth: a rerun surveys the nodes. Files have mode 0600, in a 0700 directory:
+`$FLEETRECOVER_STATE`, else `$XDG_STATE_HOME/fleetrecover`, else `~/.local/state/fleetrecover`. Commands are recorded in
+their display form, with secrets masked.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from fleetrecover.util.text import dumps
 
 
 def state_directory() -> Path:
-    """Where this bastion keeps its runs."""
+    """Return the directory in which this bastion stores its journals."""
     told = os.environ.get("FLEETRECOVER_STATE")
     if told:
         return Path(told)
@@ -40,7 +40,7 @@ class Journal:
         self.run = run
         self._lock = Lock()
         for directory in (path.parent.parent, path.parent):
-            # what `parents=True` makes has the usual mode
+            # `parents=True` ignores `mode` for the parents, so create each level explicitly.
             directory.mkdir(parents=True, exist_ok=True, mode=0o700)
         path.parent.chmod(0o700)
         self._fd = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o600)
@@ -48,15 +48,15 @@ class Journal:
 
     @classmethod
     def open(cls, cluster: str, run: str, directory: Path | None = None) -> Journal:
-        """Open the journal of a run; a resumed run goes on in its file."""
+        """Open a run's journal. A resumed run appends to the same file."""
         return cls((directory or state_directory()) / cluster / f"{run}.jsonl", run)
 
     def write(self, event: str, **fields: Any) -> None:
-        """Append one event. `fields` must be JSON-able."""
+        """Append one event. `fields` must be JSON-serializable."""
         line = dumps({"at": now(), "run": self.run, "event": event, **fields})
         with self._lock:
             os.write(self._fd, line.encode() + b"\n")
-        os.fsync(self._fd)  # outside of the lock: the lanes of all nodes share one flush
+        os.fsync(self._fd)  # outside the lock, so that the lanes of all nodes share one flush
 
     def close(self) -> None:
         """Close the file."""
@@ -68,7 +68,7 @@ class Journal:
 
 @dataclass(frozen=True)
 class PastRun:
-    """A run that this bastion has a journal of. `outcome` is None where it never came to an end."""
+    """A run that has a journal on this bastion. `outcome` is None if it never ended."""
 
     run: str
     cluster: str
@@ -78,18 +78,18 @@ class PastRun:
     outcome: str | None
     survivor: str | None
     path: Path
-    members: tuple[int, int] | None = None  # of the report at the end: how many serve, of how many that should
+    members: tuple[int, int] | None = None  # from the final report: (members, expected members)
 
     @property
     def told(self) -> str:
-        """The outcome for a person; where there were fewer members than hosts, how many of how many."""
+        """The outcome for display, with the member count if there were fewer members than hosts."""
         if self.members is None or self.members[0] == self.members[1]:
             return self.outcome or "did not end"
         return f"{self.outcome or 'did not end'} ({self.members[0]} of {self.members[1]})"
 
 
 def read_events(path: Path) -> list[dict[str, Any]]:
-    """All events of a journal; a last line that was cut off by a crash is left out. Raises InputError."""
+    """Return a journal's events, skipping a last line that a crash truncated. Raises InputError."""
     events: list[dict[str, Any]] = []
     try:
         lines = read_bytes(path, bounds.SAVED_FILE).decode("utf-8", "replace").split("\n")
@@ -112,7 +112,7 @@ def read_events(path: Path) -> list[dict[str, Any]]:
 
 
 def past_runs(directory: Path | None = None) -> Iterator[PastRun]:
-    """Every run that this bastion knows, oldest first."""
+    """Yield every run on this bastion, oldest first."""
     root = directory or state_directory()
     if not root.is_dir():
         return
@@ -122,20 +122,20 @@ def past_runs(directory: Path | None = None) -> Iterator[PastRun]:
 
 
 def runs_document(runs: Iterable[PastRun]) -> dict[str, Any]:
-    """`runs --json`."""
+    """Return the document of `runs --json`."""
     names = ("run", "cluster", "command", "started", "ended", "outcome", "survivor")
     return {"schema": 1, "runs": [{name: getattr(run, name) for name in names} for run in runs]}
 
 
 def find_run(run: str, directory: Path | None = None) -> Path:
-    """The journal of a run, by its id, or enough of its beginning or end. Raises InputError."""
+    """Return the journal path for a run id, or for a unique prefix or suffix of it. Raises InputError."""
     root = directory or state_directory()
     paths = {path.stem: path for path in root.glob("*/*.jsonl")}
     return paths[match_run(run, paths, where="on this bastion")]
 
 
 def summary(path: Path) -> PastRun:
-    """A journal in one row."""
+    """Summarize a journal as one row."""
     events = read_events(path)
     begun: Mapping[str, Any] = next((event for event in events if event.get("event") == "begin"), {})
     ended: Mapping[str, Any] = next((event for event in reversed(events) if event.get("event") == "end"), {})

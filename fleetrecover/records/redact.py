@@ -1,8 +1,8 @@
-"""PURE: a survey without the names, addresses and keys of those whose it is; every judgement of it stays what it was.
+"""Remove identifying names, addresses and keys from a survey, without changing any decision made from it.
 
-Each name and address is replaced by another one, the same everywhere, and in the same order: whatever is compared, counted or
-sorted comes out alike. What is nobody's (loopback addresses, words like `etcd` and `root`) stays. Ids of members, clusters,
-containers, paths of data and times stay, too: they are what is judged.
+Each name and address gets one placeholder, used everywhere and in the same sort order, so that comparisons, counts and
+sorting give the same results. Values that identify no one are kept (loopback addresses, words like `etcd` and `root`).
+So are member, cluster and container ids, data paths and times, because the diagnosis depends on them.
 """
 
 from __future__ import annotations
@@ -32,14 +32,14 @@ COMMON = frozenset(
         *("oneshot", "exec", "true", "false", "yes", "http", "https", "data", "member", "wal", "snap", "db"),
     }
 )
-"""Words that mean something to docker, etcd or systemd, or that everybody uses: nobody is known by them."""
+"""Words that are kept, because Docker, etcd or systemd give them a meaning or they are too common to identify anyone."""
 PUBLIC = ("docker.io", "quay.io", "gcr.io", "registry.k8s.io", "k8s.gcr.io", "ghcr.io", "localhost")
 _FOUR = re.compile(r"(?<![\w.])\d{1,3}(?:\.\d{1,3}){3}(?![\w.]*\.?\w)")
 _SIX = re.compile(r"(?<![\w:.])(?=[0-9A-Fa-f:]*:[0-9A-Fa-f:]*:)[0-9A-Fa-f:]{3,39}(?![\w:])")
 
 
 def changed(value: Any, change: Callable[[str], str]) -> Any:
-    """The same value with every text in it changed; enumerations, numbers, moments and the names of fields stay."""
+    """Return a copy of the value with `change` applied to every string. Enums, numbers, times and field names are kept."""
     if isinstance(value, Enum | datetime) or value is None:
         return value
     if isinstance(value, str):
@@ -58,7 +58,7 @@ def changed(value: Any, change: Callable[[str], str]) -> Any:
 
 
 def texts(value: Any) -> Iterator[str]:
-    """Every text in a value."""
+    """Yield every string in a value."""
     found: list[str] = []
 
     def keep(text: str) -> str:
@@ -71,14 +71,14 @@ def texts(value: Any) -> Iterator[str]:
 
 @dataclass(frozen=True)
 class Redactor:
-    """What stands for what; called with a text, it replaces all of it."""
+    """A mapping of names and addresses to placeholders. Calling it redacts a string."""
 
     names: Mapping[str, str]
     addresses: Mapping[str, str]
 
     @classmethod
     def of(cls, survey: Survey, more: Any = None) -> Redactor:
-        """For everything that a survey, and whatever is told beside it, names."""
+        """Build a redactor for the names and addresses in a survey, and the addresses in `more`."""
         words = {name for name in _names(survey) if name and name.lower() not in COMMON and not is_address(name)}
         machines = {text for node in survey.nodes for text in (node.machine, node.boot) if text}
         names = _numbered(words, "node") | _numbered(machines, "machine") | _numbered(_registries(survey), "registry")
@@ -90,7 +90,7 @@ class Redactor:
 
     @classmethod
     def of_documents(cls, cluster: str, documents: Any) -> Redactor:
-        """For JSON documents of ours, a journal's events among them: whatever is called a name, a node or an address there."""
+        """Build a redactor for fleetrecover's JSON documents or journal events, from the values of their name keys."""
         words = {each for each in _named(documents) if each.lower() not in COMMON and not is_address(each)}
         names = _numbered(words - {cluster}, "node")
         if cluster.lower() not in COMMON:
@@ -98,7 +98,7 @@ class Redactor:
         return cls(names, _stand_ins({each for text in texts(documents) for each in _addresses(text)}))
 
     def __call__(self, text: str) -> str:
-        """The text with every name and address replaced."""
+        """Return the text with every name and address replaced."""
         for pattern in (_FOUR, _SIX):
             text = pattern.sub(lambda found: self.addresses.get(_canonical(found[0]) or "", found[0]), text)
         return self._words.sub(lambda found: self.names[found[0]], text) if self.names else text
@@ -110,7 +110,7 @@ class Redactor:
 
 
 def redacted(survey: Survey, redactor: Redactor) -> Survey:
-    """The survey as it may be shown to others."""
+    """Return the survey in a form that can be shared."""
     fleet = replace(
         survey.fleet, source=None, ssh=_no_keys(survey.fleet.ssh), hosts=tuple(map(_bare, survey.fleet.hosts))
     )
@@ -133,7 +133,7 @@ def _without_subjects(node: NodeFacts) -> NodeFacts:
 
 
 def _names(survey: Survey) -> Iterator[str]:
-    """What hosts and members are called, everywhere where a name of one can stand."""
+    """Yield the names of hosts and members, from every field that can hold one."""
     for node in survey.nodes:
         host = node.host
         yield from (host.name, host.address, host.etcd_address or "", node.hostname, *node.hostname.split(".")[:1])
@@ -157,13 +157,13 @@ def _names(survey: Survey) -> Iterator[str]:
 _NAMING = frozenset(
     {"node", "name", "host", "hostname", "address", "survivor", "dead", "missing", "left_out", "members"}
 )
-"""Keys of our documents under which somebody's name stands: a text, or a list of texts."""
+"""JSON keys whose value is the name of a host or member, or a list of such names."""
 _OTHERS = frozenset({"stages", "checks", "container", "containers", "managers", "certificates"})
-"""Keys of tables that have names of other things."""
+"""JSON keys of objects whose `name` is not that of a host or member."""
 
 
 def _named(document: Any) -> Iterator[str]:
-    """The names of hosts and members in a document."""
+    """Yield the names of hosts and members in a document."""
     if isinstance(document, list):
         for each in document:
             yield from _named(each)
@@ -183,7 +183,7 @@ def _named(document: Any) -> Iterator[str]:
 
 
 def _members(node: NodeFacts) -> Iterator[Member]:
-    """The members that its log and its database know."""
+    """Yield the members in a node's log and database."""
     if node.log is not None:
         yield from (*node.log.configuration.members, *node.log.configuration_at_end.members)
     yield from node.db.members if node.db is not None else ()
@@ -210,7 +210,7 @@ def _registries(survey: Survey) -> set[str]:
 
 
 def _numbered(words: Iterable[str], kind: str) -> dict[str, str]:
-    """Each word with its stand-in, in the words' order."""
+    """Map each word to a numbered placeholder, preserving the sort order."""
     there = sorted(set(words))
     width = max(2, len(str(len(there))))
     return {word: f"{kind}{number:0{width}}" for number, word in enumerate(there, 1)}
@@ -225,7 +225,7 @@ def _addresses(text: str) -> Iterator[str]:
 
 
 def _canonical(text: str) -> str | None:
-    """The address, as it is written; None for none, and for those that are nobody's."""
+    """Return the canonical form of an IP address; None for other text and for addresses that identify no one."""
     try:
         address = ipaddress.ip_address(text)
     except ValueError:
@@ -234,7 +234,7 @@ def _canonical(text: str) -> str | None:
 
 
 def _stand_ins(found: Iterable[str]) -> dict[str, str]:
-    """Addresses of the ranges that are kept for tests and examples, in the same order."""
+    """Map addresses into the ranges reserved for testing and documentation, preserving their order."""
     there = sorted({ipaddress.ip_address(each) for each in found}, key=lambda each: (each.version, int(each)))
     four, six = int(ipaddress.IPv4Address("198.18.0.0")), int(ipaddress.IPv6Address("2001:db8::"))
     return {

@@ -1,4 +1,4 @@
-"""PURE: what came of a step, and of a whole recovery."""
+"""The results of a step and of a whole recovery."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from fleetrecover.survivor.choice import Choice
 
 @dataclass(frozen=True)
 class StepResult:
-    """What came of one step. `detail` says what was found; `error` is set where it failed. Seconds are wall time."""
+    """The result of one step. `detail` is a short description, `error` is set on failure, and `seconds` is wall time."""
 
     step: str
     node: str
@@ -24,18 +24,19 @@ class StepResult:
 
     @property
     def ok(self) -> bool:
-        """Whether the step is done."""
+        """Whether the step succeeded."""
         return self.error is None
 
 
 @dataclass(frozen=True)
 class RecoveryReport:
-    """What a recovery did. Seconds are counted from the confirmation; None where it never came to that.
+    """The result of a recovery. Seconds count from the confirmation, and are None if that point was not reached.
 
-    `missing` are those of the inventory's `hosts` that are no members at the end; `exit_code` is that of a recovery that ended
-    well, and `next` says what is left to be done, where something is. `method` is the way in which quorum was brought back, if
-    it was lost for good; `excluded` says of each host why it was not chosen, or is left out. `again` is what to do where it ended
-    part way.
+    - `missing`: those of the inventory's `hosts` that are not members at the end.
+    - `exit_code`: the exit code if the recovery ended without an error. `next`: what is left to do, if anything.
+    - `method`: how quorum was restored, if it was permanently lost.
+    - `excluded`: why each other host was not chosen or is left out.
+    - `again`: the hint to show if the recovery stopped part-way.
     """
 
     run: str
@@ -60,9 +61,9 @@ class RecoveryReport:
 
     @property
     def keeps(self) -> bool:
-        """Whether the run has set anything aside: a container or data."""
+        """Whether the run left a backup of a container or of data."""
         return any(outcome.ok and outcome.step in _KEEPING for outcome in self.outcomes)
 
 
 _KEEPING = frozenset({"Fence", "KeepData", "KeepElsewhere", "AdoptRestored"})
-"""Steps after which something lies kept."""
+"""The steps that leave a backup."""

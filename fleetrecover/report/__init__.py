@@ -1,1 +1,1 @@
-"""What a person or a program is told: `console` for a terminal, `document` for `--json`."""
+"""Output: text for the terminal, HTML and Markdown reports, JSON events and Prometheus metrics."""

@@ -1,4 +1,4 @@
-"""PURE: what to type, or to do, where a check is not good."""
+"""The advice that is shown for each failed check."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _BY_CHECK: Mapping[str, str] = {
 
 
 def advice_for(check: str) -> str:
-    """What to do about a check of that name.
+    """Return the advice for the check of that name.
 
     >>> advice_for("no force flag")
     '`fleetrecover recover` takes it away'
@@ -28,7 +28,7 @@ def advice_for(check: str) -> str:
 
 
 def without_recover(check: str) -> str:
-    """The same where `recover` would do nothing, or would refuse.
+    """Return the advice for a check when `recover` would do nothing or would refuse.
 
     >>> without_recover("members")
     '`fleetrecover diagnose` says what to do'

@@ -1,4 +1,4 @@
-"""What `check` says: to a person on a terminal, and to a program."""
+"""The output of `check`, as text and as JSON."""
 
 from __future__ import annotations
 
@@ -23,9 +23,9 @@ _MARK = {Severity.ERROR: ("BAD ", "red"), Severity.WARNING: ("BAD ", "yellow"), 
 
 
 def print_check(out: Console, report: CheckReport, *, whole: bool = False) -> None:
-    """One line a check, what it found below it; the answer last, right above the prompt.
+    """Print one line per check with its findings below, and the summary last, just above the prompt.
 
-    Without `whole` the good ones go together where there is no room for all.
+    Unless `whole` is set, passed checks share a line if the screen is too short.
     """
 
     seen = any(node.reachable for node in report.observed.survey.nodes)
@@ -61,7 +61,7 @@ def _print_checked(out: Console, each: Checked) -> None:
 
 
 def summary(report: CheckReport) -> str:
-    """The answer in one line."""
+    """Return the result in one line."""
     bad = [found for found in report.findings if found.severity is not Severity.INFO]
     hosts = counted(len(report.observed.survey.nodes), "host")
     if not bad:
@@ -71,7 +71,7 @@ def summary(report: CheckReport) -> str:
 
 
 def check_document(report: CheckReport) -> dict[str, Any]:
-    """`check --json`."""
+    """Return the document of `check --json`."""
     asked = report.without
     return {
         "schema": 1,
@@ -97,7 +97,7 @@ def check_document(report: CheckReport) -> dict[str, Any]:
 
 
 def print_clusters(out: Console, rows: Sequence[ClusterRow]) -> None:
-    """One row a cluster, and how many are well."""
+    """Print one row per cluster, and the number that passed."""
     columns = (Column("cluster"), Column("verdict"), Column("errors", 1), Column("warnings", 1), Column("first", 2))
     table = [
         Row(
@@ -112,5 +112,5 @@ def print_clusters(out: Console, rows: Sequence[ClusterRow]) -> None:
 
 
 def clusters_document(rows: Sequence[ClusterRow]) -> dict[str, Any]:
-    """`check --all --json`."""
+    """Return the document of `check --all --json`."""
     return {"schema": 1, "clusters": [asdict(row) for row in rows]}

@@ -1,4 +1,4 @@
-"""PURE: what stands right above the prompt, one line each: verdict, survivor, what may be lost, what stops serving."""
+"""The summary just above the confirmation prompt, one line each: verdict, survivor, data loss and downtime."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from fleetrecover.survivor.choice import Choice, ProofKind
 from fleetrecover.util.text import counted
 
 NAMED = 3
-"""So many names are told; of more, how many there are."""
+"""The maximum number of names listed. For more, only the count is shown."""
 
 
 def last_word(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> tuple[tuple[str, str], ...]:
-    """Titles and their words, short enough for one line of 80 columns where names are short."""
+    """Return a recovery's summary as (title, text) pairs. With short names, each fits in 80 columns."""
     resets = diagnosis.remedy is Remedy.RESET and diagnosis.choice is not None
     return (
         ("Verdict", _verdict(survey, diagnosis)),
@@ -32,11 +32,11 @@ def last_word(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> tuple[tuple[s
 
 
 def restore_word(survey: Survey, plan: RestorePlan) -> tuple[tuple[str, str], ...]:
-    """The same of a restore: what comes in, what is lost by it, what stops serving."""
+    """Return a restore's summary: what is restored, the data loss and the downtime."""
     chosen = plan.chosen
     known = [node.status.revision for node in survey.nodes if node.status is not None]
     known += [node.db.revision for node in survey.nodes if node.db is not None]
-    # once it has begun, what is in place on some may be the restored data
+    # In a resumed restore, some nodes may already have the restored data, so their revisions prove nothing.
     behind = 0 if plan.resumed else max(known, default=0) - chosen.revision
     lost = f"what was written after revision {chosen.revision}"
     return (

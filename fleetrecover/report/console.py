@@ -1,4 +1,4 @@
-"""For the person at the terminal: what was asked for as text, and the story as it happens."""
+"""Terminal output: surveys, plans, results and progress."""
 
 from __future__ import annotations
 
@@ -50,7 +50,9 @@ _UNREACHED = {
 
 
 def print_survey(out: Console, survey: Survey, *, full: bool = True, narrow: bool = False) -> None:
-    """One row a node; with `full` all that else only a finding would tell, below it. `narrow`: a line each and no more."""
+    """Print one row per node. `full` adds the details that otherwise only findings show; `narrow` keeps a row to one
+    line.
+    """
     out.print(f"Cluster {escape(survey.fleet.cluster)}", soft_wrap=True)
     rows = [Row(_row(survey, node), note=_more(survey, node) if full else "") for node in survey.nodes]
     nouns = {runtime_of(survey.fleet, host).hand.noun for host in survey.fleet.hosts}
@@ -90,7 +92,7 @@ def _row(survey: Survey, node: NodeFacts) -> tuple[str, ...]:
 
 
 def _container(survey: Survey, node: NodeFacts) -> str:
-    """State and restart policy of the node's own container, and its name where that is another one."""
+    """Describe the state and restart policy of the node's own container, with its name if it was renamed."""
     if node.cli_version is None:
         return "engine does not answer"
     name = own_name(survey, node)
@@ -102,7 +104,7 @@ def _container(survey: Survey, node: NodeFacts) -> str:
 
 
 def _more(survey: Survey, node: NodeFacts) -> str:
-    """What stands in no column: why there is no answer, what etcd stands on, what runs have kept."""
+    """Return the details that have no column: errors, supervisors, clock, certificates, peer ports and backups."""
     if not node.reachable:
         return node.problem.message if node.problem else ""
     words = [
@@ -116,7 +118,7 @@ def _more(survey: Survey, node: NodeFacts) -> str:
 
 
 def _stands_on(node: NodeFacts) -> list[str]:
-    """Clock, certificates and peer ports in a few words; what is wrong with them is told in full as a finding."""
+    """Summarize the clock, certificates and peer ports. Findings report their problems in full."""
     words = [f"root through {node.through}"] if node.through else []
     words += [f"clock {node.clock_offset:+.1f} s"] if node.clock_offset else []
     ends = [found.not_after for found in node.certificates if found.not_after]
@@ -140,7 +142,7 @@ def _bad(found: Certificate) -> bool:
 
 
 def print_plan(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *, commands: bool = True) -> None:
-    """Every step with its commands, its checks and how it is undone."""
+    """Print every step with its commands, its checks and how it is undone."""
     out.print(f"\n[bold]Plan {escape(plan.run)}[/]{' (goes on with that run)' if plan.resumed else ''}")
     if plan.method is not None:
         prose(out, f"Method: {plan.method.name}: {plan.method.why}.")
@@ -166,20 +168,20 @@ def print_plan(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *
 
 
 def print_nothing_to_do(out: Console, survey: Survey, diagnosis: Diagnosis) -> None:
-    """In place of a plan: why there is none, and what waits for a person where the cluster is not whole."""
+    """Print why there is no plan, and what is left for the operator if the cluster is not healthy."""
     prose(out, f"Nothing to do: {diagnosis.why}.", then="  ")
     if diagnosis.verdict is not Verdict.HEALTHY:
         prose(out, what_next(diagnosis, absent(survey), len(survey.nodes)), then="  ")
 
 
 def print_stage_title(out: Console, part: Stage) -> None:
-    """Above the steps of a stage."""
+    """Print the heading above a stage's steps."""
     out.print()
     prose(out, part.title + (" (at the same time)" if len(part.lanes) > 1 else ""), style="bold")
 
 
 def print_outline(out: Console, plan: Plan, *, steps: bool = True) -> None:
-    """The plan on a screen: a line a stage, or without `steps` its title; `fleetrecover plan` has the commands."""
+    """Print the plan with one line per stage, or only the titles without `steps`. `fleetrecover plan` has the commands."""
     out.print(f"\n[bold]What will be done[/] (run {escape(plan.run)}{', which goes on' if plan.resumed else ''})")
     if plan.method is not None and steps:
         prose(out, f"Method: {plan.method.name}: {plan.method.why}.", first=" ")
@@ -196,21 +198,21 @@ def print_outline(out: Console, plan: Plan, *, steps: bool = True) -> None:
 
 
 def print_last_word(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
-    """What a tired person reads before the answer is typed: right above the prompt."""
+    """Print the summary that the operator reads just above the confirmation prompt."""
     from fleetrecover.report.confirmation import last_word  # noqa: PLC0415 - only `recover` says it
 
     print_lines(out, last_word(survey, diagnosis, plan))
 
 
 def print_lines(out: Console, words: Sequence[tuple[str, str]]) -> None:
-    """Titles and what is told of each, right above the prompt."""
+    """Print (title, text) pairs just above the prompt."""
     out.print()
     for title, told in words:
         prose(out, f"{title + ':':15}{told}", then=" " * 15, style="bold")
 
 
 def print_steps(out: Console, title: str, steps: Sequence[Step], fleet: Fleet) -> None:
-    """Some steps of a plan, each with what it does."""
+    """Print some steps of a plan, each with its description."""
     out.print(f"\n[bold]{escape(title)}[/]")
     for step in steps:
         prose(out, f"{step.node}: {headline(step, fleet)[0]}", first="   ", then=" " * 7)
@@ -219,7 +221,7 @@ def print_steps(out: Console, title: str, steps: Sequence[Step], fleet: Fleet) -
 def print_stages(
     out: Console, stages: Sequence[Stage], *, steps: bool = True, commands_of: Fleet | None = None
 ) -> None:
-    """A line a stage; without `steps` the titles alone. `commands_of` a fleet: below it each step with what it runs there."""
+    """Print one line per stage, or only the titles without `steps`. With `commands_of`, add each step's commands."""
     for number, part in enumerate(stages, 1):
         if steps:
             print_stage(out, part, f" {number}. ")
@@ -230,7 +232,7 @@ def print_stages(
 
 
 def _print_commands(out: Console, steps: Sequence[Step], fleet: Fleet) -> None:
-    """Each step with what it runs."""
+    """Print each step with its commands."""
     for step in steps:
         title, said = headline(step, fleet)
         prose(out, f"{step.node}: {title}", first="   ", then=" " * 7)
@@ -239,7 +241,7 @@ def _print_commands(out: Console, steps: Sequence[Step], fleet: Fleet) -> None:
 
 
 def print_stage(out: Console, part: Stage, first: str) -> None:
-    """A stage in a line: who does what, nodes that do the same together."""
+    """Print a stage on one line, grouping the nodes that run the same steps."""
     lanes: dict[tuple[str, ...], list[str]] = {}
     for lane in part.lanes:
         for name in dict.fromkeys(step.node for step in lane):
@@ -253,9 +255,10 @@ def print_stage(out: Console, part: Stage, first: str) -> None:
 
 
 def print_judgement(out: Console, judgement: Verification, *, brief: bool = False, recovers: bool = True) -> None:
-    """One row a check; for one that is not good, what to type. `brief`: the passed and the unknown ones in a row each, last.
+    """Print one row per check, with advice for each failure. `brief` groups the unknown and the passed checks at the
+    end.
 
-    `recovers`: whether `recover` has anything to do; if not, it is not suggested.
+    `recover` is suggested only if `recovers` says that it has something to do.
     """
     for check in judgement.checks:
         if not (brief and check.ok):
@@ -269,7 +272,7 @@ def print_judgement(out: Console, judgement: Verification, *, brief: bool = Fals
 
 
 def print_verified(out: Console, told: Conclusion, *, whole: bool = False) -> None:
-    """What `verify` says; without `whole` as much of it as there is room for."""
+    """Print the result of `verify`, shortened to fit the screen unless `whole` is set."""
     recovers = told.diagnosis.remedy not in (Remedy.NONE, Remedy.BLOCKED)
 
     def show(to: Console, cut: Cut) -> None:
@@ -288,7 +291,7 @@ def _print_check(out: Console, mark: str, name: str, detail: str, cure: str) -> 
 
 
 def print_report(out: Console, report: RecoveryReport) -> None:
-    """What was done, at the end."""
+    """Print the final report of a recovery."""
     if report.outcome == "healthy":
         out.print(f"Nothing to do: the cluster is healthy, at revision {report.revision_after}.")
         return
@@ -312,7 +315,7 @@ def print_report(out: Console, report: RecoveryReport) -> None:
 
 
 def print_facts(out: Console, title: str, rows: Sequence[tuple[str, str]]) -> None:
-    """Names and values, one a line."""
+    """Print names and values, one pair per line."""
     width = max((len(name) for name, _ in rows), default=0)
     out.print(f"\n[bold]{escape(title)}[/]")
     for name, value in rows:
@@ -320,12 +323,12 @@ def print_facts(out: Console, title: str, rows: Sequence[tuple[str, str]]) -> No
 
 
 def _unprefixed(node: str, message: str) -> str:
-    """A message without the node's name in front of it, where that has been said."""
+    """Return a message without its leading node name."""
     return message.removeprefix(f"{node}: ")
 
 
 class ConsoleEvents:
-    """The story on stderr, as it happens to a fleet."""
+    """Prints a run's progress to stderr."""
 
     def __init__(self, console: Console, fleet: Fleet, *, verbose: bool = False, waits: Waits | None = None) -> None:
         self.console = console
@@ -340,12 +343,12 @@ class ConsoleEvents:
             self.console.print(text, soft_wrap=True, highlight=False)
 
     def stage_begins(self, stage: Stage) -> None:
-        """A stage begins."""
+        """Print the stage's title."""
         self._waits.stage_begins(stage)
         self._say(f"[bold]{escape(stage.title)}[/]")
 
     def step_begins(self, step: Step) -> None:
-        """A step begins; it is told at once only with `verbose`, else when it takes longer than a moment."""
+        """Register the step as a wait. It is printed at once with `verbose`, and otherwise only if it is slow."""
         most = limit_of(step, self.fleet)
         name, limit = name_of(step), limit_text(most)
         key = self._waits.begin(step.node, f"{name}, {limit}", step=name, run=step.paths.run, limit=most)
@@ -355,7 +358,7 @@ class ConsoleEvents:
             self._say(f"   … {escape(step.node)}: {name}, {limit}")
 
     def step_ends(self, step: Step, outcome: StepResult) -> None:
-        """A step has ended."""
+        """Print the step's result."""
         with self._lock:
             key = self._keys.pop(id(step), None)
         if key is not None:
@@ -368,7 +371,7 @@ class ConsoleEvents:
             self._tell("✗", f"{step.node}: {name}: {_unprefixed(step.node, outcome.error.message)}", "red")
 
     def note(self, message: str) -> None:
-        """Something to know now."""
+        """Print a message."""
         self._tell("·", message)
 
     def _tell(self, sign: str, text: str, style: str = "") -> None:
@@ -376,11 +379,11 @@ class ConsoleEvents:
             prose(self.console, text, first=f"   {sign} ", then=" " * 7, sign=(sign, style) if style else None)
 
     def moved(self, what: str, done: int, *, ended: bool = False) -> None:
-        """The live view counts what moves by itself."""
+        """Do nothing: the live view counts transferred bytes itself."""
 
 
 def print_story(out: Console, story: Timeline) -> None:
-    """What one run did, step by step."""
+    """Print a past run, step by step."""
     out.print(
         f"[bold]Run {escape(story.run)}[/] of cluster {escape(story.cluster)}: {escape(outcome_name(story.outcome))}"
         + story.shortfall

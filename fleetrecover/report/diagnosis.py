@@ -1,4 +1,4 @@
-"""What `diagnose` says, and `recover` before it asks: the verdict, the survivor and why, the findings, what would be done."""
+"""The output of `diagnose`, and of `recover` before its prompt: verdict, survivor, findings and plan."""
 
 from __future__ import annotations
 
@@ -32,9 +32,9 @@ _COLOURS = {
 def print_diagnosis(
     out: Console, survey: Survey, diagnosis: Diagnosis, *, whole: bool = False, again: str = "fleetrecover diagnose"
 ) -> None:
-    """The table, the verdict, the survivor and why, the findings, and what to type.
+    """Print the node table, the verdict, the survivor, the findings and the next command.
 
-    Without `whole` as much of it as the terminal has room for; `again` is the command that was typed, which shows all with -v.
+    Unless `whole` is set, shorten it to fit the terminal. `again` is the command that was typed, to suggest with `-v`.
     """
     findings = _listed(diagnosis)
 
@@ -62,7 +62,7 @@ def print_diagnosis(
 
 
 def print_judged(out: Console, survey: Survey, diagnosis: Diagnosis, findings: Sequence[Finding], cut: Cut) -> None:
-    """The table, the verdict with what to do where it blocks, the survivor and why, the findings."""
+    """Print the node table, the verdict with its advice, the survivor and the findings."""
     if not cut.nodes:
         print_survey(out, survey, full=False, narrow=cut.columns)
         out.print()
@@ -77,40 +77,41 @@ def print_judged(out: Console, survey: Survey, diagnosis: Diagnosis, findings: S
             prose(out, line, then="  ")
     shown = findings[: len(findings) - cut.findings]
     for finding, after in zip_longest(shown, shown[1:]):
-        # findings of one kind that call for the same act have it said once
+        # Consecutive findings with the same advice print it once.
         again = after is not None and after.advice == finding.advice
         print_finding(out, finding, advise=not again and finding.advice not in acts)
 
 
 def _cause(diagnosis: Diagnosis) -> list[Finding]:
-    """The finding that is the verdict's own reason, word for word, and calls for something: the verdict tells it."""
+    """Return the finding whose message is the verdict's reason, if it has advice. It is printed with the verdict."""
     cause = diagnosis.cause
     return [cause] if cause is not None and cause.advice and diagnosis.why == cause.message else []
 
 
 def _listed(diagnosis: Diagnosis) -> list[Finding]:
-    """The findings that tell more than the verdict does."""
+    """Return the findings that add something to the verdict."""
     told = {cause.message for cause in _cause(diagnosis)}
     found = [each for each in diagnosis.findings if each.message not in told and not _said(each, diagnosis.why)]
     return joined(found)
 
 
 def _said(finding: Finding, why: str) -> bool:
-    """Whether a finding that calls for nothing says only what the verdict's reason has said."""
+    """Return whether a finding has no advice and only repeats the verdict's reason."""
     return not finding.advice and finding.message.removeprefix(f"{finding.node}: ") in why
 
 
 def joined(findings: Sequence[Finding]) -> list[Finding]:
-    """Each once: what is said of several nodes in the same words is said of all of them together.
+    """Merge findings that differ only in the node's name, and drop duplicates.
 
-    Left out is what another one says with what to do: what blocks is a finding once more.
+    A finding without advice is merged into one with the same message and advice, since a blocking cause appears as
+    both.
     """
     nodes = {finding.message: finding.node for finding in findings if finding.node}
     kept: dict[tuple[str, str], list[Finding]] = {}
     for each in findings:
         finding = each if each.node else replace(each, node=nodes.get(each.message))
         whose = finding.node if finding.node and finding.message.startswith(_OF_ONE.format(finding.node)) else None
-        # what is typed for one host is not what is typed for several
+        # An `ssh` command is for one host, so its advice cannot be merged.
         of_one = whose is None or "`ssh " in finding.advice
         advice = finding.advice if of_one else _named(finding.advice, whose or "", "\0")
         words = (_named(finding.message, whose, "\0") if whose else finding.message, advice)
@@ -124,7 +125,7 @@ def joined(findings: Sequence[Finding]) -> list[Finding]:
 
 
 _OF_ONE = "{}: "
-"""How a message begins that can be said of several nodes without any other word being changed."""
+"""The prefix of a message that can be merged for several nodes without changing any other word."""
 
 
 def _together(same: Sequence[Finding]) -> Finding:
@@ -136,12 +137,12 @@ def _together(same: Sequence[Finding]) -> Finding:
 
 
 def _named(text: str, node: str, instead: str) -> str:
-    """The text with another name in place of a node's."""
+    """Return the text with a node's name replaced."""
     return re.sub(rf"(?<![\w.-]){re.escape(node)}(?![\w-]|\.\w)", lambda _: instead, text)
 
 
 def print_finding(out: Console, finding: Finding, *, advise: bool = True) -> None:
-    """One finding, and below it, with `advise`, what to do."""
+    """Print one finding, followed by its advice if `advise` is set."""
     named = finding.node and finding.message.startswith((finding.node, f"member {finding.node} "))
     where = f"{finding.node}: " if finding.node and not named else ""
     prose(out, where + finding.message, first=f"  {finding.severity.value:7} ", then=" " * 10)
@@ -150,7 +151,7 @@ def print_finding(out: Console, finding: Finding, *, advise: bool = True) -> Non
 
 
 def choice_lines(choice: Choice, remedy: Remedy) -> list[str]:
-    """The survivor, why, and what is proven. Nobody is called survivor where nothing is reset."""
+    """Return the lines on the survivor, the reason and the proof. The word "survivor" is used only for a reset."""
     who = "Survivor" if remedy is Remedy.RESET else "Longest log"
     lines = [f"{who}: {choice.survivor}: {choice.why}."]
     if choice.proof is ProofKind.COMPLETE:
@@ -159,7 +160,7 @@ def choice_lines(choice: Choice, remedy: Remedy) -> list[str]:
             f"{choice.logs_needed} {'is' if choice.logs_needed == 1 else 'are'} enough for {counted(choice.voters, 'voter')}, "
             f"so every acknowledged write is in the chosen one ({CONDITION})."
         )
-    elif choice.logs_needed:  # a run that goes on has chosen before
+    elif choice.logs_needed:  # 0 for a resumed run, which chose earlier
         lines.append(f"Best available, not proven complete: {_logs_read(choice)}.")
         if choice.missing:
             them = "it" if len(choice.missing) == 1 else "them"
@@ -176,16 +177,16 @@ def choice_lines(choice: Choice, remedy: Remedy) -> list[str]:
 
 
 def _logs_read(choice: Choice) -> str:
-    """How many logs were read; that these are enough is said where the doubt is another one."""
+    """Describe how many logs were read. If they were enough, say that the doubt has another cause."""
     if choice.logs_read < choice.logs_needed:
         return f"{choice.logs_read} of the {counted(choice.logs_needed, 'log')} needed could be read"
     return f"as many logs could be read as are needed ({choice.logs_needed}), but not all that they say is beyond doubt"
 
 
 def print_question(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *, whole: bool = False) -> None:
-    """What is read before the answer is typed: what was found, what will be done, the last word.
+    """Print everything before the confirmation prompt: the diagnosis, the plan and the summary.
 
-    With `whole` every step with its commands, else as much of an outline as there is room for.
+    With `whole`, print every step with its commands; otherwise an outline that fits the screen.
     """
     findings = _listed(diagnosis)
 

@@ -1,7 +1,7 @@
-"""What happens, for a program: a JSON object a line, to a file (`--log`) and to an open descriptor (`--events`).
+"""Machine-readable progress: one JSON object per line, to a file (`--log`) or an open descriptor (`--events`).
 
-Each has `schema`, `at` (ISO 8601, UTC) and `event`; docs/schema/event.json says what else. No reader can hold up a recovery:
-one that is gone, full, or has not read for a second is left out from then on, and that is said.
+Each object has `schema`, `at` (ISO 8601, UTC) and `event`; docs/schema/event.json has the rest. A reader must never
+delay a recovery: one that is closed, full or has not read for a second is dropped with a message.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ SCHEMA = 1
 
 
 class Lines:
-    """Where events go. Thread-safe; writes nothing while nobody listens. `complain` is told of a reader that is left out."""
+    """The destinations of events. Thread-safe. `complain` is called when a destination is dropped."""
 
     def __init__(self, complain: Callable[[str], None]) -> None:
         self._complain = complain
@@ -36,7 +36,7 @@ class Lines:
 
     @property
     def heard(self) -> bool:
-        """Whether anybody listens."""
+        """Whether there is any destination."""
         return bool(self._targets)
 
     def to_file(self, path: Path) -> None:
@@ -48,7 +48,7 @@ class Lines:
         self._targets[fd] = f"--log {path}"
 
     def to_descriptor(self, fd: int) -> None:
-        """Write to a descriptor that was opened for us; from now on it does not block. Raises UsageError."""
+        """Write to an inherited descriptor, which is made non-blocking. Raises UsageError."""
         hint = "open one for it: fleetrecover --events 3 … 3>events.jsonl"
         if fd < 3:
             raise UsageError(f"--events {fd}: the answer and the story have that one", hint=hint)
@@ -61,7 +61,7 @@ class Lines:
         self._targets[fd] = f"--events {fd}"
 
     def write(self, event: str, **fields: Any) -> None:
-        """Tell one event. `fields` must be JSON-able."""
+        """Write one event. `fields` must be JSON-serializable."""
         if not self._targets:
             return
         from fleetrecover.util.clock import now  # noqa: PLC0415 - few write lines
@@ -79,7 +79,7 @@ class Lines:
             self._complain(each)
 
     def close(self) -> None:
-        """Close all."""
+        """Close every destination."""
         with self._lock:
             for fd in self._targets:
                 os.close(fd)
@@ -87,7 +87,7 @@ class Lines:
 
 
 def _write(fd: int, data: bytes) -> str:
-    """Write all of it; returns what went wrong, empty for nothing."""
+    """Write all of the data. Return the error as text, or "" on success."""
     deadline = time.monotonic() + limits.READER
     while data:
         try:
@@ -102,35 +102,35 @@ def _write(fd: int, data: bytes) -> str:
 
 
 class LinedEvents:
-    """Tells an onlooker, and writes the same as lines."""
+    """Forwards events to another receiver, and also writes them as JSON lines."""
 
     def __init__(self, onlooker: Events, lines: Lines) -> None:
         self._onlooker, self._lines = onlooker, lines
 
     def stage_begins(self, stage: Stage) -> None:
-        """A stage begins."""
+        """Write and forward the start of a stage."""
         self._lines.write("stage", name=stage.name, title=stage.title)
         self._onlooker.stage_begins(stage)
 
     def step_begins(self, step: Step) -> None:
-        """A step begins."""
+        """Write and forward the start of a step."""
         self._lines.write("step-begin", run=step.paths.run, node=step.node, step=type(step).__name__)
         self._onlooker.step_begins(step)
 
     def step_ends(self, step: Step, outcome: StepResult) -> None:
-        """A step has ended."""
+        """Write and forward the result of a step."""
         from fleetrecover.records.documents import outcome_document  # noqa: PLC0415 - the same
 
         self._lines.write("step-end", **(outcome_document(outcome) | {"run": step.paths.run}))
         self._onlooker.step_ends(step, outcome)
 
     def note(self, message: str) -> None:
-        """Something to know now."""
+        """Write and forward a message."""
         self._lines.write("note", text=message)
         self._onlooker.note(message)
 
     def moved(self, what: str, done: int, *, ended: bool = False) -> None:
-        """So many bytes have been moved; a line is written when it has ended."""
+        """Forward a transfer's progress, and write a line when it ends."""
         if ended:
             self._lines.write("moved", what=what, bytes=done)
         self._onlooker.moved(what, done, ended=ended)

@@ -1,4 +1,4 @@
-"""An answer that fits on the terminal: what matters less is left out first, and the command that shows all is named."""
+"""Shorten output to fit the terminal, dropping the least important parts first."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ from fleetrecover.language import told
 from fleetrecover.util.text import counted
 
 BESIDES = 3
-"""Rows of the screen that are not the answer's: who is asked, before it; a question or the next prompt, after it."""
+"""Screen rows reserved for the "asking" line before the output and the prompt after it."""
 _NOUNS = {Severity.ERROR: "error", Severity.WARNING: "warning", Severity.INFO: "note"}
 
 
 @dataclass(frozen=True)
 class Cut:
-    """What is left out for want of room. `findings`: so many, from the last and least on."""
+    """The parts to omit for lack of space. `findings` counts from the last, least severe one."""
 
     columns: bool = False
     findings: int = 0
@@ -34,7 +34,7 @@ WHOLE = Cut()
 
 
 def fitting(out: Console, show: Callable[[Console, Cut], None], cuts: Iterator[Cut]) -> None:
-    """Print the first form that the screen has room for, else the shortest; for a file or a pipe, all."""
+    """Print the first form that fits the screen, or else the shortest. A file or pipe gets the full form."""
     cut = WHOLE
     if out.is_terminal:
         room = out.height - BESIDES
@@ -47,10 +47,10 @@ def fitting(out: Console, show: Callable[[Console, Cut], None], cuts: Iterator[C
 
 
 def _rows(out: Console, show: Callable[[Console], None]) -> int:
-    """How many rows of the screen it takes."""
+    """Return the number of screen rows that the output takes."""
     with out.capture() as captured:
         show(out)
-    # a command may be longer than a line: the terminal breaks it
+    # A command can be longer than a line, and the terminal wraps it.
     return sum(max(-(-cell_len(line) // out.width), 1) for line in _bare(captured.get()).splitlines())
 
 
@@ -59,7 +59,7 @@ def _bare(text: str) -> str:
 
 
 def of_findings(findings: Sequence[Finding], cut: Cut, least: Severity = Severity.WARNING) -> Iterator[Cut]:
-    """Ever fewer of them, from the last on: all notes, and with `least` WARNING all warnings; errors stay."""
+    """Yield cuts that omit one more finding each, starting from the last, up to and including the severity `least`."""
     order = (Severity.INFO, Severity.WARNING, Severity.ERROR)
     gone = sum(order.index(finding.severity) <= order.index(least) for finding in findings)
     for count in range(1, gone + 1):
@@ -67,7 +67,7 @@ def of_findings(findings: Sequence[Finding], cut: Cut, least: Severity = Severit
 
 
 def left_out(findings: Sequence[Finding]) -> str:
-    """How many of which kind.
+    """Count the findings by severity, as text.
 
     >>> left_out([Finding(Severity.INFO, None, "a", "b"), Finding(Severity.WARNING, None, "a", "b")])
     '1 warning, 1 note'

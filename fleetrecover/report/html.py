@@ -1,6 +1,6 @@
-"""PURE: the story of a run as one HTML file for the post-mortem: no script, nothing loaded from anywhere.
+"""Render a run as one self-contained HTML file for a post-mortem, without scripts or external resources.
 
-Built as a tree and serialised by the standard library, so that whatever a node returned stands there as text.
+The page is built as a tree and serialized by the standard library, so text from nodes is always escaped.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ GOOD = ("recovered", "healthy", "undone", "cleaned", "restored", "tried", "step 
 
 
 def render(story: Timeline) -> str:
-    """The whole file, as text."""
+    """Return the HTML document."""
     page = Element("html", lang="en")
     head = SubElement(page, "head")
     SubElement(head, "meta", charset="utf-8")
@@ -72,7 +72,7 @@ def render(story: Timeline) -> str:
 
 
 def _summary(body: Element, story: Timeline) -> None:
-    """What a reader wants first: in words, and as pictures."""
+    """Add the summary, the diagrams and the list of backups."""
     _facts(body, [(title, text) for title, text in summary(story) if title != "outcome"])
     before_and_after(body, story)
     if any(session.acts for session in story.sessions):

@@ -1,9 +1,9 @@
-"""What goes on now, on the last lines of a terminal: a line for each node, and above them the stage.
+"""The live view on the last lines of a terminal: the current stage, and one line per node.
 
-Whatever else is written, by whomever, goes above it and stays. That holds by construction: after each drawing the cursor
-rests on an empty line above the view, so that all of it can be cleared from there, also after the terminal was resized, by a
-signal's handler that may take no lock, and by the shell's prompt should we be killed. Where a line was begun and not ended
-a question stands, and nothing is drawn until it is.
+All other output goes above the view and stays there. After each drawing, the cursor rests on an empty line above the
+view, so one escape sequence clears it. That also works after a resize, from a signal handler that cannot take a lock,
+and from the shell's prompt if the process is killed. An unfinished line means that a prompt is open, and nothing is
+drawn until the line ends.
 """
 
 from __future__ import annotations
@@ -27,29 +27,29 @@ from fleetrecover.steps.labels import limit_text, name_of
 from fleetrecover.util.text import counted, visible
 
 BELOW = "\x1b[J"
-"""Clears all from the cursor on."""
+"""Clears the screen from the cursor down."""
 CLEAR = f"\r{BELOW}"
 NARROWEST = 20
 LOWEST = 4
-"""Columns and rows below which nothing is drawn."""
+"""The minimum columns and rows for drawing the view."""
 GAP = "  "
 LEAST_WORDS = 16
-"""Columns that what a node does must have; else what stands beside it is shortened first."""
+"""The minimum columns for a node's activity. The timing next to it is shortened to make room."""
 
 
 def wanted(environment: Mapping[str, str]) -> bool:
-    """Whether standard error is a terminal that understands the two codes that are needed, with a person before it."""
+    """Return whether stderr is an interactive terminal that supports the two escape sequences used here."""
     if environment.get("TERM", "dumb") in ("dumb", "unknown") or environment.get("CI"):
         return False
     return not environment.get("NO_COLOR") and sys.stderr.isatty()
 
 
-# --- what is shown: values in, lines out ---
+# --- layout: values in, lines out ---
 
 
 @dataclass(frozen=True)
 class Line:
-    """What one node does, and beside it for how long, the longest form first. `busy` is seconds, 0 for who does nothing."""
+    """One node's line. `told` has its timing in several forms, longest first. `busy` is in seconds, or 0 if it is idle."""
 
     node: str
     does: str
@@ -58,9 +58,10 @@ class Line:
 
 
 def frame(hosts: Sequence[str], found: Picture, now: float, size: tuple[int, int]) -> list[str]:
-    """The lines for a terminal of `size` columns and rows; none where nothing goes on, or there is no room.
+    """Return the view's lines for a terminal of `size` (columns, rows); empty if nothing is running or there is no
+    room.
 
-    `now` is in seconds of the clock that the waits go by.
+    `now` is in seconds, on the same clock as the waits.
     """
     width, height = size[0] - 1, size[1] - 2
     if not found.open or width < NARROWEST or height < LOWEST - 2:
@@ -69,7 +70,7 @@ def frame(hosts: Sequence[str], found: Picture, now: float, size: tuple[int, int
     lines = [_line(name, found, now, stepping=stepping) for name in hosts]
     head = [_cut(heard(_headline(found, found.stage)), width)] if found.stage is not None and stepping else []
     room = height - len(head)
-    if len(lines) > room:  # who is waited for longest is shown; the others are counted
+    if len(lines) > room:  # show the nodes that have been busy longest, and count the others
         shown = {line.node for line in sorted(lines, key=lambda line: -line.busy)[: room - 1]}
         busy = sum(line.busy > 0 and line.node not in shown for line in lines)
         rest = f"  and {counted(len(lines) - len(shown), 'more host')}, {busy} of them busy"
@@ -78,7 +79,7 @@ def frame(hosts: Sequence[str], found: Picture, now: float, size: tuple[int, int
 
 
 def _headline(found: Picture, stage: Stage) -> str:
-    """Where in the plan we are, as its outline was numbered."""
+    """Return the stage's title and progress, numbered as in the plan's outline."""
     where = f"{found.plan.index(stage.name) + 1} of {len(found.plan)}: " if stage.name in found.plan else ""
     return f"{where}{stage.title}: {sum(found.ended.values())} of {counted(len(stage.steps), 'step')} done"
 
@@ -98,7 +99,7 @@ def _line(node: str, found: Picture, now: float, *, stepping: bool) -> Line:
 
 
 def _idle(node: str, found: Picture, *, stepping: bool) -> str:
-    """Of one that does nothing now: what it has said, or whether something of the stage is left for it."""
+    """Describe an idle node: its last response, or its progress in the current stage."""
     if not stepping or found.stage is None:
         return found.last.get(node, "").removeprefix("it ")
     if node in found.failed:
@@ -110,20 +111,20 @@ def _idle(node: str, found: Picture, *, stepping: bool) -> str:
 
 
 def _since(seconds: float, limit: float | None) -> tuple[str, ...]:
-    """For how long, and how long at most."""
+    """Return the forms of the elapsed time and its limit, longest first."""
     most = "" if limit is None else f" of {limit_text(limit)}"
     return (f"{_duration(seconds)}{most}", _duration(seconds), "")
 
 
 def _bytes(wait: Wait, seconds: float) -> tuple[str, ...]:
-    """How much has moved, of how much, and for how long."""
+    """Return the forms of a transfer's progress, longest first."""
     moved = _size(wait.moved)
     of = f"{moved} of {_size(wait.whole)}" if wait.whole else moved
     return (f"{of}, {_duration(seconds)}", of, moved, "")
 
 
 def _duration(seconds: float) -> str:
-    """Elapsed time, in whole seconds.
+    """Format an elapsed time in whole seconds.
 
     >>> _duration(7.9), _duration(185)
     ('7 s', '3 min 5 s')
@@ -137,7 +138,7 @@ def _size(count: int) -> str:
 
 
 def _table(lines: Sequence[Line], width: int) -> list[str]:
-    """Columns that fit: what stands beside is shortened before what is done, and no word is cut."""
+    """Lay out the lines in columns. The timing is shortened before the activity, and no word is split."""
     if not lines:
         return []
     names = max(cell_len(line.node) for line in lines)
@@ -156,7 +157,7 @@ def _table(lines: Sequence[Line], width: int) -> list[str]:
 
 
 def _cut(text: str, width: int) -> str:
-    """As many whole words as fit."""
+    """Truncate text to the whole words that fit."""
     if cell_len(text) <= width:
         return text
     words = text.split(" ")
@@ -165,22 +166,22 @@ def _cut(text: str, width: int) -> str:
     return f"{' '.join(words)} …" if words else ""
 
 
-# --- where it is shown ---
+# --- drawing ---
 
 
 class Above:
-    """A stream whose text goes above the view; in all else it is that stream."""
+    """A stream wrapper that writes above the view, and delegates everything else."""
 
     def __init__(self, stream: IO[str], view: LiveView) -> None:
         self.below = stream
         self._view = view
 
     def write(self, text: str) -> int:
-        """Write it above the view."""
+        """Write the text above the view."""
         return self._view.write(self.below, text)
 
     def writelines(self, lines: Sequence[str]) -> None:
-        """Write them above the view."""
+        """Write the lines above the view."""
         self.write("".join(lines))
 
     def __getattr__(self, name: str) -> Any:
@@ -189,7 +190,7 @@ class Above:
 
 @contextmanager
 def shown(waits: Waits, hosts: Sequence[str]) -> Iterator[None]:
-    """Show what goes on for as long as the context lasts, where there is a terminal that can and nobody else does."""
+    """Show the live view inside the context, if the terminal supports it and no view is active."""
     if not wanted(os.environ) or waits.view is not None:
         yield
         return
@@ -215,7 +216,7 @@ class LiveView:
         self._end = threading.Event()
 
     def start(self) -> None:
-        """Begin to draw on standard error."""
+        """Start drawing on stderr."""
         self._terminal, self._streams = sys.stderr, (sys.stdout, sys.stderr)
         sys.stderr = Above(sys.stderr, self)
         if sys.stdout.isatty():
@@ -224,7 +225,7 @@ class LiveView:
         threading.Thread(target=self._watch, name="view", daemon=True).start()
 
     def stop(self) -> None:
-        """Clear it, and give the terminal back."""
+        """Clear the view and restore the original streams."""
         self._end.set()
         with self._lock:
             self.shown, self.waits.view = False, None
@@ -232,12 +233,12 @@ class LiveView:
             sys.stdout, sys.stderr = self._streams
 
     def leave(self) -> str:
-        """End it from a signal's handler, which may take no lock; returns what clears it, to be written first."""
+        """Stop drawing without taking a lock, for a signal handler. Return the sequence that clears the view."""
         self.shown = False
         return BELOW if self._drawn else ""
 
     def answered(self) -> None:
-        """Whoever was asked has ended the line: it can be drawn again."""
+        """Resume drawing after the operator has answered a prompt."""
         self._open_line = False
 
     def write(self, stream: IO[str], text: str) -> int:
@@ -252,14 +253,14 @@ class LiveView:
         return len(text)
 
     def draw(self) -> None:
-        """Show what goes on now."""
+        """Draw the current state."""
         assert self._terminal is not None
         with self._lock:
             if not self.shown or self._open_line:
                 return
             try:
                 size = os.get_terminal_size(self._terminal.fileno())
-            except OSError:  # whoever hung up took the terminal along
+            except OSError:  # the terminal was hung up
                 return
             lines = frame(self.hosts, self.waits.picture(), self.waits.clock(), (size.columns, size.lines))
             if not lines:

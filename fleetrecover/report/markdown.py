@@ -1,4 +1,4 @@
-"""PURE: the story of a run in Markdown, for a ticket: the summary, what was done, the proof, what is kept."""
+"""Render a run as Markdown for a ticket: the summary, the steps, the checks and the backups."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ _MARKS = re.compile(r"([\\`*_{}\[\]<>#|~!])")
 
 
 def render(story: Timeline) -> str:
-    """The whole text."""
+    """Return the Markdown document."""
     return visible("\n".join(_lines(story)) + "\n")
 
 
 def plain(text: str) -> str:
-    r"""Text in which nothing is a mark, on one line.
+    r"""Escape Markdown's special characters, and put the text on one line.
 
     >>> plain("a|b\n<c>")
     'a\\|b \\<c\\>'

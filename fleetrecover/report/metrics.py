@@ -1,8 +1,8 @@
-"""PURE: what `check` found, in the text format that node_exporter's textfile collector reads.
+"""Render the results of `check` for node_exporter's textfile collector.
 
-The format is Prometheus' text exposition format 0.0.4 (prometheus.io/docs/instrumenting/exposition_formats). The collector
-refuses timestamps and a metric whose samples do not stand together, so each family is gathered over all clusters and written
-once, in one order, with its HELP and TYPE before it.
+The format is Prometheus' text exposition format 0.0.4 (prometheus.io/docs/instrumenting/exposition_formats). The
+collector rejects timestamps, and metrics whose samples are not contiguous. Each family is therefore gathered across all
+clusters and written once, in a fixed order, after its HELP and TYPE.
 """
 
 from __future__ import annotations
@@ -35,12 +35,12 @@ Labels = tuple[tuple[str, str], ...]
 
 @dataclass
 class Metrics:
-    """Samples by family; `add` one report or row after the other, `text` is the file."""
+    """Collects samples by metric family. Call `add` for each cluster, then `text`."""
 
     _samples: dict[str, dict[Labels, float]] = field(default_factory=lambda: {name: {} for name in _HELP})
 
     def add(self, report: CheckReport) -> None:
-        """Take what one cluster's report says."""
+        """Add the samples of one cluster's report."""
         cluster = report.observed.survey.fleet.cluster
         taken = seconds(report.observed.survey.taken_at) or 0.0
         self._put("check_ok", float(report.ok), cluster=cluster)
@@ -55,7 +55,7 @@ class Metrics:
         self._hosts(report, cluster)
 
     def add_failure(self, cluster: str, exit_code: int) -> None:
-        """Take a cluster that could not be judged."""
+        """Add the samples of a cluster that could not be checked."""
         self._put("check_ok", 0, cluster=cluster)
         self._put("check_exit_code", exit_code, cluster=cluster)
 
@@ -84,7 +84,7 @@ class Metrics:
         self._samples[f"fleetrecover_{name}"][_labels(labels)] = value
 
     def text(self) -> str:
-        """The file."""
+        """Return the contents of the metrics file."""
         return "".join(f"{line}\n" for line in self._lines())
 
     def _lines(self) -> Iterator[str]:
@@ -102,7 +102,7 @@ def _labels(labels: Mapping[str, str]) -> Labels:
 
 
 def _escaped(text: str) -> str:
-    r"""A label's value: backslash, quote and line feed are escaped.
+    r"""Escape the backslashes, quotes and newlines in a label value.
 
     >>> _escaped('a"b\\c')
     'a\\"b\\\\c'

@@ -1,4 +1,4 @@
-"""PURE: how a run ended, in the same words wherever a person reads it; programs know it by one word of the journal."""
+"""The display text for a run's outcome, shared by all reports. The journal stores the outcome as a short code."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 MARKS = {"ok": "ok", "failed": "BAD", "unknown": "unknown"}
-"""What stands in front of a check, by its status."""
+"""The mark in front of a check, by its status."""
 _WORDS = {
     "step done": "one step done, goes on",
     "stopped": "stopped part-way",
@@ -18,7 +18,7 @@ _WORDS = {
 
 
 def outcome_name(outcome: str) -> str:
-    """What a person is told.
+    """Return the display text of an outcome.
 
     >>> outcome_name("partial"), outcome_name("recovered")
     ('in part; goes on', 'recovered')
@@ -27,7 +27,7 @@ def outcome_name(outcome: str) -> str:
 
 
 def shortfall(members: int, missing: int) -> str:
-    """What follows the outcome of a run that ended with fewer members than the inventory has hosts.
+    """Return the suffix for the outcome of a run that ended with fewer members than the inventory has hosts.
 
     >>> shortfall(1, 2), shortfall(3, 0)
     (' (1 of 3 members)', '')
@@ -36,7 +36,7 @@ def shortfall(members: int, missing: int) -> str:
 
 
 def check_mark(check: Mapping[str, Any]) -> str:
-    """The mark of a check in a journal. Older journals have no `status`: there the detail says what was not checked.
+    """Return the mark of a check in a journal. Older journals have no `status`, so their detail text decides.
 
     >>> check_mark({"ok": True, "detail": "none raised; not known: etcd3 was not reached"})
     'unknown'

@@ -1,4 +1,4 @@
-"""The list of past runs, for a terminal. Apart from the rest, which brings along all that judges and plans."""
+"""Print the list of past runs. This is a separate module so that `runs` need not import diagnosis and planning."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _RUN_COLUMNS = (
 
 
 def print_runs(out: Console, runs: Sequence[PastRun]) -> None:
-    """Past runs, the whole id of each."""
+    """Print past runs with their full ids."""
     rows = [
         Row((r.run, r.command, moment(r.started), outcome_words(r), r.survivor or "", r.cluster, moment(r.ended or "")))
         for r in runs
@@ -36,7 +36,7 @@ def print_runs(out: Console, runs: Sequence[PastRun]) -> None:
 
 
 def moment(at: str) -> str:
-    """An instant of a journal, to the second.
+    """Format a journal timestamp to the second.
 
     >>> moment("2026-01-02T12:00:00.123Z")
     '2026-01-02 12:00:00'
@@ -45,7 +45,7 @@ def moment(at: str) -> str:
 
 
 def outcome_words(run: PastRun) -> str:
-    """How a run ended, for a person."""
+    """Return a run's outcome for display."""
     if run.outcome is None:
         return "did not end"
     of = f" ({run.members[0]} of {run.members[1]})" if run.members and run.members[0] < run.members[1] else ""

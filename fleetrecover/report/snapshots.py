@@ -1,4 +1,4 @@
-"""Snapshots for the person at the terminal, and as JSON documents."""
+"""The output of the snapshot commands, as text and as JSON."""
 
 from __future__ import annotations
 
@@ -35,12 +35,12 @@ _COLOURS = {
 
 
 def size_text(size: int) -> str:
-    """Bytes for a person."""
+    """Format a size in bytes."""
     return f"{size / 1e6:,.1f} MB" if size >= 100_000 else f"{size / 1e3:,.1f} kB"
 
 
 def loss_text(row: SnapshotRow) -> str:
-    """What a row would lose, in words."""
+    """Describe what restoring this snapshot would lose."""
     loss = row.loss
     if loss is None:
         return ""
@@ -67,7 +67,7 @@ _CATALOGUE = (
 
 
 def print_catalogue(out: Console, catalogue: Catalogue) -> None:
-    """One row for each distinct content, under its first name; whole names."""
+    """Print one row per distinct snapshot, under its first name. Names are never truncated."""
     print_table(out, _CATALOGUE, [_catalogue_row(row) for row in catalogue.rows])
     if not catalogue.rows:
         out.print("No snapshots were found.")
@@ -99,12 +99,12 @@ def _catalogue_row(row: SnapshotRow) -> TableRow:
 
 
 def file_document(file: SnapshotCopy) -> dict[str, Any]:
-    """One file."""
+    """Return a snapshot file as JSON."""
     return {"node": file.node, "path": file.path, "name": file.name, "size": file.size}
 
 
 def row_document(row: SnapshotRow) -> dict[str, Any]:
-    """One row."""
+    """Return a catalogue row as JSON."""
     first = row.first
     return {
         "names": list(row.names),
@@ -126,7 +126,7 @@ def row_document(row: SnapshotRow) -> dict[str, Any]:
 
 
 def catalogue_document(cluster: str, catalogue: Catalogue) -> dict[str, Any]:
-    """`snapshot list --json`."""
+    """Return the document of `snapshot list --json`."""
     best = catalogue.best
     return {
         "schema": SCHEMA,
@@ -144,7 +144,7 @@ def catalogue_document(cluster: str, catalogue: Catalogue) -> dict[str, Any]:
 
 
 def print_saved(out: Console, saved: SavedSnapshot) -> None:
-    """A snapshot that was taken."""
+    """Print the result of `snapshot save`."""
     quorum = "" if saved.quorum else ", which has no quorum"
     keys = counted(saved.content.keys or 0, "key")
     prose(
@@ -160,7 +160,7 @@ def print_saved(out: Console, saved: SavedSnapshot) -> None:
 
 
 def saved_document(cluster: str, saved: SavedSnapshot) -> dict[str, Any]:
-    """`snapshot save --json`."""
+    """Return the document of `snapshot save --json`."""
     return {
         "schema": SCHEMA,
         "cluster": cluster,
@@ -179,7 +179,7 @@ def saved_document(cluster: str, saved: SavedSnapshot) -> dict[str, Any]:
 
 
 def print_restore_plan(out: Console, survey: Survey, plan: RestorePlan, *, commands: bool) -> None:
-    """A line a stage, or with `commands` every step with what it runs; right above the prompt what it means."""
+    """Print one line per stage, or every step's commands with `commands`, then the summary above the prompt."""
     stages = [*plan.stages, *([plan.closing] if plan.closing else [])]
 
     def show(to: Console, cut: Cut) -> None:
@@ -194,7 +194,7 @@ def print_restore_plan(out: Console, survey: Survey, plan: RestorePlan, *, comma
 
 
 def print_restored(out: Console, report: RestoreReport) -> None:
-    """What a restore did."""
+    """Print the result of a restore."""
     short = shortfall(len(report.judgement.members), len(report.plan.left_out))
     out.print(f"\n[bold]Run {report.run}: {outcome_name(report.outcome)}{short}[/]")
     print_judgement(out, report.judgement)
@@ -210,7 +210,7 @@ def print_restored(out: Console, report: RestoreReport) -> None:
 
 
 def restored_document(cluster: str, report: RestoreReport) -> dict[str, Any]:
-    """`snapshot restore --json`."""
+    """Return the document of `snapshot restore --json`."""
     trial = report.trial
     return {
         "schema": SCHEMA,
@@ -256,7 +256,7 @@ _SCHEDULE = (
 
 
 def print_schedule(out: Console, rows: Sequence[ScheduleRow]) -> None:
-    """One row a node."""
+    """Print each node's schedule as a row."""
     print_table(out, _SCHEDULE, [_schedule_row(row) for row in rows])
 
 
@@ -273,7 +273,7 @@ def _schedule_row(row: ScheduleRow) -> TableRow:
 
 
 def duration(seconds: float) -> str:
-    """Seconds for a person.
+    """Format a duration in seconds.
 
     >>> duration(43200), duration(90), duration(5)
     ('12 h', '90 s', '5 s')
@@ -285,7 +285,7 @@ def duration(seconds: float) -> str:
 
 
 def schedule_document(cluster: str, rows: Sequence[ScheduleRow]) -> dict[str, Any]:
-    """`snapshot status --json`. Times in seconds since the epoch, of the node's clock."""
+    """Return the document of `snapshot status --json`. Times are Unix times by the node's clock."""
     return {
         "schema": SCHEMA,
         "cluster": cluster,
@@ -318,13 +318,13 @@ def schedule_document(cluster: str, rows: Sequence[ScheduleRow]) -> dict[str, An
 
 
 def print_pruning(out: Console, rows: Sequence[SnapshotRow], word: str = "superfluous") -> None:
-    """What is to go, before it is asked."""
+    """Print the snapshots to be deleted, before the prompt."""
     for row in rows:
         prose(out, f"{word}: {row.names[0]} on {', '.join(row.places)}")
 
 
 def print_pruned(out: Console, pruning: Pruning) -> None:
-    """What came of it."""
+    """Print the result of a prune."""
     files = sum(len(row.files) for row in pruning.rows)
     told = (
         f"removed: {counted(len(pruning.rows), 'snapshot')}, {counted(files, 'file')}"
@@ -335,7 +335,7 @@ def print_pruned(out: Console, pruning: Pruning) -> None:
 
 
 def pruned_document(cluster: str, pruning: Pruning) -> dict[str, Any]:
-    """`snapshot prune --json`."""
+    """Return the document of `snapshot prune --json`."""
     return {
         "schema": SCHEMA,
         "cluster": cluster,

@@ -1,7 +1,4 @@
-"""PURE: the story of a run in a few lines: what was lost, when it did not serve, who survived and why, what is kept and where.
-
-Told the same way in the HTML file and in the ticket.
-"""
+"""Summarize a run for the HTML and Markdown reports: data loss, downtime, the survivor and the backups."""
 
 from __future__ import annotations
 
@@ -14,11 +11,11 @@ from fleetrecover.report.timeline import Session, Timeline
 from fleetrecover.survivor.choice import CONDITION
 
 KEEPING = ("KeepData", "KeepElsewhere", "Fence", "AdoptRestored")
-"""Steps whose result names what lies kept."""
+"""The steps whose result names a backup."""
 
 
 def moment(text: str | None) -> datetime | None:
-    """An event's time; None for none."""
+    """Parse an event's time; None if it is missing or invalid."""
     try:
         found = datetime.fromisoformat((text or "").replace("Z", "+00:00"))
     except ValueError:
@@ -27,7 +24,7 @@ def moment(text: str | None) -> datetime | None:
 
 
 def summary(story: Timeline) -> list[tuple[str, str]]:
-    """Titles and sentences; what the journal does not tell is left out."""
+    """Return (title, text) pairs, omitting those for which the journal has no data."""
     first = next((each for each in story.sessions if each.diagnosis), None)
     choice: Mapping[str, Any] = (first.diagnosis.get("survivor") or {}) if first is not None else {}
     rows = [
@@ -58,7 +55,7 @@ def _lost(choice: Mapping[str, Any], remedy: str) -> str:
 
 
 def _outage(story: Timeline) -> str:
-    """From when nothing was served (as the command saw it) until it was writable; nothing for a cluster with quorum."""
+    """Describe the outage from the start of the run until the cluster was writable; empty if it had quorum."""
     for session in story.sessions:
         found = session.diagnosis.get("verdict")
         begun = moment(session.begun)
@@ -101,7 +98,7 @@ def _last_report(story: Timeline) -> Mapping[str, Any]:
 
 
 def kept(story: Timeline) -> list[tuple[str, str]]:
-    """By node what lies kept there: data and containers that were set aside. Nothing once all was put back or removed."""
+    """Return (node, backup) pairs for data and containers; empty after an undo or clean."""
     if story.outcome in ("undone", "cleaned"):
         return []
     found: dict[tuple[str, str], None] = {}
@@ -113,7 +110,7 @@ def kept(story: Timeline) -> list[tuple[str, str]]:
 
 
 def members(story: Timeline) -> tuple[list[tuple[str, str, bool]], list[tuple[str, str, bool]]]:
-    """Before and after: each node's name, how it is in a word, and whether that is well."""
+    """Return the nodes before and after the run, each as (name, state, whether that state is good)."""
     first = next((each for each in story.sessions if each.diagnosis), None)
     nodes = (first.diagnosis.get("nodes") or ()) if first is not None else ()
     report = _last_report(story)

@@ -1,7 +1,7 @@
-"""`support RUN`: what one run did, for somebody who is to help: journal, report and diagnosis, without anybody's names.
+"""`support RUN`: bundle a run's journal, report and diagnosis for a support request, with names redacted.
 
-One archive (tar.gz, 0600) with `journal.jsonl`, `report.json`, `report.html` and `diagnosis.json`. It is made from this bastion's
-journal, in which no secret ever stood, and asks no node.
+The archive (tar.gz, 0600) has `journal.jsonl`, `report.json`, `report.html` and `diagnosis.json`. It is built from the
+bastion's journal, which never contains secrets, and no node is queried.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ addresses, are replaced, the same by the same everywhere. Paths, versions, times
 
 
 def files_of(journal: Path) -> dict[str, str]:
-    """The archive's files by name, without anybody's names. Raises InputError for a journal that cannot be read."""
+    """Return the archive's redacted files by name. Raises InputError if the journal cannot be read."""
     events, cluster = read_events(journal), journal.parent.name
     redactor = Redactor.of_documents(cluster, events)
     shown: list[dict[str, Any]] = changed(events, redactor)
@@ -42,7 +42,7 @@ def files_of(journal: Path) -> dict[str, str]:
 
 
 def packed(run: str, files: Mapping[str, str]) -> bytes:
-    """The archive: all files below a directory of the run's name; the same files give the same bytes."""
+    """Return the archive, with all files in a directory named after the run. The output is reproducible."""
     out = io.BytesIO()
     with (
         gzip.GzipFile(fileobj=out, mode="wb", mtime=0) as zipped,

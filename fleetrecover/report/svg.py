@@ -1,6 +1,6 @@
-"""PURE: a run as pictures in SVG: nodes as lanes and steps as bars (what waits is hatched); members before and after.
+"""Draw a run in SVG: a timeline with nodes as lanes and steps as bars, and the members before and after.
 
-Colours come from the page's style, so that they fit light, dark and paper; nothing is told by colour alone.
+Colours come from the page's stylesheet, to suit light, dark and print. Colour is never the only cue: waits are hatched.
 """
 
 from __future__ import annotations
@@ -15,23 +15,23 @@ from fleetrecover.steps.labels import name_of, waits
 from fleetrecover.util.text import counted
 
 LANE, NAME, BAR = 44, 14, 20
-"""Heights: of a lane, of the node's name in it, and of the bars below that. Widths are parts of the page's, as on a phone."""
+"""The heights of a lane, of its node name and of its bars. Widths are percentages, so that they scale to a phone."""
 BESIDE, LETTER = 60, 9
-"""Room for "Before" beside the members' boxes, and for each letter in them."""
+"""The width of the "Before" label next to the member boxes, and of one letter in a box."""
 SHRINKS = 430
-"""What is no wider still reads well when it is made to fit a phone; anything wider is scrolled."""
+"""The maximum width that stays readable when scaled to a phone. A wider diagram scrolls."""
 TICKS = 6
 STEPS = (0.5, 1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600)
-"""Seconds between two ticks: the first with which there are no more than TICKS."""
+"""The candidate seconds between ticks. The first that gives at most TICKS ticks is used."""
 THINNEST = 0.4
-"""Per cent of the picture's width."""
+"""The minimum width of a bar, in per cent of the diagram's width."""
 GAP = 2.0
-"""Seconds that are drawn between two sessions, however long it was."""
+"""The seconds drawn between two sessions, however long the real pause was."""
 
 
 @dataclass(frozen=True)
 class Placed:
-    """A step's bar: seconds from the picture's beginning."""
+    """A step's bar, in seconds from the start of the diagram."""
 
     act: StepRecord
     start: float
@@ -39,7 +39,7 @@ class Placed:
 
 
 def placed(story: Timeline) -> tuple[list[Placed], list[float], float]:
-    """Each step's place, where sessions begin, and how long all is. Pauses between sessions are cut to GAP."""
+    """Return the bars, the start of each session and the total length. Pauses between sessions are drawn as GAP."""
     bars: list[Placed] = []
     begins: list[float] = []
     offset = 0.0
@@ -52,7 +52,7 @@ def placed(story: Timeline) -> tuple[list[Placed], list[float], float]:
 
 
 def _spans(session: Session) -> list[tuple[StepRecord, float, float]]:
-    """Each step's begin and end in seconds since the session's first step. One without a result lasts until the last sign."""
+    """Return each step's start and end, in seconds from the session's first step. An unfinished step lasts to the end."""
     starts = [(act, found.timestamp()) for act in session.acts if (found := moment(act.at)) is not None]
     begin = min((start for _, start in starts), default=0.0)
     last = max((start + (act.seconds or 0.0) for act, start in starts), default=0.0) - begin
@@ -64,7 +64,7 @@ def _spans(session: Session) -> list[tuple[StepRecord, float, float]]:
 
 
 def timeline(parent: Element, story: Timeline) -> None:
-    """Nodes as lanes, steps as bars: as many as the journal has steps."""
+    """Add the timeline: a lane for each node, and a bar for each step in the journal."""
     bars, begins, length = placed(story)
     nodes = list(dict.fromkeys(bar.act.node for bar in bars))
     if not nodes:
@@ -120,7 +120,7 @@ def _hatching(svg: Element) -> None:
 
 
 def before_and_after(parent: Element, story: Timeline) -> None:
-    """The members as boxes: before the run, and after it."""
+    """Add a box for each member, before and after the run."""
     for title, nodes in zip(("Before", "After"), members(story), strict=True):
         if nodes:
             _boxes(parent, title, nodes)
@@ -141,12 +141,12 @@ def _boxes(parent: Element, title: str, nodes: Sequence[tuple[str, str, bool]]) 
 
 
 def _box(box: dict[str, str]) -> str:
-    """A box as a path: `rect` is what bars are, and nothing else."""
+    """Return a box as a path, because `rect` is reserved for bars."""
     return f"M{box['x']} {box['y']}h{box['width']}v{box['height']}h-{box['width']}z"
 
 
 def _svg(parent: Element, width: int, height: int, kind: str, title: str, about: str) -> Element:
-    """A picture with its name and its text for who does not see it; what is too wide is scrolled, by keyboard, too."""
+    """Add an SVG with a label for screen readers. If it is too wide it scrolls, also by keyboard."""
     around = SubElement(parent, "div", {"class": "scroll", "tabindex": "0", "role": "region", "aria-label": title})
     words = {"role": "img", "aria-label": f"{title}: {about}", "class": kind}
     return SubElement(around, "svg", {"viewBox": f"0 0 {width} {height}", "width": str(width), **words})

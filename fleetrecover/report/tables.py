@@ -1,6 +1,7 @@
-"""Tables that fit: no word is ever broken. What has no room is dropped, or goes to a line of its own below the row.
+"""Tables and prose that fit the terminal without splitting a word. A column that does not fit is dropped or moved
+below.
 
-On a terminal, prose is wrapped between words, with its continuation indented; elsewhere a line stays one line.
+On a terminal, prose is wrapped between words with a hanging indent. In a file or pipe, lines are not wrapped.
 """
 
 from __future__ import annotations
@@ -21,12 +22,12 @@ from fleetrecover.util.text import visible
 GAP = "  "
 INDENT = "    "
 HELD = "\x00"
-"""A space at which no line may be broken; what is shown never holds this character itself."""
+"""A placeholder for a non-breaking space. Displayed text never contains this character."""
 
 
 @dataclass(frozen=True)
 class Column:
-    """`rank`: columns of the highest one leave the first line first; `droppable` ones are then not shown at all."""
+    """A table column. If space is short, the highest `rank` moves below the row first, or is omitted if `droppable`."""
 
     title: str
     rank: int = 0
@@ -35,7 +36,7 @@ class Column:
 
 @dataclass(frozen=True)
 class Row:
-    """One row. `style` is Rich's, for the cell at that place. `note` is told below it, as prose."""
+    """A table row. `style` maps a cell's index to a Rich style, and `note` is printed below the row."""
 
     cells: tuple[str, ...]
     style: dict[int, str] = field(default_factory=dict)
@@ -43,7 +44,7 @@ class Row:
 
 
 def print_table(out: Console, columns: Sequence[Column], rows: Sequence[Row]) -> None:
-    """Print it within the console's width."""
+    """Print the table within the console's width."""
     columns, rows = tabled(columns, rows)
     shown = [Row(tuple(visible(cell) for cell in row.cells), row.style, visible(row.note)) for row in rows]
     first, below = arrange(columns, shown, out.width)
@@ -60,9 +61,9 @@ def print_table(out: Console, columns: Sequence[Column], rows: Sequence[Row]) ->
 
 
 def arrange(columns: Sequence[Column], rows: Sequence[Row], width: int) -> tuple[list[int], list[int]]:
-    """Which columns stand in the row, and which below it. The first column always stays.
+    """Return the indexes of the columns in the row, and of those below it. The first column always stays in the row.
 
-    A column that is empty in every row is left out.
+    A column that is empty in every row is omitted.
     """
     first = [at for at in range(len(columns)) if at == 0 or any(row.cells[at] for row in rows)]
     below: list[int] = []
@@ -106,9 +107,9 @@ def prose(
     style: str = "",
     sign: tuple[str, str] | None = None,
 ) -> None:
-    """Print text for a person: `first` stands before it, `then` before every line that it goes on in.
+    """Print wrapped text. `first` prefixes its first line, and `then` each continuation line.
 
-    `sign` is a piece of `first`, and the style that it alone has.
+    `sign` is a substring of `first` and the style for that substring alone.
     """
     first, text = told(first), labelled(text, len(then) - len(first))
     lines = [visible(first + text)]
@@ -116,7 +117,7 @@ def prose(
         parts = enumerate(visible(text).split("\n"))
         lines = [line for at, part in parts for line in wrapped(part, out.width, then if at else first, then)]
     for at, line in enumerate(lines):
-        # rich's escape doubles a last backslash for the sake of a tag behind it: a command that goes on there would be another
+        # Rich's escape doubles a trailing backslash in case a tag follows, which would change a continued command.
         shown = f"[{style}]{escape(line)}[/]" if style else escape(f"{line} ")[:-1]
         if sign is not None and not at:
             shown = shown.replace(told(sign[0]), f"[{sign[1]}]{told(sign[0])}[/]", 1)
@@ -124,9 +125,10 @@ def prose(
 
 
 def wrapped(text: str, width: int, first: str, then: str) -> list[str]:
-    """Lines of at most `width` columns, broken between words only; a word that is longer stands alone on its line.
+    """Wrap text between words to at most `width` columns. A longer word gets a line of its own.
 
-    What stands in backquotes is typed or pasted: it stays together where it fits on a line, else its lines end in a backslash.
+    Text in backquotes is meant to be pasted, so it stays on one line if it fits and otherwise continues with
+    backslashes.
     """
     if wide(text):
         return wide_lines(text, max(width, 20), first, then)
@@ -146,13 +148,13 @@ def wrapped(text: str, width: int, first: str, then: str) -> list[str]:
 
 
 _WORD = re.compile(r"""(?:'[^']*'|"[^"]*"|[^ ])+""")
-"""A word of sh; what is quoted is one."""
+"""Matches a shell word. A quoted string is one word."""
 _FOR_A_HOST = re.compile(r"(?:'[^']*'|[^ ])+")
-"""The same of an `ssh` line: its last word is a command in double quotes, which goes on after a backslash like any other."""
+"""Matches a word of an `ssh` command line, whose double-quoted remote command may also be continued with a backslash."""
 
 
 def _held(command: str, room: int) -> str:
-    r"""A command that stays together, or, where it has no room on a line, goes on after a backslash, as sh reads it."""
+    r"""Keep a command on one line, or continue it with shell backslashes if it does not fit."""
     lines, line = [], ""
     words = _FOR_A_HOST if command.startswith("`ssh ") else _WORD
     for word in (found.replace(" ", HELD) for found in words.findall(command)):

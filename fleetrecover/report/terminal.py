@@ -1,4 +1,4 @@
-"""The console that everything for a person goes through: what came from a node cannot act on the terminal."""
+"""The console for all human-readable output. It keeps text from nodes from controlling the terminal."""
 
 from __future__ import annotations
 
@@ -17,15 +17,15 @@ from fleetrecover.language import Translated, spoken
 from fleetrecover.util.text import visible
 
 PLAIN_WIDTH = 160
-"""Columns where no terminal says how many there are: lines for a file or a pipe."""
+"""The width of output to a file or pipe."""
 
 
 class SafeConsole(Console):
-    """Rich's console; of a string that is printed, only our own markup has an effect."""
+    """A Rich console that applies markup but escapes control characters."""
 
     @classmethod
     def on(cls, *, stderr: bool, colours: bool = True) -> Self:
-        """One of our own streams. Without `colours`, or with $NO_COLOR set to anything, nothing is coloured or bold."""
+        """Return a console on stdout or stderr. It is unstyled without `colours`, or if $NO_COLOR is not empty."""
         stream = sys.stderr if stderr else sys.stdout
         plain = not colours or bool(os.environ.get("NO_COLOR"))
         return cls(
@@ -36,7 +36,7 @@ class SafeConsole(Console):
         )
 
     def render_str(self, text: str, **how: Any) -> Text:
-        """Render a string in the reader's language, all control characters in it shown as their codes."""
+        """Render a string in the current language, with control characters shown as their codes."""
         reader = spoken()
         if reader is not None and not isinstance(text, Translated):
             text = reader.told(text) if how.get("markup") is False else reader.marked(text)
@@ -44,7 +44,7 @@ class SafeConsole(Console):
 
 
 def paged(out: Console, show: Callable[[Console], None]) -> None:
-    """Print what is longer than the terminal through $PAGER, or less; anything else, and for a pipe, as it is."""
+    """Print through $PAGER or less if the output is longer than the terminal; otherwise, or to a pipe, print directly."""
     if not out.is_terminal or not sys.stdin.isatty():
         show(out)
         return
@@ -55,12 +55,12 @@ def paged(out: Console, show: Callable[[Console], None]) -> None:
     if (text.count("\n") < out.height and len(text) < out.height * out.width) or not words:
         out.file.write(text)
         return
-    # as git does: it leaves by itself where all fits, keeps colours, and leaves the text standing
+    # As in git: exit if everything fits, keep colours, and leave the text on the screen.
     environment = {"LESS": "FRX", "LV": "-c"} | os.environ
-    before = signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is the pager's
+    before = signal.signal(signal.SIGINT, signal.SIG_IGN)  # the pager handles Ctrl-C
     try:
         subprocess.run(words, input=text, text=True, env=environment, check=False)
-    except OSError:  # there is no such program
+    except OSError:  # the pager is not installed
         out.file.write(text)
     finally:
         signal.signal(signal.SIGINT, before)

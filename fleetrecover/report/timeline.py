@@ -1,6 +1,6 @@
-"""PURE: the events of a journal → the story of a run: what was seen, decided, done, and how it ended.
+"""Reconstruct a run from its journal: the diagnosis, the plan, the steps and the outcome.
 
-A run may have been begun several times (a rerun resumes): each of these is a session.
+A run can be started several times, because repeating the command resumes it. Each invocation is a session.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from fleetrecover.report.outcomes import shortfall
 
 @dataclass(frozen=True)
 class StepRecord:
-    """One step as the journal has it. `seconds` is None, and `result` says so, where it was begun and never ended."""
+    """One step in the journal. `seconds` is None if it started but has no result."""
 
     at: str
     stage: str
@@ -33,7 +33,7 @@ class StepRecord:
 
     @property
     def result(self) -> str:
-        """What came of it, in words."""
+        """The step's result as text."""
         if not self.ended:
             return "no result: the run ended in the middle of it"
         return self.error or self.detail or "done"
@@ -41,7 +41,7 @@ class StepRecord:
 
 @dataclass(frozen=True)
 class Session:
-    """One time that the command ran. The documents are those of `diagnose --json`, `plan --json` and `recover --json`."""
+    """One invocation of the command. Its documents are those of `diagnose --json`, `plan --json` and `recover --json`."""
 
     begun: str
     command: str
@@ -57,7 +57,7 @@ class Session:
 
     @property
     def told(self) -> str:
-        """How it ended, in words."""
+        """The session's outcome as text."""
         if self.ended is None:
             return "did not end: the program was killed or lost its machine"
         return self.outcome or "ended"
@@ -73,7 +73,7 @@ class Timeline:
 
     @property
     def outcome(self) -> str:
-        """How the last session ended."""
+        """The outcome of the last session."""
         return self.sessions[-1].told if self.sessions else "nothing is written down"
 
     @property
@@ -84,7 +84,7 @@ class Timeline:
 
 
 def tell(run: str, cluster: str, events: Iterable[Mapping[str, Any]]) -> Timeline:
-    """The story of these events; events that belong to no session make one of their own."""
+    """Build the timeline of these events. Events before the first `begin` form a session of their own."""
     sessions: list[list[Mapping[str, Any]]] = []
     for event in events:
         if event.get("event") == "begin" or not sessions:
@@ -134,10 +134,10 @@ def _acts(events: Iterable[Mapping[str, Any]]) -> list[StepRecord]:
 
 
 def _belongs(event: Mapping[str, Any], open_: Mapping[int, StepRecord]) -> int | None:
-    """Which of the acts that have no result yet an event is about: several of one node may go there as one batch."""
+    """Return the index of the open step that an event belongs to. A batch can have several open steps on one node."""
     of_node = [number for number, act in open_.items() if act.node == event.get("node")]
     named = [number for number in of_node if open_[number].step == event.get("step")]
-    # what a step asks of the leader is written down with the leader's name
+    # A request that a step sends to the leader is journalled under the leader's name.
     return next(iter([*named, *of_node, *(open_ if len(open_) == 1 else ())]), None)
 
 
@@ -159,7 +159,7 @@ def _text(value: Any) -> str:
 
 
 def document(story: Timeline) -> dict[str, Any]:
-    """`report RUN --json`."""
+    """Return the document of `report RUN --json`."""
     return {
         "schema": 1,
         "run": story.run,

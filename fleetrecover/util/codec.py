@@ -1,10 +1,9 @@
-"""PURE: frozen dataclasses ⇄ JSON by their own type hints, and nothing else: no class is named in the data, none is run.
+"""Convert frozen dataclasses to and from JSON, guided only by their type hints. The data cannot name a class to load.
 
-The types that may be read are those that the hints name, from a closed list: texts, numbers, truth, None, paths, moments,
-enumerations, tuples, sets, mappings with texts as keys, dataclasses, and arrays of 32-bit numbers. Where one of several
-dataclasses may stand, the data says which by its `TAG`; one of them may have none. Every error names the place,
-`survey.nodes[2].log.tail`, and what is wrong there. What is bounded is the number of values, not only their bytes: short text
-can hold many.
+The supported types are strings, numbers, booleans, None, paths, datetimes, enums, tuples, sets, mappings, dataclasses
+and arrays of 32-bit integers. In a union of dataclasses, the `TAG` in the data selects one; one of them may have no
+tag. Every error gives the location, such as `survey.nodes[2].log.tail`. The number of values is limited as well as the
+size, because a short text can hold many.
 """
 
 from __future__ import annotations
@@ -27,18 +26,18 @@ from fleetrecover.errors import InputError
 
 DEPTH = 32
 VALUES = 2_000_000
-"""So many values are read at most; a survey of 200 nodes has some 100,000."""
+"""The maximum number of values decoded. A survey of 200 nodes has about 100,000."""
 _PLAIN = (str, int, float, bool)
 TYPE = "type"
-"""The key under which a dataclass with a TAG is told from others."""
+"""The JSON key that holds a dataclass's TAG."""
 
 
 class Malformed(InputError):
-    """The data is not what the type says; the message begins with the place."""
+    """The data does not match its type. The message starts with the location."""
 
 
 def encode(value: Any) -> Any:
-    """The value as JSON: dataclasses are objects, whatever equals its default is left out."""
+    """Convert a value to JSON data. Dataclasses become objects, without the fields that equal their default."""
     if value is None or isinstance(value, bool | int | float):
         return value
     if isinstance(value, Enum):
@@ -90,7 +89,7 @@ class _Reading:
 
 
 def decode(data: Any, hint: Any, place: str) -> Any:
-    """The value of that type. Raises Malformed."""
+    """Convert JSON data to a value of the type `hint`. Raises Malformed."""
     return _decode(data, hint, place, _Reading(VALUES))
 
 
@@ -168,7 +167,7 @@ def _of_class(data: Any, kind: Any, place: str, state: _Reading) -> Any:
 
 
 class _Numbers:
-    """`array[int]`, which Python 3.11 cannot say when it runs."""
+    """A substitute for `array[int]`, which Python 3.11 cannot evaluate at run time."""
 
     def __class_getitem__(cls, _: Any) -> type:
         return array
@@ -176,7 +175,7 @@ class _Numbers:
 
 @cache
 def hints_of(kind: Any) -> Mapping[str, Any]:
-    """The types of a dataclass's fields. One that may hold anything (a node's own words, unread) is never saved."""
+    """Return the types of a dataclass's fields. Fields that hold `Any`, such as raw node output, are never saved."""
     hints = typing.get_type_hints(kind, localns={"array": _Numbers})
     return {f.name: hints[f.name] for f in fields(kind) if f.init and Any not in typing.get_args(hints[f.name])}
 
@@ -219,7 +218,7 @@ def _numbers(data: Any, place: str) -> array[int]:
 
 
 def _little(numbers: array[int]) -> array[int]:
-    """The same numbers, with their bytes swapped where this machine has the greater end first."""
+    """Convert between native and little-endian byte order."""
     if sys.byteorder == "big":
         numbers = array("I", numbers)
         numbers.byteswap()

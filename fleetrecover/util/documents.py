@@ -1,4 +1,4 @@
-"""PURE: parse TOML, YAML and JSON files within the limits of `bounds` on nesting, values and alias expansion."""
+"""Parse TOML, YAML and JSON files within the limits of `bounds` on nesting, values and alias expansion."""
 
 from __future__ import annotations
 

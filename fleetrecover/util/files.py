@@ -11,8 +11,6 @@ from pathlib import Path
 from fleetrecover import bounds
 from fleetrecover.errors import InputError
 
-# Read a file on the bastion, up to a size limit from `bounds`. `documents` parses the text.
-
 
 def read_bytes(path: Path, limit: int) -> bytes:
     """Return the content of a file or a pipe. Raises OSError, with EFBIG if it has more than `limit` bytes."""
@@ -49,15 +47,15 @@ def unreadable(path: Path | str, error: OSError, hint: str | None = None) -> Inp
 
 
 def write_private(path: Path, text: str, mode: int = 0o600) -> None:
-    """Write a file, 0600; one that is there is replaced only when all of it is on the disk. Raises InputError.
+    """Write a file atomically: an existing one is replaced only when the new one is on disk. Raises InputError.
 
-    `mode` is another one, for what holds no secret and is read by another user.
+    Pass another `mode` for a file without secrets that another user must read.
     """
     write_private_bytes(path, text.encode("utf-8"), mode)
 
 
 def write_private_bytes(path: Path, data: bytes, mode: int = 0o600) -> None:
-    """The same, of bytes."""
+    """Write bytes as `write_private` writes text."""
     try:
         handle, name = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
         try:

@@ -1,8 +1,8 @@
-"""PURE: what came from a node, made sense of: whatever is wrong with it is a FormatError, and nothing else.
+"""Parse output from nodes so that every failure is a FormatError.
 
-One mechanism for all: `Probe.parse` goes through `understood`, and so does whatever else reads an answer. So an odd
-answer can never end a command for the other nodes, and a fault of ours in reading it is seen: in the message, with its
-kind and place, and with `-v` as a traceback.
+`Probe.parse` and every other reader of node output go through `understood`. Unexpected output from one node therefore
+cannot end the command for the others. A bug in a parser stays visible: the message has the exception's type and
+location, and `-v` prints the traceback.
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ from fleetrecover.errors import FleetRecoverError, FormatError
 T = TypeVar("T")
 
 LOG = logging.getLogger("fleetrecover.util.parsing")
-"""Told, at level DEBUG, the traceback of what was not foreseen."""
+"""Receives the traceback of each unexpected exception, at level DEBUG."""
 _PACKAGE = str(Path(__file__).parents[1])
 
 
 def understood(source: str, read: Callable[[], T]) -> T:
-    """What `read` makes of the answer to `source`. Raises FormatError where it cannot, whatever the exception was.
+    """Call `read`, which parses the output of `source`, and turn any unexpected exception into FormatError.
 
-    Errors of ours (a RemoteError, Refused) are passed on as they are.
+    A FleetRecoverError, such as RemoteError or Refused, propagates unchanged.
     """
     try:
         return read()
@@ -42,7 +42,7 @@ def understood(source: str, read: Callable[[], T]) -> T:
 
 
 def _what(error: Exception) -> str:
-    """The kind of an exception, where in this program it came up, and what it says, which may hold the node's words."""
+    """Describe an exception by its type, its location in this package and its message, which may quote node output."""
     ours = [frame for frame in traceback.extract_tb(error.__traceback__) if frame.filename.startswith(_PACKAGE)]
     place = f" at {Path(ours[-1].filename).name}:{ours[-1].lineno}" if ours else ""
     return f"{type(error).__name__}{place}: {str(error)[:200]}"
@@ -56,9 +56,9 @@ def load_json(
     limit: int = bounds.JSON,
     values: int = bounds.JSON_VALUES,
 ) -> Any:
-    """Parse JSON from a node. Raises FormatError: no JSON, not finite, or more than the bounds allow.
+    """Parse JSON from a node. Raises FormatError for invalid JSON, non-finite numbers or an exceeded limit.
 
-    `limit` is in bytes (of a str: characters), `values` counts brackets and commas.
+    `limit` is in bytes, or in characters for a str. `values` counts opening brackets and commas.
     """
     if len(data) > limit:
         raise FormatError(f"{len(data)} bytes of JSON, more than {limit}", source=source, offset=offset)
@@ -92,11 +92,11 @@ def _finite(word: str) -> float:
 
 
 LARGEST = 10**30
-"""Far beyond any size or id, which have 64 bits; sums and products of such numbers can still be divided and shown."""
+"""Far above any 64-bit size or id, yet small enough that sums and products can still be divided and printed."""
 
 
 def whole(word: str) -> int:
-    """A whole number that a node tells. Raises ValueError, which is a FormatError to whoever has `understood` it."""
+    """Parse an integer from a node. Raises ValueError, which `understood` turns into FormatError."""
     value = int(word)
     if abs(value) > LARGEST:
         raise ValueError(f"{word[:40]} is too large a number")
@@ -114,8 +114,8 @@ def _check_depth(value: Any) -> None:
 
 
 def unzipped(data: bytes, size: int, source: str) -> bytes:
-    """Decompress one gzip member of at most `size` bytes; what comes after is not read. Raises FormatError."""
-    stream, out = zlib.decompressobj(wbits=31), BytesIO()  # which gives its content away without a copy
+    """Decompress one gzip member of at most `size` bytes, ignoring what follows it. Raises FormatError."""
+    stream, out = zlib.decompressobj(wbits=31), BytesIO()  # BytesIO returns its content without a copy
     try:
         for start in range(0, len(data), _PIECE):
             rest, piece = data[start : start + _PIECE], b""
@@ -136,7 +136,7 @@ _PIECE = 1 << 18
 
 
 def json_object(text: str, source: str) -> dict[str, Any]:
-    """A JSON object. Raises FormatError for anything else."""
+    """Parse a JSON object. Raises FormatError for anything else."""
     value = load_json(text, source)
     if not isinstance(value, dict):
         raise FormatError("not a JSON object", source=source)
@@ -144,9 +144,9 @@ def json_object(text: str, source: str) -> dict[str, Any]:
 
 
 LAST_MOMENT = float(1 << 35)
-"""Seconds since 1970, in the year 3058: sums and differences of such moments still have a date."""
+"""A Unix time in the year 3058, low enough that sums and differences of such times are still valid dates."""
 
 
 def moment(seconds: float) -> float:
-    """A time that a node tells, in seconds since 1970; the nearest that can be reckoned with."""
+    """Clamp a Unix time from a node to the range that date arithmetic can handle."""
     return min(LAST_MOMENT, max(0.0, seconds))

@@ -1,8 +1,8 @@
-"""How the program ends early: SIGTERM and SIGHUP become an exception, as Ctrl-C does, so that everything is put away.
+"""Clean up on early exit: SIGTERM and SIGHUP raise an exception, as Ctrl-C does.
 
-A dropped login to the bastion, `systemctl stop` or a reboot then leaves no hold on a node and no secret in a file. What
-lies in `scratch` is removed at the latest when the process ends, also where a thread was using it; what a process has left that
-was killed outright, by the next one.
+A dropped login to the bastion, `systemctl stop` or a reboot then leaves no lock on a node and no secret in a file. A
+`scratch` directory is removed at the latest when the process exits, even if a thread was using it. If the process is
+killed outright, the next one removes it.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ HEEDED = (signal.SIGTERM, signal.SIGHUP)
 
 
 class Terminated(BaseException):
-    """The process was told to end by a signal; `code` is the exit code that a shell gives for it."""
+    """The process received a termination signal. `code` is the shell's exit code for that signal."""
 
     def __init__(self, number: int) -> None:
         super().__init__(f"ended by {signal.Signals(number).name}")
@@ -32,7 +32,7 @@ class Terminated(BaseException):
 
 
 def heed_signals() -> None:
-    """Have SIGTERM and SIGHUP raise Terminated in the main thread; one that is ignored (nohup) stays so."""
+    """Make SIGTERM and SIGHUP raise Terminated in the main thread. An ignored signal (nohup) stays ignored."""
     if threading.current_thread() is not threading.main_thread():
         return
     for number in HEEDED:
@@ -41,19 +41,19 @@ def heed_signals() -> None:
 
 
 def _end(number: int, _frame: FrameType | None) -> None:
-    for each in HEEDED:  # the second one must not interrupt the putting away; SIGKILL still ends it
+    for each in HEEDED:  # a second signal must not interrupt the cleanup; SIGKILL still works
         signal.signal(each, signal.SIG_IGN)
     raise Terminated(number)
 
 
 PREFIX = "fleetrecover-scratch-"
 _in_use: dict[str, int] = {}
-"""Each directory with the descriptor whose lock says that its process lives: the kernel gives it up, however that ends."""
+"""Each scratch directory and its locked descriptor. The kernel releases the lock however the process ends."""
 
 
 @contextmanager
 def scratch() -> Iterator[Path]:
-    """A private directory (0700) that is gone afterwards, however the program ends: snapshots hold secrets."""
+    """Yield a private directory (0700) that is removed however the program ends, because snapshots hold secrets."""
     heed_signals()
     sweep()
     name = _made()
@@ -64,19 +64,19 @@ def scratch() -> Iterator[Path]:
 
 
 def sweep() -> None:
-    """Remove what dead processes of this user have left: directories of ours on which nobody has the lock."""
+    """Remove the scratch directories of this user's dead processes: those that nobody has locked."""
     with suppress(OSError):
         with os.scandir(tempfile.gettempdir()) as entries:
             found = [entry.path for entry in entries if entry.name.startswith(PREFIX) and entry.path not in _in_use]
         for name in found:
-            with suppress(OSError):  # somebody else's, or in use, or gone by now
+            with suppress(OSError):  # another user's, in use, or already gone
                 _sweep_one(name)
 
 
 def _sweep_one(name: str) -> None:
     lock = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
     try:
-        if os.fstat(lock).st_uid == os.geteuid():  # root could remove anybody's: a link there would be theirs, too
+        if os.fstat(lock).st_uid == os.geteuid():  # root could remove any user's, and that user controls its links
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
             shutil.rmtree(name, ignore_errors=True)
     finally:
@@ -84,7 +84,7 @@ def _sweep_one(name: str) -> None:
 
 
 def _made() -> str:
-    """A new directory, locked. One that was swept before it had its lock is made anew."""
+    """Create and lock a new directory. Retry if another process swept it before it was locked."""
     while True:
         name = tempfile.mkdtemp(prefix=PREFIX)
         lock = os.open(name, os.O_RDONLY | os.O_DIRECTORY)
@@ -103,6 +103,6 @@ def _remove(name: str) -> None:
 
 @atexit.register
 def _remove_all() -> None:
-    """Threads are not waited for; what they had open is gone with the process, and nothing of it has a name any more."""
+    """Remove the remaining directories without waiting for threads. Files they have open vanish with the process."""
     for name in tuple(_in_use):
         _remove(name)

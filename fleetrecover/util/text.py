@@ -1,7 +1,7 @@
-"""PURE: text that came from a node, made harmless for a terminal and for a file; JSON of ours likewise.
+"""Make text from nodes safe for terminals, files and JSON output; and other small text helpers.
 
-A name, a path or a log line of a node may hold terminal escapes, control characters of either range, marks that reverse
-the direction of writing, and halves of surrogate pairs. Each is shown as its code instead: it can be seen, and does nothing.
+A name, path or log line from a node may contain terminal escapes, C0 or C1 control characters, bidirectional marks and
+lone surrogates. Each is shown as its code, so that it is visible and has no effect.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ _IN_JSON = re.compile(rf"[{_UNSAFE}]")
 
 
 def visible(text: str) -> str:
-    r"""Return `text` with everything that a terminal would act on shown as its code; line feeds and tabs stay.
+    r"""Return `text` with every character that a terminal would act on shown as its code. Newlines and tabs are kept.
 
     >>> visible("\x1b[2Jgone")
     '\\x1b[2Jgone'
@@ -29,7 +29,7 @@ def visible(text: str) -> str:
 
 
 def harmful(text: str) -> bool:
-    """Whether a terminal would act on something in it."""
+    """Return whether the text has a character that a terminal would act on."""
     return _CONTROL.search(text) is not None
 
 
@@ -44,7 +44,7 @@ def invisible(text: str) -> str:
 
 
 def dumps(document: Any, *, indent: int | None = None) -> str:
-    r"""Return `document` as JSON that can be shown on a terminal and encoded; it reads back as the same.
+    r"""Return `document` as JSON that is safe to print and encode, and that parses back to the same value.
 
     >>> dumps({"name": "\x9b2J\u202e"})
     '{"name": "\\u009b2J\\u202e"}'
@@ -59,7 +59,7 @@ def _code(found: re.Match[str]) -> str:
 
 
 def is_address(text: str) -> bool:
-    """Whether a text is an IP address of either version, and nothing else."""
+    """Return whether the whole text is an IPv4 or IPv6 address."""
     try:
         ipaddress.ip_address(text)
     except ValueError:
@@ -68,7 +68,7 @@ def is_address(text: str) -> bool:
 
 
 def version_numbers(text: str, parts: int = 3) -> tuple[int, ...]:
-    """The numbers of a version, to be compared; () where there are none.
+    """Return a version's numbers for comparison; () if it has none.
 
     >>> version_numbers("3.5.16"), version_numbers("3.10.0", 2) > version_numbers("3.4.23", 2), version_numbers("")
     ((3, 5, 16), True, ())
@@ -77,12 +77,12 @@ def version_numbers(text: str, parts: int = 3) -> tuple[int, ...]:
 
 
 def version_text(numbers: tuple[int, ...]) -> str:
-    """The same in words: (3, 6) is 3.6."""
+    """Format version numbers: (3, 6) becomes "3.6"."""
     return ".".join(map(str, numbers))
 
 
 def counted(number: int, noun: str, plural: str = "") -> str:
-    """A number and its noun.
+    """Format a number with its noun in the singular or plural.
 
     >>> counted(1, "entry"), counted(2, "entry"), counted(1234, "key")
     ('1 entry', '2 entries', '1,234 keys')
@@ -94,7 +94,7 @@ def counted(number: int, noun: str, plural: str = "") -> str:
 
 
 def by_host(said: Mapping[str, str]) -> str:
-    """What is said of each host, behind its name, which the message of an error may begin with already.
+    """Join messages by host, each prefixed with the host's name exactly once.
 
     >>> by_host({"n1": "n1: no answer", "n2": "declared dead"})
     'n1: no answer; n2: declared dead'
@@ -103,16 +103,16 @@ def by_host(said: Mapping[str, str]) -> str:
 
 
 def clean_path(path: str) -> str:
-    """A path as Go's `path.Clean` leaves it: no trailing or doubled slashes, no dots."""
+    """Normalize a path as Go's `path.Clean` does: no trailing or doubled slashes, and no dot segments."""
     return re.sub(r"^//+", "/", posixpath.normpath(path)) if path else path
 
 
 def inside(path: str, directory: str) -> bool:
-    """Whether `path` is `directory` or lies below it."""
+    """Return whether `path` is `directory` or is below it."""
     path, directory = clean_path(path), clean_path(directory)
     return path == directory or path.startswith(directory.rstrip("/") + "/")
 
 
 def words(text: str) -> tuple[str, ...]:
-    """The words of a text: a readable way to write a long list of names."""
+    """Split a text into words, as a readable way to write a long list of names."""
     return tuple(text.split())

@@ -1,4 +1,4 @@
-"""PURE: moments, as engines and journals write them, and as a person reads them."""
+"""Parse the timestamps of container runtimes and journals, and format them for display."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from functools import lru_cache
 
 @lru_cache(maxsize=4096)
 def seconds(text: str) -> float | None:
-    """An ISO 8601 moment in seconds since the epoch; None for none, and for the engine's year 1.
+    """Convert an ISO 8601 time to Unix time; None if it is invalid or in year 1, the runtime's value for "never".
 
     >>> seconds("2026-01-02T03:04:05.123456789Z"), seconds("0001-01-01T00:00:00Z"), seconds("")
     (1767323045.0, None, None)
@@ -22,5 +22,5 @@ def seconds(text: str) -> float | None:
 
 
 def iso(moment: float) -> str:
-    """A moment for a person, UTC."""
+    """Format a Unix time for display, in UTC."""
     return datetime.fromtimestamp(moment, UTC).strftime("%Y-%m-%d %H:%M:%S UTC")

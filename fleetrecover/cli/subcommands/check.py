@@ -13,7 +13,7 @@ from fleetrecover.errors import UsageError
 
 app = typer.Typer()
 READABLE = 0o644
-"""node_exporter runs as a user of its own, and what the file says is no secret."""
+"""The metrics file's mode. node_exporter runs as another user, and the file holds no secrets."""
 
 WithoutHost = Annotated[
     str | None, typer.Option("--without", metavar="NAME", help="May this host be taken down? Says what is left then.")

@@ -68,7 +68,7 @@ def drill(
 
 
 def practise(seed: int | None, *, nodes: int, version: str, name: str, keep: bool) -> None:
-    """The rehearsal in which a person recovers, and its score."""
+    """Run the drill in which the operator does the recovery, and print the score."""
     from fleetrecover.lab.practice import practise as run
     from fleetrecover.report.console import print_facts
     from fleetrecover.survey.verify import verify as judged

@@ -1,4 +1,4 @@
-"""`init`: write an inventory by asking one node, or from a file that others keep."""
+"""`init`: write an inventory by querying one node, or from another tool's file."""
 
 from __future__ import annotations
 
@@ -77,7 +77,7 @@ def init(
 
 
 def _tell(draft: Draft, where: str) -> None:
-    """What was found, what to look at, and what comes next."""
+    """Print the hosts that were found, the notes to review and the next command."""
     told = ", ".join(f"{row.name} ({row.address})" for row in draft.rows)
     say(f"{counted(len(draft.rows), 'host')}: {told}{where}")
     for note in draft.notes:
@@ -86,20 +86,20 @@ def _tell(draft: Draft, where: str) -> None:
 
 
 def _without_scheme(origin: str) -> tuple[str, bool]:
-    """`ssh://user@host:port/`, as ssh(1) and RKE's messages write it, without what is around it; and whether it was so."""
+    """Strip `ssh://` and a trailing slash, as ssh(1) and RKE write them. Also return whether the scheme was present."""
     rest = origin.removeprefix("ssh://")
     return (rest.rstrip("/"), True) if rest != origin else (origin, False)
 
 
 def not_reached(origin: str, node: NodeFacts) -> Undetermined:
-    """The error for a node that could not be looked at, with the very words and hint that `diagnose` has for it."""
+    """Return the error for a node that could not be surveyed, with the same message and hint as in `diagnose`."""
     problem = node.problem
     said = problem.message.removeprefix(f"{node.name}: ") if problem else "it could not be looked at"
     return Undetermined(f"{origin}: {said}", hint=(problem.hint if problem else None) or "see that `ssh` gets there")
 
 
 def _with_options(draft: Draft, *, sudo: bool, gateway: str | None) -> Draft:
-    """What was said beside a file comes before what the file says."""
+    """Apply the command-line options, which override the file's settings."""
     more = ({"sudo": True} if sudo else {}) | ({"gateway": gateway} if gateway else {})
     rows = tuple(replace(row, gateway=None, gateway_key=None) for row in draft.rows) if gateway else draft.rows
     kept = {key: value for key, value in draft.ssh.items() if not (gateway and key == "gateway_key")}
@@ -107,7 +107,7 @@ def _with_options(draft: Draft, *, sudo: bool, gateway: str | None) -> Draft:
 
 
 def _ask(origin: str, cluster: str, *, sudo: bool, gateway: str | None) -> Draft:
-    """Log in to one node, under the same rules as ever (host keys are checked), and read what it knows of its members."""
+    """Log in to one node, checking its host key as always, and draft an inventory from its member list."""
     from fleetrecover.cluster.instances import own_of
     from fleetrecover.inventory.from_node import from_node
     from fleetrecover.model import Fleet, Host, SshSettings

@@ -1,4 +1,4 @@
-"""`fleetrecover lab …`: the rehearsal fleet from the command line. stdout is the answer, stderr the story."""
+"""`fleetrecover lab …`: manage a local practice cluster. Results go to stdout, and progress to stderr."""
 
 from __future__ import annotations
 
@@ -101,7 +101,7 @@ def status_document(now: LabStatus) -> dict[str, Any]:
 
 
 def render(now: LabStatus) -> str:
-    """The status as a table of plain text."""
+    """Format the status as a plain-text table."""
     rows = [("HOST", "ADDRESS", "POWER", "CABLE", "RUNTIME", "ETCD")]
     for host in now.hosts:
         etcd = f"{host.etcd}, {'healthy' if host.healthy else 'not healthy'}" if host.etcd == "running" else host.etcd
@@ -122,7 +122,7 @@ def ssh(
     user: Annotated[str, typer.Option("--user", help="root, ops (may sudo) or nosudo.")] = "root",
 ) -> None:
     """Log in to a host, or run a command there."""
-    words = command or []  # one is a line for the shell there; several are the command's own words, whatever is in them
+    words = command or []  # one argument is a shell command line; several are quoted as an argument list
     argv = rehearsal.Lab.load(name).ssh_argv(host, *(words if len(words) < 2 else [shlex.join(words)]), user=user)
     sys.stdout.flush()
     os.execvp(argv[0], argv)  # this process becomes ssh

@@ -98,7 +98,7 @@ def diagnose(
 
 
 def tried(found: Survey, diagnosis: Diagnosis, transport: Transport) -> list[Trial]:
-    """What copies of the candidates answered."""
+    """Run the trial boot of each candidate."""
     from fleetrecover.flows.trial import try_all
 
     return try_all(found, diagnosis, transport, settings.events(found.fleet))
@@ -175,7 +175,7 @@ def recover(
 
         agreed = read_plan(plan_file)
         if method == "auto":
-            method = agreed.method or method  # it was agreed to with the plan
+            method = agreed.method or method  # the method is part of the confirmed plan
         writable_first = writable_first or agreed.writable_first
     with open_fleet() as (fleet, transport):
         from fleetrecover.survey.collect import begin_survey
@@ -183,7 +183,7 @@ def recover(
 
         memory = ReadCache()
         begin_survey(fleet, transport, memory)
-        # imported while the nodes answer
+        # These imports run while the nodes respond.
         wish = recover_options(dead, survivor, work_dir, method, writable_first=writable_first)
         from fleetrecover.flows.recover import recover as run
         from fleetrecover.records.documents import report_document

@@ -97,7 +97,7 @@ def clean(
 
 @contextmanager
 def _after(done: Sequence[Any]) -> Iterator[None]:
-    """An error that ends the next run's cleaning says what is gone already: its own "nothing was removed" is of that run."""
+    """Prefix an error with the runs already cleaned, because its own "nothing was removed" applies to one run only."""
     try:
         yield
     except FleetRecoverError as error:
@@ -108,7 +108,7 @@ def _after(done: Sequence[Any]) -> Iterator[None]:
 
 
 def _one(run: str | None, instead: str | None, option: str) -> str:
-    """Either the run that was named, or what the option stands for. Raises UsageError for none and for both."""
+    """Return the named run, or what the option stands for. Raises UsageError unless exactly one is given."""
     if (run is None) == (instead is None):
         raise UsageError(f"name one RUN, or give {option}", hint="`fleetrecover runs` lists them")
     return run if run is not None else instead or ""
@@ -155,7 +155,7 @@ def report(
 
 
 def _accepted(told: str | None) -> Any:
-    """What `--accept-loss` says. Raises UsageError."""
+    """Parse `--accept-loss`. Raises UsageError."""
     from fleetrecover.planning.clean import AcceptedLoss
 
     if told is None:
@@ -168,7 +168,7 @@ def _accepted(told: str | None) -> Any:
 
 
 def _means(fleet: Any, transport: Any, yes: str | None, of: Sequence[str] = ()) -> Any:
-    """What undo and clean need. One answer confirms all runs `of` a clean, so all that they remove is shown before it."""
+    """Return the environment of undo or clean. One prompt confirms all runs in `of`, so it lists all their backups."""
     from fleetrecover.flows.undo import UndoEnvironment
     from fleetrecover.planning.clean import to_remove
 
@@ -191,7 +191,7 @@ def _means(fleet: Any, transport: Any, yes: str | None, of: Sequence[str] = ()) 
 
 
 def _show_undo(survey: Any, plan: Any) -> None:
-    """What would be done, the dangers last."""
+    """Print the undo plan, with the warnings last."""
     from fleetrecover.report.console import print_stages
     from fleetrecover.report.fit import Cut, fitting
     from fleetrecover.report.tables import prose
@@ -205,7 +205,7 @@ def _show_undo(survey: Any, plan: Any) -> None:
 
 
 def _show_clean(survey: Any, plans: Sequence[Any]) -> None:
-    """Everything that would be removed: each run with its size, and the total last."""
+    """Print everything that would be deleted: each run with its size, then the total."""
     from fleetrecover.report.console import print_stages
     from fleetrecover.report.fit import Cut, fitting
     from fleetrecover.report.tables import prose

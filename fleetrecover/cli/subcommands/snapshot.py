@@ -1,4 +1,4 @@
-"""`fleetrecover snapshot …`: what was asked for on stdout, the story on stderr."""
+"""`fleetrecover snapshot …`. Results go to stdout, and progress to stderr."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
 
 def seconds(text: str, option: str) -> int:
-    """Seconds of `90s`, `30m`, `12h`, `3d`. Raises UsageError."""
+    """Parse a duration such as `90s`, `30m`, `12h` or `3d` into seconds. Raises UsageError."""
     match = _DURATION.fullmatch(text.strip())
     if match is None or int(match[1]) == 0:
         raise UsageError(f"{option} {text}: not a length of time", hint="give it as 30m, 12h or 3d")
@@ -42,7 +42,7 @@ def seconds(text: str, option: str) -> int:
 
 
 def progress(_what: str, done: int, whole: int) -> None:
-    """How many bytes there are, beside those that have moved: for the live view."""
+    """Pass a transfer's bytes done and total bytes to the live view."""
     settings.waits.moved(done, whole)
 
 
@@ -223,7 +223,7 @@ def prune(
 
 
 def named_too(cluster: str, plan: Pruning, yes: str | None) -> Pruning:
-    """Ask apart for those that somebody has named: whoever gave a name to a snapshot wanted to find it again."""
+    """Ask separately before deleting snapshots that a person named, since a name suggests that they are wanted."""
     from fleetrecover.report.snapshots import print_pruning
 
     if not plan.by_hand:
