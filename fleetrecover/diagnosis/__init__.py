@@ -1,1 +1,6 @@
-"""What is wrong with the cluster: the verdict, the findings and their advice. Pure."""
+"""What is wrong with a cluster: the findings, the verdict and the advice.
+
+A finding type is declared beside the rule that raises it. Importing the rules here declares all of them before any is looked up.
+"""
+
+import fleetrecover.diagnosis.diagnose  # noqa: F401

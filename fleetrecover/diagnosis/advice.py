@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
@@ -12,6 +11,7 @@ from fleetrecover.cluster.runs import moved_by
 from fleetrecover.cluster.supervisors import makers_of, own_units
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.shell import join, quote
+from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import DataDir, NodeFacts, Supervisor, Survey
@@ -77,33 +77,9 @@ def _against(survey: Survey, node: NodeFacts, kind: str) -> str:
 # What an operator is told to type, on the bastion: to set data aside by hand, and to run anything on a host.
 
 
-_FOUND_BY_ITSELF = re.compile(r"/\.ssh/(?:id_(?:rsa|ecdsa|ed25519)|known_hosts)$")
-"""Keys that ssh tries, and host keys that it knows, without being told."""
-
-
 def on_host(fleet: Fleet, host: Host, command: str) -> str:
-    """A command as it is typed on the bastion, to be run on that host as root, by the inventory's login.
-
-    Parts of `command` may be joined by `&&`.
-
-    >>> on_host(Fleet("prod", ()), Host("etcd1", "10.0.0.1", user="ops"), "systemctl stop etcd && mv /a /b")
-    'ssh ops@10.0.0.1 "sudo systemctl stop etcd && sudo mv /a /b"'
-    """
-    ssh = fleet.ssh
-    user, port = host.user or ssh.user, host.port or ssh.port
-    key, gateway = host.key or ssh.key, host.gateway or ssh.gateway
-    key, known = (
-        None if path is None or _FOUND_BY_ITSELF.search(str(path)) else path for path in (key, ssh.known_hosts)
-    )
-    words = ["ssh"]
-    words += ["-p", str(port)] if port not in (None, 22) else []
-    words += ["-i", str(key)] if key is not None else []
-    words += ["-o", f"UserKnownHostsFile={known}"] if known is not None else []
-    words += ["-J", gateway] if gateway not in (None, "none") else []
-    words.append(f"{user}@{host.address}" if user else host.address)
-    if ssh.sudo or user not in (None, "root"):
-        command = " && ".join(f"sudo {part}" for part in command.replace("$(", "$(sudo ").split(" && "))
-    return f"{join(words)} " + (quote(command) if set(command) & set('"$`\\!') else f'"{command}"')
+    """Return the `ssh` line that runs a command as root on a host. See `OnHost`."""
+    return str(OnHost(fleet, host, command))
 
 
 _ANY = "0.0.0.0"

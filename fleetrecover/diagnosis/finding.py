@@ -1,15 +1,19 @@
-"""PURE: one thing that a person should know, and how findings are ranked."""
+"""Findings, and the types that declare their text and their consequences."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
+
+from fleetrecover.diagnosis.suggestions import suggest
+from fleetrecover.facts import Survey
+from fleetrecover.language.message import Message
 
 
 class Severity(StrEnum):
-    """How bad a finding is."""
+    """How serious a finding is."""
 
     ERROR = "error"
     WARNING = "warning"
@@ -18,9 +22,10 @@ class Severity(StrEnum):
 
 @dataclass(frozen=True)
 class Finding:
-    """One thing that a person should know; `advice` says what to do.
+    """One thing that the operator should know, and what to do about it. Create one with `FindingType.on`.
 
-    `waits`: nothing is ours to do about it before somebody has brought a host back, or has declared it dead.
+    `waits` is true if `recover` can do nothing about it until the operator acts, for example by bringing a host back or
+    declaring it dead.
     """
 
     severity: Severity
@@ -31,8 +36,81 @@ class Finding:
     waits: bool = False
 
 
+Rule = Callable[[Survey], Iterable[Finding]]
+"""A function that yields the findings of one subject. Each file in `rules/` lists its own in `RULES`."""
+
+_TYPES: dict[str, FindingType] = {}
+
+
+@dataclass(frozen=True)
+class FindingType:
+    """A kind of finding: its code, its text and its consequences. Declare it once, beside the rule that raises it.
+
+    `message` and `advice` are templates with named fields (see `language.message`). `{node}` and `{recover}` are always set.
+    """
+
+    code: str
+    """Appears in JSON output, so it never changes once released."""
+    severity: Severity
+    message: str
+    advice: str = ""
+    check: str = field(default="cluster", kw_only=True)
+    """The row of `fleetrecover check` that shows it."""
+    degrades: bool = field(default=True, kw_only=True)
+    """Whether a warning or an error of this type makes an available cluster `degraded`."""
+    forbids: tuple[str, ...] = field(default=(), kw_only=True)
+    """The remedies that are refused while there is an error of this type."""
+    needs_repair: bool = field(default=False, kw_only=True)
+    """Whether it calls for a repair of the membership, unless the finding waits for the operator."""
+    fixed_in_passing: bool = field(default=False, kw_only=True)
+    """Whether `recover` fixes it only as part of other work, so that the advice is void when `recover` would not run."""
+    waits: bool = field(default=False, kw_only=True)
+    """See `Finding.waits`."""
+    primary: bool = field(default=True, kw_only=True, repr=False)
+    """False for a variant, which does not register its code."""
+
+    def __post_init__(self) -> None:
+        """Register the code. Raises ValueError if another type has it."""
+        if self.primary and _TYPES.setdefault(self.code, self) != self:
+            raise ValueError(f"finding code {self.code!r} is declared twice; use variant() for another wording")
+
+    def variant(
+        self, message: str, advice: str | None = None, *, severity: Severity | None = None, waits: bool | None = None
+    ) -> FindingType:
+        """Return a type with the same code and consequences, and another wording. What is not given is inherited."""
+        return replace(
+            self,
+            message=message,
+            advice=self.advice if advice is None else advice,
+            severity=severity or self.severity,
+            waits=self.waits if waits is None else waits,
+            primary=False,
+        )
+
+    def on(
+        self, node: str | None, /, *, severity: Severity | None = None, advice: str | None = None, **fields: object
+    ) -> Finding:
+        """Return a finding about a node, or about the whole cluster if `node` is None.
+
+        Pass `severity` or `advice` where they depend on the state of the cluster. Build such advice with `suggest`.
+        """
+        fields = {"node": node, **fields}
+        advice = suggest(self.advice, **fields) if advice is None else advice
+        return Finding(severity or self.severity, node, self.code, Message(self.message, **fields), advice, self.waits)
+
+
+def type_of(code: str) -> FindingType:
+    """Return the type that declares a code. An undeclared code gets the default consequences and the message `{problem}`."""
+    return _TYPES.get(code) or FindingType(code, Severity.ERROR, "{problem}", primary=False)
+
+
+def codes_of(check: str) -> frozenset[str]:
+    """Return the codes that a row of `fleetrecover check` shows."""
+    return frozenset(code for code, declared in _TYPES.items() if declared.check == check)
+
+
 def ranked(findings: Iterable[Finding]) -> tuple[Finding, ...]:
-    """Worst first; equal ones in the order in which they were found; each once."""
+    """Sort by severity, worst first, and drop duplicates. Findings of equal severity keep their order."""
     order = {Severity.ERROR: 0, Severity.WARNING: 1, Severity.INFO: 2}
     return tuple(sorted(dict.fromkeys(findings), key=lambda finding: order[finding.severity]))
 

@@ -1,30 +1,46 @@
-"""Finds the templates that a finished text was made of, and says it in another language.
+"""Translate a text by the catalogue.
 
-A text may be several templates put together, and hold others in its places. Of all readings the one is taken that leaves the
-fewest letters untranslated. Whatever is found, a translation that lacks a number or a command of the original is not used.
+A `Message` is looked up by its template. Any other text is matched against all templates: it may consist of several,
+and contain others in its placeholders. The reading that leaves the fewest letters untranslated wins. A translation that
+loses a number or a command of the original is never used.
 """
 
 from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache, lru_cache
 
 from rich.cells import cell_len
 
 from fleetrecover._compat import keep_old_names
 from fleetrecover.language.catalogue import Translation, catalogue
-from fleetrecover.language.template import ANY, KEPT, MARKUP, NUMBER, PLACE, WORD, Place, Template, core, parse, unfit
+from fleetrecover.language.message import FIELD, Message
+from fleetrecover.language.template import (
+    ANY,
+    KEPT,
+    MARKUP,
+    NUMBER,
+    PLACE,
+    WORD,
+    Place,
+    Template,
+    core,
+    lookup_key,
+    numbered,
+    parse,
+    unfit,
+)
 
 LONGEST = 4000
-"""Characters of a text that is looked up; what is longer came from a node, and stays as it is."""
+"""The longest text that is translated, in characters. Anything longer is output from a node."""
 SURE = 8
-"""Letters that a template must have to go before several sentences."""
+"""The number of letters that a template needs before a placeholder at its edge may hold several sentences."""
 PARTS = 60
-"""So many joints a text may have: each is looked at with all behind it."""
+"""The most separators that a text may have. Matching time grows quadratically with them."""
 TRIED = 12
-"""So many templates are tried for one text: those with most letters of their own."""
+"""The most templates that are tried for one text, the most specific first."""
 
 SEPARATOR = re.compile(r"\n+| {2,}|; |\. (?=\S)|: |, | \((?=\S)|\) | → |→ | … ")
 HAN = re.compile(r"[\u3400-\u9fff]")
@@ -35,18 +51,18 @@ WIDE = re.compile(r"[\u2e80-\u9fff\uff00-\uffef]")
 PHRASE = re.compile(r"(?<![\w/.\-])[A-Za-z][a-z']+ [a-z][a-z']+\b")
 """Two words of English."""
 PLAIN = re.compile(r"(?<![\w/.\-=@$])[A-Za-z][a-z']+(?![\w/\-=@]|\.\w)")
-"""A word, and no part of a name, a path or an address."""
+"""A word that is not part of a name, a path or an address."""
 NAMES = re.compile(r"(?:[^\s,]+(?:, [^\s,]+)*(?:,? (?:and|or) [^\s,]+)?|/\S+ \D.*)?")
 COUNT = re.compile(r"[\d,]+ [a-z ]+")
 JOINT = re.compile(r"; |: |\. ")
-"""What stands between two sentences."""
+"""The punctuation between two sentences."""
 END = re.compile(r"[；：。]|; |: |\. ")
 """The same in both languages."""
 EDGE = re.compile(r"^[,;:.]|[,;:]$")
 SOME = re.compile(r"((?:[\w.:/-]*\d[\w.:/-]*, )*[\w.:/-]*\d[\w.:/-]*) (and|or) ([\w.:/-]*\d[\w.:/-]*)")
-"""Numbers or names, told as "n1, n2 and n3"."""
+"""A list of numbers or names, such as "n1, n2 and n3"."""
 NAMED = re.compile(r"((?:\S*[/.\d-]\S*, )*\S*[/.\d-]\S*(?<![:;,.])) (\D.*)", re.DOTALL)
-"""A name or a path, and what is said of it."""
+"""A name or a path, followed by a statement about it."""
 CODE = re.compile(r"`[^`]*`")
 RECOVER = "`fleetrecover recover`"
 DIGITS = re.compile(r"\d+")
@@ -64,16 +80,16 @@ CHINESE = {
     "(": "（",
     ",": "，",
 }
-"""Marks between two texts, of which one is translated."""
+"""The Chinese form of the punctuation next to a translated text."""
 
 LETTER, COMMA = 10, 1
-"""What a letter costs that stays as it was, and a text that is taken apart at a comma."""
+"""The cost of an untranslated letter, and of splitting a text at a comma."""
 Reading = tuple[int, str]
-"""What a reading costs, and the text."""
+"""A cost and a translated text."""
 
 
 def _as_typed(entry: Translation) -> Translation:
-    """The entry with a place for what was said with `recover` before, and is to be said again."""
+    """Add a placeholder after `fleetrecover recover`, for the `--dead` options that advice repeats."""
     place = 1 + max((int(each[1]) for each in PLACE.finditer(entry.text)), default=-1)
     if entry.text.count(RECOVER) != 1 or entry.translation.count(RECOVER) != 1:
         return entry
@@ -82,16 +98,21 @@ def _as_typed(entry: Translation) -> Translation:
 
 
 class Translator:
-    """Says texts in one language. Thread-safe, as its caches are."""
+    """Translates texts into one language. It is thread-safe."""
 
     def __init__(self, entries: Iterable[Translation]) -> None:
         self._words: dict[str, str] = {}
         self._phrases: dict[str, str] = {}
         self._templates: list[tuple[Template, str]] = []
         self._exact: dict[str, str] = {}
-        for entry in map(_as_typed, entries):
+        self._by_key: dict[str, tuple[Template, str]] = {}
+        for source in entries:
+            entry = Translation(*numbered(source.text, source.translation), source.context)
             if not entry.translation or unfit(entry.text, entry.translation):
                 continue
+            if FIELD.search(source.text):
+                self._by_key[lookup_key(source.text)] = parse(entry.text), entry.translation
+            entry = _as_typed(entry)
             if entry.context:
                 self._words[entry.text] = entry.translation
                 if entry.context == "anywhere":
@@ -106,7 +127,7 @@ class Translator:
         self._best = lru_cache(maxsize=20_000)(self._read)
 
     def _indexed(self) -> Mapping[str, list[int]]:
-        """Each template below the rarest of its words; what has none can never be known for sure."""
+        """Index each template by its rarest word. A template without words is never matched."""
         often: dict[str, int] = defaultdict(int)
         for template, _ in self._templates:
             for word in set(template.words):
@@ -122,18 +143,16 @@ class Translator:
                 found[word].append(at)
         return found
 
-    # --- what goes out ---
-
     def told(self, text: str) -> str:
-        """A text with whatever stands before and after it; its columns stay where they are."""
+        """Translate a text. Leading and trailing spaces are adjusted so that columns stay aligned."""
         if len(text) > LONGEST or not WORD.search(text) or len(SEPARATOR.findall(text)) > PARTS:
             return text
-        said = "\n".join(self._line(line) for line in text.split("\n")) if "\n" in text else self._line(text)
+        said = self._looked_up(text) or "\n".join(self._line(line) for line in text.split("\n"))
         said = _paired(said)
         return said if _same_facts(text, said) else text
 
     def marked(self, text: str) -> str:
-        """A text with Rich's markup; what is dim is a command, and stays."""
+        """Translate a text with Rich markup. Dim text is a command and stays as it is."""
         parts = MARKUP.split(text)
         dim = False
         for at, part in enumerate(parts):
@@ -145,15 +164,20 @@ class Translator:
         return "".join(parts)
 
     def labelled(self, text: str, width: int) -> str:
-        """A text that begins with a label as wide as `width`, padding included."""
+        """Translate a text that starts with a label of `width` columns, padding included."""
         label = self.told(text[:width].rstrip())
         return label + " " * max(1, width - cell_len(label)) + self.told(text[width:])
 
     def word(self, text: str) -> str:
-        """A title, or a cell of a table."""
+        """Translate a title or a table cell."""
         return self._words.get(text) or self.told(text)
 
-    # --- how it is read ---
+    def _looked_up(self, text: str) -> str | None:
+        """Translate a `Message` by its own template. Return None for plain text, or if English would remain."""
+        if not isinstance(text, Message) or (entry := self._by_key.get(lookup_key(text.template))) is None:
+            return None
+        reading = self._said(*entry, text.rendered_fields(), text)
+        return reading[1] if reading is not None and not reading[0] else None
 
     def _line(self, line: str) -> str:
         bare = line.strip(" ")
@@ -168,7 +192,7 @@ class Translator:
         return before + said + pad if after else before + said
 
     def _read(self, text: str) -> Reading:
-        """The best reading of a text."""
+        """Return the cheapest reading of a text."""
         best = self._whole(text)
         if not best[0]:
             return best
@@ -183,7 +207,7 @@ class Translator:
         return best
 
     def _whole(self, text: str) -> Reading:
-        """A text as one template; itself where there is none."""
+        """Read a text as one template, or leave it as it is if none matches."""
         inner = core(text)
         if not inner:
             return 0, text
@@ -201,7 +225,7 @@ class Translator:
         return found[0], before + found[1] + after
 
     def _kept(self, text: str) -> Reading:
-        """Names and paths, which stay; but not what is said of one behind it."""
+        """Keep names and paths, but translate a statement that follows one."""
         if COUNT.fullmatch(text):
             return min([(_letters(text), text), *self._matches(text)], key=lambda reading: reading[0])
         if some := SOME.fullmatch(text):
@@ -216,28 +240,33 @@ class Translator:
         for at in sorted(candidates, key=lambda at: self._templates[at][0].rank):
             template, translation = self._templates[at]
             if all(part in text for part in template.constants) and (found := template.pattern.fullmatch(text)):
-                said = self._said(template, translation, found)
+                said = self._said(template, translation, found.groups(), text)
                 if said is not None:
                     yield said
                 tried += 1
                 if tried == TRIED:
                     return
 
-    def _said(self, template: Template, translation: str, found: re.Match[str]) -> Reading | None:
+    def _field(self, value: str) -> Reading:
+        said = self._looked_up(value)
+        return self._best(value) if said is None else (0, said)
+
+    def _said(self, template: Template, translation: str, values: Sequence[str], text: str) -> Reading | None:
+        """Fill a translation with the values that the template has in `text`. Return None if they do not fit."""
         held: dict[int, tuple[Place, str]] = {}
         cost = 0
-        for place, value in zip(template.places, found.groups(), strict=True):
+        for place, value in zip(template.places, values, strict=True):
             if place.words or place.kind == NUMBER or place.number in template.in_code:
                 held[place.number] = place, value
                 continue
-            if value == found.string:
-                return None  # all of it stands in one place
+            if value == text:
+                return None  # translating the value would recurse for ever
             within = place.number in template.embedded
             if not _fits(template, place, parse(translation), value):
                 return None
-            left, said = self._kept(value) if place.kind == KEPT else self._best(value)
+            left, said = self._kept(value) if place.kind == KEPT else self._field(value)
             if within and PHRASE.search(END.split(CODE.sub("", said))[0]):
-                return None  # a sentence half in one language and half in the other says nothing
+                return None  # a sentence in two languages is harder to read than the English one
             cost += left
             held[place.number] = Place(place.number, ANY), said
         parts = []
@@ -253,7 +282,7 @@ class Translator:
 
 
 def _separators(text: str) -> Iterator[re.Match[str]]:
-    """Where a text may be two; never within a command."""
+    """Yield the places where a text may be split. A command is never split."""
     codes = [found.span() for found in CODE.finditer(text)]
     for found in SEPARATOR.finditer(text):
         if not any(start < found.start() < end for start, end in codes):
@@ -261,9 +290,10 @@ def _separators(text: str) -> Iterator[re.Match[str]]:
 
 
 def _fits(template: Template, place: Place, translation: Template, value: str) -> bool:
-    """Whether a value can be what was put there: nothing that reaches over the end of another sentence, or is no name.
+    """Return whether a value is plausible for a placeholder.
 
-    Several sentences may only stand where the translation, too, begins or ends with them.
+    A name must look like a name. Several sentences fit only where the template and its translation both begin or end
+    with the placeholder.
     """
     within = place.number in template.embedded
     if within and EDGE.search(value):
@@ -282,7 +312,7 @@ def _fits(template: Template, place: Place, translation: Template, value: str) -
 
 
 def _spaced(parts: Iterable[str]) -> str:
-    """Parts put together, with a blank between a Chinese character and a letter or digit, and none between two of them."""
+    """Join parts with a space between Chinese and Latin characters, and none between two Chinese characters."""
     said, before = "", ""
     for part in parts:
         if said and part:
@@ -296,7 +326,7 @@ def _spaced(parts: Iterable[str]) -> str:
 
 
 def _paired(text: str) -> str:
-    """Every bracket closed by one of its own width."""
+    """Make each closing bracket as wide as its opening bracket."""
     if "（" not in text and "）" not in text:
         return text
     found, opened = list(text), []
@@ -311,7 +341,7 @@ def _paired(text: str) -> str:
 
 
 def _joint(mark: str, left: str, right: str) -> str:
-    """What stands between two texts."""
+    """Return the punctuation to put between two translated texts."""
     if mark == ", ":
         return "，" if WIDE.search(left) and WIDE.search(right) else mark
     return CHINESE.get(mark, mark) if WIDE.search(left + right) else mark
@@ -322,18 +352,18 @@ def _chinese(mark: str) -> str:
 
 
 def _letters(text: str) -> int:
-    """What it costs to leave a text as it is: names, paths and commands cost nothing."""
+    """Return the cost of leaving a text untranslated. Names, paths and commands cost nothing."""
     return LETTER * sum(len(word) for word in PLAIN.findall(CODE.sub("", text)))
 
 
 def _same_facts(text: str, said: str) -> bool:
-    """Whether every number of a text is in its translation, and every command, in the same order."""
+    """Return whether a translation has all numbers of the text, and all its commands in the same order."""
     return sorted(DIGITS.findall(text)) == sorted(DIGITS.findall(said)) and CODE.findall(text) == CODE.findall(said)
 
 
 @cache
 def chinese() -> Translator:
-    """What says it in Chinese."""
+    """Return the translator for Chinese."""
     return Translator(catalogue("zh"))
 
 

@@ -1,25 +1,29 @@
-"""PURE: a message as a template: what is always the same, and places for what is not.
+"""Catalogue entries as templates: constant text and placeholders.
 
-`{0}` is any text, `{1:#}` a number, `{2:=}` a name, path or command that no translation touches, and `{3:was|were}` one of some
-words. A translation holds the same places in any order; one of some words may be left out, or say its own: `{3:是|为}`.
+`{0}` is any text, `{1:#}` a number, `{2:=}` a name, path or command that is never translated, and `{3:was|were}` one of
+several words. A translation has the same placeholders in any order. It may omit a choice of words, or give its own:
+`{3:是|为}`. The template of a `Message` has names instead of numbers: `{node:=}`.
 """
 
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from dataclasses import dataclass
 from functools import cache, cached_property
+
+from fleetrecover.language.message import FIELD
 
 PLACE = re.compile(r"\{(\d+)(?::([^{}]*))?\}")
 WORD = re.compile(r"[A-Za-z]+")
 ANY, NUMBER, KEPT = "", "#", "="
 MARKUP = re.compile(r"(?<!\\)(\[(?:bold|dim|red|green|yellow|magenta| )+\]|\[/\])")
-"""Rich's, as it is used here: what stands on its two sides are texts of their own."""
+"""The Rich markup that we use. The text on each side of a tag is translated separately."""
 
 
 @dataclass(frozen=True)
 class Place:
-    """Where something else stands in each message. `words` are those of which one does; else `kind` is one of the three."""
+    """A placeholder. `words` lists its alternatives if it is a choice; otherwise `kind` is ANY, NUMBER or KEPT."""
 
     number: int
     kind: str = ANY
@@ -27,26 +31,26 @@ class Place:
 
     @property
     def pattern(self) -> str:
-        """What may stand there."""
+        """The regular expression for its value."""
         if self.words:
             return "(" + "|".join(re.escape(word) for word in sorted(self.words, key=len, reverse=True)) + ")"
         return r"([-+]?\d[\d.,]*)" if self.kind == NUMBER else "(.*?)"
 
     def within(self, *, code: bool) -> str:
-        """The same where it may stand in a command, which ends with it."""
+        """Return `pattern`, restricted so that a value inside a command cannot contain the closing backquote."""
         return "([^`]*?)" if code and self.pattern == "(.*?)" else self.pattern
 
 
 @dataclass(frozen=True, eq=False)
 class Template:
-    """`parts` are constant texts and places, by turns."""
+    """A parsed template. `parts` are its constant texts and placeholders, in order."""
 
     text: str
     parts: tuple[str | Place, ...]
 
     @cached_property
     def pattern(self) -> re.Pattern[str]:
-        """It as an expression with a group for each place, in the order of `places`."""
+        """The regular expression for the whole template, with one group for each of `places`."""
         return re.compile(
             "".join(
                 re.escape(part) if isinstance(part, str) else part.within(code=part.number in self.in_code)
@@ -57,12 +61,12 @@ class Template:
 
     @property
     def places(self) -> tuple[Place, ...]:
-        """Its places, in the order in which they stand."""
+        """The placeholders, in order."""
         return tuple(part for part in self.parts if isinstance(part, Place))
 
     @cached_property
     def in_code(self) -> frozenset[int]:
-        """The places that stand within a command: between backquotes."""
+        """The numbers of the placeholders between backquotes."""
         found, quotes = set(), 0
         for part in self.parts:
             if isinstance(part, str):
@@ -73,7 +77,7 @@ class Template:
 
     @cached_property
     def embedded(self) -> frozenset[int]:
-        """The places that are part of a sentence, and no text of their own: a blank or a letter joins them to it."""
+        """The numbers of the placeholders that are part of a sentence, as opposed to a clause of their own."""
         found = set()
         for at, part in enumerate(self.parts):
             if isinstance(part, Place):
@@ -92,17 +96,17 @@ class Template:
 
     @cached_property
     def letters(self) -> int:
-        """How many letters of it are always the same: the more, the surer it is."""
+        """The number of constant letters. The more there are, the more reliable a match is."""
         return sum(len(word) for part in self.constants for word in WORD.findall(part))
 
     @cached_property
     def rank(self) -> tuple[int, int]:
-        """The lower, the surer it is: first by letters, then by all that is always the same."""
+        """The sort key that puts the most specific template first."""
         return -self.letters, -sum(map(len, self.constants))
 
     @cached_property
     def words(self) -> tuple[str, ...]:
-        """The words that stand whole in every message made of it."""
+        """The whole words that occur in every rendering."""
         found = []
         for at, part in enumerate(self.parts):
             if isinstance(part, str):
@@ -135,7 +139,7 @@ def parse(text: str) -> Template:
 
 
 def unfit(text: str, translation: str) -> str:
-    """Why a translation cannot stand for a template; empty where it can.
+    """Return why a translation does not fit a template, or "" if it fits.
 
     >>> unfit("{0} has {1:a log|logs}", "{0} 有日志"), unfit("{0} has {1}", "有 {1}")
     ('', 'it lacks {0}')
@@ -150,11 +154,11 @@ def unfit(text: str, translation: str) -> str:
 
 
 JOINTS = " \n\t.,;:→·…"
-"""What may stand before or after a text where it is put together with others."""
+"""Characters that join a text to its neighbours."""
 
 
 def core(text: str) -> str:
-    """A text without what joins it to others, and without a bracket that has lost its other half.
+    """Strip joining characters and unbalanced brackets from both ends of a text.
 
     >>> core(" ({0} of {1} members);"), core("it ends at {0} (commit {1}).")
     ('{0} of {1} members', 'it ends at {0} (commit {1})')
@@ -173,8 +177,39 @@ def core(text: str) -> str:
 
 
 def written(text: str) -> str:
-    """Constant text as it stands in a template: its braces doubled."""
+    """Escape constant text for a template by doubling its braces."""
     return text.replace("{", "{{").replace("}", "}}")
+
+
+def numbered(text: str, translation: str = "") -> tuple[str, str]:
+    """Replace the field names of a catalogue entry with numbers. Each occurrence of a name gets its own number.
+
+    >>> numbered("{node:=} runs {name}: stop {name}", "停止 {name}：{node} 运行 {name}")
+    ('{0:=} runs {1}: stop {2}', '停止 {1}：{0} 运行 {2}')
+    """
+    names = [name for name, _ in FIELD.findall(text)]
+
+    def renumber(template: str) -> str:
+        seen: dict[str, int] = defaultdict(int)
+
+        def number(field: re.Match[str]) -> str:
+            # A name that the text lacks gets a number that it lacks, which `unfit` reports.
+            numbers = [at for at, name in enumerate(names) if name == field[1]] or [len(names)]
+            seen[field[1]] += 1
+            return field[0].replace(field[1], str(numbers[min(seen[field[1]], len(numbers)) - 1]), 1)
+
+        return FIELD.sub(number, template)
+
+    return (renumber(text), renumber(translation)) if names else (text, translation)
+
+
+def lookup_key(template: str) -> str:
+    """Return a template without the formats of its named fields, which differ between the source and the catalogue.
+
+    >>> lookup_key("{node:=} has {size:,.0f} MB")
+    '{node} has {size} MB'
+    """
+    return FIELD.sub(r"{\1}", template)
 
 
 def _plain(text: str) -> str:

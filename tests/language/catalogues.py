@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from fleetrecover.language.catalogue import Translation, catalogue
-from fleetrecover.language.template import PLACE, parse
+from fleetrecover.language.template import PLACE, lookup_key, parse
 from tests.language.extract import Text
 
 HEAD = """# fleetrecover in {language}. `python -m tests.language --write` keeps it in step with the sources: docs/design.md
@@ -57,4 +57,4 @@ def brought_up_to_date(language: str, texts: Iterable[Text]) -> str:
 
 def _bare(template: str) -> str:
     """A template without what is known of its places: where only that has changed, its translation still holds."""
-    return PLACE.sub(lambda found: f"{{{found[1]}}}", template)
+    return PLACE.sub(lambda found: f"{{{found[1]}}}", lookup_key(template))

@@ -13,7 +13,8 @@ from dataclasses import dataclass
 from itertools import pairwise
 from pathlib import Path
 
-from fleetrecover.language.template import MARKUP, PLACE, core, written
+from fleetrecover.language.message import FIELD
+from fleetrecover.language.template import MARKUP, PLACE, core, numbered, written
 from fleetrecover.util.text import counted, words
 
 PACKAGE = Path(__file__).parents[2] / "fleetrecover"
@@ -41,7 +42,7 @@ KEPT = words("""
 """Names and attributes that hold what no translation may touch."""
 
 CODE = re.compile(
-    r"\$\(|\$\{|&&|\|\||>/dev/null|\\b|\\d|\(\?|%\(|^#!|^[/<.&]|[|;] *$|</|<\w+ |/>|\{\{|^set -|=\"|@media|:-|printf"
+    r"\$\(|\$\{|&&|\|\||>/dev/null|\\b|\\d|\(\?|%\(|^#!|^[/<.&]|[|;] *$|</|<\w+ |/>|\{\{|^set -|=\"|@media|:-|printf|\$@"
 )
 
 
@@ -221,6 +222,11 @@ def _of(node: ast.AST, name: str) -> Iterator[Text]:
     """The templates of a text: more than one where Rich's markup stands in it."""
     if not _is_text(node):
         return
+    if isinstance(node, ast.Constant) and FIELD.search(str(node.value)):
+        template = core(FIELD.sub(_named_field, str(node.value)))
+        if _tells(numbered(template)[0]):
+            yield Text(template, f"{name}:{node.lineno}", ())
+        return
     pieces = list(_pieces(node))
     whole = ""
     holds: list[str] = []
@@ -236,6 +242,15 @@ def _of(node: ast.AST, name: str) -> Iterator[Text]:
         text = core(part)
         if _tells(text):
             yield Text(*_numbered(text, holds, place))
+
+
+def _named_field(field: re.Match[str]) -> str:
+    """Return a field of a `Message` template as the catalogue writes it. Its name and format give its kind."""
+    name, spec = field[1], field[2] or ""
+    if name == "noun":
+        spec = "|".join(NOUNS)
+    kind = spec if "|" in spec else "#" if spec else "=" if name in KEPT else ""
+    return f"{{{name}:{kind}}}" if kind else f"{{{name}}}"
 
 
 def _numbered(text: str, holds: Sequence[str], place: str) -> tuple[str, str, tuple[str, ...]]:

@@ -11,7 +11,7 @@ import pytest
 
 from fleetrecover.language.catalogue import HERE, Translation, catalogue
 from fleetrecover.language.reader import chinese
-from fleetrecover.language.template import parse, unfit
+from fleetrecover.language.template import numbered, parse, unfit
 from tests.language.catalogues import written
 from tests.language.extract import Text, texts
 
@@ -52,9 +52,13 @@ def test_little_is_translated_that_nobody_says(found: list[Text], entries: list[
     assert len(unused) <= UNUSED * len(entries), told
 
 
+def with_numbers(entries):
+    return [Translation(*numbered(entry.text, entry.translation)) for entry in entries]
+
+
 def test_every_translation_fits(entries: list[Translation]) -> None:
     """Each place is kept, but for words of grammar; so is each command, in the same order."""
-    for entry in entries:
+    for entry in with_numbers(entries):
         if entry.translation:
             assert not unfit(entry.text, entry.translation), (
                 entry.text,
@@ -69,7 +73,7 @@ def test_every_translation_fits(entries: list[Translation]) -> None:
 
 def test_words_of_which_one_is_said_are_translated(entries: list[Translation]) -> None:
     reader = chinese()
-    for entry in entries:
+    for entry in with_numbers(entries):
         if not entry.translation or entry.translation == entry.text:
             continue
         there = {place.number: place for place in parse(entry.text).places}

@@ -1,10 +1,10 @@
-"""PURE: findings about what etcd stands on: certificates, clocks, alarms, space, ports, leftovers, restart policies."""
+"""Findings about the hosts that etcd runs on: clocks, alarms, disk space and peer ports."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.rules.certificates import certificate_findings
 from fleetrecover.diagnosis.rules.instances import crash_findings, policy_findings, stray_container_findings
 from fleetrecover.diagnosis.rules.runs import backup_findings
@@ -16,74 +16,97 @@ SPACE_MARGIN = 64 * 1024 * 1024
 
 
 def surroundings(survey: Survey) -> Iterator[Finding]:
-    """Every finding of that kind, node by node."""
+    """Apply `NODE_RULES` to each reachable node, then report the backups that closed runs have left."""
     for node in survey.nodes:
-        if not node.reachable:
-            continue
-        yield from _clock(node)
-        yield from certificate_findings(survey, node)
-        yield from _alarms(survey, node)
-        yield from _space(node)
-        yield from _ports(survey, node)
-        yield from stray_container_findings(survey, node)
-        yield from policy_findings(survey, node)
-        yield from crash_findings(survey, node)
+        if node.reachable:
+            for rule in NODE_RULES:
+                yield from rule(survey, node)
     yield from backup_findings(survey)
 
 
-def _clock(node: NodeFacts) -> Iterator[Finding]:
+CLOCK_SKEW = FindingType(
+    "clock",
+    Severity.WARNING,
+    "{node}'s clock is {seconds:,.1f} s {ahead:ahead of|behind} this machine's",
+    "set it (chrony, timedatectl): certificates and leases depend on it"
+    "{large:; an offset this large makes fresh certificates invalid|}",
+    check="clock",
+    degrades=False,
+)
+
+
+def _clock(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     offset = node.clock_offset
-    if offset is None or abs(offset) < CLOCK_WARNING:
-        return
-    direction = "ahead of" if offset > 0 else "behind"
-    yield Finding(
-        Severity.WARNING,
-        node.name,
-        "clock",
-        f"{node.name}'s clock is {abs(offset):,.1f} s {direction} this machine's",
-        "set it (chrony, timedatectl): certificates and leases depend on it"
-        + ("; an offset this large makes fresh certificates invalid" if abs(offset) >= CLOCK_ERROR else ""),
-    )
+    if offset is not None and abs(offset) >= CLOCK_WARNING:
+        yield CLOCK_SKEW.on(node.name, seconds=abs(offset), ahead=offset > 0, large=abs(offset) >= CLOCK_ERROR)
+
+
+STORED_ALARM = FindingType(
+    "alarm",
+    Severity.WARNING,
+    "{node}'s database has the alarm {kind} of member {member}",
+    "a recovery keeps it; `fleetrecover verify` says what to type against it once etcd runs",
+    check="alarms",
+)
 
 
 def _alarms(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
-    """Alarms of a member that could not be asked: those that its database tells of."""
-    if node.alarms is not None or node.db is None:
-        return
-    for alarm in node.db.alarms:
-        yield Finding(
-            Severity.WARNING,
-            node.name,
-            "alarm",
-            f"{node.name}'s database has the alarm {alarm.kind} of member {alarm.member_id:x}",
-            "a recovery keeps it; `fleetrecover verify` says what to type against it once etcd runs",
-        )
+    """Report the alarms in the database of a member that could not be queried."""
+    if node.alarms is None and node.db is not None:
+        for alarm in node.db.alarms:
+            yield STORED_ALARM.on(node.name, kind=alarm.kind, member=f"{alarm.member_id:x}")
 
 
-def _space(node: NodeFacts) -> Iterator[Finding]:
+DISK_FULL = FindingType(
+    "space",
+    Severity.ERROR,
+    "{node}: {left} on the filesystem of {path}: etcd cannot write there",
+    "free {missing:,.0f} MB on it, then give the same command again",
+    check="space",
+    degrades=False,
+)
+
+WAL_DISK_FULL = DISK_FULL.variant(
+    "{node}: only {free:,.0f} MB are free on the filesystem of {path}: etcd cannot write its log there"
+)
+
+NO_SPACE_FOR_COPY = DISK_FULL.variant(
+    "{node}: {free:,.0f} MB are free; as survivor its copy would need {needed:,.0f} MB",
+    "free {missing:,.0f} MB on the filesystem of {path}, or have it kept on another one of that node: "
+    "`recover --work-dir DIR`",
+    severity=Severity.WARNING,
+)
+
+
+def _space(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     data = node.data
     if data is None or not data.exists:
         return
     need = data.size + SPACE_MARGIN
+    missing = (need - data.free) / 1e6
     if data.free < SPACE_MARGIN:
         left = f"only {data.free / 1e6:,.0f} MB are free" if data.free >= 1e6 else "no space is left"
-        message = f"{node.name}: {left} on the filesystem of {data.real}: etcd cannot write there"
-        advice = f"free {(need - data.free) / 1e6:,.0f} MB on it, then give the same command again"
-        yield Finding(Severity.ERROR, node.name, "space", message, advice)
+        yield DISK_FULL.on(node.name, left=left, path=data.real, missing=missing)
     elif data.wal and not data.wal_shared and data.wal_free < SPACE_MARGIN:
-        message = f"{node.name}: only {data.wal_free / 1e6:,.0f} MB are free on the filesystem of {data.wal}: etcd cannot write "
-        message += "its log there"
-        advice = f"free {(SPACE_MARGIN + data.wal_size - data.wal_free) / 1e6:,.0f} MB on it, then give the same command again"
-        yield Finding(Severity.ERROR, node.name, "space", message, advice)
+        missing = (SPACE_MARGIN + data.wal_size - data.wal_free) / 1e6
+        yield WAL_DISK_FULL.on(node.name, free=data.wal_free / 1e6, path=data.wal, missing=missing)
     elif data.has_member and data.free < need:
-        yield Finding(
-            Severity.WARNING,
-            node.name,
-            "space",
-            f"{node.name}: {data.free / 1e6:,.0f} MB are free; as survivor its copy would need {need / 1e6:,.0f} MB",
-            f"free {(need - data.free) / 1e6:,.0f} MB on the filesystem of {data.real}, or have it kept on another one of that "
-            "node: `recover --work-dir DIR`",
-        )
+        yield NO_SPACE_FOR_COPY.on(node.name, free=data.free / 1e6, needed=need / 1e6, path=data.real, missing=missing)
+
+
+PEER_PORT_SILENT = FindingType(
+    "peer-port",
+    Severity.WARNING,
+    "{node} gets no answer from {host} at {address}:{port}",
+    "look at the firewalls between them: members that cannot reach each other elect no leader",
+    check="ports",
+    degrades=False,
+)
+
+PEER_PORT_REFUSED = PEER_PORT_SILENT.variant(
+    "{node} is refused by {host} at {address}:{port}, though etcd runs there",
+    "see --listen-peer-urls there, and the firewalls between them",
+)
 
 
 def _ports(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
@@ -93,18 +116,21 @@ def _ports(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
         except KeyError:
             continue
         if port.answer == "silent" and other.reachable:
-            yield Finding(
-                Severity.WARNING,
-                node.name,
-                "peer-port",
-                f"{node.name} gets no answer from {port.name} at {port.address}:{port.port}",
-                "look at the firewalls between them: members that cannot reach each other elect no leader",
-            )
+            yield PEER_PORT_SILENT.on(node.name, host=port.name, address=port.address, port=port.port)
         elif port.answer == "refused" and other.up and other.status is not None:
-            yield Finding(
-                Severity.WARNING,
-                node.name,
-                "peer-port",
-                f"{node.name} is refused by {port.name} at {port.address}:{port.port}, though etcd runs there",
-                "see --listen-peer-urls there, and the firewalls between them",
-            )
+            yield PEER_PORT_REFUSED.on(node.name, host=port.name, address=port.address, port=port.port)
+
+
+NODE_RULES = (
+    _clock,
+    certificate_findings,
+    _alarms,
+    _space,
+    _ports,
+    stray_container_findings,
+    policy_findings,
+    crash_findings,
+)
+"""The rules for one reachable node, in the order of their findings."""
+
+RULES: tuple[Rule, ...] = (surroundings,)

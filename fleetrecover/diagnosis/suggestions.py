@@ -1,0 +1,90 @@
+"""The commands that advice suggests. They are values until they are printed, and they quote their own arguments."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass, replace
+
+from fleetrecover.commands.shell import join, quote
+from fleetrecover.language.message import Message, field_values, map_fields
+from fleetrecover.model import Fleet, Host
+
+_SSH_DEFAULT_FILES = re.compile(r"/\.ssh/(?:id_(?:rsa|ecdsa|ed25519)|known_hosts)$")
+"""Files that ssh reads without an option."""
+
+
+@dataclass(frozen=True)
+class OnHost:
+    """A shell command to run as root on a host, printed as the `ssh` line to type on the bastion.
+
+    `command` may consist of several commands joined by `&&`.
+
+    >>> print(OnHost(Fleet("prod", ()), Host("etcd1", "10.0.0.1", user="ops"), "systemctl stop etcd && mv /a /b"))
+    ssh ops@10.0.0.1 "sudo systemctl stop etcd && sudo mv /a /b"
+    """
+
+    fleet: Fleet
+    host: Host
+    command: str
+
+    def __str__(self) -> str:
+        """Return the line, with the inventory's login options."""
+        ssh, host, command = self.fleet.ssh, self.host, self.command
+        user, port = host.user or ssh.user, host.port or ssh.port
+        key, gateway = host.key or ssh.key, host.gateway or ssh.gateway
+        key, known = (
+            None if path is None or _SSH_DEFAULT_FILES.search(str(path)) else path for path in (key, ssh.known_hosts)
+        )
+        words = ["ssh"]
+        words += ["-p", str(port)] if port not in (None, 22) else []
+        words += ["-i", str(key)] if key is not None else []
+        words += ["-o", f"UserKnownHostsFile={known}"] if known is not None else []
+        words += ["-J", gateway] if gateway not in (None, "none") else []
+        words.append(f"{user}@{host.address}" if user else host.address)
+        if ssh.sudo or user not in (None, "root"):
+            command = " && ".join(f"sudo {part}" for part in command.replace("$(", "$(sudo ").split(" && "))
+        # Double quotes are easier to read, but the bastion's shell would expand these characters inside them.
+        return f"{join(words)} " + (quote(command) if set(command) & set('"$`\\!') else f'"{command}"')
+
+
+@dataclass(frozen=True)
+class Rerun:
+    """A fleetrecover command that accepts `--dead`.
+
+    >>> print(Rerun(("recover", "--survivor", "etcd1"), dead=("old host",)))
+    fleetrecover recover --survivor etcd1 --dead 'old host'
+    """
+
+    arguments: tuple[str, ...]
+    dead: tuple[str, ...] = ()
+
+    def __str__(self) -> str:
+        """Return the command line."""
+        return join(("fleetrecover", *self.arguments, *(word for name in self.dead for word in ("--dead", name))))
+
+
+RECOVER = Rerun(("recover",))
+
+
+def recover_from(survivor: str) -> Rerun:
+    """Return `recover` with an explicit survivor."""
+    return Rerun(("recover", "--survivor", survivor))
+
+
+def suggest(template: str, /, **fields: object) -> Message:
+    """Render advice. The field `{recover}` is `fleetrecover recover` unless it is given."""
+    return Message(template, **{"recover": RECOVER, **fields})
+
+
+def with_dead(advice: str, dead: tuple[str, ...]) -> str:
+    """Add the hosts that the operator has declared dead to each suggested command that declares none itself."""
+
+    def declare(value: object) -> object:
+        return replace(value, dead=dead) if isinstance(value, Rerun) and not value.dead else value
+
+    return map_fields(advice, declare) if dead else advice
+
+
+def suggests_recover(advice: str) -> bool:
+    """Return whether the advice suggests `recover` with no option but `--dead`."""
+    return any(isinstance(value, Rerun) and value.arguments == RECOVER.arguments for value in field_values(advice))
