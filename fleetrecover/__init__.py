@@ -17,11 +17,11 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 VARIABLES = ("LANGUAGE", "LC_ALL", "LC_MESSAGES", "LANG")
-"""The locale, as gettext looks for it: the first that is set says which language."""
+"""The locale variables in gettext's order. The first one that is set selects the language."""
 
 
 def of_locale(environment: Mapping[str, str]) -> str:
-    """The language of the environment's locale; English where it is none of ours.
+    """Return the language of the environment's locale; English if there is no translation for it.
 
     >>> of_locale({"LANG": "zh_CN.UTF-8"}), of_locale({"LANG": "zh_CN.UTF-8", "LC_ALL": "C"}), of_locale({})
     ('zh', 'en', 'en')

@@ -1,8 +1,8 @@
-"""Fabric tasks, one for each single step, on the same inventory and through the same functions as `fleetrecover`.
+"""Fabric tasks for the single steps of a recovery. They use the same inventory and code as `fleetrecover`.
 
-`fab --list` shows them in the order in which they come: `fab diagnose --dead etcd3`, `fab fence --yes prod`, `fab join --host
-etcd2 --yes prod`. Each step looks at the nodes first and is done only if everything that must come before it is done; it
-ends with the next task to type. A `fabfile.py` needs one line: `from fleetrecover.tasks import *`.
+`fab --list` shows them in runbook order. Examples: `fab diagnose --dead etcd3`, `fab fence --yes prod`, `fab join
+--host etcd2 --yes prod`. Each task surveys the nodes first, runs only if everything before it is done, and prints the
+next task. A `fabfile.py` needs one line: `from fleetrecover.tasks import *`.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ Text = str | None
 
 
 def program(inventory: Text, *words: str, then: str = "") -> None:
-    """Run the program itself; its exit code becomes the task's. `then` is the task after it, where there is anything to mend."""
+    """Run fleetrecover, and exit with its code if that is not 0. `then` is the next task, printed for codes 0, 10 and 11."""
     front = ["--inventory", inventory] if inventory else []
     code = root.run([*front, *words])
     if then and code in (0, Degraded.code, QuorumLost.code):
@@ -35,19 +35,19 @@ def program(inventory: Text, *words: str, then: str = "") -> None:
 
 
 def again(dead: Text, survivor: Text) -> str:
-    """What was said of the dead and the survivor, as the next task has to be told it, too."""
+    """Return the `--dead` and `--survivor` options to repeat in the next task."""
     told = {"dead": dead, "survivor": survivor}
     return "".join(f" --{name} {shlex.quote(value)}" for name, value in told.items() if value)
 
 
 def named(dead: Text, survivor: Text) -> list[str]:
-    """Options for the declared dead (separated by commas) and the survivor."""
+    """Return fleetrecover's arguments for the comma-separated dead hosts and the survivor."""
     words = [word for name in (dead or "").split(",") if name for word in ("--dead", name)]
     return [*words, "--survivor", survivor] if survivor else words
 
 
 def step(name: str, inventory: Text, host: Text, dead: Text, survivor: Text, yes: Text) -> None:
-    """Do one kind of step."""
+    """Run one task through `fleetrecover step`."""
     words = ["step", name, *(["--host", host] if host else []), *named(dead, survivor)]
     program(inventory, *words, *(["--yes", yes] if yes else []))
 
@@ -65,7 +65,7 @@ speak(of_locale(os.environ))
 
 
 def runbook_task(body: Callable[..., None]) -> Any:
-    """A task that says in the reader's language what it does and what it takes."""
+    """Make a Fabric task whose help is in the current language."""
     number, dot, does = (body.__doc__ or "").partition(". ")
     body.__doc__ = number + dot + told(does)
     taken = inspect.signature(body).parameters
@@ -89,7 +89,7 @@ def diagnose(_: Any, inventory: Text = None, dead: Text = None, survivor: Text =
 def plan(_: Any, inventory: Text = None, dead: Text = None, survivor: Text = None) -> None:
     """3. Every step with its exact commands; read only."""
     settings.by_hand = again(dead, survivor)
-    program(inventory, "plan", "--method", "reset", *named(dead, survivor))  # a reseed is done as a whole
+    program(inventory, "plan", "--method", "reset", *named(dead, survivor))  # a reseed cannot be run step by step
 
 
 @runbook_task

@@ -1,6 +1,6 @@
-"""The command line: wires things up, turns errors into exit codes, and nothing more.
+"""The root command: mount the subcommands, parse the global options and turn errors into exit codes.
 
-Modules that cost time to import (Fabric, Paramiko, Rich's tables) are imported by the command that needs them.
+Slow imports (Fabric, Paramiko, Rich's tables) are left to the command that needs them.
 """
 
 from __future__ import annotations
@@ -96,14 +96,14 @@ def options(
 _FLAGS = {"--json", "-v", "--verbose", "--no-color", "-V", "--version"}
 
 _VALUED = {"--inventory", "--log", "--events", "--lang"}
-"""Of the options that may stand anywhere, those with a value."""
+"""The global options that take a value."""
 
-# Typer 0.29 carries its own Click, earlier ones use the package: the class is reached by way of one that both export.
+# Typer 0.29 vendors Click and earlier versions import it, so reach Click's class through one that both export.
 USAGE_ERROR: Any = typer.BadParameter.__mro__[2]
 
 
 def hoist(argv: Sequence[str]) -> list[str]:
-    """Move the options that may stand anywhere to the front, up to a `--`.
+    """Move the global options to the front, stopping at `--`.
 
     >>> hoist(["diagnose", "--dead", "a", "--json", "--inventory", "h.toml"])
     ['--json', '--inventory', 'h.toml', 'diagnose', '--dead', 'a']
@@ -113,7 +113,7 @@ def hoist(argv: Sequence[str]) -> list[str]:
     words = list(argv)
     while words:
         word = words.pop(0)
-        if word == "--" or (word == "lab" and not rest):  # the lab has options of its own, and passes words on to ssh
+        if word == "--" or (word == "lab" and not rest):  # `lab` has its own options, and passes arguments on to ssh
             at = words.index("--lang") if word == "lab" and "--lang" in words and words[0] != "ssh" else len(words)
             front += words[at : at + 2]
             rest += [word, *words[:at], *words[at + 2 :]]
@@ -153,7 +153,7 @@ def program() -> Any:
 
 
 def run(argv: Sequence[str]) -> int:
-    """Run one command line; returns the exit code."""
+    """Run one command line, and return the exit code."""
     heed_signals()
     escape_unencodable()
     words = hoist(argv)
@@ -176,7 +176,7 @@ def _run(words: Sequence[str], heard: Interruption) -> int:
         return code if isinstance(code, int) else 0
     except Interrupted:
         return fail(heard.error(settings.command))
-    except (KeyboardInterrupt, typer.Abort):  # before any command had begun
+    except (KeyboardInterrupt, typer.Abort):  # before any command started
         return fail(heard.error(settings.command))
     except FleetRecoverError as error:
         return fail(error)
@@ -186,7 +186,7 @@ def _run(words: Sequence[str], heard: Interruption) -> int:
             raise
         return fail(InputError(f"{error.filename}: {error.strerror}"))
     except Terminated as ended:
-        with suppress(OSError):  # whoever hung up took the terminal along
+        with suppress(OSError):  # the terminal may have been hung up
             told = heard.error(settings.command)
             told.message = f"{ended}: {told.message}"
             told.code = ended.code
@@ -195,14 +195,14 @@ def _run(words: Sequence[str], heard: Interruption) -> int:
     except typer.Exit as error:
         return int(error.exit_code)
     except USAGE_ERROR as error:
-        if type(error).__name__ == "NoArgsIsHelpError":  # the whole help, and nothing of ours around it
+        if type(error).__name__ == "NoArgsIsHelpError":  # print the help as it is, not as an error
             print(error.format_message(), file=sys.stderr)
             return UsageError.code
         return fail(UsageError(error.format_message(), hint="see `fleetrecover --help`"))
 
 
 def command_of(words: Sequence[str]) -> str:
-    """The command of a command line whose common options stand in front; of `snapshot` and `lab` the one below.
+    """Return the command's name from a hoisted command line. For `snapshot` and `lab`, return the subcommand.
 
     >>> command_of(["--json", "--inventory", "h.toml", "snapshot", "restore", "x"])
     'restore'
@@ -213,7 +213,7 @@ def command_of(words: Sequence[str]) -> str:
 
 
 def fail(error: FleetRecoverError) -> int:
-    """Tell an error: on stdout as JSON if that was asked for, and on stderr for a person."""
+    """Print an error to stderr, and with `--json` also to stdout. Return its exit code."""
     settings.lines.write("error", message=error.message, hint=error.hint, exit_code=error.code)
     if settings.json:
         from fleetrecover.records.documents import error_document
@@ -228,7 +228,7 @@ def fail(error: FleetRecoverError) -> int:
 
 
 def main(*, greeted: bool = False) -> None:
-    """Run as a program. `greeted`: a word stands on the terminal's line that is to go when there is something to say."""
+    """Run the program and exit. `greeted` means that a start-up line is on the terminal and must be cleared."""
     settings.greeted = greeted
     code = run(sys.argv[1:])
     settings.clear_greeting()

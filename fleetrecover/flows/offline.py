@@ -1,7 +1,8 @@
-"""A survey in a file, so that somebody else, elsewhere, can judge it: everything that `diagnose` and `plan` are a function of.
+"""Save a survey to a file, with every input of `diagnose` and `plan`, so that it can be reviewed elsewhere.
 
-Beside the survey itself stand the two looks that a judgement may ask for later: the members' content hashes where they
-serve, and the snapshots. docs/reference.md says what the file holds; `schema` grows when a reader of before would misread it.
+The file also has the two things that a diagnosis may fetch later: the content hashes of healthy members, and the
+snapshots. docs/reference.md describes the format. `schema` is incremented whenever an older reader would misread the
+file.
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ KIND = "fleetrecover-survey"
 SCHEMA = 2
 """Version 2 added facts that version 1 readers reject, and is planned with today's defaults (see `plan_of`)."""
 MOST = bounds.SAVED_FILE
-"""Bytes that a file may have; the log of one member takes some six for each of its entries."""
+"""The maximum file size in bytes. A member's log takes about six bytes per entry."""
 AGAIN = "save one: fleetrecover survey --save FILE"
 EARLIER_RELEASE = (
     "An earlier release saved this survey, so this is that release's plan. For today's plan, save a new survey."
@@ -49,7 +50,7 @@ EARLIER_RELEASE = (
 
 @dataclass(frozen=True)
 class SavedSurvey:
-    """What the file holds. `snapshots` are the youngest of each node; where they could not be had, `no_snapshots` says why."""
+    """The file's contents. `snapshots` has each node's latest; if they could not be listed, `no_snapshots` says why."""
 
     survey: Survey
     hashes: Hashes | None = None
@@ -59,7 +60,7 @@ class SavedSurvey:
 
 
 def take(fleet: Fleet, transport: Transport) -> SavedSurvey:
-    """Look at everything that any judgement of this survey may ask for."""
+    """Collect everything that a diagnosis of this survey may need."""
     survey = settled_survey(fleet, transport)
     hashes = take_hashes(survey, transport)
     try:
@@ -70,13 +71,13 @@ def take(fleet: Fleet, transport: Transport) -> SavedSurvey:
 
 
 def judged(saved: SavedSurvey, wish: RecoverOptions) -> tuple[Survey, RecoverOptions, Diagnosis]:
-    """The survey as it is judged, the wish with what an open run was told, and the judgement, as from the nodes themselves."""
+    """Return the survey, the options and the diagnosis, exactly as a live `diagnose` would derive them."""
     survey, wish = with_runs(saved.survey, wish)
     return survey, wish, diagnose(survey, wish)
 
 
 def concluded(saved: SavedSurvey, wish: RecoverOptions) -> tuple[Survey, Conclusion]:
-    """What `diagnose` says of it."""
+    """Return the survey and the conclusion that `diagnose` prints for it."""
     survey, wish, diagnosis = judged(saved, wish)
     hashes = saved.hashes if diagnosis.verdict is Verdict.HEALTHY else None
     told = combine(survey, diagnosis, hashes, wish)
@@ -84,7 +85,7 @@ def concluded(saved: SavedSurvey, wish: RecoverOptions) -> tuple[Survey, Conclus
 
 
 def catalogue_of(saved: SavedSurvey) -> Catalogue:
-    """The snapshots. Raises InputError where they could not be had."""
+    """Return the saved snapshot catalogue. Raises InputError if there is none."""
     if saved.snapshots is None:
         raise InputError(saved.no_snapshots or "they were not saved")
     return saved.snapshots
@@ -94,19 +95,19 @@ def catalogue_of(saved: SavedSurvey) -> Catalogue:
 
 
 def text_of(saved: SavedSurvey, *, redacted: bool = False) -> str:
-    """The file's text. What is or may be secret in a container's definition is replaced by stars."""
+    """Return the file's text, with possible secrets in container definitions masked."""
     body = encode(replace(hidden(saved), version=SCHEMA))  # a default is left out
     head = {"schema": saved.version, "kind": KIND, "tool": f"fleetrecover {__version__}", "redacted": redacted}
     return dumps({**head, "digest": digest(body), "saved": body}) + "\n"
 
 
 def digest(body: Any) -> str:
-    """A checksum over what is saved, against a file that was cut off or changed by hand."""
+    """Return a checksum of the saved data, which detects a truncated or edited file."""
     return hashlib.sha256(json.dumps(body, sort_keys=True).encode()).hexdigest()
 
 
 def read(path: Path) -> SavedSurvey:
-    """What a file holds. Raises InputError, with the place where it is wrong."""
+    """Read a saved survey. Raises InputError with the location of the problem."""
     try:
         data = read_bytes(path, MOST)
     except OSError as error:
@@ -115,7 +116,7 @@ def read(path: Path) -> SavedSurvey:
 
 
 def parse(data: bytes, source: str) -> SavedSurvey:
-    """The same, from its bytes. Raises InputError."""
+    """Parse a saved survey from its bytes. Raises InputError."""
     try:
         document = parse_json(data.decode("utf-8-sig"), parse_constant=_no_number)
     except json.JSONDecodeError as error:
@@ -157,11 +158,11 @@ def _no_number(text: str) -> Any:
     raise ValueError(f"{text} is no number")
 
 
-# --- what is not for others ---
+# --- secrets and redaction ---
 
 
 def hidden(saved: SavedSurvey) -> SavedSurvey:
-    """The same without secrets: not in the containers' definitions, and not where somebody's message quotes one."""
+    """Return the saved survey with secrets masked, both in the definitions and in any message that quotes one."""
     nodes = saved.survey.nodes
     defined = [(node.host, c.spec) for node in nodes for c in node.containers if c.spec is not None]
     fleet = saved.survey.fleet
@@ -186,9 +187,9 @@ def _masked(rt: Runtime, node: NodeFacts) -> NodeFacts:
 
 
 def redacted(saved: SavedSurvey) -> tuple[SavedSurvey, Mapping[str, str]]:
-    """The same for strangers' eyes, and what its hosts are called in it.
+    """Return the redacted survey, and the placeholder of each host name.
 
-    Raises Refused where the judgement would be another one: then a name of theirs means something to this program.
+    Raises Refused if redaction would change the diagnosis, which happens when a name has a meaning to this program.
     """
     redactor = Redactor.of(saved.survey, (saved.snapshots, saved.no_snapshots))
     beside = changed(replace(saved, survey=replace(saved.survey, nodes=())), redactor)
@@ -202,7 +203,7 @@ def redacted(saved: SavedSurvey) -> tuple[SavedSurvey, Mapping[str, str]]:
 
 
 def outline(saved: SavedSurvey) -> tuple[Any, ...]:
-    """What is to come out alike of two surveys: verdict, remedy, survivor, findings, and the steps of the plan."""
+    """Return what redaction must preserve: the verdict, remedy, survivor, findings and plan steps."""
     wish = RecoverOptions()
     try:
         survey, told = concluded(saved, wish)

@@ -1,6 +1,6 @@
-"""The whole flow: survey → diagnose → choose → plan → confirm → apply → verify → report.
+"""The recovery: survey, diagnose, choose the survivor, plan, confirm, apply, verify and report.
 
-The same command again resumes: the plan is made from what the nodes show, so a rerun finds less to do.
+Repeating the command resumes it: the plan is made from the nodes' state, so a rerun finds less to do.
 """
 
 from __future__ import annotations
@@ -42,10 +42,10 @@ from fleetrecover.util.text import by_host, counted
 
 
 def recover(means: RecoverEnvironment, wish: RecoverOptions, *, agreed: SavedPlan | None = None) -> RecoveryReport:
-    """Bring the cluster back. `agreed` is a saved plan: if what would be done is not that, nothing is done.
+    """Recover the cluster. If a saved plan is given as `agreed`, run exactly that plan or nothing.
 
-    Raises Undetermined or Refused before anything was changed; StoppedPartWay, Held, CheckFailed after. Degraded where
-    nothing was to be done, but the cluster is not whole.
+    Raises Undetermined or Refused before any change, and StoppedPartWay, Held or CheckFailed after. Raises Degraded if
+    there is nothing to do but the cluster is not healthy.
     """
     return carry_out(_Recover(means, wish, agreed), means)
 
@@ -77,7 +77,7 @@ class _Recover(Flow[Planned, RecoveryReport]):
         if plan is None:
             if agreed is None:
                 drop_dead_holds(self.means, survey)
-            else:  # whoever was away for a moment is there again
+            else:  # a member that was briefly unavailable is back
                 refuse_behind(agreed.survey, survey)
             return NothingToDo(nothing_to_do(self.means, survey, diagnosis))
         if agreed is None and self.saved is not None:
@@ -109,12 +109,12 @@ class _Recover(Flow[Planned, RecoveryReport]):
         return {"outcome": result.outcome, "report": report_document(result)}
 
     def judged(self, result: RecoveryReport) -> RecoveryReport:
-        """Return a good report; raise for one that is not, with what stands and what to do next."""
+        """Return the report of a complete recovery; otherwise raise."""
         return judged(result)
 
 
 def refuse_other(survey: Survey, plan: Plan, agreed: SavedPlan) -> None:
-    """Raise Refused unless what would be done is what the saved plan says."""
+    """Raise Refused unless the current plan is the saved plan."""
     done = [node.name for node in survey.nodes for keep in node.keeps if keep.run == agreed.run and not keep.stale]
     if plan.run != agreed.run or (done and not plan.resumed):
         why = f"run {agreed.run} of that plan has been closed on {', '.join(done)}"
@@ -129,7 +129,7 @@ def refuse_other(survey: Survey, plan: Plan, agreed: SavedPlan) -> None:
 
 
 def refuse_behind(survey: Survey, again: Survey) -> None:
-    """Raise Undetermined where what serves now knows less than what a look before has seen: emptied members begun anew."""
+    """Raise Undetermined if the live cluster is behind an earlier survey: wiped members may have bootstrapped a new one."""
     best = max(
         (node for node in survey.nodes if node.log), key=lambda node: node.log.commit if node.log else 0, default=None
     )
@@ -146,7 +146,7 @@ def refuse_behind(survey: Survey, again: Survey) -> None:
 
 
 def refuse_changed(survey: Survey, plan: Plan, again: Survey, fresh: Plan) -> None:
-    """Raise Refused where the second look gives another plan than the one that was confirmed, and say in what they differ."""
+    """Raise Refused, listing the differences, if the second survey gives a different plan from the confirmed one."""
     changed = differences(basis(survey, plan), basis(again, fresh))
     if changed:
         raise Refused(
@@ -156,7 +156,7 @@ def refuse_changed(survey: Survey, plan: Plan, again: Survey, fresh: Plan) -> No
 
 
 def nothing_to_do(means: RecoverEnvironment, survey: Survey, diagnosis: Diagnosis) -> RecoveryReport:
-    """The report of a cluster that needs nothing. Raises Degraded where it is not whole, and nothing is ours to do."""
+    """Return the report for a healthy cluster. Raises Degraded if it is unhealthy in a way that `recover` cannot fix."""
     found = concluded(survey, diagnosis, means.transport)
     if found.verdict is not Verdict.HEALTHY:
         away = [finding.message for finding in found.diagnosis.findings if finding.code == LEFT_OUT]
@@ -166,7 +166,7 @@ def nothing_to_do(means: RecoverEnvironment, survey: Survey, diagnosis: Diagnosi
 
 
 def drop_dead_holds(means: RecoverEnvironment, survey: Survey) -> None:
-    """A run that was killed in its very last moment leaves its hold and nothing to do: take it away, if it is dead."""
+    """Remove a dead run's locks. A run that was killed at its very end leaves them behind with nothing else to do."""
     left = [node for node in survey.nodes if node.hold is not None]
     if not left:
         return
@@ -181,7 +181,7 @@ def drop_dead_holds(means: RecoverEnvironment, survey: Survey) -> None:
 
 @dataclass
 class _Run:
-    """One run under way: applies plans until the cluster is whole or nothing more can be done."""
+    """A run in progress. It applies plans until the cluster is healthy or nothing more can be done."""
 
     means: RecoverEnvironment
     wish: RecoverOptions
@@ -189,7 +189,7 @@ class _Run:
     outcomes: list[StepResult] = field(default_factory=list)
     failures: dict[str, FleetRecoverError] = field(default_factory=dict)
     writable: float | None = None
-    seen: SeenRevision | None = None  # the best revision that was there before anything was changed
+    seen: SeenRevision | None = None  # the highest revision before any change
     method: str | None = None
     excluded: tuple[Excluded, ...] = ()
 
@@ -212,7 +212,7 @@ class _Run:
         self.excluded = excluded(survey, diagnosis, plan)
         self.apply(applier, plan)
         if plan.remedy is Remedy.START or (self.method == RESEED and plan.joins):
-            # who was no member comes in when quorum stands, one at a time
+            # The remaining hosts join one at a time, once there is quorum.
             survey, diagnosis, rest = self.look_on(plan)
             if rest is not None and rest.remedy in (Remedy.REPAIR, Remedy.FINISH):
                 plan = rest
@@ -236,9 +236,9 @@ class _Run:
         return applier
 
     def after_hold(self, applier: Driver, plan: Plan) -> tuple[Survey, Diagnosis, Plan]:
-        """Hold the units, and look again: from now on no container is made behind our back. What is found must be what was.
+        """Block the units, so that none can recreate a container, then survey again and require the same plan.
 
-        Where it is not, or anything fails, the units are let go: until then nothing was stopped.
+        If the plan differs or anything fails, the units are unblocked. Nothing has been stopped at that point.
         """
         held = plan.stage(HOLD)
         assert held is not None
@@ -256,13 +256,15 @@ class _Run:
         return survey, diagnosis, fresh
 
     def after_fence(self, plan: Plan, agreed: Choice | None) -> tuple[Survey, Diagnosis, Plan]:
-        """Every etcd is stopped now and its log is final: choose once more, from that. `agreed` is what was confirmed."""
+        """Choose the survivor again, now that every etcd is stopped and its log is final. `agreed` is the confirmed
+        choice.
+        """
         self.means.memory.stopped()
         survey, diagnosis, fresh = self.look_on(plan)
         return survey, diagnosis, check_agreement(plan, agreed, fresh, diagnosis.choice)
 
     def look_on(self, plan: Plan) -> tuple[Survey, Diagnosis, Plan | None]:
-        """Look once more, in the middle of the run. What would be refused at its beginning stops it part-way here."""
+        """Survey and plan again during the run. A refusal becomes StoppedPartWay, because nodes have changed."""
         try:
             return look(self.means, self.wish, run=plan.run)
         except (Undetermined, Refused) as error:
@@ -284,7 +286,9 @@ class _Run:
             self.writable = self.writable or applier.moments.get("writable")
 
     def unfinished(self, plan: Plan, judgement: Verification, lost: bool) -> bool:
-        """Whether what is not right may be a node that failed or was `lost`: never what differs between members."""
+        """Return whether a failed or `lost` node can explain a failed check. It never explains a hash mismatch or lost
+        revisions.
+        """
         behind = self.seen is not None and 0 < judgement.revision < self.seen.revision
         open_ends = bool(self.failures) or lost or bool(self.still_missing(plan))
         return open_ends and judgement.hash_equal is not False and not behind
@@ -342,7 +346,9 @@ class _Run:
         )
 
     def verify(self, wanted: Callable[[Survey], Expectation], *, logs: bool) -> tuple[Survey, Verification]:
-        """Verify; what is only not yet so (a member still publishing itself) is looked at again for a while."""
+        """Verify the cluster, and retry a few times while it is settling, such as when a member has yet to publish
+        itself.
+        """
         for attempt in range(limits.VERIFY_LOOKS):
             fleet, transport, memory = self.means.fleet, self.means.transport, self.means.memory
             seen, judgement = verify(
@@ -358,13 +364,13 @@ class _Run:
 
 
 def as_diagnosed(survey: Survey, dead: frozenset[str]) -> Conclusion:
-    """What `diagnose` will say after the run. A member that was removed by its name or id is nobody's name any more."""
+    """Return what `diagnose` will conclude after the run. `dead` entries for members that were removed are dropped."""
     left = RecoverOptions(dead & {node.name for node in survey.nodes})
     return conclude(close_stale(survey, left), left)
 
 
 def as_closed(survey: Survey, run: str) -> Survey:
-    """What was seen right before a run was closed, as it is after that."""
+    """Return a survey from just before a run was closed, updated to show the run as closed."""
 
     def closed(node: NodeFacts) -> NodeFacts:
         keeps = tuple(replace(keep, finished=True) if keep.run == run else keep for keep in node.keeps)
@@ -374,7 +380,7 @@ def as_closed(survey: Survey, run: str) -> Survey:
 
 
 def judged(report: RecoveryReport) -> RecoveryReport:
-    """Return a good report; raise for one that is not, with what stands and what to do next."""
+    """Return the report of a complete recovery. Otherwise raise an error with the current state and the next command."""
     judgement = report.judgement
     bad = "; ".join(f"{c.name}: {c.detail}" for c in (judgement.checks if judgement else ()) if not c.ok)
     if report.outcome == "partial":
@@ -398,9 +404,9 @@ def judged(report: RecoveryReport) -> RecoveryReport:
 
 
 def go_on_or_back(hint: str | None, run: str, *, undoable: bool = True) -> str:
-    """How a run that was stopped in its middle goes on, and how it is taken back.
+    """Return the hint on how to resume or undo a run that stopped part-way.
 
-    A hint that names a command of its own is that way on: the same command again would be refused once more.
+    If `hint` names a command, that is the way to resume: repeating the same command would be refused again.
     """
     back = f"; `fleetrecover undo {run}` takes the run back" if undoable else ""
     if hint and ("fleetrecover " in hint or "same command" in hint):
@@ -409,24 +415,24 @@ def go_on_or_back(hint: str | None, run: str, *, undoable: bool = True) -> str:
 
 
 def worth(choice: Choice | None) -> str:
-    """What may be said of the data that serves again: more only where it is proven, or where nobody had to be chosen."""
+    """Describe the recovered data. Claim no loss only if that is proven or no survivor had to be chosen."""
     if choice is None or choice.proof is ProofKind.COMPLETE:
         return "and nothing was lost"
     return f"with {choice.survivor}'s data, the best that was at hand; what was there lies kept"
 
 
 def since(told: Conclusion) -> int:
-    """The exit code of a recovery that was whole when it was checked, by a look at what has become of it since."""
+    """Return the exit code of a recovery that passed its check, from the diagnosis of the final survey."""
     serves = told.verdict in (Verdict.HEALTHY, Verdict.DEGRADED)
     return told.exit_code if serves else StoppedPartWay.code
 
 
 def once_more(seen: Survey, members: Sequence[ClusterMember], dead: frozenset[str]) -> str:
-    """What to type after a run that ended part way; `dead` were declared so already.
+    """Return the hint for a run that stopped part-way. `dead` are the hosts already declared dead.
 
-    Where nobody serves, it is not known here whether the others have what could be gone on with.
+    If no member is healthy it suggests `diagnose`, since the remaining hosts may have no usable data.
     """
-    led = leading(seen)  # on another host, with a copy of that one's disk
+    led = leading(seen)  # a member can lead from another host, on a copy of its disk
     kept = dead | {seat.host for seat in members if seat.id in led}
     silent = [node.name for node in seen.nodes if not answers(node) and node.name not in kept]
     left = any(answers(node) for node in seen.nodes)
@@ -435,14 +441,14 @@ def once_more(seen: Survey, members: Sequence[ClusterMember], dead: frozenset[st
 
 
 def rest_to_do(told: Conclusion) -> str:
-    """What a recovery that ended well leaves to be done, and what to type."""
+    """Describe what is left to do after a successful recovery, with the next command."""
     if told.missing:
         return fewer(told.missing, len(told.judgement.members) + len(told.missing))
     return f"{told.diagnosis.why}. {told.next}"
 
 
 def noting(closing: Stage, proof: Proof | None) -> Stage:
-    """The stage that closes a run, in which every host is told what its reset answered."""
+    """Return the closing stage with the reset's proof added, so that every host records it."""
     lanes = (
         [replace(step, proof=proof) if isinstance(step, FinishRun) else step for step in lane] for lane in closing.lanes
     )
@@ -450,12 +456,12 @@ def noting(closing: Stage, proof: Proof | None) -> Stage:
 
 
 def proof_of(seen: Survey, plan: Plan) -> Proof | None:
-    """What the reset's quarantine answered, as the survivor has it on disk."""
+    """Return the reset's proof from the survivor's run directory."""
     keep = seen.node(plan.survivor).keep(plan.run) if plan.survivor is not None else None
     return keep.proof if keep else None
 
 
 def _revision(survey: Survey) -> int | None:
-    """The greatest revision that any disk or any running etcd has."""
+    """Return the highest revision of any database or running etcd."""
     found = [node.db.revision for node in survey.nodes if node.db]
     return max([*found, *(node.status.revision for node in survey.nodes if node.status)], default=None)

@@ -1,7 +1,6 @@
-"""One step at a time, for who wants to go by hand: the same plan, functions and hold as `recover`.
+"""Run a recovery one task at a time, with the same plan, handlers and lock as `recover`.
 
-A step is done only if everything that comes before it in the plan is done already, so that going by hand is as safe as
-`recover`.
+A step runs only if everything before it in the plan is done, so this is as safe as `recover`.
 """
 
 from __future__ import annotations
@@ -25,16 +24,16 @@ from fleetrecover.records.documents import diagnosis_document, plan_document
 from fleetrecover.records.results import StepResult
 
 TASKS = ("fence", "keep-data", "reset", "start", "member-add", "join", "promote")
-"""What can be done by itself, in the order of the runbook; each step says which of them does it."""
+"""The tasks, in runbook order. Each step class lists the tasks that run it."""
 
 
 def do_next(
     means: RecoverEnvironment, wish: RecoverOptions, task: str, host: str | None = None
 ) -> tuple[StepResult, ...]:
-    """Do the steps of one task that can be done now, on one host or on all.
+    """Run the steps of one task that are ready, on one host or on all, and return their results.
 
-    Returns what came of them. Raises UsageError for a task or host that is not there, Refused where something else must
-    come first, nothing of that kind is left to do, or the fleet has changed meanwhile; StoppedPartWay where a step failed.
+    Raises UsageError for an unknown task or host, and StoppedPartWay if a step fails. Raises Refused if another task
+    must come first, this one has nothing left to do, or the nodes changed meanwhile.
     """
     if task not in TASKS:
         raise UsageError(f"{task} is no task", hint=f"one of: {', '.join(TASKS)}")
@@ -61,7 +60,7 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
                 raise Refused(CHANGED, hint="run the same command again")
             raise Refused(f"nothing is to be done: {diagnosis.why}")
         if plan.method is not None and plan.method.name == RESEED:
-            # nothing may be put in place before all of it is whole, whatever fails meanwhile
+            # A reseed must install nothing until every host is staged, whatever fails meanwhile.
             raise Refused(
                 f"run {plan.run} goes by reseed, which is done as a whole; nothing was changed",
                 hint="`fleetrecover recover` goes on with it; single steps are for a reset",
@@ -91,7 +90,7 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
 
     def work(self, seen: Observation[tuple[Diagnosis, Plan]], grip: RunHandle) -> tuple[StepResult, ...]:
         chosen, _ = ready(seen.plan[1], self.task, self.host)
-        # when the units are held, no container is made behind our back any more: then it is looked at again
+        # Block the units first and on their own: only a later survey is sure to see stable containers.
         chosen = tuple(step for step in chosen if isinstance(step, s.HoldUnit)) or chosen
         means = self.means
         applier = Driver(
@@ -117,7 +116,7 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
 
 
 def stopped(task: str, node: str, error: FleetRecoverError) -> FleetRecoverError:
-    """The error that ends a task whose step has failed; one that has an exit code of its own stays what it is."""
+    """Return the error that ends a task whose step failed. An error with its own exit code is returned unchanged."""
     if error.code != FleetRecoverError.code:
         return error
     return StoppedPartWay(
@@ -128,16 +127,16 @@ def stopped(task: str, node: str, error: FleetRecoverError) -> FleetRecoverError
 
 
 def ready(plan: Plan, task: str, host: str | None) -> tuple[tuple[s.Step, ...], str]:
-    """The steps of this task that nothing stands before, and the name of what stands before the others."""
+    """Return this task's steps that are ready, and a description of the step that blocks the others."""
     return unhindered(plan, lambda step: task in step.tasks and host in (None, step.node))
 
 
 def unhindered(plan: Plan, wanted: Callable[[s.Step], bool]) -> tuple[tuple[s.Step, ...], str]:
-    """The wanted steps that nothing stands before, and the name of what stands before the others.
+    """Return the wanted steps that are ready, and a description of the step that blocks the others.
 
-    A step has to wait for every step of an earlier stage and for the earlier ones of its own lane; lanes do not wait
-    for each other. What is a node's own affair holds up that node's steps alone, and is nothing to do by itself. Steps
-    that are chosen count as done for those after them.
+    A step waits for all steps of earlier stages and for the earlier steps of its lane; lanes do not wait for each
+    other. An OwnAffair step blocks only its own node, and does not count as work by itself. Selected steps count as
+    done for the steps after them.
     """
     chosen: list[s.Step] = []
     held: dict[str, str] = {}
@@ -160,19 +159,19 @@ def unhindered(plan: Plan, wanted: Callable[[s.Step], bool]) -> tuple[tuple[s.St
 
 
 def named(done: Sequence[s.Step]) -> list[str]:
-    """The nodes on which these steps are the task's own, and not only what readies a node for it."""
+    """Return the nodes of the task's main steps, ignoring OwnAffair steps unless there are no others."""
     own = [step for step in done if not isinstance(step, s.OwnAffair)]
     return list(dict.fromkeys(step.node for step in own or done))
 
 
 def by_hand(step: s.Step) -> str:
-    """What to type for a step, and what that is: a task of `fab`, or the command that does the rest."""
+    """Return the command that runs a step, with the step's name: a `fab` task, or else `fleetrecover recover`."""
     typed = f"`fab {step.tasks[0]}`" if step.tasks else "`fleetrecover recover`"
     return f"{typed} ({step.words}, on {step.node})"
 
 
 def what_next(plan: Plan, done: Sequence[s.Step]) -> str:
-    """What to type when these steps of the plan are done."""
+    """Return the next command after these steps of the plan are done."""
     left = [step for step in plan.steps if all(step is not each for each in done)]
     if left:
         return f"next: {by_hand(next((step for step in left if not isinstance(step, s.OwnAffair)), left[0]))}"

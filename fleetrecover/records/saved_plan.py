@@ -1,4 +1,4 @@
-"""Files that we write on the bastion: private (0600), whole or not at all."""
+"""Write and read the plan files of `plan -o` and `recover --plan`."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ from fleetrecover.util.text import dumps
 
 @dataclass(frozen=True)
 class SavedPlan:
-    """A plan that `plan -o` saved: the run that it is of, its fingerprint, and its method, empty where it has none.
+    """A plan saved by `plan -o`: its run id, its fingerprint, and its method, which is empty if it has none.
 
-    `writable_first`: whether a quorum starts before the others have the data. `first_format`: the file has no digest, and its
-    fingerprint is `basis.first_fingerprint`.
+    `writable_first`: a quorum starts before the other hosts have the data. `first_format`: the file has no digest, and
+    its fingerprint is `basis.first_fingerprint`.
     """
 
     run: str
@@ -38,18 +38,18 @@ FIRST_FORMAT = frozenset(
 
 
 def digest(document: Mapping[str, Any]) -> str:
-    """A digest of a whole plan document but for the digest itself."""
+    """Return the SHA-256 of a plan document without its `digest` key."""
     rest = {key: value for key, value in document.items() if key != "digest"}
     return hashlib.sha256(json.dumps(rest, sort_keys=True, ensure_ascii=True).encode()).hexdigest()
 
 
 def plan_text(document: Mapping[str, Any]) -> str:
-    """What `plan -o` writes: the document, and a digest of it, so that no one takes an edited plan for what is done."""
+    """Return the text that `plan -o` writes. It includes a digest, so that an edited file is never mistaken for the plan."""
     return dumps({**document, "digest": digest(document)}, indent=2) + "\n"
 
 
 def read_plan(path: Path) -> SavedPlan:
-    """A plan that `plan -o` saved. Raises InputError for a file that is none, Refused for one that was edited."""
+    """Read a plan saved by `plan -o`. Raises InputError if it is not a plan, and Refused if it was edited."""
     again = "make one: fleetrecover plan -o FILE"
     try:
         document = parse_json(read_text(path, bounds.SAVED_FILE, hint=again))

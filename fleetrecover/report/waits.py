@@ -1,8 +1,8 @@
-"""What is being waited for: known to the live view, said where there is none, and known when the operator interrupts.
+"""Track what the program is waiting for, for the live view, for plain progress lines and for the Ctrl-C message.
 
-A step, or a command that a node has not answered, is written down when it begins. What has lasted for `TELL_AFTER`
-seconds is told once, with its node and how long it may take at most; so is its end, where a step's own line does not tell that.
-Where a live view shows it all the time, only a node that gave no answer is told of.
+A step or a remote command is registered when it starts. After `TELL_AFTER` seconds it is reported once, with its node
+and time limit. Its end is then reported too, unless the step's own result line does that. While the live view is shown,
+only nodes that did not respond are reported.
 """
 
 from __future__ import annotations
@@ -21,17 +21,18 @@ if TYPE_CHECKING:
     from fleetrecover.steps import Stage
 
 QUIET = frozenset({"beat", "release-hold"})
-"""Commands that go on in the background: nobody waits for them."""
+"""Background commands, which are never reported as waits."""
 ANSWERED = "it answered"
 
 
 @dataclass
 class Wait:
-    """Something that has begun and not ended. `step` is what a person calls it, empty for a mere question to a node.
+    """An operation in progress. `step` is the step's display name, or empty for a plain remote command.
 
-    `text` says all in a line; `asked` names what a node was asked for, `limit` is in seconds, None for as long as anything
-    moves. `connect` is the limit for a connection, 0 where the node has answered before. `moved` bytes have gone over the
-    wire so far, of `whole`, 0 where that is not known.
+    - `text` is the line that reports it, and `asked` names the commands that were sent.
+    - `limit` is in seconds; None means no limit while data is flowing.
+    - `connect` is the connection timeout, or 0 if the node has already responded.
+    - `moved` counts the bytes transferred so far, out of `whole`, which is 0 if unknown.
     """
 
     node: str
@@ -49,9 +50,10 @@ class Wait:
 
 @dataclass(frozen=True)
 class Picture:
-    """What goes on at one moment: what is open, how the last question to each node ended, and where in the plan we are.
+    """A snapshot of the open waits, the outcome of each node's last command, and the position in the plan.
 
-    `plan` has the names of its stages, `ended` how many steps of this stage each node has behind it, `failed` who failed in it.
+    `plan` has the stage names. For the current stage, `ended` counts each node's finished steps and `failed` has the
+    nodes that failed.
     """
 
     open: tuple[Wait, ...]
@@ -63,19 +65,19 @@ class Picture:
 
 
 class View(Protocol):
-    """What shows all that is open on a terminal, while `shown`."""
+    """A live view, which displays the open waits on a terminal while `shown` is true."""
 
     shown: bool
 
     def leave(self) -> str:
-        """End it, from a signal's handler; returns what clears it."""
+        """Stop the view from a signal handler, and return the sequence that clears it."""
 
     def answered(self) -> None:
-        """The question that stood on the terminal has been answered."""
+        """Resume the view after the operator has answered a prompt."""
 
 
 class Waits:
-    """Thread-safe. `say` is given whole lines; `clock` is in seconds. Nothing is told unless `tick` is called."""
+    """The registry of open waits. Thread-safe. `tick` reports them to `say` as whole lines; `clock` is in seconds."""
 
     def __init__(self, say: Callable[[str], None], clock: Callable[[], float] = time.monotonic) -> None:
         self._say = say
@@ -89,7 +91,7 @@ class Waits:
         self._ended: dict[str, int] = {}
         self._failed: set[str] = set()
         self._here = threading.local()
-        # an interruption asks in the middle of anything, on the same thread
+        # Reentrant, because the SIGINT handler reads this on a thread that may already hold the lock.
         self._lock = threading.RLock()
         self._some = threading.Event()
         self._thread: threading.Thread | None = None
@@ -107,7 +109,7 @@ class Waits:
         limit: float | None = None,
         connect: float = 0.0,
     ) -> int:
-        """Something begins; returns what `end` wants."""
+        """Register a wait, and return the key for `end`."""
         wait = Wait(node, text, self.clock(), step, run, asked=asked, limit=limit)
         if not step:
             self._here.wait = wait
@@ -119,29 +121,29 @@ class Waits:
             return id(wait)
 
     def stage_begins(self, stage: Stage) -> None:
-        """What begins from now on belongs to this stage."""
+        """Start counting steps for a new stage."""
         with self._lock:
             self._stage, self._ended, self._failed = stage, {}, set()
 
     def moved(self, done: int, whole: int = 0) -> None:
-        """So many bytes have moved, of so many, for what this thread began last."""
+        """Record the bytes done and the total for this thread's latest remote command."""
         wait: Wait | None = getattr(self._here, "wait", None)
         if wait is not None:
             wait.moved, wait.whole = done, whole or wait.whole
 
     def picture(self) -> Picture:
-        """What goes on now: a copy."""
+        """Return a copy of the current state."""
         with self._lock:
             now = tuple(map(replace, self._open.values()))
             return Picture(now, dict(self._last), self.plan, self._stage, dict(self._ended), frozenset(self._failed))
 
     @property
     def seen(self) -> bool:
-        """Whether a view shows what is open."""
+        """Whether a live view is showing the open waits."""
         return self.view is not None and self.view.shown
 
     def end(self, key: int, how: str = "", *, failed: bool = False) -> None:
-        """It has ended; where it had been told, and `how` is given, that is told too."""
+        """Close a wait. If it was reported and `how` is given, report its end too."""
         with self._lock:
             wait = self._open.pop(key, None)
             if wait is None:
@@ -158,7 +160,7 @@ class Waits:
             self._say(f"   · {wait.node}: {how} after {self.clock() - wait.begun:.1f} s")
 
     def tick(self) -> None:
-        """Tell what has lasted for long enough; questions to nodes only where no step says already what goes on."""
+        """Report the waits that have become slow. Plain commands are reported only while no step is running."""
         with self._lock:
             busy = any(wait.step for wait in self._open.values())
             late = [w for w in self._open.values() if not w.told and self.clock() - w.begun >= limits.TELL_AFTER]
@@ -169,12 +171,12 @@ class Waits:
             self._say(f"   … {wait.node}: {wait.text}")
 
     def steps(self) -> tuple[Wait, ...]:
-        """The steps that have begun and not ended, in the order in which they began."""
+        """Return the running steps, in the order in which they started."""
         with self._lock:
             return tuple(wait for wait in self._open.values() if wait.step)
 
     def watch(self) -> None:
-        """Have a thread look at the clock, while anything is open."""
+        """Start a thread that calls `tick` while any wait is open."""
         if self._thread is None:
             self._thread = threading.Thread(target=self._watch, name="waits", daemon=True)
             self._thread.start()
@@ -187,7 +189,7 @@ class Waits:
 
 
 class PatientTransport:
-    """A transport that has `waits` tell when a node takes its time. `connect` is the limit for a connection, in seconds."""
+    """A transport wrapper that registers each call in `waits`. `connect` is the connection timeout in seconds."""
 
     def __init__(self, inner: Transport, waits: Waits, connect: float) -> None:
         self._inner = inner
@@ -237,7 +239,7 @@ class PatientTransport:
 
     @contextmanager
     def pausing(self, nodes: Sequence[str], text: str, limit: float) -> Iterator[None]:
-        """Tell, where it lasts, that these nodes are given time, `limit` seconds at most; nobody is asked meanwhile."""
+        """Register a deliberate wait of at most `limit` seconds on these nodes, during which no command runs."""
         keys = [self._waits.begin(name, f"{text}, at most {limit:.0f} s", asked=text, limit=limit) for name in nodes]
         try:
             yield
@@ -246,7 +248,7 @@ class PatientTransport:
                 self._waits.end(key)
 
     def _counted(self, progress: Callable[[int], None] | None) -> Callable[[int], None]:
-        """Tells of bytes here, and to whoever else wants to know; the latter may know how many there are."""
+        """Return a callback that reports bytes to `waits` and to `progress`, which may also know the total."""
 
         def moved(done: int) -> None:
             self._waits.moved(done)
@@ -270,6 +272,6 @@ class PatientTransport:
 
 
 def _names(commands: Sequence[Command]) -> str:
-    """What was asked, in a few words."""
+    """Summarize the commands' names in a few words."""
     names = list(dict.fromkeys(command.name for command in commands))
     return ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")

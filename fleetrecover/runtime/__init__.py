@@ -1,4 +1,4 @@
-"""PURE: what runs etcd on a node: the seam (`base`), what is behind it, which one a host has, and who else starts its etcd."""
+"""The runtimes that run etcd on a node: their interface (`base`), its implementations, and the detection of supervisors."""
 
 from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.supervisors import starters

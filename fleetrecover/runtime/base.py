@@ -1,8 +1,8 @@
-"""PURE: the seam: what runs an etcd on a node, and all that the rest of this program may ask of it or have it do.
+"""The interface between a runtime (Docker, Podman, systemd, static pods) and the rest of the program.
 
-Each verb gives a Probe, an Action, or a value; nothing here does anything. Above this nobody knows containers: a definition
-(how a node starts its etcd) is opaque, and is only given back to the runtime that it came from. What every runtime must do
-is held by one test, `tests/runtime/contract.py`.
+Each method returns a Probe, an Action or a value, and has no side effects. An *instance* is one container, service or
+pod. Its *definition*, which says how it is started, is opaque to callers and is only passed back to the runtime that it
+came from. `tests/runtime/contract.py` tests what every runtime must do.
 """
 
 from __future__ import annotations
@@ -24,13 +24,14 @@ from fleetrecover.model import Command
 
 T = TypeVar("T")
 LOOPBACK = "http://127.0.0.1:2379"
-"""Where an etcd in quarantine takes clients: on the loopback of a network of its own."""
+"""The client URL of an isolated etcd, on the loopback of its own network namespace."""
 
 
 @dataclass(frozen=True)
 class InstanceState:
-    """An instance as it is now. `status` is "running", "restarting", "paused", "created", "exited" or "dead"; `made_by` is
-    the run of ours that made it.
+    """An instance's current state. `made_by` is the id of the run that created it.
+
+    `status` is "running", "restarting", "paused", "created", "exited" or "dead".
     """
 
     id: str
@@ -44,13 +45,13 @@ class InstanceState:
 
     @property
     def ended(self) -> bool:
-        """Whether its process has ended, and nothing starts it again."""
+        """Whether its process has exited and is not being restarted."""
         return self.status in ("exited", "dead")
 
 
 @dataclass(frozen=True)
 class Listed:
-    """What a node said of its instances; only its runtime can read it. `wanted` is the name in the inventory."""
+    """A node's raw instance listing, which only its runtime can read. `wanted` is the name in the inventory."""
 
     rows: tuple[Mapping[str, Any], ...]
     wanted: str = ""
@@ -66,16 +67,16 @@ class Defined:
 
 
 class Read(Protocol):
-    """Runs one more probe on the node that is being looked at. Raises FormatError, RemoteError."""
+    """Runs another probe on the node that is being surveyed. Raises FormatError, RemoteError."""
 
     def __call__(self, probe: Probe[T]) -> T:
-        """The probe's value."""
+        """Return the probe's value."""
         ...
 
 
 @dataclass(frozen=True)
 class MemberIdentity:
-    """Who a member is to be: its name, the address in its URLs, its host's name."""
+    """The identity for a member: its name, the address in its URLs and its host name."""
 
     name: str
     address: str
@@ -83,80 +84,80 @@ class MemberIdentity:
 
 
 class ManualCommands(Protocol):
-    """What a person would type on the node, for advice, and how an etcd of that sort is spoken of."""
+    """The commands and terms for this runtime that messages suggest to the operator."""
 
     @property
     def noun(self) -> str:
-        """What a person calls one: "container", "service", "pod"."""
+        """The word for an instance: "container", "service" or "pod"."""
         ...
 
     @property
     def engine(self) -> str:
-        """What runs them: "container engine", "systemd", "container runtime"."""
+        """The word for the runtime: "container engine", "systemd" or "container runtime"."""
         ...
 
     def of_version(self, version: str) -> str:
-        """One with another etcd: what the host is to be given."""
+        """Describe what a host needs in order to run this version of etcd."""
         ...
 
     def list(self) -> str:
-        """See what is there."""
+        """Return the command that lists the instances."""
         ...
 
     def stop(self, name: str) -> str:
-        """Stop one gently."""
+        """Return the command that stops an instance gracefully."""
         ...
 
     def start(self, name: str) -> str:
-        """Start one."""
+        """Return the command that starts an instance."""
         ...
 
     def rename(self, name: str, to: str) -> str:
-        """Give one another name."""
+        """Return the command that renames an instance."""
         ...
 
     def remove(self, name: str) -> str:
-        """Remove one."""
+        """Return the command that removes an instance."""
         ...
 
     def autostart(self, names: str) -> str:
-        """Let it start by itself again."""
+        """Return the command that makes instances start automatically."""
         ...
 
     def no_autostart(self, name: str) -> str:
-        """Keep one from starting by itself."""
+        """Return the command that keeps an instance from starting automatically."""
         ...
 
     def copy_out(self, name: str, path: str, to: str) -> str:
-        """Copy a directory out of one in which it lies."""
+        """Return the command that copies a directory out of an instance."""
         ...
 
     def when_mute(self, said: str, typed: Callable[[str], str]) -> str:
-        """What to do where it does not answer; `said` is what was said instead, in small letters."""
+        """Return advice for a runtime that does not respond. `said` is its error output, in lower case."""
         ...
 
     def logs(self, name: str) -> str:
-        """What it last said."""
+        """Return the command that shows an instance's last log lines."""
         ...
 
     def etcdctl(self, instance: Container, words: str) -> str:
-        """Have a running etcd asked, or told, by its own etcdctl."""
+        """Return the command that runs etcdctl against a running instance."""
         ...
 
     def get_image(self, image: str) -> str:
-        """Get an image."""
+        """Return the command that pulls an image."""
         ...
 
     def definition(self) -> str:
-        """What tells how one was started, as `--like` takes it: words that follow "give"."""
+        """Describe the input that `--like` takes, as a phrase that follows "give"."""
         ...
 
 
 class Definitions(Protocol):
-    """What can be made of a definition: another one, with one thing changed and everything else as it was written."""
+    """Reads and derives definitions. A derived definition changes one aspect and preserves everything else."""
 
     def config(self, definition: Definition) -> EtcdConfig:
-        """The settings that its etcd would run with. Raises Unsupported for a command that cannot be changed."""
+        """Return the definition's etcd settings. Raises Unsupported for a command that cannot be rewritten."""
         ...
 
     def quarantined(
@@ -170,138 +171,139 @@ class Definitions(Protocol):
         force: bool = True,
         extra: Mapping[str, str] | None = None,
     ) -> Definition:
-        """For a copy of the data at `data` (and `wal`): without network, without autostart; with `force` it is reset.
+        """Derive a definition for a copy of the data at `data` and `wal`, without a network or autostart.
 
-        Raises Unsupported where its data is not on the node's own filesystem.
+        `force` adds --force-new-cluster. Raises Unsupported if the data is not on the node's own filesystem.
         """
         ...
 
     def plain(self, definition: Definition, *, name: str, run: str, role: Role) -> Definition:
-        """As it was, without the force flag, marked as that run's."""
+        """Derive a definition without --force-new-cluster, labelled with the run and role."""
         ...
 
     def joiner(self, definition: Definition, *, name: str, initial_cluster: Mapping[str, str] | str) -> Definition:
-        """Of a member that was just added: its initial cluster as the member list has it, state existing, no autostart."""
+        """Derive a definition for a newly added member: the given initial cluster, state `existing`, and no autostart."""
         ...
 
     def joins_itself(self, definition: Definition) -> str:
-        """Why only its own start can make that etcd a new member, and what to do; empty where `joiner` can."""
+        """Return why this etcd can only join through its own service, and what to do; empty if `joiner` works."""
         ...
 
     def within(self, definition: Definition) -> str:
-        """The program that has that etcd inside, and whose servers join by themselves alone, as k3s; else empty."""
+        """Return the distribution that embeds this etcd and joins its servers itself, such as "k3s"; else empty."""
         ...
 
     def as_member(
         self, definition: Definition, hostname: str, to: Callable[[str], MemberIdentity]
     ) -> tuple[Definition, tuple[str, ...]]:
-        """Another host's, made from this one's (of the host `hostname`), and what was exchanged, a text each.
+        """Derive another host's definition from this one of `hostname`. Also return a description of each replacement.
 
-        `to` says who that is to be, given the name of the member that this one is of.
+        `to` gets the source member's name, and returns the new identity.
         """
         ...
 
     def autostarting(self, definition: Definition, policy: str) -> Definition:
-        """With that autostart."""
+        """Return the definition with this restart policy."""
         ...
 
     def on_host(self, definition: Definition, path: str) -> str | None:
-        """Where a path that etcd sees lies on the node; None where it lies nowhere there."""
+        """Return the host path of a path that etcd sees; None if it is not on the host."""
         ...
 
     def recorded(self, value: Any, source: str) -> tuple[Definition, str] | None:
-        """The etcd's definition, and its host's name, of what `record` has written, or an operator gives; None if it has none.
+        """Parse the output of `record`, or a `--like` file, into etcd's definition and host name; None if it has no
+        etcd.
 
         Raises FormatError, Refused, Unsupported.
         """
         ...
 
     def files(self, definition: Definition) -> tuple[str, ...]:
-        """The files and directories of the node that must be there before it is started, as paths."""
+        """Return the host paths of the files and directories that must exist before it starts."""
         ...
 
     def own_mount(self, definition: Definition, path: str) -> bool:
-        """Whether that directory of etcd's is itself a mount point, so that etcd cannot make it anew."""
+        """Return whether this directory of etcd's is a mount point, which etcd cannot recreate."""
         ...
 
     def check_isolated(self, definition: Definition) -> None:
-        """Raises Refused unless it has no network and does not start by itself."""
+        """Raise Refused unless the definition has no network and no autostart."""
         ...
 
     def check_quarantine(self, definition: Definition) -> None:
-        """Raises Refused if it carries the force flag and is not isolated."""
+        """Raise Refused if the definition has --force-new-cluster and is not isolated."""
         ...
 
     def check_no_force(self, definition: Definition) -> None:
-        """Raises Refused if it carries the force flag."""
+        """Raise Refused if the definition has --force-new-cluster."""
         ...
 
     def secrets(self, definition: Definition) -> tuple[str, ...]:
-        """The secrets in it, which must never be shown."""
+        """Return the secrets in the definition, which must never be shown."""
         ...
 
     def masked(self, definition: Definition) -> Definition:
-        """The same without them."""
+        """Return the definition with its secrets masked."""
         ...
 
     def shown(self, definition: Definition) -> str:
-        """The command that starts it, its secrets masked."""
+        """Return the command that starts it, with secrets masked."""
         ...
 
     def pasted(self, definition: Definition) -> str:
-        """The command that makes it anew, ready to paste into a shell, its secrets as they are."""
+        """Return a shell command that recreates and starts it, with secrets included."""
         ...
 
     def created(self, definition: Definition) -> str | None:
-        """The same without a start; None where whatever is defined is started."""
+        """Return a shell command that recreates it without starting it; None if the runtime cannot do that."""
         ...
 
     def document(self, definition: Definition) -> Mapping[str, Any]:
-        """It as JSON."""
+        """Return the definition as JSON."""
         ...
 
 
 class Images(Protocol):
-    """What an instance is made of: images, or programs that are there or not."""
+    """Finds and transfers images. For a runtime without containers, an image is etcd's binaries."""
 
     def has_image(self, reference: str) -> Probe[str | None]:
-        """The id of an image on the node, or None."""
+        """Return a probe for an image's id, which is None if the node lacks the image."""
         ...
 
     def save_image(self, reference: str) -> Command:
-        """Write one to standard output."""
+        """Return the command that writes an image to standard output."""
         ...
 
     def load_image(self, reference: str, image_id: str) -> Action:
-        """Take one from standard input, and give it that name."""
+        """Return the action that loads an image from standard input and tags it as `reference`."""
         ...
 
 
 class Dependents(Protocol):
-    """What runs beside etcd on a node and lives by it."""
+    """Controls the instances that depend on etcd on the same node, such as the API server."""
 
     def neighbours(self, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
-        """Those of them that there are, and how they are."""
+        """Return a probe for the state of those named instances that exist."""
         ...
 
     def stop_neighbours(self, paths: RunPaths, names: Sequence[str]) -> Action:
-        """Stop them, noting which of them ran."""
+        """Return the action that stops them and records which were running."""
         ...
 
     def start_neighbours(self, names: Sequence[str]) -> Action:
-        """Start them, in that order."""
+        """Return the action that starts them in the given order."""
         ...
 
 
 class Restoring(Protocol):
-    """What a snapshot is restored, tried and saved with."""
+    """Restores, tests, saves and schedules snapshots."""
 
     def restored_by_hand(self, definition: Definition | None, database: str) -> str:
-        """What restores a member's database, a path on the node, where we do not; empty where we do."""
+        """Return instructions to restore the database at this node path manually; empty if fleetrecover can do it."""
         ...
 
     def restore_tool(self, image: str) -> Probe[RestoreTool]:
-        """Which tool that image restores with, and what it knows."""
+        """Return a probe for the image's restore tool and its capabilities."""
         ...
 
     def restore_into(
@@ -316,168 +318,173 @@ class Restoring(Protocol):
         bump: int,
         owner: str,
     ) -> Action:
-        """Restore the run's snapshot into one of its parts, without network."""
+        """Return the action that restores the run's snapshot into the directory `part`, without a network."""
         ...
 
     def boot_proof(self, image: str, paths: RunPaths, name: str, environment: Sequence[str]) -> Action:
-        """Boot what was restored for a trial, without network."""
+        """Return the action that boots the restored trial data without a network."""
         ...
 
     def save_by_copy(self, ctl: Etcdctl, inside: str, work: str, *, need: int) -> Action:
-        """Save a snapshot where etcd's data is not on the node's own filesystem."""
+        """Return the action that saves a snapshot when etcd's data is not on the node's own filesystem."""
         ...
 
     def scheduler(self) -> Probe[str]:
-        """What can run a schedule on the node."""
+        """Return a probe for the scheduler that is available on the node."""
         ...
 
     def schedule_script(
         self, ctl: Etcdctl, name: str, inside: str, on_host: str, paths: SchedulePaths, wanted: Schedule
     ) -> str:
-        """The script of a schedule."""
+        """Return the script that takes a scheduled snapshot."""
         ...
 
 
 class Instances(Protocol):
-    """Looks at instances, and changes of them. Each change looks first, and can be sent again."""
+    """Probes and actions for instances. Every action checks the state first, so it is safe to repeat."""
 
     def version(self) -> Probe[str]:
-        """The version of what runs them; fails where it does not answer."""
+        """Return a probe for the runtime's version, which fails if the runtime does not respond."""
         ...
 
     def listing(self, name: str) -> Probe[Listed]:
-        """What the node has that may be an etcd, or is ours: running, stopped or renamed. `name` is the one expected."""
+        """Return a probe for all instances, in any state, that may be an etcd or belong to a run. `name` is the
+        expected one.
+        """
         ...
 
     def instances(self, listed: Listed, read: Read) -> tuple[Container, ...]:
-        """Those that are an etcd. Raises FormatError, RemoteError."""
+        """Return the listed instances that are an etcd. Raises FormatError, RemoteError."""
         ...
 
     def names(self, listed: Listed) -> tuple[str, ...]:
-        """What all of them are called."""
+        """Return the names of all listed instances."""
         ...
 
     def defined(self, name: str, read: Read) -> Defined | None:
-        """One by its name, whatever it runs; None where there is none. Raises Unsupported, Refused, RemoteError."""
+        """Return the named instance, whatever it runs; None if there is none. Raises Unsupported, Refused, RemoteError."""
         ...
 
     def helpers(self, listed: Listed) -> tuple[tuple[str, str], ...]:
-        """Others that matter: name and state."""
+        """Return the name and state of each related instance that is not an etcd."""
         ...
 
     def state(self, name: str) -> Probe[InstanceState | None]:
-        """One as it is now; None where there is none of that name."""
+        """Return a probe for an instance's current state, which is None if it does not exist."""
         ...
 
     def logs(self, name: str, lines: int) -> Probe[str]:
-        """The last lines that it has written."""
+        """Return a probe for an instance's last log lines."""
         ...
 
     def exec(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> tuple[str, ...]:
-        """The words that run a program where that instance runs: in its network, with its files."""
+        """Return the arguments that run a program with an instance's network and files."""
         ...
 
     def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> str:
-        """A script that does the same, for what only asks: the soonest way that there is."""
+        """Return a script that does the same as `exec` for a read-only query, in the fastest way available."""
         ...
 
     def ctl(self, instance: Container) -> Etcdctl:
-        """How its etcd is asked."""
+        """Return the etcdctl client for an instance."""
         ...
 
     def ctl_of(self, definition: Definition, name: str) -> Etcdctl:
-        """How the etcd is asked that is started from that definition, under that name."""
+        """Return the etcdctl client for an instance that is started from this definition under this name."""
         ...
 
     def quiet(self, data: str, wal: str) -> list[str]:
-        """Lines of a script that exit with STILL_RUNNING where anything runs that may write below `data` or `wal`."""
+        """Return script lines that exit with STILL_RUNNING if anything is running that may write below `data` or `wal`."""
         ...
 
     def record(self, paths: RunPaths, ids: Sequence[str], data: str) -> Action:
-        """Write down what undo needs (`containers.json`), and whether there is data, once, before anything is touched."""
+        """Return the action that records, once and before any change, `containers.json` for undo and whether data exists."""
         ...
 
     def fence(self, identity: str, name: str, keep_as: str, *, paused: bool = False) -> Action:
-        """Stop one gently, so that nothing starts it, after a reboot neither; set it aside under the name `keep_as`."""
+        """Return the action that stops an instance gracefully, keeps it stopped across reboots, and renames it `keep_as`."""
         ...
 
     def launch(self, definition: Definition, name: str) -> Action:
-        """Make and start one. Raises Unsupported where its environment cannot be given. Its secrets are on no command line."""
+        """Return the action that creates and starts an instance, with no secret on a command line.
+
+        Raises Unsupported if its environment cannot be passed.
+        """
         ...
 
     def preserve(self, definition: Definition, name: str, run: str) -> Action:
-        """Have a stopped one by that definition that stays, where the node's own is gone when it stops; nothing where none is."""
+        """Return the action that creates a stopped twin of an instance that is removed when it stops; a no-op if none is."""
         ...
 
     def start_own(self, identity: str, name: str, policy: str, data: str = "") -> Action:
-        """Start a node's own one as it was: its name, its autostart, its unchanged definition."""
+        """Return the action that starts the node's own instance with its original name, autostart and definition."""
         ...
 
     def put_back(self, identity: str, name: str, policy: str, *, start: bool) -> Action:
-        """Give one its name and autostart back, and start it if it ran."""
+        """Return the action that restores an instance's name and autostart, and starts it if `start` is set."""
         ...
 
     def start(self, name: str) -> Action:
-        """Start one that stands stopped; nothing happens if it runs."""
+        """Return the action that starts a stopped instance. It does nothing if the instance is running."""
         ...
 
     def restart(self, name: str) -> Action:
-        """Stop one gently and start it again."""
+        """Return the action that stops an instance gracefully and starts it again."""
         ...
 
     def stop(self, name: str) -> Action:
-        """Stop one gently."""
+        """Return the action that stops an instance gracefully."""
         ...
 
     def remove(self, name: str, run: str) -> Action:
-        """Stop and remove one, if it carries that run's mark."""
+        """Return the action that stops and removes an instance, if that run created it."""
         ...
 
     def remove_kept(self, identity: str, name: str) -> Action:
-        """Remove one that a run has set aside, if it still has that name and does not run."""
+        """Return the action that removes a backup instance, if it still has that name and is not running."""
         ...
 
     def remove_trials(self, keep_root: str) -> Action:
-        """Remove whatever trials have left."""
+        """Return the action that removes whatever trials have left."""
         ...
 
     def rename(self, identity: str, was: str, name: str) -> Action:
-        """Give one, which may run, its own name, unless another one has it."""
+        """Return the action that restores the name of an instance, which may be running, unless that name is taken."""
         ...
 
     def autostart(self, name: str, policy: str) -> Action:
-        """Give one its autostart."""
+        """Return the action that sets an instance's restart policy."""
         ...
 
     def stop_unit(self, paths: RunPaths, unit: str, name: str, targets: Sequence[tuple[str, str, bool]]) -> Action:
-        """Stop a unit that is held, and what it runs, which is set aside: (id, name, whether it is paused)."""
+        """Return the action that stops a blocked unit and keeps its instances as backups: (id, backup name, paused)."""
         ...
 
     def release_unit(self, paths: RunPaths, unit: str, name: str, *, remakes: bool) -> Action:
-        """Let a unit start again, and start it if it ran."""
+        """Return the action that unblocks a unit, and starts it if it was active before."""
         ...
 
 
 class Runtime(Instances, Definitions, Images, Dependents, Restoring, Protocol):
-    """What runs etcd on a node, for that node."""
+    """The runtime that runs etcd on one node."""
 
     @property
     def name(self) -> str:
-        """What it is called in the inventory."""
+        """The runtime's name in the inventory."""
         ...
 
     @property
     def cli(self) -> str:
-        """What a person types it as."""
+        """The runtime's command-line tool."""
         ...
 
     @property
     def hand(self) -> ManualCommands:
-        """What a person would type."""
+        """The commands to suggest to the operator."""
         ...
 
     def cannot_fence(self, version: str) -> str:
-        """Why an etcd cannot be kept from starting by itself there; empty where it can."""
+        """Return why this version of the runtime cannot keep etcd from starting automatically; empty if it can."""
         ...
 
 

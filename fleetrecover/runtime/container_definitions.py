@@ -1,4 +1,4 @@
-"""PURE: what can be made of a container's definition, whoever starts it: docker, podman, or a kubelet from a manifest."""
+"""Read and derive container definitions, for Docker, Podman and static pods."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ from fleetrecover.util.parsing import understood
 
 
 class ContainerDefinitions:
-    """`Definitions` for those that are a `ContainerSpec`."""
+    """Implements `base.Definitions` for a `ContainerSpec`."""
 
     cli: str
 
     def config(self, definition: Definition) -> EtcdConfig:
-        """The settings that its etcd would run with."""
+        """Return the definition's etcd settings."""
         return EtcdConfig.of(container_spec(definition))
 
     def quarantined(
@@ -43,7 +43,7 @@ class ContainerDefinitions:
         force: bool = True,
         extra: Mapping[str, str] | None = None,
     ) -> Definition:
-        """A container for a copy of the data: no network, no restart policy."""
+        """Derive a container for a copy of the data, without a network or restart policy."""
         labels = {RUN_LABEL: run, ROLE_LABEL: Role.QUARANTINE.value}
         return rewrite.quarantine(
             container_spec(definition),
@@ -56,34 +56,34 @@ class ContainerDefinitions:
         )
 
     def ctl_of(self, definition: Definition, name: str) -> Etcdctl:
-        """How the etcd is asked that is started from that definition, under that name."""
+        """Return the etcdctl client for a container that is started from this definition under this name."""
         config = self.config(definition)
         return Etcdctl(
             cast(Executor, self), name, client_endpoint(config), tls_files(container_spec(definition), config)
         )
 
     def plain(self, definition: Definition, *, name: str, run: str, role: Role) -> Definition:
-        """As it was, without the force flag."""
+        """Derive a container without --force-new-cluster, labelled with the run and role."""
         return rewrite.plain(container_spec(definition), name=name, labels={RUN_LABEL: run, ROLE_LABEL: role.value})
 
     def joiner(self, definition: Definition, *, name: str, initial_cluster: Mapping[str, str] | str) -> Definition:
-        """Of a member that was just added."""
+        """Derive the container of a newly added member."""
         return rewrite.joiner(
             container_spec(definition), name=name, initial_cluster=initial_cluster, labels={}, restart="no"
         )
 
     def joins_itself(self, definition: Definition) -> str:
-        """A joiner can always be made."""
+        """Return "", because a joiner can always be derived."""
         return ""
 
     def within(self, definition: Definition) -> str:
-        """It stands alone."""
+        """Return "", because this etcd is not embedded in a distribution."""
         return ""
 
     def as_member(
         self, definition: Definition, hostname: str, to: Callable[[str], MemberIdentity]
     ) -> tuple[Definition, tuple[str, ...]]:
-        """Another host's container, made from this one's."""
+        """Derive another host's container from this one."""
         old = replace(rewrite.identity_of(container_spec(definition)), hostname=hostname)
         who = to(old.name)
         new = Identity(name=who.name, addresses=(who.address,), hostname=who.hostname)
@@ -91,19 +91,19 @@ class ContainerDefinitions:
         return replace(made, auto_remove=False), tuple(change.text for change in replaced)
 
     def preserve(self, definition: Definition, name: str, run: str) -> Action:
-        """Nothing, where a definition is there still when its etcd has been stopped."""
+        """Return a no-op, for runtimes whose definition outlives a stopped etcd."""
         return Action.of("preserve", [":"])
 
     def autostarting(self, definition: Definition, policy: str) -> Definition:
-        """With that restart policy."""
+        """Return the definition with this restart policy."""
         return replace(container_spec(definition), restart=policy)
 
     def on_host(self, definition: Definition, path: str) -> str | None:
-        """Where a path of the container lies on the node."""
+        """Return the host path of a path in the container."""
         return host_path(container_spec(definition), path)
 
     def recorded(self, value: Any, source: str) -> tuple[Definition, str] | None:
-        """The etcd among the containers of an `inspect`."""
+        """Parse the etcd container from the output of `docker inspect`."""
         documents = value if isinstance(value, list) else [value]
         if not all(isinstance(each, dict) for each in documents):
             raise FormatError("not the output of `docker inspect`", source=source)
@@ -117,46 +117,46 @@ class ContainerDefinitions:
         return understood(source, read)
 
     def files(self, definition: Definition) -> tuple[str, ...]:
-        """The files and directories of the node that it names."""
+        """Return the host files and directories that the definition names."""
         return tuple(named.host for named in rewrite.files_named(container_spec(definition)))
 
     def own_mount(self, definition: Definition, path: str) -> bool:
-        """Whether that directory is itself the place of a mount."""
+        """Return whether this directory is a mount's destination."""
         point = mounted_at(container_spec(definition), path)
         return point is not None and point.destination == path
 
     def check_isolated(self, definition: Definition) -> None:
-        """Raises Refused unless it has no network and no restart policy."""
+        """Raise Refused unless the container has no network and no restart policy."""
         rewrite.assert_isolated(container_spec(definition))
 
     def check_quarantine(self, definition: Definition) -> None:
-        """Raises Refused if it carries the force flag and is not isolated."""
+        """Raise Refused if the container has --force-new-cluster and is not isolated."""
         rewrite.check_quarantine(container_spec(definition))
 
     def check_no_force(self, definition: Definition) -> None:
-        """Raises Refused if it carries the force flag."""
+        """Raise Refused if the container has --force-new-cluster."""
         rewrite.assert_no_force(container_spec(definition))
 
     def secrets(self, definition: Definition) -> tuple[str, ...]:
-        """The secrets in it."""
+        """Return the secrets in the definition."""
         return secrets_of(container_spec(definition))
 
     def masked(self, definition: Definition) -> Definition:
-        """The same without them."""
+        """Return the definition with its secrets masked."""
         return masked(container_spec(definition))
 
     def shown(self, definition: Definition) -> str:
-        """Its `docker run`, secrets masked."""
+        """Return its `docker run` command, with secrets masked."""
         return join(to_argv(masked(container_spec(definition)), cli=self.cli, detach=True))
 
     def pasted(self, definition: Definition) -> str:
-        """Its `docker run`, an option a line."""
+        """Return its `docker run` command, with one option per line."""
         return render(container_spec(definition), cli=self.cli)
 
     def created(self, definition: Definition) -> str | None:
-        """Its `docker create`."""
+        """Return its `docker create` command."""
         return render(container_spec(definition), cli=self.cli, verb="create")
 
     def document(self, definition: Definition) -> Mapping[str, Any]:
-        """It as JSON."""
+        """Return the definition as JSON."""
         return to_json(container_spec(definition))

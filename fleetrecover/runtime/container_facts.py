@@ -1,4 +1,4 @@
-"""PURE: a container as its engine's `inspect` shows it, and its image's, as facts."""
+"""Convert the `inspect` output of a container and its image into facts."""
 
 from __future__ import annotations
 
@@ -29,17 +29,17 @@ HELPER_NAMES = (
     "etcd-remove-snapshot",
     "etcd-fix-perm",
 )
-"""RKE's containers that have to do with etcd and are none."""
+"""RKE's etcd-related containers that are not an etcd themselves."""
 
 
 def helpers_in(found: Iterable[Mapping[str, Any]]) -> tuple[tuple[str, str], ...]:
-    """RKE's among them, with their states."""
+    """Return the name and state of each of RKE's helper containers."""
     named = [(str(doc.get("Name", "")).lstrip("/"), str((doc.get("State") or {}).get("Status", ""))) for doc in found]
     return tuple((name, state) for name, state in named if name in HELPER_NAMES)
 
 
 def writable_mounts(found: Iterable[Mapping[str, Any]]) -> dict[str, list[str]]:
-    """The host paths that each container can write to, by its id."""
+    """Return the host paths that each container can write to, by container id."""
     return {
         str(doc.get("Id", "")): [str(each.get("Source") or "") for each in doc.get("Mounts") or () if each.get("RW")]
         for doc in found
@@ -47,7 +47,7 @@ def writable_mounts(found: Iterable[Mapping[str, Any]]) -> dict[str, list[str]]:
 
 
 def containers_in(cli: str, found: Sequence[Mapping[str, Any]], read: Read) -> tuple[Container, ...]:
-    """The etcds among them; their images and configuration files are read, too. Raises FormatError, RemoteError."""
+    """Return the etcd containers, reading their images and configuration files too. Raises FormatError, RemoteError."""
     etcds = [doc for doc in found if str(doc.get("Name", "")).lstrip("/") not in HELPER_NAMES and is_etcd(doc)]
     ids = sorted({str(doc.get("Image", "")) for doc in etcds} - {""})
     images = read(containers.images(cli, ids)) if ids else {}
@@ -55,7 +55,7 @@ def containers_in(cli: str, found: Sequence[Mapping[str, Any]], read: Read) -> t
 
 
 def _with_file(doc: Mapping[str, Any], image: Mapping[str, Any] | None, read: Read) -> Container:
-    """The same, with its etcd's `--config-file` where it has one that lies on the host."""
+    """Return a container's facts, including its `--config-file` if that is on the host."""
     found = container_facts(doc, image)
     spec = None if found.spec is None else container_spec(found.spec)
     path = config_file(spec) if spec is not None else ""
@@ -65,13 +65,14 @@ def _with_file(doc: Mapping[str, Any], image: Mapping[str, Any] | None, read: Re
     try:
         text = read(probes.file_bytes(outside, MOST_BYTES + 1))
     except FormatError:
-        return found  # it says of itself that the file could not be read
+        return found  # its `spec_problem` already reports the unread file
     return container_facts(doc, image, text.decode("utf-8", "replace"))
 
 
 def container_facts(doc: Mapping[str, Any], image: Mapping[str, Any] | None, file: str | None = None) -> Container:
-    """One container's inspect document (and its image's, if it is there) as facts; `file` is the text of its etcd's
-    `--config-file`. Raises FormatError.
+    """Convert a container's inspect document, and its image's if available, into facts. Raises FormatError.
+
+    `file` is the text of etcd's `--config-file`.
     """
     return understood("inspect", lambda: _container_facts(doc, image, file))
 
@@ -123,7 +124,7 @@ def _container_facts(doc: Mapping[str, Any], image: Mapping[str, Any] | None, fi
 
 
 def defined_by(found: Container, spec: ContainerSpec) -> Container:
-    """A container, and what its definition tells of it."""
+    """Return the container's facts with those from its definition filled in."""
     found = replace(found, spec=spec, labels=dict(spec.labels), network=spec.network)
     try:
         config = EtcdConfig.read(spec)
@@ -146,7 +147,7 @@ def defined_by(found: Container, spec: ContainerSpec) -> Container:
 
 
 def _config(spec: ContainerSpec, file: str | None) -> tuple[EtcdConfig | None, str | None]:
-    """What its etcd runs with, as far as that can be known, and why its command must not be rewritten."""
+    """Return etcd's settings as far as they are known, and the reason if its command must not be rewritten."""
     try:
         return EtcdConfig.of(spec), None
     except FleetRecoverError as error:
@@ -158,14 +159,14 @@ def _config(spec: ContainerSpec, file: str | None) -> tuple[EtcdConfig | None, s
 
 
 def _inside(config: EtcdConfig | None, spec: ContainerSpec | None) -> str:
-    """The first of etcd's directories that is in no mount, as the container names it; empty where all are on the host."""
+    """Return the container path of the first etcd directory that is not on a mount; empty if all are."""
     if config is None or spec is None:
         return ""
     return next((path for path in (config.data_dir, config.wal_dir) if path and host_path(spec, path) is None), "")
 
 
 def tls_files(spec: ContainerSpec, config: EtcdConfig) -> tuple[str, ...]:
-    """CA, certificate and key for etcdctl inside the container; none where its etcd speaks plain HTTP."""
+    """Return the CA, certificate and key for etcdctl inside the container; empty if etcd uses plain HTTP."""
     files = etcdctl_tls(spec, config)
     if files is None:
         return ()

@@ -1,4 +1,4 @@
-"""PURE: docker and podman behind the seam."""
+"""The Docker and Podman runtime. `base` documents the contract of each method."""
 
 from __future__ import annotations
 
@@ -42,58 +42,58 @@ from fleetrecover.util.parsing import understood
 
 @dataclass(frozen=True)
 class ContainerManualCommands:
-    """The command lines for a person."""
+    """The Docker and Podman commands to suggest to the operator."""
 
     cli: str
 
     @property
     def noun(self) -> str:
-        """What a person calls one."""
+        """The word for an instance."""
         return "container"
 
     @property
     def engine(self) -> str:
-        """What runs them."""
+        """The word for the runtime."""
         return "container engine"
 
     def of_version(self, version: str) -> str:
-        """One with another etcd."""
+        """Describe a container with this version of etcd."""
         return f"a container with an image of {version}"
 
     def list(self) -> str:
-        """See what is there."""
+        """Return the command that lists all containers."""
         return f"{self.cli} ps -a"
 
     def stop(self, name: str) -> str:
-        """Stop one gently."""
+        """Return the command that stops a container gracefully."""
         return f"{self.cli} stop -t {STOP_GRACE} {name}"
 
     def start(self, name: str) -> str:
-        """Start one."""
+        """Return the command that starts a container."""
         return f"{self.cli} start {name}"
 
     def rename(self, name: str, to: str) -> str:
-        """Give one another name."""
+        """Return the command that renames a container."""
         return f"{self.cli} rename {name} {to}"
 
     def remove(self, name: str) -> str:
-        """Remove one."""
+        """Return the command that removes a container."""
         return f"{self.cli} rm {name}"
 
     def autostart(self, names: str) -> str:
-        """Let it start by itself again."""
+        """Return the command that sets the restart policy to `always`."""
         return f"{self.cli} update --restart=always {names}"
 
     def no_autostart(self, name: str) -> str:
-        """Keep one from starting by itself."""
+        """Return the command that removes the restart policy."""
         return f"{self.cli} update --restart=no {name}"
 
     def copy_out(self, name: str, path: str, to: str) -> str:
-        """Copy a directory out of one in which it lies."""
+        """Return the command that copies a directory out of a container."""
         return f"{self.cli} cp {name}:{quote(path)} {quote(to)}"
 
     def when_mute(self, said: str, typed: Callable[[str], str]) -> str:
-        """What to do where the engine does not answer."""
+        """Return advice for a container runtime that does not respond."""
         if "permission denied" in said:
             return (
                 "the login user may not talk to the container engine: set `sudo = true` below [ssh] in hosts.toml, or add the "
@@ -105,64 +105,64 @@ class ContainerManualCommands:
         return f"`{start}` starts the container engine there; until then its etcd can neither be stopped nor started"
 
     def logs(self, name: str) -> str:
-        """What it last said."""
+        """Return the command that shows a container's last log lines."""
         return f"{self.cli} logs --tail 20 {name}"
 
     def etcdctl(self, instance: Container, words: str) -> str:
-        """With what the container has not in its environment by itself."""
+        """Return an etcdctl command, adding the variables that the container's environment lacks."""
         has = container_spec(instance.spec).env if instance.spec is not None else ()
         given = [f"-e {each}" for each in settings(instance.endpoint, instance.tls) if each not in has]
         return " ".join((self.cli, "exec", *given, instance.name, "etcdctl", words))
 
     def get_image(self, image: str) -> str:
-        """Get an image."""
+        """Return the command that pulls an image."""
         return f"{self.cli} pull {image}"
 
     def definition(self) -> str:
-        """What `--like` takes."""
+        """Describe the input that `--like` takes."""
         return f"`{self.cli} inspect` of one from before"
 
 
 @dataclass(frozen=True)
 class Containers(ContainerDefinitions):
-    """One of the two, by its command line tool `cli`, a name or a path. A definition is a `ContainerSpec`."""
+    """Docker or Podman, selected by `cli`, the name or path of its tool. A definition is a `ContainerSpec`."""
 
     cli: str = "docker"
 
     @property
     def name(self) -> str:
-        """What it is called in the inventory."""
+        """The runtime's name in the inventory."""
         return "podman" if posixpath.basename(self.cli).startswith("podman") else "docker"
 
     @property
     def hand(self) -> ContainerManualCommands:
-        """What a person would type."""
+        """The commands to suggest to the operator."""
         return ContainerManualCommands(self.cli)
 
     def cannot_fence(self, version: str) -> str:
-        """Why an etcd cannot be kept from starting by itself there; empty where it can."""
+        """Return why this version cannot keep etcd from starting automatically; empty if it can."""
         return cannot_fence(self.cli, version)
 
-    # --- looks ---
+    # --- probes ---
 
     def version(self) -> Probe[str]:
-        """The version of the engine."""
+        """Probe the runtime's version."""
         return containers.cli_version(self.cli)
 
     def listing(self, name: str) -> Probe[Listed]:
-        """What may be an etcd, or is ours."""
+        """List the containers that may be an etcd or belong to a run."""
         return _mapped(containers.containers(self.cli, name), lambda rows: Listed(rows, name))
 
     def instances(self, listed: Listed, read: Read) -> tuple[Container, ...]:
-        """Those that are an etcd of this cluster."""
+        """Return the listed containers that are an etcd of this cluster."""
         return of_one_cluster(containers_in(self.cli, listed.rows, read), listed.wanted, writable_mounts(listed.rows))
 
     def names(self, listed: Listed) -> tuple[str, ...]:
-        """What all of them are called."""
+        """Return the names of all listed containers."""
         return tuple(str(each.get("Name", "")).lstrip("/") for each in listed.rows)
 
     def defined(self, name: str, read: Read) -> Defined | None:
-        """One container by its name."""
+        """Return the named container's definition."""
         found = read(containers.container_state(self.cli, name))
         if found is None:
             return None
@@ -174,68 +174,68 @@ class Containers(ContainerDefinitions):
         return Defined(called, str((found.get("State") or {}).get("Status", "")), spec)
 
     def helpers(self, listed: Listed) -> tuple[tuple[str, str], ...]:
-        """RKE's, that have to do with etcd."""
+        """Return RKE's etcd helper containers."""
         return helpers_in(listed.rows)
 
     def state(self, name: str) -> Probe[InstanceState | None]:
-        """One container as it is now."""
+        """Probe a container's current state."""
         return _mapped(containers.container_state(self.cli, name), _state)
 
     def logs(self, name: str, lines: int) -> Probe[str]:
-        """Its last lines."""
+        """Probe a container's last log lines."""
         return containers.container_logs(self.cli, name, lines)
 
     def has_image(self, reference: str) -> Probe[str | None]:
-        """The id of an image on the node, or None."""
+        """Probe an image's id, which is None if the node lacks the image."""
         return containers.has_image(self.cli, reference)
 
     def neighbours(self, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
-        """Those of them that there are."""
+        """Probe the state of the named dependent containers."""
         return neighbours(self.cli, names)
 
     def restored_by_hand(self, _definition: Definition | None, _database: str) -> str:
-        """We do."""
+        """Return "", because fleetrecover restores into containers itself."""
         return ""
 
     def restore_tool(self, image: str) -> Probe[RestoreTool]:
-        """Which tool that image restores with."""
+        """Probe the image's restore tool."""
         return restore_tool(self.cli, image)
 
     def scheduler(self) -> Probe[str]:
-        """What can run a schedule on the node."""
+        """Probe the scheduler that is available on the node."""
         return scheduler(self.cli)
 
-    # --- how an etcd is asked ---
+    # --- etcdctl ---
 
     def exec(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> tuple[str, ...]:
-        """The words that run a program in that container; no shell is needed in the image."""
+        """Return the arguments that run a program in the container. The image needs no shell."""
         given = (word for key, value in environment for word in ("-e", f"{key}={value}"))
         return (self.cli, "exec", *given, name, *words)
 
     def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> str:
-        """A script that does so sooner."""
+        """Return a script that does the same as `exec`, faster where possible."""
         return containers.ask_inside(self.cli, name, environment, words, join(self.exec(name, environment, words)))
 
     def ctl(self, instance: Container) -> Etcdctl:
-        """How its etcd is asked."""
+        """Return the etcdctl client for a container."""
         return Etcdctl(self, instance.id, instance.endpoint, instance.tls)
 
-    # --- changes ---
+    # --- actions ---
 
     def quiet(self, data: str, wal: str) -> list[str]:
-        """Lines that exit with STILL_RUNNING where a container runs that may write there."""
+        """Return script lines that exit with STILL_RUNNING if a running container may write there."""
         return containers.refuse_running(self.cli, data, wal)
 
     def record(self, paths: RunPaths, ids: Sequence[str], data: str) -> Action:
-        """Save what `inspect` says of them."""
+        """Save the containers' `inspect` output."""
         return containers.record_containers(self.cli, paths, ids, data)
 
     def fence(self, identity: str, name: str, keep_as: str, *, paused: bool = False) -> Action:
-        """Stop one gently, take its restart policy away, give it another name."""
+        """Stop a container gracefully, remove its restart policy and rename it."""
         return containers.fence(self.cli, identity, name, keep_as, paused=paused)
 
     def launch(self, definition: Definition, name: str) -> Action:
-        """`docker run`; its environment goes over standard input."""
+        """Run `docker run`, passing the environment on standard input."""
         return self._make(container_spec(definition), name, "run")
 
     def _make(self, spec: ContainerSpec, name: str, verb: Literal["run", "create"]) -> Action:
@@ -247,38 +247,38 @@ class Containers(ContainerDefinitions):
         return containers.make_container(f"{verb} {name}", argv, env_file_lines(spec), shown)
 
     def preserve(self, definition: Definition, name: str, run: str) -> Action:
-        """`docker create` without `--rm`, if there is none of that name."""
+        """Run `docker create` without `--rm`, unless a container of that name exists."""
         spec = container_spec(definition)
         labels = {**dict(spec.labels), RUN_LABEL: run, ROLE_LABEL: Role.TWIN.value}
         twin = replace(spec, name=name, restart="", auto_remove=False, labels=tuple(labels.items()))
         return containers.unless_there(self.cli, name, self._make(twin, name, "create"))
 
     def start_own(self, identity: str, name: str, policy: str, data: str = "") -> Action:
-        """Start a node's own container as it was."""
+        """Start the node's own container with its original name and restart policy."""
         return containers.start_original(self.cli, identity, name, policy)
 
     def put_back(self, identity: str, name: str, policy: str, *, start: bool) -> Action:
-        """Give a container its name and restart policy back."""
+        """Restore a container's name and restart policy."""
         return containers.put_container_back(self.cli, identity, name, policy, start=start)
 
     def start(self, name: str) -> Action:
-        """Start one that stands stopped."""
+        """Start a stopped container."""
         return containers.start_existing(self.cli, name)
 
     def restart(self, name: str) -> Action:
-        """Stop one gently and start it again."""
+        """Stop a container gracefully and start it again."""
         return containers.restart_container(self.cli, name)
 
     def stop(self, name: str) -> Action:
-        """Stop one gently."""
+        """Stop a container gracefully."""
         return containers.stop_container(self.cli, name)
 
     def remove(self, name: str, run: str) -> Action:
-        """Stop and remove one, if it carries that run's label."""
+        """Stop and remove a container, if it has that run's label."""
         return containers.remove_container(self.cli, name, RUN_LABEL, run)
 
     def remove_kept(self, identity: str, name: str) -> Action:
-        """Remove one that was set aside."""
+        """Remove a backup container."""
         return containers.remove_kept_container(self.cli, identity, name)
 
     def remove_trials(self, keep_root: str) -> Action:
@@ -286,19 +286,19 @@ class Containers(ContainerDefinitions):
         return trial.remove_trials(self.cli, keep_root)
 
     def rename(self, identity: str, was: str, name: str) -> Action:
-        """Give one its own name."""
+        """Restore a container's name."""
         return containers.give_name_back(self.cli, identity, was, name)
 
     def autostart(self, name: str, policy: str) -> Action:
-        """Give one its restart policy."""
+        """Set a container's restart policy."""
         return containers.set_restart_policy(self.cli, name, policy)
 
     def stop_unit(self, paths: RunPaths, unit: str, name: str, targets: Sequence[tuple[str, str, bool]]) -> Action:
-        """Stop a unit that is held, and its containers."""
+        """Stop a blocked unit and its containers."""
         return units.stop_unit(self.cli, paths, unit, name, targets)
 
     def release_unit(self, paths: RunPaths, unit: str, name: str, *, remakes: bool) -> Action:
-        """Let a unit start again."""
+        """Unblock a unit."""
         return units.release_unit(self.cli, paths, unit, name, remakes=remakes)
 
     def save_image(self, reference: str) -> Command:
@@ -306,15 +306,15 @@ class Containers(ContainerDefinitions):
         return containers.save_image(self.cli, reference)
 
     def load_image(self, reference: str, image_id: str) -> Action:
-        """Take one from standard input."""
+        """Load an image from standard input."""
         return containers.load_image(self.cli, reference, image_id)
 
     def stop_neighbours(self, paths: RunPaths, names: Sequence[str]) -> Action:
-        """Stop them, noting which of them ran."""
+        """Stop the dependent containers, and record which were running."""
         return stop_neighbours(self.cli, paths, names)
 
     def start_neighbours(self, names: Sequence[str]) -> Action:
-        """Start them, in that order."""
+        """Start the dependent containers in the given order."""
         return start_neighbours(self.cli, names)
 
     def restore_into(
@@ -333,7 +333,7 @@ class Containers(ContainerDefinitions):
         return restore_into(self.cli, image, tool, paths, part, identity, size=size, bump=bump, owner=owner)
 
     def boot_proof(self, image: str, paths: RunPaths, name: str, environment: Sequence[str]) -> Action:
-        """Boot what was restored for a trial."""
+        """Boot the restored trial data."""
         return boot_proof(self.cli, image, paths, name, environment)
 
     def save_by_copy(self, ctl: Etcdctl, inside: str, work: str, *, need: int) -> Action:
@@ -343,7 +343,7 @@ class Containers(ContainerDefinitions):
     def schedule_script(
         self, ctl: Etcdctl, name: str, inside: str, on_host: str, paths: SchedulePaths, wanted: Schedule
     ) -> str:
-        """The script of a schedule."""
+        """Return the script that takes a scheduled snapshot."""
         return schedule_script(self.cli, ctl, name, inside, on_host, paths, wanted)
 
 

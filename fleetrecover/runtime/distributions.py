@@ -1,7 +1,8 @@
-"""PURE: where a k3s or RKE2 server keeps its data, and whether it has a token, from its flags, files and environment.
+"""Find a k3s or RKE2 server's data directory and token source from its flags, files and environment.
 
-A flag overrides the files, a later file an earlier one, and the files the environment (k3s `pkg/configfilearg/parser.go`).
-The files hold tokens. Nothing of their content leaves this module except `data-dir`, not even in an error.
+A flag overrides the files, a later file an earlier one, and the files the environment (k3s
+`pkg/configfilearg/parser.go`). The files hold tokens. Nothing of their content leaves this module except `data-dir`,
+not even in an error.
 """
 
 from __future__ import annotations
@@ -21,10 +22,10 @@ _WANTED = ("data-dir", "token", "token-file", "config")
 def server_of(
     own: str, argv: Sequence[str], environment: Mapping[str, str], running: str, read: Read
 ) -> tuple[Server, bool]:
-    """The server of `own` ("k3s" or "rke2"), and whether it has written its etcd's configuration file.
+    """Return the server of `own` ("k3s" or "rke2"), and whether it has written its etcd's configuration file.
 
-    `running` is the directory `server` that its etcd uses now, or empty. It counts even if the settings have changed since.
-    Raises FormatError, Unsupported, RemoteError.
+    `running` is the `server` directory that its etcd uses now, or empty. It takes precedence, since the settings may
+    have changed after the start. Raises FormatError, Unsupported, RemoteError.
     """
     flags = _flags(argv)
     path = flags.get("config") or environment.get(f"{own.upper()}_CONFIG_FILE") or f"/etc/rancher/{own}/config.yaml"
@@ -50,7 +51,7 @@ def _flags(argv: Sequence[str]) -> dict[str, str]:
 
 
 def _settings(path: str, content: bytes) -> dict[str, str]:
-    """The wanted settings of one file. It is parsed into nodes only, so YAML aliases are never expanded."""
+    """Return the wanted settings of one file. It is parsed into nodes only, so YAML aliases are never expanded."""
     if len(content) > distributions.MOST_BYTES:
         raise Unsupported(f"{path}: larger than {distributions.MOST_BYTES >> 10} KiB")
     import yaml  # noqa: PLC0415 - only k3s and RKE2 hosts need it

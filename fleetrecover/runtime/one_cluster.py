@@ -1,7 +1,7 @@
-"""PURE: which of a host's etcd instances belong to the cluster in the inventory.
+"""Select the etcd instances on a host that belong to the cluster in the inventory.
 
-A host may run other etcds: a workload's pod, another application's container, Kubespray's etcd-events. They are left out of the
-survey, so nothing reports, stops, renames or deletes them.
+A host may run other etcds: a workload's pod, another application's container, Kubespray's etcd-events. They are left
+out of the survey, so nothing reports, stops, renames or deletes them.
 """
 
 from __future__ import annotations
@@ -17,10 +17,10 @@ LOOPBACK = ("127.0.0.1", "::1", "localhost")
 def of_one_cluster(
     found: tuple[Container, ...], wanted: str, mounts: Mapping[str, Sequence[str]] | None = None
 ) -> tuple[Container, ...]:
-    """The instance that the inventory names, those that a run created or renamed, and those that share its data or peer port.
+    """Return the instance that the inventory names, those of a run, and those that share its data or peer port.
 
-    If none has that name, any could be the member, except a workload's pod. `mounts` maps an instance's id to the host paths
-    that it can write to. They stand in for a data directory that is not known.
+    If none has that name, any could be the member, except a workload's pod. `mounts` maps an instance's id to the host
+    paths that it can write to, which are used if its data directory is unknown.
     """
     named = [one for one in found if wanted in (one.name, one.kept_name)]
     if not named:
@@ -31,7 +31,8 @@ def of_one_cluster(
 def across_hosts(
     found: Mapping[str, tuple[Container, ...]], wanted: Mapping[str, str]
 ) -> dict[str, tuple[Container, ...]]:
-    """The instances by host, after comparing those on a host without the inventory's name with the other hosts' members.
+    """Return the instances by host. On a host where none has the inventory's name, keep those that match the other
+    members.
 
     This keeps an unrelated etcd from being taken for the member on a host whose own container was removed.
     """
@@ -97,13 +98,13 @@ def _routable(urls: Iterable[str]) -> set[str]:
 
 
 def _peer_ports(one: Container) -> set[int | None]:
-    """The ports of the host on which it listens for other hosts."""
+    """Return the host ports on which it listens for other hosts."""
     if one.config is None or one.network != "host":
         return set()
     return {urlsplit(url).port for url in _routable(one.config.listen_peer_urls)}
 
 
 def _cluster_urls(one: Container) -> set[str]:
-    """Its own peer URLs and those of its initial cluster, without loopback addresses."""
+    """Return its own peer URLs and those of its initial cluster, without loopback addresses."""
     listed = one.config.initial_cluster.values() if one.config is not None else ()
     return _routable([*one.peer_urls, *(url for urls in listed for url in urls)])

@@ -1,7 +1,7 @@
-"""PURE: a static pod's manifest ⇄ the definition of its etcd. A pod has one container, so that is a `ContainerSpec`.
+"""Convert between a static pod's manifest and a `ContainerSpec`. The pod has a single container.
 
-What a `ContainerSpec` has no place for (probes, resources, priority, kinds of volumes) goes with it as its annotation REST, so
-that a manifest can be written from it again. A node's own manifest is never written anew: it is moved, and stays as it was.
+What a `ContainerSpec` cannot hold (probes, resources, priority, volume types) is stored in its REST annotation, so that
+a manifest can be generated from it. A node's own manifest is never rewritten, only moved.
 
 Sources: kubeadm's `app/phases/etcd` and Kubernetes' `core/v1` types.
 """
@@ -23,15 +23,15 @@ from fleetrecover.util.documents import parse_yaml
 
 REST = "fleetrecover.pod"
 ENGINE = "fleetrecover.engine"
-"""The annotation that says which engine the kubelet has that runs it: ours are run by another tool on each."""
+"""The annotation that names the kubelet's container runtime, which decides the tool that runs temporary instances."""
 NAME, NAMESPACE = "etcd", "kube-system"
-"""What kubeadm and RKE2 call the container, and where its pod is: by these the kubelet's containers are told from others."""
+"""The container name and namespace that kubeadm and RKE2 use. They identify etcd among the kubelet's containers."""
 _ADVERTISED = "kubeadm.kubernetes.io/etcd.advertise-client-urls"
 _OWN = ("image", "command", "args", "env", "workingDir")
 
 
 def parse(text: str, source: str) -> Mapping[str, Any]:
-    """The manifest, YAML or JSON, as an object. Raises FormatError."""
+    """Parse a YAML or JSON manifest. Raises FormatError."""
     import yaml  # noqa: PLC0415 - only hosts with static pods need it
 
     try:
@@ -44,7 +44,7 @@ def parse(text: str, source: str) -> Mapping[str, Any]:
 
 
 def etcd_in(pod: Mapping[str, Any]) -> Mapping[str, Any] | None:
-    """The container of a pod that is an etcd; None where none is."""
+    """Return the pod's etcd container; None if it has none."""
     containers: Sequence[Mapping[str, Any]] = _list(pod["spec"], "containers")
     for each in containers:
         words = [str(word) for word in (*_list(each, "command"), *_list(each, "args"))]
@@ -55,7 +55,7 @@ def etcd_in(pod: Mapping[str, Any]) -> Mapping[str, Any] | None:
 
 
 def definition(pod: Mapping[str, Any], name: str, restart: str) -> ContainerSpec:
-    """How the kubelet runs the etcd of a manifest called `name`. Raises Unsupported, naming what cannot be reproduced."""
+    """Return the etcd definition of the manifest called `name`. Raises Unsupported, naming what cannot be reproduced."""
     own = etcd_in(pod)
     if own is None:
         raise Unsupported(f"the manifest {name} runs no etcd")
@@ -124,7 +124,7 @@ def _list(part: Mapping[str, Any], key: str) -> Sequence[Any]:
 
 
 def written(spec: ContainerSpec) -> str:
-    """The manifest that starts that definition, as YAML."""
+    """Return the YAML manifest for a definition."""
     pod = json.loads(dict(spec.annotations)[REST])
     meta, inner = pod.setdefault("metadata", {}), pod["spec"]
     labels = {key: value for key, value in (meta.get("labels") or {}).items() if key not in (RUN_LABEL, ROLE_LABEL)}
@@ -134,7 +134,7 @@ def written(spec: ContainerSpec) -> str:
     import yaml  # noqa: PLC0415
 
     [kept] = inner["containers"]
-    # all in `command`, as kubeadm has it, unless the image says what is run
+    # Put all arguments in `command`, as kubeadm does, unless the image's entry point is used.
     own: dict[str, Any] = {"command" if spec.entrypoint else "args": [*(spec.entrypoint or ()), *(spec.command or ())]}
     own["image"] = spec.image
     own["env"] = [dict(zip(("name", "value"), entry.split("=", 1), strict=True)) for entry in spec.env if "=" in entry]
@@ -147,7 +147,7 @@ def written(spec: ContainerSpec) -> str:
 
 
 def _mount(inner: dict[str, Any], binds: Sequence[str]) -> None:
-    """Other paths of the host in place of the volumes that there were."""
+    """Replace the pod's volumes with these host paths."""
     parsed = [Bind.parse(text) for text in binds]
     inner["volumes"] = [{"name": f"v{n}", "hostPath": {"path": bind.source}} for n, bind in enumerate(parsed)]
     inner["containers"][0]["volumeMounts"] = [
@@ -157,5 +157,5 @@ def _mount(inner: dict[str, Any], binds: Sequence[str]) -> None:
 
 
 def without_role(spec: ContainerSpec) -> ContainerSpec:
-    """The same as the node's own: no run of ours is on it."""
+    """Return the definition without a run's labels, so that it counts as the node's own."""
     return replace(spec, labels=())

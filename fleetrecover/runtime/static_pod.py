@@ -1,8 +1,8 @@
-"""PURE: etcd as a static pod of a kubelet, as kubeadm makes it. See `commands/pods.py` for how that is done.
+"""The runtime for etcd as a kubelet's static pod, as kubeadm sets it up. The scripts are in `commands/pods.py`.
 
-The node's own is what its manifest says: in the kubelet's directory it starts by itself, beside it it does not. What a run of
-ours needs for a while, a copy in quarantine or one that joins, is run from the same image: by containerd's `ctr`, or by podman
-where the kubelet has CRI-O.
+The node's own etcd is defined by its manifest. It starts automatically while the manifest is in the kubelet's
+directory, and not when the manifest is moved next to it. A run's temporary instances (an isolated copy or a joiner) use
+the same image, and are run by containerd's `ctr`, or by Podman if the kubelet uses CRI-O.
 """
 
 from __future__ import annotations
@@ -41,56 +41,56 @@ _ASIDE = f"{pods.MANIFESTS}.fleetrecover/"
 
 @dataclass(frozen=True)
 class PodManualCommands:
-    """The command lines for a person."""
+    """The static pod commands to suggest to the operator."""
 
     @property
     def noun(self) -> str:
-        """What a person calls one."""
+        """The word for an instance."""
         return "pod"
 
     @property
     def engine(self) -> str:
-        """What runs them."""
+        """The word for the runtime."""
         return "container runtime"
 
     def of_version(self, version: str) -> str:
-        """One with another etcd."""
+        """Describe a manifest with this version of etcd."""
         return f"a manifest with an image of {version}"
 
     def list(self) -> str:
-        """See what is there."""
+        """Return the command that lists the manifests and etcd containers."""
         return f"ls {_IN}; crictl ps -a --name etcd"
 
     def stop(self, name: str) -> str:
-        """Stop one gently."""
+        """Return the command that stops a pod by moving its manifest out."""
         return f"mkdir -p {_ASIDE} && mv {quote(_IN + pods.file_of(name))} {_ASIDE}"
 
     def start(self, name: str) -> str:
-        """Start one."""
+        """Return the command that starts a pod by moving its manifest back."""
         return f"mv {quote(_ASIDE + pods.file_of(name))} {_IN}"
 
     def rename(self, name: str, to: str) -> str:
-        """Give one another name."""
+        """Return the command that renames a manifest."""
         return f"mv {quote(_IN + pods.file_of(name))} {quote(_IN + pods.file_of(to))}"
 
     def remove(self, name: str) -> str:
-        """Remove one."""
+        """Return the command that deletes a manifest."""
         return f"rm {quote(_IN + pods.file_of(name))}"
 
     def autostart(self, names: str) -> str:
-        """Let it start by itself again."""
+        """Return the command that gives a manifest back to the kubelet."""
         return f"mv {quote(_ASIDE + pods.file_of(names))} {_IN}"
 
     def no_autostart(self, name: str) -> str:
-        """Keep one from starting by itself."""
+        """Return the `stop` command, since the kubelet starts every manifest in its directory."""
         return self.stop(name)
 
     def copy_out(self, name: str, path: str, to: str) -> str:
-        """Copy a directory out of one in which it lies."""
+        """Return the command that copies a directory out of the running etcd's filesystem."""
         return f"cp -a /proc/$(pgrep -x etcd)/root{quote(path)} {quote(to)}"
 
     def when_mute(self, said: str, typed: Callable[[str], str]) -> str:
-        """What to do where containerd or CRI-O does not answer."""
+        """Return advice for a containerd or CRI-O that does not respond."""
         own = next((name for name in ("rke2", "k3s") if f"{name} has its own etcd" in said), None)
         if own is not None:
             service = "rke2-server" if own == "rke2" else own
@@ -106,55 +106,55 @@ class PodManualCommands:
         return f"`{start}` starts it; until then its etcd can neither be stopped nor started"
 
     def logs(self, name: str) -> str:
-        """What it last said."""
+        """Return the command that shows the pod's last log lines."""
         return "tail -n 20 /var/log/pods/kube-system_etcd*/etcd/*.log"
 
     def etcdctl(self, instance: Container, words: str) -> str:
-        """By its options: `crictl exec` gives no variables, and there is no `env` in the image."""
+        """Return an etcdctl command that uses flags: `crictl exec` cannot set variables, and the image has no `env`."""
         files = zip(("--cacert", "--cert", "--key"), instance.tls, strict=False)
         given = [f"--endpoints={instance.endpoint}", *(f"{option}={quote(path)}" for option, path in files)]
         return " ".join(("crictl exec $(crictl ps -q --name etcd) etcdctl", *given, words))
 
     def get_image(self, image: str) -> str:
-        """Get an image."""
+        """Return the command that pulls an image."""
         return f"crictl pull {image}"
 
     def definition(self) -> str:
-        """What `--like` takes."""
+        """Describe the input that `--like` takes."""
         return "what a run has recorded of one"
 
 
 @dataclass(frozen=True)
 class StaticPods(ContainerDefinitions):
-    """The runtime. A definition is a `ContainerSpec`, made from the manifest."""
+    """The static pod runtime. A definition is a `ContainerSpec` built from the manifest."""
 
     cli: str = "ctr"
     name: str = "static-pod"
 
     @property
     def hand(self) -> PodManualCommands:
-        """What a person would type."""
+        """The commands to suggest to the operator."""
         return PodManualCommands()
 
     def cannot_fence(self, version: str) -> str:
-        """CRI-O's own tools can run no copy without network."""
+        """Return a reason if the host has CRI-O without Podman, since CRI-O's tools cannot run a copy without a network."""
         if not version.endswith(pods.NO_PODMAN):
             return ""
         return "it has CRI-O and no podman, by which copies of its etcd are run (apt or dnf: install podman)"
 
-    # --- looks ---
+    # --- probes ---
 
     def version(self) -> Probe[str]:
-        """The engine and its version."""
+        """Probe the container runtime and its version."""
         return pods.version()
 
     def listing(self, name: str) -> Probe[Listed]:
-        """Every manifest that may be an etcd's."""
+        """List every manifest that may define an etcd."""
         probe = pods.listing()
         return Probe(probe.command, lambda result: Listed(probe.meaning(result), name))
 
     def instances(self, listed: Listed, read: Read) -> tuple[Container, ...]:
-        """Those that are an etcd of this cluster. Raises FormatError if the scripts would act on another one's pod."""
+        """Return this cluster's etcd instances. Raises FormatError if the scripts would act on another cluster's pod."""
         etcds = [row for row in listed.rows if _etcd(row)]
         ids = {one.id for one in of_one_cluster(tuple(_instance(row, listed) for row in etcds), listed.wanted)}
         own = Listed(tuple(row for row in etcds if row["id"] in ids))
@@ -167,22 +167,22 @@ class StaticPods(ContainerDefinitions):
         return tuple(_instance(row, own) for row in own.rows)
 
     def names(self, listed: Listed) -> tuple[str, ...]:
-        """What all of them are called."""
+        """Return the names of all etcd manifests."""
         return tuple(pods.name_of(row["file"]) for row in listed.rows if _etcd(row))
 
     def defined(self, name: str, read: Read) -> Defined | None:
-        """One by the name of its manifest."""
+        """Return the definition in the named manifest."""
         rows = [row for row in read(pods.listing()) if pods.name_of(row["file"]) == name]
         if not rows:
             return None
         return Defined(name, _status(rows[0], rows), _spec(rows[0]))
 
     def helpers(self, listed: Listed) -> tuple[tuple[str, str], ...]:
-        """There are none."""
+        """Return nothing: static pods have no helper containers."""
         return ()
 
     def state(self, name: str) -> Probe[InstanceState | None]:
-        """One as it is now."""
+        """Probe an instance's current state."""
         probe = pods.listing(name)
 
         def meaning(result: Result) -> InstanceState | None:
@@ -194,75 +194,75 @@ class StaticPods(ContainerDefinitions):
         return Probe(probe.command, meaning)
 
     def logs(self, name: str, lines: int) -> Probe[str]:
-        """Its last lines."""
+        """Probe an instance's last log lines."""
         return pods.logs(name, lines)
 
     def exec(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> tuple[str, ...]:
-        """The words that run a program with its files and network."""
+        """Return the arguments that run a program with an instance's files and network."""
         return pods.inside(name, environment, words)
 
     def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> str:
-        """The same as a script."""
+        """Return `exec` as a script."""
         return join(self.exec(name, environment, words))
 
     def ctl(self, instance: Container) -> Etcdctl:
-        """How its etcd is asked."""
+        """Return the etcdctl client for an instance."""
         name = instance.name if instance.labels.get(ROLE_LABEL) in _OURS else pods.OWN
         return Etcdctl(self, name, instance.endpoint, instance.tls)
 
-    # --- changes ---
+    # --- actions ---
 
     def quiet(self, data: str, wal: str) -> list[str]:
-        """Lines that exit with STILL_RUNNING where an etcd runs on that data."""
+        """Return script lines that exit with STILL_RUNNING if an etcd is running on that data."""
         return pods.quiet(data)
 
     def record(self, paths: RunPaths, ids: Sequence[str], data: str) -> Action:
-        """Write down the manifests, and what runs of them."""
+        """Record the manifests, and which of them are running."""
         return pods.record(paths, ids, data)
 
     def fence(self, identity: str, name: str, keep_as: str, *, paused: bool = False) -> Action:
-        """Move its manifest out, and see that it has ended."""
+        """Move the manifest out, and wait until the pod has stopped."""
         return pods.fence(identity, name, keep_as)
 
     def launch(self, definition: Definition, name: str) -> Action:
-        """By the engine, or where it is to start by itself, by the kubelet."""
+        """Start an instance through the container runtime, or through the kubelet if it has a restart policy."""
         spec = container_spec(definition)
         if env_inherited(spec):
             raise Unsupported(f"variables of {name} with several lines or odd names: {', '.join(env_inherited(spec))}")
         text, shown = pod_manifest.written(spec), self.shown(spec)
         if spec.restart not in ("no", ""):
             return pods.write_manifest(name, text, shown)
-        # the host may have another engine than the one after whose definition it is made: it takes what is its own
+        # Pass both forms, because this host's runtime may differ from that of the definition's source host.
         return pods.run(name, text, spec.image, _by_ctr(spec, name), _by_podman(spec), spec.env, shown)
 
     def start_own(self, identity: str, name: str, policy: str, data: str = "") -> Action:
-        """Move its own manifest back, unchanged."""
+        """Move the node's own manifest back, unchanged."""
         return pods.place(identity, name, start=True)
 
     def put_back(self, identity: str, name: str, policy: str, *, start: bool) -> Action:
-        """Put its manifest where it was, and the kubelet into the state in which it was."""
+        """Restore the manifest's location and the kubelet's state."""
         if policy in ("no", ""):
             return pods.set_aside(identity, name)
         return pods.place(identity, name, start=start)
 
     def start(self, name: str) -> Action:
-        """Start one that stands stopped."""
+        """Start a stopped instance."""
         return pods.start(name)
 
     def restart(self, name: str) -> Action:
-        """Stop one gently and start it again."""
+        """Stop an instance gracefully and start it again."""
         return pods.restart(name)
 
     def stop(self, name: str) -> Action:
-        """Stop one that we run."""
+        """Stop a temporary instance."""
         return pods.stop(name)
 
     def remove(self, name: str, run: str) -> Action:
-        """Stop and remove one, if it carries that run's label."""
+        """Stop and remove an instance, if it has that run's label."""
         return pods.remove(name, run)
 
     def remove_kept(self, identity: str, name: str) -> Action:
-        """Remove a manifest that was set aside."""
+        """Remove a backup manifest."""
         return pods.remove_kept(identity, name)
 
     def remove_trials(self, keep_root: str) -> Action:
@@ -270,25 +270,25 @@ class StaticPods(ContainerDefinitions):
         return pods.remove_trials(keep_root, TRIAL_PREFIX)
 
     def rename(self, identity: str, was: str, name: str) -> Action:
-        """Give its manifest that name; the kubelet starts it anew for that."""
+        """Rename the manifest. This makes the kubelet restart the pod."""
         return pods.place(identity, name, start=True)
 
     def autostart(self, name: str, policy: str) -> Action:
-        """Hand it over to the kubelet."""
+        """Hand the instance over to the kubelet."""
         return pods.let_start(name)
 
     def stop_unit(self, paths: RunPaths, unit: str, name: str, targets: Sequence[tuple[str, str, bool]]) -> Action:
-        """There is no unit but the kubelet's."""
+        """Raise Unsupported: only the kubelet may start a static pod."""
         raise Unsupported(f"the unit {unit} starts an etcd beside the kubelet's")
 
     def release_unit(self, paths: RunPaths, unit: str, name: str, *, remakes: bool) -> Action:
-        """There is none to be released."""
+        """Raise Unsupported, as in `stop_unit`."""
         raise Unsupported(f"the unit {unit} starts an etcd beside the kubelet's")
 
     # --- images ---
 
     def has_image(self, reference: str) -> Probe[str | None]:
-        """The digest of an image on the node, or None."""
+        """Probe an image's digest, which is None if the node lacks the image."""
         return pods.has_image(reference)
 
     def save_image(self, reference: str) -> Command:
@@ -296,7 +296,7 @@ class StaticPods(ContainerDefinitions):
         return pods.save_image(reference)
 
     def load_image(self, reference: str, image_id: str) -> Action:
-        """Take one from standard input."""
+        """Load an image from standard input."""
         return pods.load_image(reference)
 
     # --- definitions ---
@@ -312,20 +312,20 @@ class StaticPods(ContainerDefinitions):
         force: bool = True,
         extra: Mapping[str, str] | None = None,
     ) -> Definition:
-        """For a copy of the data, run as root: a copy that is only looked at may be."""
+        """Derive a definition for a copy of the data. It runs as root, so a reset requires that etcd does too."""
         if force:
             _as_root(container_spec(definition))
         made = super().quarantined(definition, name=name, data=data, wal=wal, run=run, force=force, extra=extra)
         return replace(container_spec(made), user="")
 
     def plain(self, definition: Definition, *, name: str, run: str, role: Role) -> Definition:
-        """As it was, without the force flag."""
+        """Derive a definition without --force-new-cluster."""
         if role is Role.JOINING:
             _as_root(container_spec(definition))
         return super().plain(definition, name=name, run=run, role=role)
 
     def recorded(self, value: Any, source: str) -> tuple[Definition, str] | None:
-        """The etcd's manifest in what `record` has written."""
+        """Parse etcd's manifest from the output of `record`."""
         rows = [each for each in value if isinstance(each, dict)] if isinstance(value, list) else []
         if not rows or not all(isinstance(each.get("Manifest"), str) for each in rows):
             raise FormatError("not what a run records of static pods", source=source)
@@ -333,7 +333,7 @@ class StaticPods(ContainerDefinitions):
         return pod_manifest.definition(_pod({"file": name, "text": rows[0]["Manifest"]}), name, "always"), ""
 
     def shown(self, definition: Definition) -> str:
-        """What runs one that we run, the manifest's command of another; secrets masked."""
+        """Return a temporary instance's run command, or else the manifest's path and command, with secrets masked."""
         spec = masked(container_spec(definition))
         if spec.restart in ("no", ""):
             if dict(spec.annotations).get(pod_manifest.ENGINE) == pods.CRIO:
@@ -342,35 +342,35 @@ class StaticPods(ContainerDefinitions):
         return f"{_IN}{pods.file_of(spec.name)}: {join([*spec.env, *spec.argv])}"
 
     def pasted(self, definition: Definition) -> str:
-        """The manifest, ready to paste."""
+        """Return a shell command that writes the manifest."""
         spec, end = container_spec(definition), "END-OF-MANIFEST"
         text = pod_manifest.written(spec)
         return f"cat > {join([_IN + pods.file_of(spec.name)])} <<'{end}'\n{text}{end}\n"
 
     def created(self, definition: Definition) -> str | None:
-        """Nothing: the kubelet starts a manifest as soon as it lies there."""
+        """Return None, because the kubelet starts a manifest as soon as it is written."""
         return None
 
-    # --- what there is none of ---
+    # --- unneeded or unsupported operations ---
 
     def neighbours(self, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
-        """Those that live by etcd are pods, too, and go on by themselves when it is back."""
+        """Report no dependents: they are pods too, and recover by themselves when etcd is back."""
         return Probe(Command("neighbours", "true\n"), lambda _: ())
 
     def stop_neighbours(self, paths: RunPaths, names: Sequence[str]) -> Action:
-        """Nobody is stopped."""
+        """Return a no-op."""
         return Action.of("stop-neighbours", [":"])
 
     def start_neighbours(self, names: Sequence[str]) -> Action:
-        """Nobody was stopped."""
+        """Return a no-op."""
         return Action.of("start-neighbours", [":"])
 
     def restored_by_hand(self, _definition: Definition | None, database: str) -> str:
-        """With etcd's own tool."""
+        """Return instructions for `etcdutl snapshot restore`."""
         return _by_etcdutl(f" --skip-hash-check {quote(database)}")
 
     def restore_tool(self, image: str) -> Probe[RestoreTool]:
-        """Raises Unsupported."""
+        """Raise Unsupported."""
         raise _no_restore()
 
     def restore_into(
@@ -385,25 +385,25 @@ class StaticPods(ContainerDefinitions):
         bump: int,
         owner: str,
     ) -> Action:
-        """Raises Unsupported."""
+        """Raise Unsupported."""
         raise _no_restore()
 
     def boot_proof(self, image: str, paths: RunPaths, name: str, environment: Sequence[str]) -> Action:
-        """Raises Unsupported."""
+        """Raise Unsupported."""
         raise _no_restore()
 
     def save_by_copy(self, ctl: Etcdctl, inside: str, work: str, *, need: int) -> Action:
-        """Raises Unsupported: a static pod's data is always on the node."""
+        """Raise Unsupported: a static pod's data must be on the node."""
         raise Unsupported("the data of that static pod is not on the node itself, so no snapshot can be saved there")
 
     def scheduler(self) -> Probe[str]:
-        """Raises Unsupported."""
+        """Raise Unsupported."""
         raise _no_schedule()
 
     def schedule_script(
         self, ctl: Etcdctl, name: str, inside: str, on_host: str, paths: SchedulePaths, wanted: Schedule
     ) -> str:
-        """Raises Unsupported."""
+        """Raise Unsupported."""
         raise _no_schedule()
 
 
@@ -453,13 +453,13 @@ def _pod(row: Mapping[str, Any]) -> Mapping[str, Any]:
 
 
 def _spec(row: Mapping[str, Any]) -> ContainerSpec:
-    """Its definition, which knows whose etcd it is. Raises FormatError, Unsupported."""
+    """Return a manifest's definition, annotated with its container runtime. Raises FormatError, Unsupported."""
     spec = pod_manifest.definition(_pod(row), pods.name_of(row["file"]), "always" if row["placed"] else "no")
     return replace(spec, annotations=(*spec.annotations, (pod_manifest.ENGINE, row["engine"])))
 
 
 def _etcd(row: Mapping[str, Any]) -> Mapping[str, Any] | None:
-    """Its etcd; None for another pod, and for what is no manifest."""
+    """Return a manifest's etcd container; None for another pod or an invalid manifest."""
     try:
         return pod_manifest.etcd_in(_pod(row))
     except FormatError:
@@ -475,7 +475,7 @@ def _labels(pod: Mapping[str, Any]) -> Mapping[str, str]:
 
 
 def _status(row: Mapping[str, Any], rows: Sequence[Mapping[str, Any]]) -> str:
-    """As an engine would say it. The kubelet's pod that runs on though no manifest is in place is that of the last one aside."""
+    """Return a Docker-style status. A pod still running without any manifest is attributed to the one moved out last."""
     if _labels(_pod(row)).get(ROLE_LABEL) in _OURS and not row["placed"]:
         return "running" if row["running"] else "exited"
     if row["placed"]:
@@ -486,7 +486,9 @@ def _status(row: Mapping[str, Any], rows: Sequence[Mapping[str, Any]]) -> str:
 
 
 def _as_root(spec: ContainerSpec) -> None:
-    """What we run writes files of root's, which another user's etcd could not read afterwards."""
+    """Raise Unsupported unless etcd runs as root. Temporary instances write root's files, which another user could not
+    read.
+    """
     if spec.user not in ("", "0", "0:0"):
         raise Unsupported(
             f"its etcd runs as user {spec.user}, and what makes its data is run as root only",
@@ -495,7 +497,7 @@ def _as_root(spec: ContainerSpec) -> None:
 
 
 def _by_ctr(spec: ContainerSpec, name: str) -> list[str]:
-    """What follows `ctr run`. Without `--net-host` it has a network of its own, in which only the loopback is."""
+    """Return the arguments of `ctr run`. Without `--net-host`, the container has only a loopback interface."""
     mounts = []
     for text in spec.binds:
         bind = Bind.parse(text)
@@ -509,7 +511,7 @@ def _by_ctr(spec: ContainerSpec, name: str) -> list[str]:
 
 
 def _by_podman(spec: ContainerSpec) -> tuple[str, ...]:
-    """What follows `podman run`."""
+    """Return the arguments of `podman run`."""
     plain = replace(spec, annotations=())
     return to_argv(plain, cli="podman", env_file="/dev/stdin" if spec.env else None)[2:]
 

@@ -1,7 +1,7 @@
-"""PURE: who starts an etcd again, or makes it anew, after it was stopped: told by a container's labels, and by what the host's
-units and cron run. It is asked of the host, whatever the inventory says that runs etcd there.
+"""Detect what would restart or recreate a stopped etcd, from container labels and from the host's units and cron jobs.
 
-Another container engine, or what manages its containers, has its place here: its name in `_ENGINE`, its labels in `_LABELLED`.
+This is checked on every host, whatever runtime the inventory names. To support another container runtime, add its name
+to `_ENGINE`; for another orchestrator, add its labels to `_LABELLED`.
 """
 
 from __future__ import annotations
@@ -17,15 +17,15 @@ from fleetrecover.commands.supervisors import MARK
 from fleetrecover.facts import Container, Supervisor, SupervisorKind
 
 MANAGERS = ("kubelet", "swarm", "scheduler", "unit", "cron", "compose")
-"""The codes of all that there are."""
+"""All values of `Manager.code`."""
 
 
 @dataclass(frozen=True)
 class Manager:
-    """Who would start a container. `code` is a word for programs, `name` the manager's own name for it.
+    """Something that would start a container. `code` is its kind, and `name` its own name for the container.
 
-    `harmless`: it does so only when a person asks. `starter`: the systemd unit, where it is one that may be held.
-    `command`: what does what `advice` says, typed on that host.
+    `harmless`: it acts only when a person asks. `starter`: the systemd unit, if it is one that can be blocked.
+    `command`: the command on that host that carries out `advice`.
     """
 
     code: str
@@ -120,30 +120,30 @@ _LABELLED = (_kubelet, _swarm, _scheduler, _podman_unit)
 
 
 def managers_of(instance: Container, starters: Iterable[Supervisor]) -> Iterator[Manager]:
-    """Who would start it by itself, its host's `starters` among them; the engine's own restart policy is nobody."""
+    """Yield what would start the container, including the host's `starters`. The restart policy does not count."""
     found = [_of_starter(starter, instance) for starter in starters]
     units = {each.name for each in found if each is not None and each.starter is not None}
-    # a quadlet's label says no more than its unit, where systemd has told of that
+    # A quadlet's label adds nothing if systemd has already reported its unit.
     labels = [each for ask in _LABELLED if (each := ask(instance.labels)) is not None and each.name not in units]
     yield from (each for each in (*labels, *found, _compose(instance.labels)) if each is not None)
 
 
 def starts_a_program(starter: Supervisor) -> bool:
-    """Whether it runs an etcd of the host's own, without a container."""
+    """Return whether the supervisor runs etcd directly on the host, without a container."""
     firsts = [line.split()[0] for line in starter.commands.splitlines() if line.strip()]
     own = any(word.lstrip("-@:+!").rpartition("/")[2] == "etcd" for word in firsts)
     return own and not _ENGINE.search(starter.commands)
 
 
 def lines_about(starter: Supervisor, name: str) -> list[str]:
-    """The commands with which a starter that runs, or will, starts, makes, stops or removes the container of that name."""
+    """Return the commands of an active, enabled or blocked supervisor that start, create, stop or remove that container."""
     if not (starter.active or starter.enabled or starter.held_by):
         return []
     return [line for line in starter.commands.splitlines() if _handles(line, name)]
 
 
 def remakes(starter: Supervisor, name: str) -> bool:
-    """Whether it makes that container anew when it starts, so that one of the name is in its way, or is removed."""
+    """Return whether the supervisor recreates the container on start, so that an existing one conflicts or is removed."""
     return any(re.search(r"\s(run|create|rm)\s", line) for line in lines_about(starter, name))
 
 
@@ -174,14 +174,14 @@ OFF = "makes a comment of that line; `fleetrecover diagnose` tells how it is giv
 
 
 def _off(file: str, line: str, word: str) -> str:
-    """Switches one of cron's lines off: it is known by the engine's name, and the word after that where there is one."""
+    """Return the command that comments out a cron line, matched by the container CLI and, if present, the word after it."""
     engine = next((name for name in ("docker", "podman", "nerdctl") if name in line), word)
     known = f"{engine}.*{word}" if re.search(f"{engine}.*{re.escape(word)}", line) else engine
     return shlex.join(["sed", "-i", f"/{known}/s/^/{MARK}/", file])
 
 
 def on_again(file: str) -> str:
-    """Takes that back, for all lines of the file."""
+    """Return the command that uncomments every line that `_off` disabled in the file."""
     return shlex.join(["sed", "-i", f"s/^{MARK}//", file])
 
 
@@ -194,10 +194,10 @@ _PROJECT = re.compile(
 
 
 def _by_compose(starter: Supervisor, container: Container) -> Manager | None:
-    """A unit or a line of cron's that runs compose on that container's project.
+    """Return the manager for a unit or cron line that runs Compose on this container's project.
 
-    It is not held: compose knows its containers by their labels, so the `down` of a unit that is stopped removes one whatever
-    its name is.
+    Such a unit is not blocked and stopped like others: Compose finds containers by label, so the unit's `down` would
+    remove the container even after a rename.
     """
     project = container.labels.get("com.docker.compose.project")
     runs = [line for line in starter.commands.splitlines() if _COMPOSE.search(line)]
@@ -234,7 +234,7 @@ _VERB = re.compile(r"\s(run|start|restart|create|rm|stop)(\s|$)")
 
 @lru_cache(1024)
 def _handles(line: str, name: str) -> bool:
-    """Whether a command is an engine's, about the container of that name; or of a name in a variable, and about an etcd."""
+    """Return whether a container command acts on that name, or on a name in a variable in a line that mentions etcd."""
     if not _ENGINE.search(line) or not _VERB.search(line):
         return False
     words = re.split(r"[\s;&|'\"()]+", line)

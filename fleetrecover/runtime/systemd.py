@@ -1,4 +1,4 @@
-"""PURE: systemd behind the seam: an etcd that is a service of the host, without a container."""
+"""The runtime for etcd as a systemd service, without a container. `base` documents the contract of each method."""
 
 from __future__ import annotations
 
@@ -37,61 +37,61 @@ from fleetrecover.systemd.unit import UnitSpec
 from fleetrecover.util.parsing import understood
 
 FIRST = 218
-"""The first systemd with `AssertPathExists`, by which a unit is kept from starting."""
+"""The first systemd version with `AssertPathExists`, which is used to keep a unit from starting."""
 
 
 @dataclass(frozen=True)
 class ServiceManualCommands:
-    """The command lines for a person."""
+    """The systemd commands to suggest to the operator."""
 
     @property
     def noun(self) -> str:
-        """What a person calls one."""
+        """The word for an instance."""
         return "service"
 
     @property
     def engine(self) -> str:
-        """What runs them."""
+        """The word for the runtime."""
         return "systemd"
 
     def of_version(self, version: str) -> str:
-        """One with another etcd."""
+        """Describe the binaries of this version of etcd."""
         return f"the programs of etcd {version}"
 
     def list(self) -> str:
-        """See what is there."""
+        """Return the command that lists the etcd units."""
         return "systemctl list-units --all '*etcd*'"
 
     def stop(self, name: str) -> str:
-        """Stop one gently."""
+        """Return the command that stops a service."""
         return f"systemctl stop {name}"
 
     def start(self, name: str) -> str:
-        """Start one."""
+        """Return the command that starts a service."""
         return f"systemctl start {name}"
 
     def rename(self, name: str, to: str) -> str:
-        """A service keeps its name; one that a run has set aside is only held."""
+        """Return the command that unblocks a service. A service is never renamed, only blocked by a drop-in."""
         return f"rm {SETTINGS}/{to}.service.d/{services.HELD} && systemctl daemon-reload"
 
     def remove(self, name: str) -> str:
-        """Keep one from ever starting."""
+        """Return the command that stops and disables a service."""
         return f"systemctl disable --now {name}"
 
     def autostart(self, names: str) -> str:
-        """Let it start by itself again."""
+        """Return the command that enables services."""
         return f"systemctl enable {names}"
 
     def no_autostart(self, name: str) -> str:
-        """Keep one from starting by itself."""
+        """Return the command that disables a service."""
         return f"systemctl disable {name}"
 
     def copy_out(self, name: str, path: str, to: str) -> str:
-        """Copy a directory."""
+        """Return the command that copies a directory."""
         return f"cp -a {quote(path)} {quote(to)}"
 
     def when_mute(self, said: str, typed: Callable[[str], str]) -> str:
-        """What to do where it does not answer."""
+        """Return advice for a host on which systemd or etcd's binaries cannot be used."""
         if "theirs inside" in said:
             return (
                 "put `etcd` and `etcdctl` of the version that they have inside into /usr/local/bin there (the same release's "
@@ -110,44 +110,44 @@ class ServiceManualCommands:
         return f"see what `{look}` says: until systemd answers, its etcd can neither be stopped nor started"
 
     def logs(self, name: str) -> str:
-        """What it last said."""
+        """Return the command that shows a service's last log lines."""
         return f"journalctl -u {name} -n 20"
 
     def etcdctl(self, instance: Container, words: str) -> str:
-        """With the host's own."""
+        """Return a command that runs the host's etcdctl."""
         return " ".join(("env", *settings(instance.endpoint, instance.tls), "etcdctl", words))
 
     def get_image(self, image: str) -> str:
-        """Get its programs."""
+        """Return the instruction to install etcd's binaries."""
         program, _, version = image.rpartition(":v")
         return f"install etcd {version} in {posixpath.dirname(program or image)}"
 
     def definition(self) -> str:
-        """What `--like` takes."""
+        """Describe the input that `--like` takes."""
         return "what a run has recorded of one"
 
 
 @dataclass(frozen=True)
 class Systemd(ServiceDefinitions):
-    """The host's own. A definition is a `UnitSpec`; an image is a program of the host with its version."""
+    """The systemd runtime. A definition is a `UnitSpec`, and an image is a binary's path with its version."""
 
     @property
     def name(self) -> str:
-        """What it is called in the inventory."""
+        """The runtime's name in the inventory."""
         return "systemd"
 
     @property
     def cli(self) -> str:
-        """What a person types."""
+        """The runtime's command-line tool."""
         return "systemctl"
 
     @property
     def hand(self) -> ServiceManualCommands:
-        """What a person would type."""
+        """The commands to suggest to the operator."""
         return ServiceManualCommands()
 
     def cannot_fence(self, version: str) -> str:
-        """Why a unit cannot be kept from starting."""
+        """Return why this version of systemd cannot keep a unit from starting; empty if it can."""
         found = re.match(r"\d+", version)
         if found and int(found[0]) < FIRST:
             return (
@@ -155,14 +155,14 @@ class Systemd(ServiceDefinitions):
             )
         return ""
 
-    # --- looks ---
+    # --- probes ---
 
     def version(self) -> Probe[str]:
-        """systemd's version."""
+        """Probe systemd's version."""
         return services.version()
 
     def listing(self, name: str) -> Probe[Listed]:
-        """Services that may be an etcd, or are ours."""
+        """List the services that may be an etcd or belong to a run."""
         probe = services.listing(name)
         return Probe(
             probe.command,
@@ -174,17 +174,17 @@ class Systemd(ServiceDefinitions):
         return [row for row in rows if understood("services", lambda row=row: systemd_facts.is_etcd(row))]  # type: ignore[misc]
 
     def instances(self, listed: Listed, read: Read) -> tuple[Container, ...]:
-        """Those that are an etcd, but for those of another cluster of the host (Kubespray's etcd-events)."""
+        """Return the etcd services, except those of another cluster on the host, such as Kubespray's etcd-events."""
         rows = self._rows(listed)
         wanted = next((row.get("name") for row in rows if row.get("alias")), listed.wanted)
         return of_one_cluster(tuple(systemd_facts.instance(row, read) for row in rows), wanted)
 
     def names(self, listed: Listed) -> tuple[str, ...]:
-        """What all of them are called."""
+        """Return the names of all etcd services."""
         return tuple(row.get("name") for row in self._rows(listed))
 
     def defined(self, name: str, read: Read) -> Defined | None:
-        """One by its name."""
+        """Return the named service's definition."""
         plain = name.removesuffix(".service")
         rows = self._rows(read(self.listing(plain)))
         found = next((row for row in rows if plain in (row.get("name"), row.get("alias"))), None)
@@ -196,11 +196,11 @@ class Systemd(ServiceDefinitions):
         return Defined(one.name, one.state, one.spec)
 
     def helpers(self, listed: Listed) -> tuple[tuple[str, str], ...]:
-        """There are none."""
+        """Return nothing: services have no helper containers."""
         return ()
 
     def state(self, name: str) -> Probe[InstanceState | None]:
-        """One as it is now."""
+        """Probe a service's current state."""
         probe = services.state(name)
 
         def parse(result: Result) -> InstanceState | None:
@@ -210,19 +210,19 @@ class Systemd(ServiceDefinitions):
         return Probe(probe.command, parse)
 
     def logs(self, name: str, lines: int) -> Probe[str]:
-        """Its last lines in the journal."""
+        """Probe a service's last lines in systemd's journal."""
         return services.logs(name, lines)
 
     def has_image(self, reference: str) -> Probe[str | None]:
-        """The reference itself, where that program is there in that version."""
+        """Probe for the binary in that version. The value is `reference` if it is installed."""
         return programs.has(reference)
 
     def neighbours(self, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
-        """Those of them that are services of the host."""
+        """Probe the state of the named dependents that are services on the host."""
         return services.neighbours(names)
 
     def restored_by_hand(self, definition: Definition | None, database: str) -> str:
-        """k3s and RKE2 restore by themselves, what has its checksum (`pkg/etcd/etcd.go`, `Restore`)."""
+        """Return instructions for k3s and RKE2, whose own restore needs a checksum (`pkg/etcd/etcd.go`, `Restore`)."""
         own = self.within(definition) if definition is not None else ""
         if not own:
             return ""
@@ -233,86 +233,86 @@ class Systemd(ServiceDefinitions):
         )
 
     def restore_tool(self, image: str) -> Probe[RestoreTool]:
-        """The host's own."""
+        """Probe the host's restore tool."""
         return restore_tool(ON_HOST, image)
 
     def scheduler(self) -> Probe[str]:
-        """What can run a schedule on the node."""
+        """Probe the scheduler that is available on the node."""
         return scheduler(ON_HOST)
 
-    # --- how an etcd is asked ---
+    # --- etcdctl ---
 
     def exec(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> tuple[str, ...]:
-        """With the host's programs; an empty variable is left out, since etcdctl heeds it."""
-        if name == "…":  # in a plan, for the eye: no instance is called so
+        """Return the arguments that run a host binary. Empty variables are omitted, because etcdctl would apply them."""
+        if name == "…":  # the placeholder in a displayed plan; no instance has this name
             return tuple(words)
         given = (f"{key}={value}" for key, value in environment if value)
         return ("sh", "-c", services.INSIDE, name, *given, *words)
 
     def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> str:
-        """The same as a script."""
+        """Return `exec` as a script."""
         return join(self.exec(name, environment, words))
 
     def ctl(self, instance: Container) -> Etcdctl:
-        """How its etcd is asked."""
+        """Return the etcdctl client for a service."""
         return Etcdctl(self, instance.id, instance.endpoint, instance.tls)
 
     def ctl_of(self, definition: Definition, name: str) -> Etcdctl:
-        """How the etcd is asked that is started from that definition."""
+        """Return the etcdctl client for a service that is started from this definition."""
         spec = unit_spec(definition)
         config = EtcdConfig.of(spec)
         return Etcdctl(self, name, client_endpoint(config), systemd_facts.tls_files(spec, config))
 
-    # --- changes ---
+    # --- actions ---
 
     def quiet(self, data: str, wal: str) -> list[str]:
-        """Lines that exit with STILL_RUNNING where a process has a file open there."""
+        """Return script lines that exit with STILL_RUNNING if a process has a file open there."""
         return services.quiet(data, wal)
 
     def record(self, paths: RunPaths, ids: Sequence[str], data: str) -> Action:
-        """Write down what they were."""
+        """Record the services' definitions and state."""
         return services.record(paths, ids, data)
 
     def fence(self, identity: str, name: str, keep_as: str, *, paused: bool = False) -> Action:
-        """Hold its unit by a drop-in, and stop it."""
+        """Block the unit with a drop-in, and stop it."""
         return services.fence(identity, name, keep_as)
 
     def launch(self, definition: Definition, name: str) -> Action:
-        """Lend it the unit of that name, or one of its own where it is in quarantine."""
+        """Start the definition through a drop-in on the unit of that name, or in a unit of its own if it is isolated."""
         spec = replace(unit_spec(definition), name=name)
         files, shown = systemd_facts.files_for(spec), self.shown(spec)
         return services.launch(name, files=files, alone=spec.isolated, unit=systemd_facts.unit_text(spec), shown=shown)
 
     def preserve(self, definition: Definition, name: str, run: str) -> Action:
-        """Nothing: a unit is there when it has been stopped."""
+        """Return a no-op, because a unit still exists after it is stopped."""
         return Action.of("preserve", [":"])
 
     def start_own(self, identity: str, name: str, policy: str, data: str = "") -> Action:
-        """Give the node's own unit back, and start it: that it starts at boot was never taken from it."""
+        """Unblock and start the node's own unit. Fencing never disabled it, so it need not be enabled."""
         return services.start_own(identity, name, data=data)
 
     def put_back(self, identity: str, name: str, policy: str, *, start: bool) -> Action:
-        """The same, started if it ran; where it is never to start by itself its unit stays held, unless it would not anyway."""
+        """Restore the unit, and start it if it was running. If it must not autostart but would, it stays blocked."""
         return services.start_own(identity, name, start=start, held=policy in ("no", ""))
 
     def start(self, name: str) -> Action:
-        """Start one that stands stopped."""
+        """Start a stopped service."""
         return services.by_name("start", name)
 
     def restart(self, name: str) -> Action:
-        """Stop one gently and start it again."""
+        """Stop a service gracefully and start it again."""
         return services.by_name("restart", name)
 
     def stop(self, name: str) -> Action:
-        """Stop one gently."""
+        """Stop a service gracefully."""
         return services.by_name("stop", name)
 
     def remove(self, name: str, run: str) -> Action:
-        """Stop and remove one that this run has made."""
+        """Stop and remove an instance that this run created."""
         return services.remove(name, run)
 
     def remove_kept(self, identity: str, name: str) -> Action:
-        """Forget one that was set aside."""
+        """Delete the record of a backup instance."""
         return services.remove_kept(identity, name)
 
     def remove_trials(self, keep_root: str) -> Action:
@@ -320,35 +320,35 @@ class Systemd(ServiceDefinitions):
         return services.remove_trials(keep_root)
 
     def rename(self, identity: str, was: str, name: str) -> Action:
-        """Call one by its own name again."""
+        """Restore an instance's name."""
         return services.rename(identity, was, name)
 
     def autostart(self, name: str, policy: str) -> Action:
-        """Let one start at boot, or not."""
+        """Set whether an instance starts at boot."""
         return services.autostart(name, policy)
 
     def stop_unit(self, paths: RunPaths, unit: str, name: str, targets: Sequence[tuple[str, str, bool]]) -> Action:
-        """A unit that runs containers is docker's affair."""
+        """Raise Unsupported: a unit that runs containers belongs to the container runtime."""
         raise Unsupported(f"{unit} starts a container, and the inventory says that etcd is a service there")
 
     def release_unit(self, paths: RunPaths, unit: str, name: str, *, remakes: bool) -> Action:
-        """The same."""
+        """Raise Unsupported, as in `stop_unit`."""
         raise Unsupported(f"{unit} starts a container, and the inventory says that etcd is a service there")
 
     def save_image(self, reference: str) -> Command:
-        """etcd's programs as an archive."""
+        """Write etcd's binaries to standard output as an archive."""
         return programs.save(reference)
 
     def load_image(self, reference: str, image_id: str) -> Action:
-        """Unpack them where they lay."""
+        """Unpack etcd's binaries to the paths that they had on the source host."""
         return programs.load(reference)
 
     def stop_neighbours(self, paths: RunPaths, names: Sequence[str]) -> Action:
-        """Stop them, noting which of them ran."""
+        """Stop the dependent services, and record which were running."""
         return services.stop_neighbours(paths, names)
 
     def start_neighbours(self, names: Sequence[str]) -> Action:
-        """Start them, in that order."""
+        """Start the dependent services in the given order."""
         return services.start_neighbours(names)
 
     def restore_into(
@@ -363,11 +363,11 @@ class Systemd(ServiceDefinitions):
         bump: int,
         owner: str,
     ) -> Action:
-        """Restore the run's snapshot with the host's own program."""
+        """Restore the run's snapshot with the host's binary."""
         return restore_into(ON_HOST, image, tool, paths, part, identity, size=size, bump=bump, owner=owner)
 
     def boot_proof(self, image: str, paths: RunPaths, name: str, environment: Sequence[str]) -> Action:
-        """Boot what was restored for a trial, with a loopback alone."""
+        """Boot the restored trial data with only a loopback interface."""
         program = re.sub(r":v[0-9.]+$", "", image)
         argv = (program, *trial_flags(paths.at("trial")))
         env = tuple(sorted((key, value) for key, _, value in (entry.partition("=") for entry in environment)))
@@ -375,13 +375,13 @@ class Systemd(ServiceDefinitions):
         return self.launch(spec, name)
 
     def save_by_copy(self, ctl: Etcdctl, inside: str, work: str, *, need: int) -> Action:
-        """Its data are always on the host's own filesystem."""
+        """Raise Unsupported: a service's data is always on the host's filesystem."""
         raise Unsupported(f"{inside} is not on the host, where its service has its data")
 
     def schedule_script(
         self, ctl: Etcdctl, name: str, inside: str, on_host: str, paths: SchedulePaths, wanted: Schedule
     ) -> str:
-        """The script of a schedule."""
+        """Return the script that takes a scheduled snapshot."""
         return schedule_script(ON_HOST, ctl, name, inside, on_host, paths, wanted)
 
 

@@ -1,4 +1,4 @@
-"""PURE: what can be made of a service's definition, as the seam asks for it."""
+"""Read and derive the definitions of systemd services."""
 
 from __future__ import annotations
 
@@ -24,10 +24,10 @@ from fleetrecover.util.text import clean_path
 
 
 class ServiceDefinitions:
-    """The verbs of `base.Definitions` for a `UnitSpec`."""
+    """Implements `base.Definitions` for a `UnitSpec`."""
 
     def config(self, definition: Definition) -> EtcdConfig:
-        """The settings that its etcd would run with."""
+        """Return the definition's etcd settings."""
         return EtcdConfig.of(unit_spec(definition))
 
     def quarantined(
@@ -41,20 +41,20 @@ class ServiceDefinitions:
         force: bool = True,
         extra: Mapping[str, str] | None = None,
     ) -> Definition:
-        """A service for a copy of the data, with a network of its own."""
+        """Derive a service for a copy of the data, with a private network."""
         spec, role = unit_spec(definition), Role.QUARANTINE.value
         return rewrite.quarantined(spec, name=name, data=data, wal=wal, run=run, role=role, force=force, extra=extra)
 
     def plain(self, definition: Definition, *, name: str, run: str, role: Role) -> Definition:
-        """As it was, without the force flag."""
+        """Derive a service without --force-new-cluster, marked with the run and role."""
         return rewrite.plain(unit_spec(definition), name=name, run=run, role=role.value)
 
     def joiner(self, definition: Definition, *, name: str, initial_cluster: Mapping[str, str] | str) -> Definition:
-        """Of a member that was just added."""
+        """Derive the service of a newly added member."""
         return rewrite.joiner(unit_spec(definition), name=name, initial_cluster=initial_cluster)
 
     def joins_itself(self, definition: Definition) -> str:
-        """Of k3s and RKE2: they do not start as a learner, which a joiner is at first, and without a server's name begin anew."""
+        """Return join instructions for k3s and RKE2. They cannot start as a learner, and bootstrap without `server:`."""
         spec = unit_spec(definition)
         own = self.within(spec)
         if not own:
@@ -74,7 +74,7 @@ class ServiceDefinitions:
         )
 
     def within(self, definition: Definition) -> str:
-        """k3s or RKE2."""
+        """Return "k3s" or "rke2" for an embedded etcd; else empty."""
         spec = unit_spec(definition)
         if not spec.inner:
             return ""
@@ -83,7 +83,7 @@ class ServiceDefinitions:
     def as_member(
         self, definition: Definition, hostname: str, to: Callable[[str], MemberIdentity]
     ) -> tuple[Definition, tuple[str, ...]]:
-        """Another host's service, made from this one's."""
+        """Derive another host's service from this one."""
         spec = unit_spec(definition)
         old = replace(identity_of(as_container(spec)), hostname=hostname)
         who = to(old.name)
@@ -91,15 +91,15 @@ class ServiceDefinitions:
         return rewrite.as_member(spec, old, new)
 
     def autostarting(self, definition: Definition, policy: str) -> Definition:
-        """With that autostart."""
+        """Return the definition with this restart policy."""
         return replace(unit_spec(definition), policy="no" if policy in ("no", "") else "always")
 
     def on_host(self, definition: Definition, path: str) -> str | None:
-        """Where it is named from: a service sees the host's files."""
+        """Resolve the path against the working directory. A service sees the host's own files."""
         return clean_path(posixpath.join(unit_spec(definition).directory, path))
 
     def recorded(self, value: Any, source: str) -> tuple[Definition, str] | None:
-        """The etcd among those that `record` has written down."""
+        """Parse the etcd service from the output of `record`."""
         documents = [each for each in (value if isinstance(value, list) else [value]) if isinstance(each, dict)]
         if not documents:
             return None
@@ -116,50 +116,50 @@ class ServiceDefinitions:
         return understood(source, read)
 
     def files(self, definition: Definition) -> tuple[str, ...]:
-        """The files that it names."""
+        """Return the files that the definition names."""
         return rewrite.files(unit_spec(definition))
 
     def own_mount(self, definition: Definition, path: str) -> bool:
-        """A service has no mounts of its own that a directory could be."""
+        """Return False, because a service has no mounts of its own."""
         return False
 
     def check_isolated(self, definition: Definition) -> None:
-        """Raises Refused unless it has a network of its own and is never started by itself."""
+        """Raise Refused unless the service has a private network and no autostart."""
         rewrite.check_isolated(unit_spec(definition))
 
     def check_quarantine(self, definition: Definition) -> None:
-        """Raises Refused if it carries the force flag and is not isolated."""
+        """Raise Refused if the service has --force-new-cluster and is not isolated."""
         if has_force(as_container(unit_spec(definition))):
             self.check_isolated(definition)
 
     def check_no_force(self, definition: Definition) -> None:
-        """Raises Refused if it carries the force flag."""
+        """Raise Refused if the service has --force-new-cluster."""
         assert_no_force(as_container(unit_spec(definition)))
 
     def secrets(self, definition: Definition) -> tuple[str, ...]:
-        """The secrets in it."""
+        """Return the secrets in the definition."""
         return rewrite.secrets(unit_spec(definition))
 
     def masked(self, definition: Definition) -> Definition:
-        """The same without them."""
+        """Return the definition with its secrets masked."""
         return rewrite.masked(unit_spec(definition))
 
     def shown(self, definition: Definition) -> str:
-        """The command that it runs, secrets masked."""
+        """Return the equivalent `systemd-run` command, with secrets masked."""
         spec = rewrite.masked(unit_spec(definition))
         how = ("-p", "PrivateNetwork=yes") if spec.isolated else ()
         given = [f"--setenv={name}={value}" for name, value in spec.env]
         return join(("systemd-run", f"--unit={spec.name}", *how, *given, *spec.argv))
 
     def pasted(self, definition: Definition) -> str:
-        """The unit that makes it anew, and the command that writes it."""
+        """Return a shell command that writes the unit and starts it."""
         return systemd_facts.pasted(unit_spec(definition))
 
     def created(self, definition: Definition) -> str | None:
-        """The same unit, which nobody starts yet."""
+        """Return a shell command that writes the unit without starting it."""
         return systemd_facts.pasted(unit_spec(definition), start=False)
 
     def document(self, definition: Definition) -> Mapping[str, Any]:
-        """It as JSON."""
+        """Return the definition as JSON."""
         found: dict[str, Any] = json.loads(json.dumps(encode(unit_spec(definition))))
         return found

@@ -1,4 +1,4 @@
-"""PURE: a service as systemd and /proc show it, as facts; and the text by which systemd starts one of ours."""
+"""Convert what systemd and /proc report of a service into facts, and generate the unit files for a run's services."""
 
 from __future__ import annotations
 
@@ -28,23 +28,23 @@ from fleetrecover.util.parsing import understood
 
 @dataclass(frozen=True)
 class ServiceRow:
-    """One service of a listing: single values by key, and those that may be there several times."""
+    """One service in a listing: its properties by key, and the contents of its environment files."""
 
     id: str
     single: Mapping[str, str]
     environment_files: tuple[str, ...]
 
     def get(self, key: str) -> str:
-        """A value, or nothing."""
+        """Return a property, or "" if it is missing."""
         return self.single.get(key, "")
 
     def packed(self, key: str) -> str:
-        """A value that came in base64."""
+        """Return a property that was sent in base64, decoded."""
         return _unpacked(self.get(key))
 
 
 def row_of(text: str) -> ServiceRow:
-    """One part of a listing: the id, then lines KEY=VALUE. Raises FormatError."""
+    """Parse one section of a listing: the id, then KEY=VALUE lines. Raises FormatError."""
     first, _, rest = text.partition("\n")
     single: dict[str, str] = {}
     files = []
@@ -69,7 +69,7 @@ def _unpacked(text: str) -> str:
 
 
 def definition_of(row: ServiceRow) -> UnitSpec:
-    """How it is started: by its process where it runs, else by what systemd would do. Raises FormatError."""
+    """Return a service's definition, from its process if it is running and otherwise from its unit. Raises FormatError."""
     if row.get("definition"):
         made: UnitSpec = decode(json.loads(row.packed("definition")), UnitSpec, "definition")
         return replace(made, name=row.get("name") or made.name, policy=row.get("policy") or made.policy)
@@ -105,7 +105,7 @@ def _environment(row: ServiceRow) -> dict[str, str]:
 
 
 def is_etcd(row: ServiceRow) -> bool:
-    """Whether it is an etcd without a container: the program is one, and no script that has the name."""
+    """Return whether the service runs the etcd binary directly, and not a container or a script of that name."""
     if row.get("definition"):
         return True
     words = definition_of(row).argv
@@ -114,7 +114,7 @@ def is_etcd(row: ServiceRow) -> bool:
 
 
 def instance(row: ServiceRow, read: Read) -> Container:
-    """One service as facts; its etcd's `--config-file` is read, too. Raises FormatError, RemoteError."""
+    """Return a service's facts, reading its etcd's `--config-file` too. Raises FormatError, RemoteError."""
     spec = understood("services", lambda: definition_of(row))
     server, configured = _server(row, read) if row.get("distribution") else (None, "addresses" not in row.single)
     if server is not None:
@@ -134,7 +134,7 @@ def instance(row: ServiceRow, read: Read) -> Container:
 
 
 def _server(row: ServiceRow, read: Read) -> tuple[Server, bool]:
-    """The k3s or RKE2 server of a service. Raises FormatError if its data directory cannot be determined."""
+    """Return a service's k3s or RKE2 server. Raises FormatError if its data directory cannot be determined."""
     own, environment = row.get("distribution"), _environment(row)
     argv = settings.started_words(row.get("ExecStart"), environment)
     try:
@@ -144,7 +144,7 @@ def _server(row: ServiceRow, read: Read) -> tuple[Server, bool]:
 
 
 def flattened(spec: UnitSpec, path: str, text: str) -> UnitSpec:
-    """The same etcd with what its configuration file says as flags; with one, etcd heeds no other flag and variable."""
+    """Convert the configuration file into flags. With such a file, etcd ignores all other flags and variables."""
     flags = tuple(f"--{name}={value}" for name, value in flags_of(text, path).items())
     at = next(n for n, word in enumerate(spec.argv) if word.rpartition("/")[2] == "etcd")
     env = tuple(pair for pair in spec.env if not pair[0].startswith("ETCD_"))
@@ -152,10 +152,10 @@ def flattened(spec: UnitSpec, path: str, text: str) -> UnitSpec:
 
 
 def inner(spec: UnitSpec) -> UnitSpec:
-    """The etcd inside k3s or RKE2 by its flags.
+    """Return the definition of the etcd embedded in k3s or RKE2, from its flags.
 
-    They write them anew at each start, and name the peer URL only for a first one; a force flag is left of a reset of theirs
-    (k3s `pkg/daemons/executor/executor.go`, `pkg/etcd/etcd.go`).
+    These rewrite the flags at each start, and include the peer URL only at the first. A --force-new-cluster is left
+    over from their own reset (k3s `pkg/daemons/executor/executor.go`, `pkg/etcd/etcd.go`).
     """
     words = tuple(word for word in spec.argv if not word.startswith("--force-new-cluster"))
     given = dict(word.removeprefix("--").partition("=")[::2] for word in words[1:])
@@ -166,9 +166,10 @@ def inner(spec: UnitSpec) -> UnitSpec:
 
 
 def unsettled(spec: UnitSpec, path: str, addresses: Sequence[str]) -> UnitSpec:
-    """The same where its settings were lost with its disk: what is known of them before its service writes them anew.
+    """Return what is known of an embedded etcd whose settings were lost with its disk, until its service rewrites them.
 
-    It has certificates from the data, too. Its peer URL is at one of the host's `addresses`; `path` would be its settings.
+    Its certificates are in the same data directory. Its peer URL is at one of the host's `addresses`, and `path` is
+    where its configuration file would be.
     """
     home = posixpath.dirname(path)
     tls = posixpath.join(posixpath.dirname(posixpath.dirname(home)), "tls", "etcd")
@@ -227,7 +228,7 @@ def _read(spec: UnitSpec) -> EtcdConfig | None:
 
 
 def moment(text: str) -> str:
-    """A moment as `systemctl show` says it (`Fri 2026-12-18 01:14:18 UTC`), in ISO 8601 where it is in UTC; else empty.
+    """Convert a time from `systemctl show` to ISO 8601; empty unless it is in UTC.
 
     >>> moment("Fri 2026-12-18 01:14:18 UTC"), moment("n/a")
     ('2026-12-18T01:14:18+00:00', '')
@@ -237,16 +238,16 @@ def moment(text: str) -> str:
 
 
 def tls_files(spec: UnitSpec, config: EtcdConfig) -> tuple[str, ...]:
-    """CA, certificate and key for etcdctl; none where its etcd speaks plain HTTP."""
+    """Return the CA, certificate and key for etcdctl; empty if etcd uses plain HTTP."""
     found = etcdctl_tls(spec, config)
     return () if found is None else (found.cacert, found.cert, found.key)
 
 
-# --- what systemd reads ---
+# --- unit files ---
 
 
 def files_for(spec: UnitSpec) -> dict[str, str]:
-    """The files of the record of one that is to be started (`commands/services.py`)."""
+    """Return the files that record an instance to be started (see `commands/services.py`)."""
     marked = {**spec.environment, services.MARK: "@ID@"}
     closed = "".join(f"{path}\n" for path in closed_directories(spec))
     return {
@@ -262,7 +263,7 @@ def files_for(spec: UnitSpec) -> dict[str, str]:
 
 
 def closed_directories(spec: UnitSpec) -> tuple[str, ...]:
-    """The run's directories (root's, mode 0700) that the service's user must pass through to reach a copy in quarantine."""
+    """Return the run's directories (root's, mode 0700) that the service's user must traverse to reach an isolated copy."""
     if not spec.isolated or spec.user in ("", "root", "0"):
         return ()
     config = EtcdConfig.of(spec)
@@ -307,7 +308,7 @@ def _alone(spec: UnitSpec) -> str:
 
 
 def unit_text(spec: UnitSpec) -> str:
-    """The unit for a host that has none of that name: the settings of the one that it was made after, or the least."""
+    """Return the unit file for a host that has none: the source host's unit if known, otherwise a minimal one."""
     if spec.settings.strip():
         return f"# written by fleetrecover, after another host's unit\n{spec.settings.strip()}\n"
     user = f"User={spec.user}\n" if spec.user else ""
@@ -319,7 +320,7 @@ def unit_text(spec: UnitSpec) -> str:
 
 
 def pasted(spec: UnitSpec, *, start: bool = True) -> str:
-    """What a person pastes: the unit with its words and variables in it, whatever files they came from."""
+    """Return a shell command that writes a self-contained unit, with all arguments and variables inline."""
     lines = ["[Unit]", "Description=etcd", "After=network-online.target", "", "[Service]", "Type=notify"]
     lines += [f"{key}={value}" for key, value in (("User", spec.user), ("Group", spec.group)) if value]
     lines += [f"Environment={exec_line((f'{name}={value}',)).replace('$$', '$')}" for name, value in spec.env]
@@ -331,7 +332,7 @@ def pasted(spec: UnitSpec, *, start: bool = True) -> str:
 
 
 def exec_line(argv: tuple[str, ...]) -> str:
-    r"""Words as `ExecStart=` takes them, each as it is.
+    r"""Quote arguments for `ExecStart=`, so that each reaches the process unchanged.
 
     >>> exec_line(("/usr/bin/etcd", "--name=a b", "--x=$5%"))
     '/usr/bin/etcd "--name=a b" --x=$$5%%'
@@ -349,7 +350,7 @@ def _word(word: str) -> str:
 
 
 def quoted_value(value: str) -> str:
-    """A value as an environment file takes it. Raises Unsupported for one of several lines."""
+    """Quote a value for an environment file. Raises Unsupported if it has several lines."""
     if "\n" in value:
         raise Unsupported("a variable of etcd's has several lines, which are not written down for a service")
     return '"' + re.sub(r'([\\"$`])', r"\\\1", value) + '"'

@@ -1,1 +1,1 @@
-"""PURE: an etcd that a systemd service starts: how it is started, as a value, and what can be made of that."""
+"""The definition of an etcd that runs as a systemd service, and the definitions derived from it."""

@@ -1,7 +1,7 @@
-"""What is made of a service's definition: a copy's, a joiner's, another host's.
+"""Derive the service definitions for an isolated copy, a joiner and another host.
 
-The words and variables of an etcd are changed alike whoever starts it, so they are changed as those of a container are: one
-without walls, that sees the host's files where they lie. What a service has besides stays as it is.
+etcd's arguments and variables are rewritten the same way under every runtime, so the service is treated as a container
+that sees the host's files at their own paths. Its other settings are kept.
 """
 
 from __future__ import annotations
@@ -19,14 +19,14 @@ from fleetrecover.systemd.unit import UnitSpec
 
 
 def unit_spec(definition: object) -> UnitSpec:
-    """A definition as a service's, which it must be. Raises Unsupported for another runtime's."""
+    """Return the definition as a UnitSpec. Raises Unsupported if it belongs to another runtime."""
     if not isinstance(definition, UnitSpec):
         raise Unsupported("this etcd is no service, so none can be made from its definition")
     return definition
 
 
 def as_container(spec: UnitSpec) -> ContainerSpec:
-    """Its words and variables as a container's."""
+    """Return the service's arguments and variables as a ContainerSpec."""
     return ContainerSpec(
         spec.image,
         name=spec.name,
@@ -39,7 +39,7 @@ def as_container(spec: UnitSpec) -> ContainerSpec:
 
 
 def with_words(spec: UnitSpec, made: ContainerSpec) -> UnitSpec:
-    """The service with the words and variables of that container."""
+    """Return the service with that container's arguments and variables."""
     return replace(spec, argv=made.argv, env=tuple(sorted(made.environment.items())))
 
 
@@ -54,9 +54,9 @@ def quarantined(
     force: bool,
     extra: Mapping[str, str] | None,
 ) -> UnitSpec:
-    """For a copy of the data: with a loopback alone, never started by itself, its etcd pointed at the copy."""
+    """Derive a service that runs on a copy of the data, with only a loopback interface and no autostart."""
     config = EtcdConfig.of(spec)
-    # it sees its directories where they are; what is changed then is where it looks
+    # Model the directories as identity mounts for the container rewrite, then point etcd at the copy.
     seen = dict.fromkeys((config.data_dir, *([config.wal_dir] if config.wal_apart else [])))
     own = replace(as_container(spec), binds=tuple(f"{path}:{path}" for path in seen))
     made = rewrite.quarantine(
@@ -68,25 +68,25 @@ def quarantined(
 
 
 def plain(spec: UnitSpec, *, name: str, run: str, role: str) -> UnitSpec:
-    """As it was, without the force flag."""
+    """Derive a service without --force-new-cluster, marked with the run and role."""
     made = rewrite.plain(as_container(spec), name=name, labels={})
     return replace(with_words(spec, made), name=name, run=run, role=role)
 
 
 def joiner(spec: UnitSpec, *, name: str, initial_cluster: Mapping[str, str] | str) -> UnitSpec:
-    """Of a member that was just added."""
+    """Derive the service of a newly added member."""
     made = rewrite.joiner(as_container(spec), name=name, initial_cluster=initial_cluster, labels={}, restart="no")
     return replace(with_words(spec, made), name=name, policy="no")
 
 
 def as_member(spec: UnitSpec, old: rewrite.Identity, new: rewrite.Identity) -> tuple[UnitSpec, tuple[str, ...]]:
-    """Another host's service, made from this one's; and what was exchanged."""
+    """Derive another host's service from this one, and describe each replacement."""
     made, replaced = rewrite.exchange_identity(as_container(spec), old, new)
     return with_words(spec, made), tuple(change.text for change in replaced)
 
 
 def files(spec: UnitSpec) -> tuple[str, ...]:
-    """The files and directories that must be there before it is started."""
+    """Return the files and directories that must exist before the service starts."""
     config = EtcdConfig.of(spec)
     named = [spec.environment.get(f"ETCDCTL_{name}", "") for name in ("CACERT", "CERT", "KEY")]
     found = (*config.files, *(path for path in named if path))
@@ -94,7 +94,7 @@ def files(spec: UnitSpec) -> tuple[str, ...]:
 
 
 def check_isolated(spec: UnitSpec) -> None:
-    """Refused unless it has a network of its own and is never started by itself."""
+    """Raise Refused unless the service has a private network and no autostart."""
     if not spec.isolated:
         raise Refused(f"a quarantine's copy in {spec.name}.service with the host's network")
     if spec.policy != "no":
@@ -102,10 +102,10 @@ def check_isolated(spec: UnitSpec) -> None:
 
 
 def masked(spec: UnitSpec) -> UnitSpec:
-    """Without what is or may be secret; the unit's text, of which nobody knows what it holds, goes whole."""
+    """Mask possible secrets. The unit's text is dropped entirely, because it could contain anything."""
     return replace(with_words(spec, argv.masked(as_container(spec))), settings="")
 
 
 def secrets(spec: UnitSpec) -> tuple[str, ...]:
-    """What `masked` hides of its words and variables."""
+    """Return the values that `masked` hides in the arguments and variables."""
     return argv.secrets_of(as_container(spec))

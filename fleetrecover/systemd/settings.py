@@ -1,4 +1,4 @@
-"""What systemd shows of a service, and the environment files that it reads, as the words and variables of a process.
+"""Derive a process's arguments and variables from a service's properties and environment files.
 
 Sources: systemd.exec(5), systemd.service(5), and systemd's `env-file.c` (252).
 """
@@ -16,16 +16,16 @@ _FOREIGN = re.compile(
     r"|(LISTEN|WATCHDOG|MEMORY_PRESSURE|REMOTE)_\w+|(RUNTIME|STATE|CACHE|LOGS|CONFIGURATION|CREDENTIALS)_DIRECTORY|PWD|OLDPWD|SHLVL|_"
     r"|FLEETRECOVER_\w+"
 )
-"""Variables that systemd, a shell or we set anew with each start: they are no part of how the service is defined."""
+"""Variables that systemd, a shell or fleetrecover sets at each start. They are not part of the service's definition."""
 
 
 def own_variables(pairs: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
-    """Those that the service was given, sorted by name."""
+    """Return the variables that belong to the service's definition, sorted by name."""
     return tuple(sorted((k, v) for k, v in pairs.items() if not _FOREIGN.fullmatch(k)))
 
 
 def environment_file(text: str) -> dict[str, str]:
-    r"""The variables of a file that `EnvironmentFile=` names: of a name that is there twice the last counts.
+    r"""Parse an `EnvironmentFile=` file. If a name occurs twice, the last value wins.
 
     >>> environment_file("# x\nA=1\nB='b c' \nC=a\\\n  b\nexport D=1\nA=2\n")
     {'A': '2', 'B': 'b c', 'C': 'a  b'}
@@ -42,7 +42,7 @@ _PIECE = re.compile(r"""'([^']*)'|"((?:\\.|[^"\\])*)"|\\(.)|([^'"\\]+)|(.)""", r
 
 
 def _value(text: str) -> str:
-    """A value without its quotes: none are looked for behind a beginning that has none."""
+    """Unquote a value. Quotes are special only if the value starts with one."""
     if text[:1] not in ("'", '"'):
         return re.sub(r"\\(.)", r"\1", text)
     pieces = (match.groups() for match in _PIECE.finditer(text))
@@ -55,12 +55,12 @@ def _unescaped(groups: tuple[str | None, ...]) -> tuple[str | None, ...]:
 
 
 def assignments(text: str) -> dict[str, str]:
-    """The variables of the property `Environment`: `A=1 "B=b c"`."""
+    """Parse the `Environment` property, such as `A=1 "B=b c"`."""
     return dict(word.partition("=")[::2] for word in shlex.split(text) if "=" in word)
 
 
 def environment_paths(texts: Iterable[str]) -> tuple[str, ...]:
-    """The files of the property `EnvironmentFiles`: `/etc/etcd.env (ignore_errors=no)`."""
+    """Return the paths in the `EnvironmentFiles` property, such as `/etc/etcd.env (ignore_errors=no)`."""
     return tuple(path for text in texts for path in re.findall(r"(/.*?) \(ignore_errors=\w+\)", text))
 
 
@@ -68,7 +68,7 @@ _WORD = re.compile(r"\$(\w+)$|\$\{(\w+)\}|\$\$")
 
 
 def started_words(exec_start: str, environment: Mapping[str, str]) -> tuple[str, ...]:
-    """The words of the property `ExecStart` as the process gets them; a shell around etcd is seen through where it is plain."""
+    """Return the `ExecStart` arguments with variables expanded, and with a simple shell wrapper removed."""
     found = re.search(r"argv\[\]=(.*?) ; ignore_errors=", exec_start, re.DOTALL)
     try:
         words = shlex.split(found[1]) if found else []
@@ -85,10 +85,10 @@ def started_words(exec_start: str, environment: Mapping[str, str]) -> tuple[str,
 
 
 def seen_through(words: tuple[str, ...], environment: Mapping[str, str]) -> tuple[str, ...]:
-    """`bash -c "GOMAXPROCS=$(nproc) /usr/bin/etcd …"`, as Red Hat's package has it, as the etcd that it becomes."""
+    """Unwrap a shell around etcd, such as Red Hat's `bash -c "GOMAXPROCS=$(nproc) /usr/bin/etcd …"`."""
     if not words or words[0].rpartition("/")[2] not in SHELLS:
         return words
-    # `show` has lost the quotes around the script
+    # `systemctl show` drops the quotes around the script.
     at = next((n for n, word in enumerate(words) if re.fullmatch(r"-\w*c", word)), len(words) - 1)
     script = re.sub(r"^\s*(exec\s+)?GOMAXPROCS=\$\(nproc\)\s+", "", " ".join(words[at + 1 :]))
     joined = (*words[: at + 1], script)

@@ -1,4 +1,4 @@
-"""How a systemd service starts an etcd, as a value."""
+"""The definition of an etcd that a systemd service starts."""
 
 from __future__ import annotations
 
@@ -11,13 +11,15 @@ Pairs = tuple[tuple[str, str], ...]
 
 @dataclass(frozen=True)
 class UnitSpec:
-    """What a service gives its etcd: `argv` with its variables filled in, `env` sorted by name.
+    """How a service starts etcd. `argv` has its variables expanded, and `env` is sorted by name.
 
-    `name` is the service's name without its suffix. `settings` is the text of its unit, drop-ins included, for a host that has
-    none. `policy`: "always" where it starts at boot, else "no". `isolated`: it has a network of its own, with a loopback alone.
-    `unsettled`: its settings are not known before it starts, since it writes them itself: nothing can be made of it.
-    `inner`: it is a part of k3s or RKE2.
-    `run` and `role`: whose and what it is, where a run of ours has made it. `version` is its program's.
+    - `name`: the service's name without its suffix. `version`: the version of its binary.
+    - `settings`: the text of its unit and drop-ins, for a host that has none.
+    - `policy`: "always" if it starts at boot, else "no".
+    - `isolated`: it has a private network with only a loopback interface.
+    - `unsettled`: it writes its own settings at start, so they are unknown and no definition can be derived from it.
+    - `inner`: it is embedded in k3s or RKE2.
+    - `run` and `role`: set if a run created it.
     """
 
     TAG: ClassVar[str] = "systemd"
@@ -44,21 +46,21 @@ class UnitSpec:
 
     @property
     def image(self) -> str:
-        """The program and its version, as an image is named: `/usr/local/bin/etcd:v3.5.30`."""
+        """The binary and its version, in the form of an image name: `/usr/local/bin/etcd:v3.5.30`."""
         program = next((word for word in self.argv if word.rpartition("/")[2] == "etcd"), "".join(self.argv[:1]))
         return f"{program}:v{self.version}" if self.version else program
 
     @property
     def auto_remove(self) -> bool:
-        """A service is there when it has been stopped."""
+        """False, because a service still exists after it is stopped."""
         return False
 
     @property
     def runs_as(self) -> str:
-        """Its user as user[:group], in numbers or in names of the host."""
+        """Its user as user[:group], in the host's ids or names."""
         return f"{self.user}:{self.group}" if self.user and self.group else self.user
 
     @property
     def flags_alone(self) -> bool:
-        """A service names its program."""
+        """False, because a service's arguments always include the binary."""
         return False
