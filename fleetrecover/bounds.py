@@ -1,7 +1,7 @@
-"""PURE: what is taken from a node at most: bytes, memory, time. Each bound once, with its unit and its reason.
+"""The limits on bytes, memory and time for input from nodes and files. Each is defined once, with its unit and reason.
 
-A node is not trusted: it may be broken, odd, or somebody else's. Whatever it sends, the bastion must stay alive for the
-other nodes, so more than this is that node's problem, and is said.
+A node is not trusted: it may be broken, unusual or compromised. Whatever it sends, the bastion must keep working for
+the other nodes, so exceeding a limit is reported as that node's failure.
 """
 
 from __future__ import annotations
@@ -9,46 +9,46 @@ from __future__ import annotations
 MIB = 1 << 20
 GIB = 1 << 30
 
-# --- what a command may print ---
+# --- command output ---
 
 ANSWER = 8 * MIB
-"""Bytes on each stream of a command, where nothing else is said: `inspect` of a hundred containers has 3 MB."""
+"""The default for each output stream of a command. `inspect` of a hundred containers prints 3 MB."""
 LISTING = 32 * MIB
-"""Bytes of the listing of a data directory: it brings `containers.json` of every run that was not cleaned away, 30 kB each."""
+"""The listing of a data directory. It includes `containers.json` of every run not yet cleaned, at 30 kB each."""
 NOISE = MIB
-"""Bytes that a login shell may print on each stream before `sh` starts: a message of the day has some kB."""
+"""What a login shell may print on each stream before `sh` starts. A message of the day has a few kB."""
 IMAGE = 16 * GIB
-"""Bytes of a container image that is brought from node to node. It is not held here, only passed on."""
+"""A container image that is copied between nodes. The bastion streams it without storing it."""
 
-# --- a member's log ---
+# --- a member's WAL ---
 
 SEGMENT = 256 * MIB
-"""Bytes of a WAL segment: they are cut at 64 MB, after what was being written; a flush of raft is far below 192 MB."""
+"""One WAL segment. etcd cuts a segment at 64 MB after the current write, and one Raft flush is far below 192 MB."""
 ZEROS = 64 * 1024
-"""So many of the zeros at a segment's end are held: whether a record that was begun there is torn shows in the first sector that
-it lacks. To write all 64 MB, and to search them, took half a second for each member.
+"""How many of a segment's trailing zeros are kept in memory. A torn record shows in its first missing sector, and
+expanding and searching all 64 MB takes half a second per member.
 """
 LOG = 16 * GIB
-"""Bytes of all segments of a log that are read: 100,000 entries of 160 kB each since the last snapshot."""
+"""All segments read for one log: 100,000 entries of 160 kB each since the last snapshot."""
 LOG_SEGMENTS = 256
-"""How many segments of a log are read: 16 GiB in segments of 64 MB. One at a time is held."""
+"""The number of segments read for one log: 16 GiB in segments of 64 MB. Only one is in memory at a time."""
 SEGMENTS_AT_ONCE = 4
-"""How many segments are being received at the same time, of all nodes: more gain nothing. One at a time is unpacked and read."""
+"""The number of segments received in parallel from all nodes. More are no faster. One is parsed at a time."""
 SNAP = 64 * MIB
-"""Bytes of a `.snap` file: the v2 store of a cluster that also kept data there; without that some 10 kB."""
+"""A `.snap` file. It has about 10 kB, unless the cluster also keeps data in the v2 store."""
 STORE = 32 * MIB
-"""Bytes of the v2 store's JSON in a `.snap`: see SNAP."""
+"""The v2 store's JSON in a `.snap` file. See SNAP."""
 
 # --- JSON ---
 
 JSON = 8 * MIB
-"""Bytes of one JSON document. Parsed, a byte takes up to 30 bytes of memory."""
+"""One JSON document. Each byte takes up to 30 bytes of memory when parsed."""
 JSON_VALUES = 400_000
-"""Values in one JSON document, counted by its brackets and commas: parsed, each takes some 100 bytes."""
+"""Values in one JSON document, counted by brackets and commas. Each takes about 100 bytes when parsed."""
 JSON_DEPTH = 64
-"""How deep a JSON document may be nested: `inspect` has 7 levels, the v2 store 12."""
+"""Levels of nesting in a JSON document. `inspect` has 7, and the v2 store 12."""
 
-# --- files that are read ---
+# --- local files ---
 
 INVENTORY_FILE = 512 * 1024
 """Bytes of a hosts.toml: 200 hosts take 20 kB."""
@@ -68,8 +68,8 @@ FILE_JSON_VALUES = 4_000_000
 # --- time, in seconds ---
 
 OVERTIME = 30.0
-"""How long a command may go on beyond its own limit while its node goes on sending: what it wrote is still on the way."""
+"""How long a command may exceed its timeout while its node is still sending the output."""
 SNAPSHOTS = 6 * 3600.0
-"""How long the snapshots of one node may take to be looked into: packed ones are fetched whole."""
+"""Inspecting all snapshots of one node. Compressed ones are fetched in full."""
 LOOK = 3600.0
-"""How long one node may take for one look at everything that it has, however often it gives a sign of life."""
+"""One complete survey of one node, even if it keeps responding."""

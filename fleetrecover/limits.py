@@ -1,7 +1,6 @@
-"""PURE: how long at most: every wait, retry and timeout, once, in seconds, with its reason.
+"""Every timeout, wait and retry policy, defined once, in seconds, with its reason.
 
-How many bytes are taken from a node stands in `bounds.py`. `docs/limits.md` is made of both:
-`python -m tests.limits >docs/limits.md`.
+Size limits are in `bounds.py`. Both generate `docs/limits.md`: `python -m tests.limits >docs/limits.md`.
 """
 
 from __future__ import annotations
@@ -11,9 +10,9 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Tries:
-    """How often something is tried again: `attempts` at most, for `total` seconds at most, whichever ends first.
+    """A retry policy: at most `attempts` tries and at most `total` seconds, whichever ends first.
 
-    The pauses grow from `first` to `longest` seconds by doubling; where both are equal they are constant.
+    The pause doubles from `first` up to `longest` seconds. If the two are equal, it is constant.
     """
 
     attempts: int
@@ -26,252 +25,253 @@ class Tries:
         return f"{self.attempts} tries in {self.total:g} s, {pauses} apart"
 
 
-# --- reaching a host ---
+# --- SSH connections ---
 
 CONNECT = 10.0
-"""For each stage of a connection (name, TCP, keys, login), where the inventory's `connect_timeout` says nothing else."""
+"""Each stage of a connection (DNS, TCP, key exchange, login), unless the inventory sets `connect_timeout`."""
 AGENT = 60.0
-"""For one answer of the ssh agent: it may ask for a touch of the hardware key, or a confirmation."""
+"""One reply from the SSH agent, which may wait for a touch of a hardware key or a confirmation."""
 SSH_CONFIG = 60.0
-"""For one `ssh -G`: it may run `Match exec` commands and look names up."""
+"""One `ssh -G`, which may run `Match exec` commands and DNS lookups."""
 KEEPALIVE = 5
-"""Between two signs of life that are asked of a connection."""
+"""The interval between keepalives on a connection."""
 SIGN_DELAY = 1.0
-"""How much later than KEEPALIVE a sign of life may come: where none did, a script is not sent off before a channel is open."""
+"""How late a keepalive reply may be. After that, a script is not sent until its channel is confirmed open."""
 DEAD_PEER = 30.0
-"""Until the kernel gives a connection up whose other side acknowledges nothing any more."""
+"""Until the kernel drops a connection whose peer has stopped acknowledging."""
 ENGINE_SHELL = 50.0
-"""More than for a plain `sh`, for one that the container engine has to make a container for, on a slow disk."""
+"""Extra time to start a shell for which the container runtime must create a container, on a slow disk."""
 CLOSE = 2.0
-"""For the exit code of a command whose streams have ended."""
+"""The wait for a command's exit code after its streams have closed."""
 SILENCE = 15.0
-"""Without a word beyond a command's own bound, after which the node is taken to have stopped answering."""
+"""Silence beyond a command's own timeout, after which the node counts as not responding."""
 NO_SIGN = 30.0
-"""Without a sign of life, which is asked for every KEEPALIVE, after which the connection is taken for dead."""
+"""Time without a keepalive reply, after which the connection counts as dead."""
 LISTEN = 1.0
-"""Between two looks at these bounds while nothing is heard."""
+"""The interval between checks of these limits while nothing is received."""
 PROXY_END = 2.0
-"""Between SIGTERM and SIGKILL for a ProxyCommand whose connection has ended."""
+"""Between SIGTERM and SIGKILL for a ProxyCommand whose connection has closed."""
 CLIENT_END = 5.0
-"""The same for an `ssh` of ours."""
+"""Between SIGTERM and SIGKILL for an `ssh` process that fleetrecover started."""
 MASTER_POLL = 0.005
-"""Between two looks whether an `ssh` that others go through has its socket."""
+"""The interval between checks for the control socket of an `ssh` master."""
 SESSION_PAUSES = (0.02, 0.05, 0.1, 0.2, 0.4, 0.8)
-"""Before a session is asked for again: a server with few (MaxSessions) has a free one as soon as another has closed."""
+"""Pauses before a refused session is requested again. A server with a low MaxSessions frees one when another closes."""
 RECONNECT = Tries(attempts=60, total=120.0, first=1.0, longest=5.0)
-"""After a command whose outcome is unknown: until the node answers again, so that what is there can be looked at."""
+"""Reconnecting after a command with an unknown outcome, so that the node's state can be checked."""
 READ = Tries(attempts=3, total=60.0, first=0.5, longest=5.0)
-"""A read from a node that could not be reached, or was lost in the middle."""
+"""A read from a node that was unreachable, or whose connection dropped."""
 LOOK = Tries(attempts=3, total=60.0, first=0.5, longest=2.0)
-"""A look at a node that was lost in the middle; one that cannot be reached at all is a row of the survey at once."""
+"""A survey of a node whose connection dropped. A node that is unreachable from the start is not retried."""
 KILL_GRACE = 5
-"""Between SIGTERM and SIGKILL for a command that ran out of its time, on the node."""
+"""Between SIGTERM and SIGKILL, on the node, for a command that timed out."""
 IDLE_SHELL = 900
-"""After this long without a batch a kept shell ends by itself, on the node; the next batch gets a new one."""
+"""Idle time after which a persistent shell on a node exits. The next batch starts a new one."""
 
-# --- one read on a node ---
+# --- reads on a node ---
 
 PEEK = 20.0
-"""A few files, or the machine itself."""
+"""Reading a few files, or the machine's identity."""
 COMMAND = 30.0
-"""A command of which nothing else is said."""
+"""The default for a command."""
 ENGINE = 30.0
-"""A question to the container engine: it answers in milliseconds, one whose storage is busy in seconds."""
+"""A query to the container runtime. It takes milliseconds, or seconds if its storage is busy."""
 LISTING = 40.0
-"""`inspect` of every container; a data directory with the files of all runs that were not cleaned away; the snapshots."""
+"""`inspect` of every container, or a listing of the snapshots or of a data directory with all its backups."""
 PAGES = 60.0
-"""Ranges of one file: pages of a database of several gigabytes, from a cold disk."""
+"""Reading ranges of one file, such as pages of a multi-gigabyte database on a cold disk."""
 SEGMENT = 600.0
-"""One WAL segment, 64 MB as a rule, over a slow line."""
+"""Fetching one WAL segment, usually 64 MB, over a slow link."""
 TOOL = 60.0
-"""Which tool can restore here: images are asked for their etcdutl."""
+"""Finding an image's restore tool, such as etcdutl."""
 PORT = 2
-"""For one connection to a peer's port."""
+"""One connection to a peer's port."""
 PORTS = 10.0
-"""For the command that tries them all at once, beside PORT."""
+"""Added to PORT for the command that tries all peer ports in parallel."""
 
 # --- etcdctl ---
 
 DIAL = 3
-"""For etcdctl's connection to the member on its own host."""
+"""etcdctl's connection to the member on the same host."""
 ETCDCTL = 5
-"""For a question that needs a leader."""
+"""A request that needs a leader."""
 STATUS = 3
-"""For `endpoint status`, and a linearizable read: a member that has started without quorum listens, but takes no client."""
+"""`endpoint status` and a linearizable read. A member that started without quorum listens, but accepts no client."""
 STATUS_SOON = 2
-"""The same, for an etcd that was started less than SOON ago and is waited for: whoever calls is let in when it has a leader."""
+"""Replaces STATUS while waiting for an etcd started less than SOON ago. It accepts the client once it has a leader."""
 LET_IN = 0.3
-"""After so long, without an answer, it is seen whether an etcd has let anybody in since it started: if not, it has no leader."""
+"""A first, short `endpoint status`. If it fails and etcd has accepted no client since it started, it has no leader."""
 INSIST = 2
-"""For so long, s, a question or a change that is not answered well yet is tried again on the node itself, in one conversation."""
+"""How long a failing request is retried on the node itself, without a round trip for each try."""
 FRESH = 5.0
-"""How old answers may be that came along when a node was held, or of what hardly changes, for the look that follows."""
+"""The maximum age of cached results that the next survey reuses: those fetched with the lock, or that rarely change."""
 JUST_SEEN = 2.0
-"""Until the nodes are held a look is what is, where nobody was asked meanwhile, and nobody else held them."""
+"""The maximum age of a survey that is not repeated after locking, if there was no prompt and no other run."""
 SOON = 20.0
-"""Until then a started etcd is expected to answer within STATUS_SOON; a machine on which it takes longer gets STATUS."""
+"""How long after its start an etcd is queried with STATUS_SOON. On a slower machine it then gets STATUS."""
 CALLED = 20.0
-"""For having a member stand for election: until it is connected to the others, a few seconds at most."""
+"""Making a member start an election. It must first connect to the others, which takes a few seconds at most."""
 MEMBER_CHANGE = 10
-"""For one `member add`, `remove`, `update` or `promote`."""
+"""One `member add`, `remove`, `update` or `promote`."""
 HASH = 120
-"""For `hashkv`, which reads the whole database."""
+"""`hashkv`, which reads the whole database."""
 HASH_KEYS = 900.0
-"""For the whole command, which on etcd 3.2 reads every key in pages: about 20 MB a second. Each page has HASH."""
+"""Hashing all keys on etcd 3.2, which reads them in pages at about 20 MB a second. Each page has the limit HASH."""
 COUNT = 60
-"""For how many keys there are, which etcd counts one by one."""
+"""Counting the keys, which etcd does one by one."""
 ETCDCTL_MORE = 10.0
-"""How much later than etcdctl's own limit the node ends it."""
+"""How long after etcdctl's own timeout the node kills it."""
 
-# --- one change on a node ---
+# --- changes on a node ---
 
 CHANGE = 60.0
-"""A change of which nothing else is said: a few renames."""
+"""The default for a change, such as a few renames."""
 STOP_GRACE = 30
-"""Between SIGTERM and SIGKILL for an etcd that is stopped: it writes what it has and hands on its lead."""
+"""Between SIGTERM and SIGKILL when etcd is stopped, so that it can flush its data and transfer leadership."""
 CONTAINER = 90.0
-"""Stop, start, rename or remove a container; STOP_GRACE is within it."""
+"""Stopping, starting, renaming or removing a container. It includes STOP_GRACE."""
 RUN = 120.0
-"""Create and start a container, its image being there."""
+"""Creating and starting a container whose image is present."""
 START_REBUILT = 120.0
-"""Remove the container of an earlier try, and start the one that was set aside."""
+"""Removing the container of an earlier attempt and starting the original, or starting a static pod."""
 UNIT = 120.0
-"""Hold a systemd unit: `daemon-reload` waits for every generator."""
+"""Blocking a systemd unit. `daemon-reload` waits for every generator."""
 UNIT_MORE = 40.0
-"""For each container of a unit that is stopped, beside CONTAINER."""
+"""Added to CONTAINER for each container of a unit that is stopped."""
 VANISHES = 20
-"""Seconds until a container that is destroyed when it stops is gone."""
+"""Until a stopped `--rm` container is gone."""
 UNIT_RELEASE = 180.0
-"""Give a unit back and start it: its script may fetch its image anew."""
+"""Unblocking and starting a unit, whose script may pull its image again."""
 COPY = 7200.0
-"""A copy of a whole data directory on one disk: 100 GB at 14 MB/s."""
+"""Copying a whole data directory on one disk: 100 GB at 14 MB/s."""
 COMPARE = 3600.0
-"""The same, where most of it is there already; also a trial's copy."""
+"""Completing a copy that is mostly there already, or making a trial's copy."""
 IMAGE = 3600.0
-"""An image that is saved or loaded."""
+"""Saving or loading an image."""
 MOVE = 1800.0
-"""A move that may cross file systems, or the removal of what was kept."""
+"""A move that may cross filesystems, or deleting a backup."""
 SETTLED = 600.0
-"""New data beside the old: its directories, its lengths and its owner; and until the disk has it."""
+"""Finishing staged data: setting its directories, file lengths and owner, and syncing it to disk."""
 REMOVE = 300.0
-"""The removal of a copy of ours."""
+"""Deleting a working copy."""
 BEAT = 10.0
-"""A sign of life of this run."""
+"""Writing one heartbeat."""
 NEIGHBOUR = 30.0
-"""To stop or start one container that lives by etcd; as much again for all."""
+"""Stopping or starting each dependent container, plus the same again for the whole command."""
 BYTES_A_SECOND = 20_000_000
-"""What a disk does at the least: the time for a file is its size by this, and a minute or two."""
+"""The slowest assumed disk. A file's timeout is its size divided by this, plus a minute or two."""
 LINE = 1_000_000
-"""… and each connection to this machine, which may be a workstation behind a VPN."""
+"""The slowest assumed connection to this machine, which may be a workstation behind a VPN."""
 
 
 def for_line(size: float) -> float:
-    """How long a command may take that sends so many bytes to this machine; who takes them has RUN more."""
+    """Return the timeout for a command that sends `size` bytes to this machine. A receiving command gets RUN more."""
     return RUN + size / LINE
 
 
 def for_bytes(size: float, least: float = CHANGE) -> float:
-    """How long a command may take that reads or writes so many bytes: as long as they take a slow disk, and `least`."""
+    """Return the timeout for a command that reads or writes `size` bytes: the time that a slow disk needs, plus `least`."""
     return least + size / BYTES_A_SECOND
 
 
-# --- waits of a run ---
+# --- waits during a run ---
 
 HEALTHY = 90.0
-"""Until a started member answers a linearizable read: its election, and a replay of some gigabytes of log."""
+"""Until a started member answers a linearizable read. It covers an election and replaying gigabytes of WAL."""
 QUARANTINE = 120.0
-"""Until a copy in quarantine answers."""
+"""Until an isolated copy responds."""
 TRIAL = 180.0
-"""Until a restored snapshot answers in quarantine: it is opened for the first time."""
+"""Until a restored snapshot responds in its trial boot, which opens it for the first time."""
 CRASHED = 5.0
-"""An awaited etcd that has logged a fatal line and stays exited for so long is not waited for any more; without one, SOON."""
+"""How long an etcd that logged a fatal line must stay exited before the wait for it ends. Without such a line, SOON."""
 CRASHES = 3
-"""After how many different fatal logs an awaited etcd that is restarted each time counts as crash-looping."""
+"""The number of distinct fatal logs after which a restarting etcd counts as crash-looping."""
 NEXT_VOTER = 10.0
-"""For how long one voter may refuse a change of membership as "unhealthy cluster" before the next is asked; 5 s are normal."""
+"""How long one voter may refuse a membership change as "unhealthy cluster" before the next is tried. 5 s is normal."""
 JOINED = 120.0
-"""Until a joiner's etcd runs, and the others have heard of it."""
+"""Until a joining member has started and written its WAL."""
 MEMBER = Tries(attempts=451, total=90.0, first=0.2, longest=0.2)
-"""A change of membership, which etcd refuses for some 5 s after the last join. Each try looks first whether it was done."""
+"""A membership change, which etcd refuses for about 5 s after the last join. A retry first checks whether it was applied."""
 PROMOTE = Tries(attempts=4501, total=900.0, first=0.2, longest=0.2)
-"""`member promote`, refused until the learner has caught up: long, because a database may be large."""
+"""`member promote`, which is refused until the learner has caught up. It is long because a database may be large."""
 FENCE = Tries(attempts=8, total=20.0, first=0.5, longest=4.0)
-"""A change of its restart policy, which fails when a container ends, or starts again, in that moment, as a crashing etcd does."""
+"""Changing a restart policy, which fails if the container exits or restarts at that moment, as a crashing etcd does."""
 SETTLE = 4.0
-"""Between the last join and the next change of membership: etcd wants every member to have been active for 5 s."""
+"""How long the restarted dependent containers must stay up."""
 HEAD_START = 20.0
-"""What the member with the most data has before the others are started, if it does not answer sooner."""
+"""The head start of the member with the most data before the others are started, unless it responds sooner."""
 VERIFY_PAUSE = 2.0
-"""Before the result is looked at again, where something is only not yet so."""
+"""The pause before a failed final check is repeated, while the cluster may still be settling."""
 VERIFY_LOOKS = 10
-"""How often it is looked at."""
+"""The maximum number of final checks."""
 
-# --- how often something is looked at ---
+# --- polling intervals ---
 
 BUSY = 3.0
-"""Between two looks at a script of ours that still runs on a node."""
+"""Between checks of an earlier script that is still running on a node."""
 DEAF = 0.3
-"""Before a container that was started again by its engine is told to stop: so long it may not listen for signals yet."""
+"""The pause before stopping a container that its runtime has restarted, since it may not handle signals yet."""
 POLL = 1.0
-"""Between two looks at whatever is waited for, where nothing else is said."""
+"""The default polling interval."""
 POLL_HEALTH = 0.2
-"""… at a member that was started; while it has no leader a look takes STATUS_SOON."""
+"""Polling a started member. While it has no leader, each poll takes STATUS_SOON."""
 POLL_STRICT = 0.6
-"""… more, where etcd refuses a change of membership until its members have been connected for 5 s: seldom soon."""
+"""An extra pause after "unhealthy cluster", since etcd needs its members to have been connected for 5 s."""
 POLL_QUARANTINE = 0.2
-"""… at a copy in quarantine, which answers within half a second."""
+"""Polling an isolated copy, which responds within half a second."""
 POLL_JOIN = 0.2
-"""… at a joiner."""
+"""Polling a joining member."""
 LONGEST_POLL = 2.0
-"""A pause is as long as the look took, but no longer than this: who answers slowly is not kept busy by being asked."""
+"""The longest pause between polls. Up to this, a pause is as long as the last poll, to spare a slow node."""
 ELECTION_PAUSE = 0.5
-"""Between two looks at members that may be electing a leader."""
+"""Polling members that may be electing a leader."""
 ELECTIONS = 4
-"""For how many election timeouts they are looked at: one passes before anybody stands, and where just a quorum is left it takes
-a second vote now and then (seen with four of seven after a power cut)."""
+"""How long to poll them. One timeout passes before any member campaigns, and a bare quorum, such as four of seven after
+a power cut, sometimes needs a second vote.
+"""
 JUST_STARTED = 5.0
-"""So young an etcd that does not serve yet is given as much time to do so, where others serve, before it is said to be ill."""
+"""In a live cluster, an etcd younger than this gets as long again to become healthy before it is reported as unhealthy."""
 LONGEST_ELECTIONS = 25.0
-"""… but no longer than this, whatever timeout the members have."""
+"""The longest wait for an election, whatever the members' election timeout."""
 
-# --- what is said meanwhile ---
+# --- progress reporting ---
 
 TELL_AFTER = 2.0
-"""Until a wait is told."""
+"""Until a wait is reported."""
 TELL_AGAIN = 10.0
-"""Until it is told again."""
+"""Until it is reported again."""
 TELL_TICK = 0.25
-"""How often it is looked whether one is to be told."""
+"""The interval between checks for waits to report."""
 REDRAW = 0.2
-"""Between two drawings of the live view: what is over sooner never flashes up."""
+"""The redraw interval of the live view. Shorter operations never flash up."""
 
-# --- who holds the cluster ---
+# --- locks ---
 
 HEARTBEAT = 3.0
-"""Between two signs of life of a run, in its hold on each node."""
+"""The interval between a run's heartbeats in its lock on each node."""
 BY_THE_WAY = 1.0
-"""For how long a sign of life and another batch wait for each other's connection, before one more login is made."""
+"""How long a heartbeat and another batch wait to share a connection, before a second one is opened."""
 WATCH = 15.0
-"""For how long another's hold is watched before it is taken for dead: five of its beats."""
+"""How long another run's lock is watched before its holder counts as dead: five heartbeats."""
 TELL_HOLD = 9.0
-"""How often it is told that another's hold is watched."""
+"""The interval between reports that an earlier run's command is still running."""
 LET_GO = 12.0
-"""How much longer than a beat the last beats may take at the end of a run."""
+"""Added to HEARTBEAT when waiting for the last heartbeats at the end of a run."""
 
 # --- on the bastion ---
 
 READER = 1.0
-"""For a reader of `--events` to make room; one that does not is left out from then on."""
+"""For a reader of `--events` to make room. A slower one is dropped."""
 GLANCE = 0.05
-"""Between two looks at what another thread of ours does."""
+"""The interval between checks on another thread."""
 WAKE = 0.5
-"""The same, where that thread wakes us as a rule."""
+"""The same, when that thread normally signals the waiting one."""
 FEW_PACKETS = 0.002
-"""For what is on its way at that moment, before a wait that costs more."""
+"""The wait for an SSH channel's send window to reopen, which Paramiko does not signal."""
 PRACTICE_LOOK = 1.0
-"""Between two looks of a drill that is worked through by hand at whether its members serve again."""
+"""The interval between health checks in an interactive drill."""
 PRACTICE_ANSWER = 2.0
-"""For one member's answer to that."""
+"""One member's reply to such a check."""
 
 ANSIBLE = 60.0
-"""For `ansible-inventory`: it takes about one; an inventory plugin may ask a cloud."""
+"""`ansible-inventory`. It takes about a second, but an inventory plugin may query a cloud."""

@@ -79,12 +79,14 @@ def await_proof(driver: Driver, step: s.Quarantine | s.ProveSeed, copy: BootResu
         describe=lambda: describe_instance(driver, step.node, step.container),
     )
     status, members = reader.read(ctl.status()), reader.read(ctl.members())
+    # The copy must boot as the survivor alone. Any other membership means that it is not the planned data.
     if [member.id for member in members] != [step.member_id] or status.header.member_id != step.member_id:
         told = ", ".join(f"{member.id:x}" for member in members)
         raise CommandFailed(
             step.node, f"after the reset the members are {told}; expected {step.member_id:x} alone", exit_code=0
         )
     revision = status.header.revision
+    # A lower revision means that the copy lost writes which the survivor had applied.
     if revision < step.min_revision:
         raise CommandFailed(
             step.node,

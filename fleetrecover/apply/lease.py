@@ -81,6 +81,7 @@ def this_machine() -> str:
 
 def surely_dead(hold: HoldFacts) -> bool:
     """Return whether the lock holder was a process on this machine that has exited."""
+    # Compare start times, because the pid may have been reused by another process.
     return hold.host == this_machine() and bool(hold.born) and born(hold.pid) != hold.born
 
 

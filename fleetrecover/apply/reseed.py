@@ -31,6 +31,7 @@ from fleetrecover.survey.wal import read_remote_log
 def make(applier: Driver, step: s.SeedData) -> str:
     """Stage a host's new data in `partial/`, verify it and rename it to `work/`. Reuse a `work/` that already matches."""
     legacy = applier.heritage.of(applier, step, step.source)
+    # The seed was computed for this exact log. Applied to another, it would give a wrong term or commit index.
     if (legacy.log.last, legacy.log.cluster_id) != (step.end, step.seed.cluster_id):
         raise CommandFailed(
             step.source,
@@ -157,6 +158,7 @@ def boot(applier: Driver, step: s.BootSeed) -> str:
     It is queried after the other hosts are staged. With `step.itself` the new data itself is booted, and an interrupted
     run stages it again.
     """
+    # The copy has a real member's identity, so it must never reach peers or clients, nor be reset.
     applier.rt(step.node).check_no_force(step.spec)
     applier.rt(step.node).check_isolated(step.spec)
     if step.itself:

@@ -19,6 +19,7 @@ def raise_commit(driver: Driver, step: s.RaiseCommit) -> str:
         driver.act(step, actions.append_to_wal(step.paths, step.append))
     listing = driver.read(step.node, probes.member_files(step.paths.at("partial") + "/member"))
     log = read_remote_log(driver.reader(step.node), listing)
+    # --force-new-cluster discards entries above the commit index, so read the copy back before it is booted.
     if (log.last.term, log.last.index, log.commit) != (step.term, step.last, step.last):
         raise CommandFailed(
             step.node,

@@ -44,6 +44,7 @@ def trial_boot(driver: Driver, step: s.TrialBoot) -> str:
     proof = ask_trial(driver, step)
     remove_ours(driver, step, step.container)
     driver.act(step, remove_part(step.paths, "trial"))
+    # Stop before any data is replaced if the snapshot does not boot to the revision that it records.
     if proof.revision != step.revision:
         raise CommandFailed(
             step.node,

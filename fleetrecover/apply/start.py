@@ -41,6 +41,7 @@ def start_original(driver: Driver, step: s.StartOriginal) -> str:
 
 def start_rebuilt(driver: Driver, step: s.StartRebuilt) -> str:
     """Start an etcd whose definition had to be rebuilt."""
+    # With --force-new-cluster, every restart of this etcd would drop the other members.
     driver.rt(step.node).check_no_force(step.spec)
     link_wal_dir(driver, step)
     if not is_ours(driver, step, step.name):

@@ -136,6 +136,7 @@ def refuse_behind(survey: Survey, again: Survey) -> None:
     before = (best.log.commit if best and best.log else 0, _revision(survey) or 0)
     serving = again.serving
     now = (max((said.commit for said in serving), default=0), max((said.revision for said in serving), default=0))
+    # A real cluster's commit index and revision never decrease.
     if now[0] < before[0] or now[1] < before[1]:
         whose = f" by {best.name}'s log" if best else ""
         raise Undetermined(

@@ -141,6 +141,8 @@ def carry_out(flow: Flow[P, R], means: Environment) -> R:
 
     with hold_nodes(means, agreed.survey.nodes, agreed.run, None if just_seen() else flow.memory) as held:
         fresh: Observation[P] | NothingToDo[R] = agreed
+        # The nodes can change until they are locked, so the confirmed plan is checked against a survey taken under the
+        # lock.
         if not (just_seen() and held.at_once):
             means.events.note("looking again, right before the first change")
             fresh = flow.look(agreed)

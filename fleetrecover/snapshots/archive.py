@@ -212,6 +212,7 @@ def choose_entry(entries: list[zipfile.ZipInfo], source: str) -> zipfile.ZipInfo
     found: list[zipfile.ZipInfo] = []
     for entry in entries:
         path = entry.orig_filename
+        # Neither RKE nor Rancher writes such a name, so the archive was made or changed by something else.
         if "\0" in path or "\\" in path or ".." in path.split("/"):
             raise FormatError(
                 f"the zip has an entry {path!r}, which points outside: it is not to be trusted", source=source

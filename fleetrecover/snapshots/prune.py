@@ -60,6 +60,7 @@ def superfluous(
     """
     whole = [row for row in catalogue.rows if row.state is SnapshotState.WHOLE]
     old = now - timedelta(seconds=keep_for)
+    # max(1, keep): the latest point in time is never deleted.
     beyond = [row for point in points_in_time(whole, period, now)[max(1, keep) :] for row in point]
     old_ones = [row for row in beyond if not keep_for or row.time < old]
     ahead = tuple(row for row in old_ones if revision is not None and (row.first.revision or 0) > revision)
@@ -117,6 +118,7 @@ def plan(fleet: Fleet, transport: Transport, keep: int, keep_for: int, progress:
         raise Refused(f"{', '.join(away)} cannot be looked at, so it is not known what is newest; nothing was removed")
     refuse_without_snapshots(fleet, transport)
     found = list_snapshots(fleet, transport, progress=progress)
+    # With an incomplete listing, retention could delete a snapshot that should be kept.
     if found.problems:
         told = "; ".join(f"{name}: {why}" for name, why in found.problems)
         raise Refused(f"it is not known what is newest; nothing was removed ({told})")
