@@ -48,7 +48,7 @@ JSON_VALUES = 400_000
 JSON_DEPTH = 64
 """Levels of nesting in a JSON document. `inspect` has 7, and the v2 store 12."""
 
-# --- local files ---
+# --- files that are read ---
 
 INVENTORY_FILE = 512 * 1024
 """Bytes of a hosts.toml: 200 hosts take 20 kB."""
