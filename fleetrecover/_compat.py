@@ -221,7 +221,7 @@ MOVED: dict[str, dict[str, str]] = {
     "decide.finding": {"diagnosis.finding": "Finding Severity ranked said_again"},
     "decide.host_names": {"cluster.run_ids": "as_called_here naming_of"},
     "decide.in_place": {"cluster.runs": "adopted evidence_moved moved_by"},
-    "decide.joining": {"planning.join": "Joining LEARNERS chief_image"},
+    "decide.joining": {"_legacy.planners": "Joining", "planning.join": "LEARNERS chief_image"},
     "decide.kept": {
         "cluster.lineage": "Ahead=BackupLead ahead_of_serving is_original kept_parts",
         "diagnosis.data_advice": "left_by_runs",
@@ -249,8 +249,10 @@ MOVED: dict[str, dict[str, str]] = {
         )
     },
     "decide.method": {
-        "planning.methods.registry": "METHODS SMALL method_of",
+        "planning.methods.estimates": "SMALL",
+        "planning.methods.registry": "METHODS",
         "planning.methods.reseed_preflight": "told",
+        "planning.methods.selection": "method_of",
         "planning.plan": "Method",
     },
     "decide.moments": {"util.timestamps": "iso seconds"},
@@ -277,12 +279,13 @@ MOVED: dict[str, dict[str, str]] = {
         "diagnosis.rules.members": "misplaced_finding",
     },
     "decide.plan": {
+        "_legacy.planners": "Maker",
         "cluster.instances": "true_policy",
         "commands.paths": "DEFAULT_DATA",
         "planning.fingerprint": "fingerprint",
         "planning.guards": "check_plan",
         "planning.plan": "Plan",
-        "planning.planner": "Maker made_like make_plan",
+        "planning.planner": "made_like make_plan",
         "planning.space": "JOIN_MARGIN",
     },
     "decide.policies": {
@@ -291,13 +294,13 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "decide.quorum_lost": {"diagnosis.quorum_lost": "without_quorum"},
     "decide.quorum_stands": {"cluster.members": "live_seats", "diagnosis.quorum_held": "with_quorum"},
-    "decide.recovering": {"planning.context": "Recovering"},
+    "decide.recovering": {"_legacy.planners": "Recovering"},
     "decide.regrown": {
         "cluster.runs": "Regrown=PostResetMembership adopted heirs inherited regrown replaced undone_and_lost",
         "diagnosis.data_advice": "undo_without without_survivor",
     },
     "decide.renamed": {"cluster.instances": "in_place renamed"},
-    "decide.repairing": {"planning.repair": "Repairing"},
+    "decide.repairing": {"_legacy.planners": "Repairing"},
     "decide.reseed": {
         "cluster.versions": "version_of",
         "planning.methods.reseed_preflight": (
@@ -306,21 +309,21 @@ MOVED: dict[str, dict[str, str]] = {
         ),
     },
     "decide.reseed_plan": {
-        "planning.guards": "check_reseed",
-        "planning.methods.reseed": "COMMON FIRST FOLLOW REST ReseedStages refuse",
+        "_legacy.planners": "ReseedStages",
+        "planning.methods.reseed": "COMMON FIRST FOLLOW REST refuse",
+        "planning.methods.reseed_invariants": "check_reseed",
     },
-    "decide.resetting": {"planning.methods.reset": "Resetting"},
+    "decide.resetting": {"_legacy.planners": "Resetting"},
     "decide.restore": {
+        "_legacy.planners": "RestoreMaker",
         "diagnosis.rules.runs": "restore_under_way",
-        "planning.restore": (
-            "RestoreMaker check_accounted check_matches check_restore fingerprint make_restore_plan under_way"
-        ),
+        "planning.restore": "check_accounted check_matches check_restore fingerprint make_restore_plan under_way",
         "planning.restore_inputs": (
             "BUMP Chosen=ChosenSnapshot KIND RestorePlan Situation=RestoreInputs is_of_another"
         ),
         "steps": "AdoptRestored NoteRestore RestoreData SendSnapshot StartNew TrialBoot",
     },
-    "decide.restored_members": {"planning.restore_inputs": "RestoredMembers"},
+    "decide.restored_members": {"_legacy.planners": "RestoredMembers"},
     "decide.restores": {"cluster.lineage": "Reach beyond_served raised restores"},
     "decide.resume": {"diagnosis.quorum_lost": "resume"},
     "decide.returned": {"cluster.members": "Returned=ReturnedMember armed old_quorum returned_members split"},
@@ -329,7 +332,7 @@ MOVED: dict[str, dict[str, str]] = {
         "diagnosis.rules.replicas": "CODE=MORE_DATA best_database beyond_choice beyond_pinned",
     },
     "decide.rights": {"diagnosis.advice": "ROOT engine_advice lacking refuse refuse_without_rights to_add what_to_add"},
-    "decide.room": {"planning.space": "JOIN_MARGIN Room SPACE_MARGIN"},
+    "decide.room": {"_legacy.planners": "Room", "planning.space": "JOIN_MARGIN SPACE_MARGIN"},
     "decide.run_names": {"cluster.run_ids": "ENOUGH LAST NEAREST match_run nearest"},
     "decide.same_machine": {"diagnosis.rules.histories": "Sign same_machine"},
     "decide.seen": {
@@ -348,7 +351,7 @@ MOVED: dict[str, dict[str, str]] = {
         "diagnosis.data_advice": "go_on_from move_away way_out",
         "diagnosis.rules.histories": "beyond_finding histories_told two_clusters two_histories",
     },
-    "decide.site": {"planning.context": "Site"},
+    "decide.site": {"_legacy.planners": "Site"},
     "decide.situation": {
         "planning.restore_inputs": ("BUMP Chosen=ChosenSnapshot KIND RestorePlan Situation=RestoreInputs is_of_another")
     },
@@ -381,7 +384,7 @@ MOVED: dict[str, dict[str, str]] = {
         "planning.undo_safety": "Starting=StartOrder who_starts",
     },
     "decide.times": {
-        "planning.methods.registry": (
+        "planning.methods.estimates": (
             "DISK JOINED NETWORK RESEEDED RESET=RESET_SECONDS Times=TimeEstimate Ways=TimeEstimates"
         )
     },

@@ -361,7 +361,7 @@ class _Run:
         return seen, judgement
 
     def still_missing(self, plan: Plan) -> dict[str, str]:
-        return {name: why for name, why in plan.left_out.items() if why != "declared dead"}
+        return plan.postponed
 
 
 def as_diagnosed(survey: Survey, dead: frozenset[str]) -> Conclusion:

@@ -4,18 +4,28 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from fleetrecover.cluster.instances import derived, own_container, standing_container, true_policy
-from fleetrecover.cluster.members import ClusterMember, peer_address
+from fleetrecover.cluster.instances import (
+    derived,
+    own_container,
+    standing_container,
+    true_policy,
+)
+from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.cluster.versions import OLDEST, image_version, survivor_version, version_of
 from fleetrecover.errors import Refused, Unsupported
-from fleetrecover.facts import (
-    Definition,
-    NodeFacts,
-    Role,
-    Survey,
+from fleetrecover.facts import Definition, NodeFacts, Role, Survey
+from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.data_layout import spans_filesystems, wal_is_mount_point
+from fleetrecover.planning.instances import (
+    fleet_restart_policy,
+    require_definition,
+    require_instance,
+    temporary_instance,
 )
 from fleetrecover.planning.ownership import data_owner
-from fleetrecover.planning.space import Room
+from fleetrecover.planning.plan import LeftOutReason
+from fleetrecover.planning.run_record import discard_name
+from fleetrecover.planning.space import lacks_space
 from fleetrecover.steps import (
     AddMember,
     CheckFiles,
@@ -28,6 +38,7 @@ from fleetrecover.steps import (
     Stage,
     StartOriginal,
     Step,
+    UpdateMember,
     stage,
 )
 from fleetrecover.util.text import version_numbers
@@ -38,173 +49,203 @@ PROMOTES = (3, 4, 4)
 """The first version that promotes a learner beside a single voter (etcd-io/etcd#11633)."""
 
 
-class Joining(Room):
-    """Makes the steps of those that come in."""
+def update_peer_urls(
+    ctx: PlanContext, contact: NodeFacts, member: ClusterMember, urls: tuple[str, ...], *, detour: bool
+) -> UpdateMember:
+    """Return the step that changes a member's peer URLs through `contact`, a member with quorum."""
+    paths, data = ctx.paths(contact), ctx.data_dir(contact)
+    return UpdateMember(contact.name, paths, data, contact.name, member.id, member.label, urls, detour)
 
-    def joiners(self, survivor: str) -> list[NodeFacts]:
-        """The hosts that come in; of the others it is noted why not."""
-        found = []
-        for node in self.survey.nodes:
-            if node.name == survivor:
-                continue
-            if self.dead(node):
-                self.left_out[node.name] = "declared dead"
-            elif not node.accessible:
-                self.left_out[node.name] = node.problem.message if node.problem else "not reachable"
-            elif why := self.cannot_join(node, self.survey.node(survivor)):
-                self.left_out[node.name] = why
-            else:
-                found.append(node)
-        return found
 
-    def prepare(self, node: NodeFacts, chief: NodeFacts, *, seated: bool = False) -> list[Step]:
-        """All that can be done to a joiner before it is added: its old data out of the way, image and files there."""
-        paths, data = self.paths(node), self.data(node)
-        keep = self.keep(node)
-        steps: list[Step] = []
-        there = node.has_member
-        # one that is tried again and again on an empty disk begins anew as soon as no peer says that it had begun before
-        restless = not there and any(c.running for c in node.theirs)
-        if (there or restless) and not seated:
-            part = self.discard(node) if restless or (keep is not None and keep.original) else "original"
-            steps.append(KeepData(node.name, paths, data, part=part))
-        return [*steps, *self.requirements(node, chief, self.join_spec(node, chief)[0])]
+def cannot_join(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> str | None:
+    """Return why the node cannot become a new member, or None."""
+    own = own_container(ctx.survey, node)
+    if own is not None and own.spec is not None and (itself := ctx.runtime(node).joins_itself(own.spec)):
+        return itself
+    return spans_filesystems(ctx, node) or wal_is_mount_point(ctx, node, contact) or lacks_space(ctx, node, contact)
 
-    def requirements(self, node: NodeFacts, chief: NodeFacts, spec: Definition, hint: str = "") -> list[Step]:
-        """Bring the image that a definition needs to the node, and check its files; `hint` is shown if one is missing."""
-        paths, data = self.paths(node), self.data(node)
-        image_id = chief_image(self.survey, chief) if spec.image == self.own(chief).image else ""
-        steps: list[Step] = [EnsureImage(node.name, paths, data, spec.image, image_id, chief.name)]
-        files = tuple(sorted(set(self.rt(node).files(spec)) - self.made_anew(node)))
-        if files:
-            steps.append(CheckFiles(node.name, paths, data, files, hint))
-        return steps
 
-    def made_anew(self, node: NodeFacts) -> set[str]:
-        """The paths of a mount's source that need not be there: the data's, and the WAL's where it has its own."""
-        data, paths = self.data(node), self.paths(node)
-        return {data, node.data.path if node.data else data, paths.wal}
+def select_joiners(ctx: PlanContext, survivor: str) -> list[NodeFacts]:
+    """Return the hosts that will join the survivor, and record why the others are left out."""
+    found = []
+    for node in ctx.survey.nodes:
+        if node.name == survivor:
+            continue
+        if ctx.leave_out_if_absent(node):
+            continue
+        if why := cannot_join(ctx, node, ctx.survey.node(survivor)):
+            ctx.leave_out(node, LeftOutReason.CANNOT_JOIN, why)
+        else:
+            found.append(node)
+    return found
 
-    def join_spec(self, node: NodeFacts, chief: NodeFacts) -> tuple[Definition, tuple[str, ...]]:
-        """The joiner's own old command, or the survivor's with the identity exchanged; and what was exchanged."""
-        own = own_container(self.survey, node)
-        if own is not None:
-            return self.spec(node, own), ()
-        return derived(self.survey, self.diagnosis.seats, node, self.spec(chief, self.own(chief)), chief.hostname)
 
-    def etcd_address(self, node: NodeFacts) -> str:
-        """The address in the node's etcd URLs."""
-        return peer_address(self.survey, self.diagnosis.seats, node)
+def prepare_joiner(ctx: PlanContext, node: NodeFacts, contact: NodeFacts, *, keeps_data: bool = False) -> list[Step]:
+    """Back up a joiner's old data and check its image and files. With `keeps_data`, the data stays in place."""
+    paths, data = ctx.paths(node), ctx.data_dir(node)
+    run_dir = ctx.run_dir(node)
+    steps: list[Step] = []
+    has_data = node.has_member
+    # one that is tried again and again on an empty disk begins anew as soon as no peer says that it had begun before
+    crash_looping = not has_data and any(c.running for c in node.theirs)
+    if (has_data or crash_looping) and not keeps_data:
+        part = discard_name(ctx, node) if crash_looping or (run_dir is not None and run_dir.original) else "original"
+        steps.append(KeepData(node.name, paths, data, part=part))
+    return [*steps, *ensure_requirements(ctx, node, contact, joiner_definition(ctx, node, contact)[0])]
 
-    def learners(self, chief: NodeFacts) -> bool:
-        """Whether members join as learners: from 3.4 on, unless a host runs 3.4.0 to 3.4.3, which as leader may not promote.
 
-        In its first seconds a cluster writes down that it is of version 3.0: there the image tells.
-        """
-        keep, own = self.keep(chief), own_container(self.survey, chief)
-        said = chief.status.version if chief.status else ""
-        if not said and keep is not None and keep.proof is not None:
-            said = keep.proof.version
-        version = version_numbers(said, 2) or survivor_version(chief)
-        if version < OLDEST and own is not None:
-            version = image_version(own) or version
-        if not version:
-            raise Refused(
-                f"{chief.name}: neither its database nor its image tells its etcd's version, "
-                "so it is not known how members must join"
+def ensure_requirements(
+    ctx: PlanContext, node: NodeFacts, contact: NodeFacts, spec: Definition, hint: str = ""
+) -> list[Step]:
+    """Bring the image that a definition needs to the node, and check its files. `hint` is shown if one is missing."""
+    paths, data = ctx.paths(node), ctx.data_dir(node)
+    image_id = chief_image(ctx.survey, contact) if spec.image == require_instance(ctx, contact).image else ""
+    steps: list[Step] = [EnsureImage(node.name, paths, data, spec.image, image_id, contact.name)]
+    files = tuple(sorted(set(ctx.runtime(node).files(spec)) - created_paths(ctx, node)))
+    if files:
+        steps.append(CheckFiles(node.name, paths, data, files, hint))
+    return steps
+
+
+def created_paths(ctx: PlanContext, node: NodeFacts) -> set[str]:
+    """Return the mount sources that need not exist yet: the data directory and a separate WAL directory."""
+    data, paths = ctx.data_dir(node), ctx.paths(node)
+    return {data, node.data.path if node.data else data, paths.wal}
+
+
+def joiner_definition(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> tuple[Definition, tuple[str, ...]]:
+    """Return the joiner's own definition, or the contact's adapted to it, and the values that were replaced."""
+    own = own_container(ctx.survey, node)
+    if own is not None:
+        return require_definition(ctx, node, own), ()
+    return derived(
+        ctx.survey,
+        ctx.members,
+        node,
+        require_definition(ctx, contact, require_instance(ctx, contact)),
+        contact.hostname,
+    )
+
+
+def joins_as_learner(ctx: PlanContext, contact: NodeFacts) -> bool:
+    """Return whether members join as learners: from etcd 3.4 on, unless a host runs 3.4.0 to 3.4.3, which may fail to
+    promote.
+
+    A new cluster reports version 3.0 for its first seconds; the image's version is used then.
+    """
+    run_dir, own = ctx.run_dir(contact), own_container(ctx.survey, contact)
+    said = contact.status.version if contact.status else ""
+    if not said and run_dir is not None and run_dir.proof is not None:
+        said = run_dir.proof.version
+    version = version_numbers(said, 2) or survivor_version(contact)
+    if version < OLDEST and own is not None:
+        version = image_version(own) or version
+    if not version:
+        raise Refused(
+            f"{contact.name}: neither its database nor its image tells its etcd's version, "
+            "so it is not known how members must join"
+        )
+    running = [said, *(version_of(ctx.survey, node) for node in ctx.survey.nodes)]
+    return version >= LEARNERS and not any(LEARNERS <= version_numbers(each) < PROMOTES for each in running)
+
+
+def join_stage(
+    ctx: PlanContext, node: NodeFacts, contact: NodeFacts, member: ClusterMember | None = None
+) -> Stage | None:
+    """Add, start and promote one member. If `member` was added already, only the remaining steps are planned."""
+    spec, replaced = joiner_definition(ctx, node, contact)
+    name, urls = member_identity(ctx, node, spec)
+    learner = joins_as_learner(ctx, contact)
+    paths, data = ctx.paths(node), ctx.data_dir(node)
+    shaped = ctx.runtime(node).plain(spec, name=ctx.instance_name(node), run=ctx.run, role=Role.JOINING)
+    owner, mode = data_owner(spec, node, [contact]), contact.data.mode if contact.data else ""
+    label = contact.data.label if contact.data else ""
+    if node.data is not None and node.data.exists:
+        mode = node.data.mode
+    steps: list[Step] = []
+    if member is None:
+        steps.append(AddMember(node.name, paths, data, contact.name, name, urls, learner))
+    current = standing_container(ctx.survey, node)
+    joined = member is not None and bool(member.name) and current is not None and current.state == "running"
+    if not joined:
+        steps.append(
+            Join(
+                node.name,
+                paths,
+                data,
+                contact.name,
+                shaped,
+                ctx.instance_name(node),
+                name,
+                urls,
+                owner,
+                mode,
+                replaced,
+                label,
             )
-        running = [said, *(version_of(self.survey, node) for node in self.survey.nodes)]
-        return version >= LEARNERS and not any(LEARNERS <= version_numbers(each) < PROMOTES for each in running)
+        )
+    if learner if member is None else member.learner:
+        own = hand_over_learner(ctx, node, joins=not joined)
+        steps += [own] if own is not None else []
+        ours = current is not None and current.role is Role.JOINING
+        waits = ctx.instance_name(node) if own is not None or (joined and not ours) else ""
+        steps.append(Promote(node.name, paths, data, contact.name, urls, waits))
+    essential = [] if learner else [node.name]
+    return stage(f"join-{node.name}", f"Bring {node.name} in", [steps], essential=essential)
 
-    def grow(self, node: NodeFacts, chief: NodeFacts, seat: ClusterMember | None = None) -> Stage | None:
-        """Add, start and promote one member; of one that has a seat only what is missing."""
-        spec, replaced = self.join_spec(node, chief)
-        name, urls = self.member_of(node, spec)
-        learner = self.learners(chief)
-        paths, data = self.paths(node), self.data(node)
-        shaped = self.rt(node).plain(spec, name=self.name(node), run=self.run, role=Role.JOINING)
-        owner, mode = data_owner(spec, node, [chief]), chief.data.mode if chief.data else ""
-        label = chief.data.label if chief.data else ""
-        if node.data is not None and node.data.exists:
-            mode = node.data.mode
-        steps: list[Step] = []
-        if seat is None:
-            steps.append(AddMember(node.name, paths, data, chief.name, name, urls, learner))
-        there = standing_container(self.survey, node)
-        joined = seat is not None and bool(seat.name) and there is not None and there.state == "running"
-        if not joined:
+
+def hand_over_learner(ctx: PlanContext, node: NodeFacts, *, joins: bool) -> Step | None:
+    """Replace the temporary container with the node's own while the member is a learner, when quorum does not depend on
+    it.
+
+    A learner that received a snapshot opens its client port only after 15 s or a restart. Until then the next member
+    could not be promoted.
+    """
+    own, current = own_container(ctx.survey, node), standing_container(ctx.survey, node)
+    ours = current is not None and current.role is Role.JOINING
+    if own is None or own.forced or not (joins or ours):
+        return None
+    ctx.handed_over.add(node.name)
+    replaces = ctx.instance_name(node) if joins else temporary_instance(ctx, node)
+    policy = true_policy(node, own)
+    where = ctx.where(node)
+    return StartOriginal(*where, own.id, ctx.instance_name(node), policy, replaces=replaces, waits_for="nothing")
+
+
+def member_identity(ctx: PlanContext, node: NodeFacts, spec: Definition) -> tuple[str, tuple[str, ...]]:
+    """Return the member name and peer URLs of a definition. Raises Unsupported if it has none."""
+    config = ctx.runtime(node).config(spec)
+    if not config.advertise_peer_urls:
+        raise Unsupported(
+            f"{node.name}: its etcd's command gives no --name or no --initial-advertise-peer-urls, so it cannot be added"
+        )
+    return config.name, config.advertise_peer_urls
+
+
+def hand_over_stage(ctx: PlanContext, joined: Sequence[tuple[NodeFacts, bool]], contact: NodeFacts) -> Stage | None:
+    """Replace the remaining temporary containers with the nodes' own instances, one node at a time."""
+    steps: list[Step] = []
+    for node, joins in joined:
+        own = own_container(ctx.survey, node)
+        paths, data = ctx.paths(node), ctx.data_dir(node)
+        current = standing_container(ctx.survey, node)
+        ours = current is not None and current.role is Role.JOINING and current.made_by == ctx.run
+        if node.name in ctx.handed_over or (not joins and not ours):
+            continue
+        if own is not None and not own.forced:
+            policy = true_policy(node, own)
+            replaces = ctx.instance_name(node) if joins else temporary_instance(ctx, node)
             steps.append(
-                Join(
-                    node.name,
-                    paths,
-                    data,
-                    chief.name,
-                    shaped,
-                    self.name(node),
-                    name,
-                    urls,
-                    owner,
-                    mode,
-                    replaced,
-                    label,
-                )
+                StartOriginal(node.name, paths, data, own.id, ctx.instance_name(node), policy, replaces=replaces)
             )
-        if learner if seat is None else seat.learner:
-            own = self.takes_over(node, joins=not joined)
-            steps += [own] if own is not None else []
-            ours = there is not None and there.role is Role.JOINING
-            waits = self.name(node) if own is not None or (joined and not ours) else ""
-            steps.append(Promote(node.name, paths, data, chief.name, urls, waits))
-        essential = [] if learner else [node.name]
-        return stage(f"join-{node.name}", f"Bring {node.name} in", [steps], essential=essential)
-
-    def takes_over(self, node: NodeFacts, *, joins: bool) -> Step | None:
-        """The node's own container in place of the joining one, while it is a learner: then nobody's quorum waits for it.
-
-        One that got a snapshot from its leader opens its client port only after a quarter of a minute, or when it is started
-        again; without that the next one could not be made a voter.
-        """
-        own, there = own_container(self.survey, node), standing_container(self.survey, node)
-        ours = there is not None and there.role is Role.JOINING
-        if own is None or own.forced or not (joins or ours):
-            return None
-        self.settled.add(node.name)
-        replaces = self.name(node) if joins else self.replaced_by(node)
-        policy = true_policy(node, own)
-        where = (node.name, self.paths(node), self.data(node))
-        return StartOriginal(*where, own.id, self.name(node), policy, replaces=replaces, waits_for="nothing")
-
-    def member_of(self, node: NodeFacts, spec: Definition) -> tuple[str, tuple[str, ...]]:
-        """Name and peer URLs that a definition gives its member. Raises Unsupported where it gives none."""
-        config = self.rt(node).config(spec)
-        if not config.advertise_peer_urls:
-            raise Unsupported(
-                f"{node.name}: its etcd's command gives no --name or no --initial-advertise-peer-urls, so it cannot be added"
-            )
-        return config.name, config.advertise_peer_urls
-
-    def settle(self, joined: Sequence[tuple[NodeFacts, bool]], chief: NodeFacts) -> Stage | None:
-        """One after another: the node's own container takes over from the joining one, as it was."""
-        steps: list[Step] = []
-        for node, joins in joined:
-            own = own_container(self.survey, node)
-            paths, data = self.paths(node), self.data(node)
-            there = standing_container(self.survey, node)
-            ours = there is not None and there.role is Role.JOINING and there.made_by == self.run
-            if node.name in self.settled or (not joins and not ours):
-                continue
-            if own is not None and not own.forced:
-                policy = true_policy(node, own)
-                replaces = self.name(node) if joins else self.replaced_by(node)
-                steps.append(StartOriginal(node.name, paths, data, own.id, self.name(node), policy, replaces=replaces))
-            else:
-                policy = self.fleet_policy()
-                if joins or (there is not None and there.restart_policy != policy):
-                    spec = there.spec if ours and there is not None else None
-                    spec = spec or self.join_spec(node, chief)[0]
-                    steps.append(Reopen(node.name, paths, data, spec, self.name(node)))
-                    steps.append(RestorePolicy(node.name, paths, data, self.name(node), policy))
-        return stage("settle", "Give every node its own etcd back", [steps])
+        else:
+            policy = fleet_restart_policy(ctx)
+            if joins or (current is not None and current.restart_policy != policy):
+                spec = current.spec if ours and current is not None else None
+                spec = spec or joiner_definition(ctx, node, contact)[0]
+                steps.append(Reopen(node.name, paths, data, spec, ctx.instance_name(node)))
+                steps.append(RestorePolicy(node.name, paths, data, ctx.instance_name(node), policy))
+    return stage("settle", "Give every node its own etcd back", [steps])
 
 
 def chief_image(survey: Survey, chief: NodeFacts) -> str:

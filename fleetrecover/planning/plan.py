@@ -4,9 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from enum import Enum, auto
 
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.steps import Stage, Step
+
+
+class LeftOutReason(Enum):
+    """Why a plan does not make a host a member."""
+
+    DECLARED_DEAD = auto()
+    UNREACHABLE = auto()
+    CANNOT_JOIN = auto()  # its disk or its definition does not allow it
+    NEEDED_FOR_QUORUM = auto()  # stopping it for replacement might cost quorum
+    VOTER_DISCONNECTED = auto()  # etcd refuses new members until another voter is back
+    RESTORE_UNDER_WAY = auto()  # the restore began without it
 
 
 @dataclass(frozen=True)
@@ -38,6 +50,13 @@ class Plan:
     dead: tuple[str, ...] = ()
     method: Method | None = None
     undoable: bool = True
+    left_out_reasons: Mapping[str, LeftOutReason] = field(default_factory=dict)
+
+    @property
+    def postponed(self) -> dict[str, str]:
+        """The part of `left_out` that should still become members: every host that is not declared dead."""
+        dead = {name for name, reason in self.left_out_reasons.items() if reason is LeftOutReason.DECLARED_DEAD}
+        return {name: message for name, message in self.left_out.items() if name not in dead}
 
     @property
     def steps(self) -> tuple[Step, ...]:

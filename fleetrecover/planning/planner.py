@@ -12,27 +12,30 @@ missing comes out. Its invariants, checked by `check_plan` after each making:
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from fleetrecover.cluster.declared_dead import resolved
-from fleetrecover.cluster.instances import own_container, true_policy
+from fleetrecover.cluster.instances import true_policy
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import superseded
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import Refused, Unsupported
-from fleetrecover.facts import RESEED, Definition, NodeFacts, Survey, WorkDir
-from fleetrecover.planning.election import candidate, electable
+from fleetrecover.facts import Definition, NodeFacts, Survey, WorkDir
+from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.fencing import resume_rolling_snapshots
 from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.planning.guards import check_plan, refusal
-from fleetrecover.planning.methods.registry import TimeEstimates, method_of
-from fleetrecover.planning.methods.reseed import ReseedStages
-from fleetrecover.planning.methods.reseed_preflight import ReseedSpec, reseeding, size_of
-from fleetrecover.planning.methods.reset import Resetting
+from fleetrecover.planning.join import joiner_definition
+from fleetrecover.planning.methods.registry import REGISTRY
+from fleetrecover.planning.methods.selection import choose_method
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.repair import Repairing
+from fleetrecover.planning.repair import repair_stages
+from fleetrecover.planning.run_record import needs_closing, recovery_manifest
+from fleetrecover.planning.start import start_stages
+from fleetrecover.planning.units import units_of_plan
 from fleetrecover.runtime import FENCES_FROM, runtime_of
-from fleetrecover.steps import AwaitQuorum, FinishRun, Stage, Step, stage
+from fleetrecover.steps import FinishRun, Stage, stage
 
 
 def make_plan(
@@ -66,16 +69,10 @@ def make_plan(
     if known is not None and diagnosis.remedy is Remedy.RESET and known.kind == Remedy.REPAIR and known.run != run:
         # a run that only changed a living membership and one that resets are taken back differently: they get two ids
         survey, diagnosis, known = superseded(survey, known.run), replace(diagnosis, open_run=None), None
-    maker = Maker(
-        survey=survey,
-        diagnosis=diagnosis,
-        wish=wish,
-        run=known.run if known else run,
-        started=known.started if known else started,
-        tool=tool,
-        work=work,
-    )
-    plan = maker.plan()
+    if known is not None:
+        run, started = known.run, known.started
+    ctx = PlanContext.of(survey, diagnosis, wish, run=run, started=started, tool=tool, work_dir=work)
+    plan = build_plan(ctx, diagnosis)
     check_plan(survey.fleet, plan)
     forbids = refusal(survey, plan.steps)
     if forbids is not None:
@@ -85,101 +82,65 @@ def make_plan(
 
 def made_like(survey: Survey, node: NodeFacts, model: NodeFacts) -> Definition:
     """A definition for a host that has no etcd, after another's. Raises Unsupported for one that cannot be reproduced."""
-    maker = Maker(
-        survey=survey, run="", started="", tool="", diagnosis=diagnose(survey, RecoverOptions()), wish=RecoverOptions()
+    options = RecoverOptions()
+    ctx = PlanContext.of(survey, diagnose(survey, options), options, run="", started="", tool="")
+    return joiner_definition(ctx, node, model)[0]
+
+
+def build_plan(ctx: PlanContext, diagnosis: Diagnosis) -> Plan:
+    """Assemble the plan for the diagnosed remedy. `make_plan` also checks it."""
+    stages, joins = _remedy_stages(ctx, diagnosis)
+    closing = None
+    if ctx.remedy is not Remedy.NONE:
+        stages = _with_units(ctx, stages)
+        opened = [node for node in ctx.reachable if needs_closing(ctx, node, stages)]
+        lanes = [[*resume_rolling_snapshots(ctx, node), FinishRun(*ctx.where(node))] for node in opened]
+        closing = stage("finish", "Close the run", lanes)
+    return Plan(
+        run=ctx.run,
+        cluster=ctx.survey.fleet.cluster,
+        remedy=ctx.remedy,
+        survivor=ctx.survivor,
+        stages=tuple(part for part in stages if part is not None),
+        closing=closing,
+        notes=tuple(ctx.notes),
+        joins=tuple(joins),
+        left_out=dict(ctx.left_out),
+        resumed=ctx.open_run is not None,
+        dead=tuple(sorted(ctx.options.dead)),
+        method=ctx.method,
+        undoable=recovery_manifest(ctx, ctx.survivor).kind == Remedy.RESET or ctx.names_only,
+        left_out_reasons=dict(ctx.left_out_reasons),
     )
-    return maker.join_spec(node, model)[0]
 
 
-@dataclass(kw_only=True)
-class Maker(Resetting, Repairing):
-    """Makes one plan; `reseed_plan` uses it, too."""
+def _remedy_stages(ctx: PlanContext, diagnosis: Diagnosis) -> tuple[list[Stage | None], list[str]]:
+    """Return the stages of the remedy and the hosts that join. Sets `ctx.survivor` and `ctx.method`."""
+    run = ctx.open_run
+    if ctx.remedy is Remedy.RESET and diagnosis.choice is not None:
+        # Once a run has moved data its survivor is fixed: the logs in place are no longer those that were compared.
+        fixed = run is not None and run.pinned and run.kind == Remedy.RESET
+        ctx.survivor = run.survivor if run is not None and fixed else diagnosis.choice.survivor
+        ctx.method = choose_method(ctx, survivor_is_fixed=fixed)
+        method = REGISTRY[ctx.method.name]
+        if refusals := method.refusals(ctx):
+            raise refusals[0]
+        return method.stages(ctx)
+    if ctx.remedy is Remedy.START:
+        return start_stages(ctx, diagnosis.startable), []
+    if ctx.remedy in (Remedy.REPAIR, Remedy.FINISH):
+        # A repair has no survivor, and a run made with another inventory may name a host that is not in this one.
+        if run is not None and any(node.name == run.survivor for node in ctx.survey.nodes):
+            ctx.survivor = run.survivor
+        return repair_stages(ctx)
+    return [], []
 
-    def within(self, survivor: str) -> str:
-        """The program of which the survivor's etcd is a part, as k3s; empty where it is on its own."""
-        node = self.survey.node(survivor)
-        own = own_container(self.survey, node)
-        return self.rt(node).within(own.spec) if own is not None and own.spec is not None else ""
 
-    def plan(self) -> Plan:
-        remedy = self.diagnosis.remedy
-        choice = self.diagnosis.choice
-        survivor: str | None = None
-        stages: list[Stage | None] = []
-        joins: list[str] = []
-        open_run = self.open_run
-        if remedy is Remedy.RESET and choice is not None:
-            pinned = open_run is not None and open_run.pinned and open_run.kind == Remedy.RESET
-            survivor = open_run.survivor if open_run is not None and pinned else choice.survivor
-            found = reseeding(self.survey, self.wish, survivor)
-            chief = self.survey.node(survivor)
-            heirs = len(found.heirs) if isinstance(found, ReseedSpec) else 1
-            ways = TimeEstimates(
-                chief.db.size if chief.db is not None else 0, heirs, size_of(chief.log) if chief.log else 0
-            )
-            self.method = method_of(self.wish, open_run, found, ways, self.within(survivor))
-            if ways.large and not pinned:
-                self.notes.append(ways.told())
-            if self.method.name == RESEED:
-                self.refuse_work_dir()
-                stages, joins = ReseedStages(self, survivor).stages(found)
-            else:
-                stages, joins = self.reset(survivor)
-        elif remedy is Remedy.START:
-            stages = self.start()
-        elif remedy in (Remedy.REPAIR, Remedy.FINISH):
-            # a run that only repairs has none, and that of another inventory may be none of these hosts
-            if open_run and any(node.name == open_run.survivor for node in self.survey.nodes):
-                survivor = open_run.survivor
-            stages, joins = self.repair(survivor)
-        closing = None
-        if remedy is not Remedy.NONE:
-            stages = self.around_units(stages)
-            closed = [node for node in self.nodes() if self.to_close(node, stages)]
-            lanes = [[*self.rolling_again(n), FinishRun(n.name, self.paths(n), self.data(n))] for n in closed]
-            closing = stage("finish", "Close the run", lanes)
-        return Plan(
-            run=self.run,
-            cluster=self.survey.fleet.cluster,
-            remedy=remedy,
-            survivor=survivor,
-            stages=tuple(part for part in stages if part is not None),
-            closing=closing,
-            notes=tuple(self.notes),
-            joins=tuple(joins),
-            left_out=dict(self.left_out),
-            resumed=self.open_run is not None,
-            dead=tuple(sorted(self.wish.dead)),
-            method=self.method,
-            undoable=self.pin(survivor).kind == Remedy.RESET or self.names_only,
-        )
-
-    def start(self) -> list[Stage | None]:
-        """Enough members have all their data: start them as they are and let Raft elect."""
-        lanes: list[list[Step]] = []
-        for name in self.diagnosis.startable:
-            node = self.survey.node(name)
-            lanes.append([*self.open(node, None), *self.start_own(node, waits_for="nothing")])
-        names = self.diagnosis.startable
-        first = electable(self.survey, names)
-        term = first.log.hard_state.term if first.log is not None else 0
-        votes = candidate(self.survey, first, term, names)
-        wait = AwaitQuorum(first.name, self.paths(first), self.data(first), names, candidate=votes)
-        others = [n for n in self.survey.nodes if n.name not in names and n.accessible and not self.dead(n)]
-        # one without what it has acknowledged would vote for whoever starts first, and not for the one that has the data
-        amiss, rest = [node for node in others if node.living], [node.name for node in others]
-        stopping, called = [[*self.open(node, None), *self.fence(node)] for node in amiss], [n.name for n in amiss]
-        they = "it" if len(called) == 1 else "they"
-        if rest:
-            are = "is" if len(rest) == 1 else "are"
-            self.notes.append(
-                f"when quorum stands, {', '.join(rest)} {are} looked at again and repaired member by member"
-            )
-        return [
-            stage("still", f"Stop {', '.join(called)} first: {they} could vote without the data", stopping, called),
-            stage("start", "Start the members that have their data", lanes, essential=names),
-            stage("quorum", "Wait for a leader", [[wait]], essential=names),
-        ]
+def _with_units(ctx: PlanContext, stages: list[Stage | None]) -> list[Stage | None]:
+    """Add the stages for systemd units. After a start they stay held, because a repair may follow."""
+    spared = frozenset(node.name for node in ctx.survey.healthy) | ctx.options.dead
+    release = ctx.remedy is not Remedy.START
+    return units_of_plan(ctx).around(stages, spared=spared, alone=frozenset(ctx.left_out), release=release)
 
 
 __all__ = ["Plan", "check_plan", "fingerprint", "make_plan", "true_policy"]

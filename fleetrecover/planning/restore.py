@@ -15,60 +15,42 @@ Invariants, checked by `check_restore`:
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from shlex import quote
-from typing import Any
 
 from fleetrecover.cluster.histories import beyond
-from fleetrecover.cluster.instances import noun_for, own_container, standing_container, true_policy
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.run_ids import naming_of
 from fleetrecover.cluster.runs import can_undo
 from fleetrecover.cluster.supervisors import made_by_unit
 from fleetrecover.cluster.versions import is_supported
-from fleetrecover.commands.restore import RestoredIdentity
 from fleetrecover.diagnosis.rules.histories import beyond_finding
 from fleetrecover.diagnosis.rules.members import led_finding
 from fleetrecover.diagnosis.rules.reachability import away_finding, mute_finding
 from fleetrecover.diagnosis.rules.versions import BY_HAND, SUPPORTED
 from fleetrecover.errors import FleetRecoverError, Refused, Undetermined
-from fleetrecover.facts import Definition, NodeFacts, Role, RunManifest, Survey
+from fleetrecover.facts import Survey
 from fleetrecover.model import Fleet
+from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.guards import refusal
-from fleetrecover.planning.ownership import data_owner
 from fleetrecover.planning.restore_inputs import (
     BUMP,
     KIND,
     ChosenSnapshot,
-    RestoredMembers,
     RestoreInputs,
+    RestoreJob,
     RestorePlan,
     is_of_another,
+    under_way,
 )
-from fleetrecover.planning.space import SPACE_MARGIN
-from fleetrecover.planning.units import Units, aside_targets
+from fleetrecover.planning.restore_stages import build_restore_plan
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import (
-    AdoptRestored,
-    AwaitQuorum,
-    CheckFiles,
-    EnsureImage,
     Fence,
-    FinishRun,
     KeepData,
-    NoteRestore,
-    OpenRun,
     RestoreData,
     SendSnapshot,
-    Stage,
-    StartNeighbours,
     StartNew,
     StartOriginal,
     Step,
-    StopNeighbours,
-    TrialBoot,
-    stage,
 )
 from fleetrecover.survivor.accounting import unaccounted, unasked
 from fleetrecover.util.text import version_numbers
@@ -156,19 +138,6 @@ def check_matches(survey: Survey, situation: RestoreInputs) -> None:
         )
 
 
-def under_way(situation: RestoreInputs) -> bool:
-    """Whether a restore has begun to change nodes: from then on it is only ever finished, or undone."""
-    run = situation.open_run
-    return (
-        run is not None
-        and run.kind == KIND
-        and any(
-            state.note is not None and ("original" in state.parts or state.adopted)
-            for state in situation.states.values()
-        )
-    )
-
-
 def make_restore_plan(
     survey: Survey, situation: RestoreInputs, *, run: str, token: str, started: str, tool: str
 ) -> RestorePlan:
@@ -194,269 +163,21 @@ def make_restore_plan(
             hint=f"{finish}take it back: `fleetrecover undo {run_open}`",
         )
     check_matches(survey, situation)
-    maker = RestoreMaker(
+    ctx = PlanContext(
         survey=survey,
-        situation=situation,
         run=ours.run if ours is not None else run,
-        token=str(note["token"]) if note else token,
         started=ours.started if ours is not None else started,
         tool=tool,
-        note=note,
+        options=RecoverOptions(dead=situation.dead),
+        members=situation.seats,
     )
-    plan = maker.plan(resumed=ours is not None)
+    job = RestoreJob(situation, str(note["token"]) if note else token, note)
+    plan = build_restore_plan(ctx, job, resumed=ours is not None)
     check_restore(survey.fleet, plan)
     forbids = refusal(survey, [step for part in plan.stages for step in part.steps])
     if forbids is not None:
         raise Refused(f"{forbids.message}; nothing was changed", hint=forbids.advice or None)
     return plan
-
-
-@dataclass(kw_only=True)
-class RestoreMaker(RestoredMembers):
-    """Makes the stages."""
-
-    def plan(self, *, resumed: bool) -> RestorePlan:
-        targets = self.targets()
-        cluster = self.cluster(targets)
-        members = {name for name, _ in cluster}
-        specs = {node.name: self.spec(node) for node in targets}
-        bump = self.bump(targets)
-        prover = min(
-            targets, key=lambda node: (node.name in self.situation.givers, own_container(self.survey, node) is None)
-        )
-        stages = self.stages(targets, specs, cluster, bump, prover)
-        closing = stage(
-            "finish", "Close the run", [[FinishRun(*self.where(n))] for n in [*targets, *self.others(targets)]]
-        )
-        self.tell(targets, bump, members)
-        return RestorePlan(
-            run=self.run,
-            cluster=self.survey.fleet.cluster,
-            chosen=self.situation.chosen,
-            token=self.token,
-            bump=bump,
-            targets=tuple(node.name for node in targets),
-            prover=prover.name,
-            stages=tuple(part for part in stages if part is not None),
-            closing=closing,
-            left_out=dict(self.left_out),
-            notes=tuple(self.notes),
-            resumed=resumed,
-        )
-
-    def stages(
-        self,
-        targets: Sequence[NodeFacts],
-        specs: Mapping[str, tuple[Definition, tuple[str, ...]]],
-        cluster: tuple[tuple[str, tuple[str, ...]], ...],
-        bump: int,
-        prover: NodeFacts,
-    ) -> list[Stage | None]:
-        """All but the closing; None for what is done already. `specs`: by host its definition, and what was exchanged in it."""
-        note = self.note or self.fresh_note(cluster, bump, targets)
-        ready = all(self.state(n).adopted or self.state(n).restored for n in targets)
-        moved = under_way(self.situation)
-        stages: list[Stage | None] = [
-            stage(
-                "open",
-                "Record the run on the nodes",
-                [
-                    *(self.open(node, note) for node in targets),
-                    *(self.record(node, note) for node in self.others(targets)),
-                ],
-                self.all(targets),
-            ),
-            None if moved or ready else self.prove(prover, specs[prover.name][0]),
-            stage(
-                "prepare",
-                "Restore on every node, beside what is there; nothing is stopped yet",
-                [self.prepare(node, specs[node.name][0], cluster, bump) for node in targets],
-                self.all(targets),
-            ),
-            stage("fence", "Stop what lives by etcd, and etcd", self.fences(targets), self.all(targets)),
-            stage("switch", "Old data aside, new data in", [self.switch(n) for n in targets], self.all(targets)),
-            stage("start", "Start every node's etcd", [self.start(n, *specs[n.name]) for n in targets]),
-        ]
-        if any(part is not None for part in stages[2:]) or not any(node.healthy for node in targets):
-            wait = AwaitQuorum(*self.where(prover), tuple(node.name for node in targets))
-            stages.append(stage("quorum", "Wait for a leader", [[wait]], [prover.name]))
-        stages = self.around_units(stages, targets)
-        again = [self.again(node) for node in self.survey.nodes if node.accessible]
-        return [*stages, stage("kubernetes", "Start again what lives by etcd", again)]
-
-    def around_units(self, stages: Sequence[Stage | None], targets: Sequence[NodeFacts]) -> list[Stage | None]:
-        """The stages, and what the units that start etcd need; those of a node that is only stopped are kept from starting."""
-        units = Units(self.survey, self.run, lambda node: (self.paths(node), self.data(node)))
-        spared = frozenset(node.name for node in targets if node.healthy)
-        kept = frozenset(node.name for node in self.others(targets))
-        for node in self.others(targets):
-            for step in units.hold(node):
-                self.notes.append(
-                    f"the unit {step.unit} on {node.name}, which is declared dead, is kept from starting for good: "
-                    f"`systemctl disable {step.unit}` there before the run is cleaned away"
-                )
-        return units.around(stages, spared=spared, alone=frozenset(), release=True, kept=kept)
-
-    def open(self, node: NodeFacts, note: Mapping[str, Any]) -> list[Step]:
-        keep = node.keep(self.run)
-        if keep is not None and keep.pin is not None and keep.containers and self.state(node).note is not None:
-            return []
-        return [self.pinned(node, note), NoteRestore(*self.where(node), note)]
-
-    def record(self, node: NodeFacts, note: Mapping[str, Any]) -> list[Step]:
-        """Record the run on a node that is only stopped."""
-        keep = node.keep(self.run)
-        return [] if keep is not None and keep.pin is not None and keep.containers else [self.pinned(node, note)]
-
-    def pinned(self, node: NodeFacts, note: Mapping[str, Any]) -> OpenRun:
-        pin = RunManifest(
-            run=self.run,
-            cluster=self.survey.fleet.cluster,
-            survivor=str(note["hosts"][0]),
-            started=self.started,
-            kind=KIND,
-            dead=tuple(sorted(self.situation.dead)),
-            tool=self.tool,
-            restored=self.makes(note),
-            naming=naming_of(self.survey.fleet),
-        )
-        theirs = tuple(c.id for c in node.theirs)
-        return OpenRun(*self.where(node), pin, theirs)
-
-    def send(self, node: NodeFacts) -> SendSnapshot:
-        chosen = self.situation.chosen
-        return SendSnapshot(*self.where(node), chosen.name, chosen.size, chosen.sha256)
-
-    def image(self, spec: Definition) -> str:
-        return spec.image
-
-    def prove(self, node: NodeFacts, spec: Definition) -> Stage | None:
-        chosen = self.situation.chosen
-        arch = self.rt(node).config(spec).given.get("unsupported-arch")
-        environment = (f"ETCD_UNSUPPORTED_ARCH={arch}",) if arch else ()
-        container = self.paths(node).quarantine_name(self.name(node))
-        trial = TrialBoot(
-            *self.where(node),
-            self.image(spec),
-            self.situation.tools[node.name],
-            container,
-            chosen.size,
-            chosen.revision,
-            environment,
-        )
-        title = f"Prove the snapshot on {node.name}: restore it aside and boot it without network"
-        return stage("prove", title, [[self.send(node), trial]], [node.name])
-
-    def prepare(
-        self, node: NodeFacts, spec: Definition, cluster: tuple[tuple[str, tuple[str, ...]], ...], bump: int
-    ) -> list[Step]:
-        state = self.state(node)
-        if state.adopted or state.restored:
-            return []
-        self.check_space(node)
-        config = self.rt(node).config(spec)
-        identity = RestoredIdentity(config.name, config.advertise_peer_urls, cluster, self.token)
-        steps: list[Step] = []
-        if own_container(self.survey, node) is None:
-            files = tuple(sorted(set(self.rt(node).files(spec)) - {self.data(node), self.paths(node).wal}))
-            if files:
-                steps.append(CheckFiles(*self.where(node), files))
-        owner = data_owner(spec, node, self.survey.nodes)
-        giver = self.situation.givers.get(node.name)
-        if giver is not None:
-            steps.append(EnsureImage(*self.where(node), self.image(spec), giver[1], giver[0]))
-        tool, size = self.situation.tools[node.name], self.situation.chosen.size
-        steps += [
-            self.send(node),
-            RestoreData(*self.where(node), self.image(spec), tool, identity, size, bump, owner),
-        ]
-        return steps
-
-    def check_space(self, node: NodeFacts) -> None:
-        need = 2 * self.situation.chosen.size + 2 * SPACE_MARGIN
-        data = node.data
-        if data is not None and data.wal_mount and data.has_member and not self.state(node).adopted:
-            raise Refused(
-                f"{node.name}: its WAL directory {data.wal} is a mount point, so it cannot be moved",
-                hint="etcd being stopped, move the WAL into a directory below that one and name it with --wal-dir",
-            )
-        if data is not None and data.wal and not data.wal_shared and data.wal_free < SPACE_MARGIN:
-            raise Refused(
-                f"{node.name}: the restore needs {SPACE_MARGIN / 1e6:,.0f} MB in {data.wal}, only {data.wal_free / 1e6:,.0f} MB "
-                "are free",
-                hint=f"free {(SPACE_MARGIN - data.wal_free) / 1e6:,.0f} MB on the filesystem of {data.wal}",
-            )
-        free = data.free if data else None
-        if free is not None and free < need:
-            raise Refused(
-                f"{node.name}: the restore needs {need / 1e6:,.0f} MB beside its data, only {free / 1e6:,.0f} MB are free",
-                hint=f"free {(need - free) / 1e6:,.0f} MB on the filesystem of {self.data(node)}",
-            )
-
-    def fences(self, targets: Sequence[NodeFacts]) -> list[list[Step]]:
-        """Every node that answers, those declared dead too: an old etcd must not go on serving."""
-        names = {node.name for node in targets}
-        return [self.fence(node, target=node.name in names) for node in self.survey.nodes if node.accessible]
-
-    def fence(self, node: NodeFacts, *, target: bool) -> list[Step]:
-        if target and self.state(node).adopted:
-            return []
-        steps: list[Step] = []
-        names = self.situation.neighbours.get(node.name, ())
-        if names:
-            steps.append(StopNeighbours(*self.where(node), names))
-        stopping = [
-            container
-            for container in node.containers
-            if container.role is not Role.QUARANTINE and (container.armed or container.name == self.name(node))
-        ]
-        if stopping:
-            steps.append(Fence(*self.where(node), aside_targets(self.paths(node), node, stopping)))
-        return steps
-
-    def switch(self, node: NodeFacts) -> list[Step]:
-        state = self.state(node)
-        if state.adopted:
-            return []
-        steps: list[Step] = []
-        if node.has_member:
-            keep = node.keep(self.run)
-            taken = set(keep.discarded) if keep else set()
-            part = "original"
-            # a node that had no data has ours, where an earlier attempt was interrupted right after moving it in
-            if "original" in state.parts or (keep is not None and keep.no_data):
-                number = 1
-                while f"discarded-{number}" in taken:
-                    number += 1
-                part = f"discarded-{number}"
-            steps.append(KeepData(*self.where(node), part))
-        return [*steps, AdoptRestored(*self.where(node))]
-
-    def start(self, node: NodeFacts, spec: Definition, replaced: tuple[str, ...]) -> list[Step]:
-        own = own_container(self.survey, node)
-        there = standing_container(self.survey, node)
-        adopted = self.state(node).adopted
-        if own is not None and not own.forced:
-            policy = true_policy(node, own)
-            if adopted and own.name == self.name(node) and own.running and own.restart_policy == policy:
-                return []
-            replaces = self.name(node) if there is not None and there.role is Role.MEMBER else None
-            return [StartOriginal(*self.where(node), own.id, self.name(node), policy, replaces, "nothing")]
-        if adopted and there is not None and there.role is Role.MEMBER and there.running:
-            return []
-        plain = self.rt(node).plain(spec, name=self.name(node), run=self.run, role=Role.MEMBER)
-        reason = (
-            f"{own.name} carries --force-new-cluster"
-            if own
-            else f"the node has no etcd {noun_for(self.survey, node)} of its own"
-        )
-        return [StartNew(*self.where(node), plain, self.name(node), self.fleet_policy(), reason, replaced)]
-
-    def again(self, node: NodeFacts) -> list[Step]:
-        if node.name in self.situation.dead:
-            return []
-        names = self.situation.neighbours.get(node.name, ())
-        return [StartNeighbours(*self.where(node), names)] if names else []
 
 
 def check_restore(fleet: Fleet, plan: RestorePlan) -> None:

@@ -16,6 +16,7 @@ from fleetrecover import steps as s
 from fleetrecover.cluster.supervisors import cannot_hold, units_of
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.facts import Container, NodeFacts, Survey
+from fleetrecover.planning.context import PlanContext
 from fleetrecover.runtime import remakes
 from fleetrecover.steps import FenceTarget
 
@@ -128,6 +129,11 @@ class Units:
         """All of the node's own containers that stay when they stop, each with a name under which nothing finds it."""
         paths, _ = self.where(node)
         return aside_targets(paths, node, (c for c in node.theirs if not c.vanishes))
+
+
+def units_of_plan(ctx: PlanContext) -> Units:
+    """Return the unit planner for a context."""
+    return Units(ctx.survey, ctx.run, lambda node: (ctx.paths(node), ctx.data_dir(node)))
 
 
 def aside_targets(paths: RunPaths, node: NodeFacts, containers: Iterable[Container]) -> tuple[FenceTarget, ...]:

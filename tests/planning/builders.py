@@ -8,8 +8,9 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role, RunDir, RunManifest, Survey
+from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.planner import Maker, make_plan
+from fleetrecover.planning.planner import make_plan
 from tests.fakes.nodes import DATA, FakeFleet, make_log
 from tests.fakes.recovery import RUN, finish, planned
 
@@ -33,9 +34,9 @@ def made(survey: Survey, wish: RecoverOptions | None = None, run: str = RUN) -> 
     return make_plan(survey, diagnose(survey, wish), wish, run=run, started="2026-01-01T00:00:00Z")
 
 
-def maker(seen: Survey) -> Maker:
-    return Maker(
-        survey=seen, run=RUN, started="", tool="", diagnosis=diagnose(seen, RecoverOptions()), wish=RecoverOptions()
+def context(seen: Survey) -> PlanContext:
+    return PlanContext.of(
+        survey=seen, run=RUN, started="", tool="", diagnosis=diagnose(seen, RecoverOptions()), options=RecoverOptions()
     )
 
 

@@ -14,11 +14,17 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import Unsupported
 from fleetrecover.facts import Container, NodeFacts, Proof, RunDir, RunManifest, Survey
-from fleetrecover.planning.planner import make_plan
+from fleetrecover.planning.fencing import fence, fencing_order
+from fleetrecover.planning.instances import start_own_instance, temporary_instance
+from fleetrecover.planning.join import hand_over_stage, join_stage, joins_as_learner, prepare_joiner, select_joiners
+from fleetrecover.planning.methods.reset import correct_survivor_url
+from fleetrecover.planning.planner import build_plan, make_plan
+from fleetrecover.planning.repair import promotion_stage
+from fleetrecover.planning.run_record import close_stale_runs, discard_name, open_run
 from tests.fakes.nodes import CLUSTER, DATA, FakeFleet, make_log
 from tests.fakes.recovery import NEXT, RUN
 from tests.fakes.surveys import database, status
-from tests.planning.builders import PATHS, changed, degraded, made, maker
+from tests.planning.builders import PATHS, changed, context, degraded, made
 from tests.planning.test_repair import ILL, OFF, made_by, own, whole
 
 BROKEN = FakeFleet.broken(3, wiped=2).survey()
@@ -58,7 +64,7 @@ def third(*containers: Container, has_member: bool = False, **more: Any) -> tupl
 )
 def test_what_lies_at_a_joiner_is_put_aside(state: str, data: bool, keep: dict[str, Any], part: str | None) -> None:
     seen, node = third(own(state), has_member=data, keeps=(RunDir(RUN, PATHS.root, PIN, **keep),))
-    steps = maker(seen).prepare(node, seen.node("n1"))
+    steps = prepare_joiner(context(seen), node, seen.node("n1"))
     assert [step.part for step in steps if isinstance(step, s.KeepData)] == ([part] if part else [])
     assert [type(step) for step in steps if not isinstance(step, s.KeepData)] == [s.EnsureImage, s.CheckFiles]
 
@@ -68,12 +74,12 @@ def test_a_joiner_needs_its_image_and_the_files_that_its_command_names() -> None
     spec = container_spec(own().spec)
     for image, image_id in ((spec.image, "sha256:etcd"), ("etcd:other", "")):
         seen, node = third(own(spec=replace(spec, image=image), image=image))
-        images, files = maker(seen).prepare(node, seen.node("n1"))
+        images, files = prepare_joiner(context(seen), node, seen.node("n1"))
         assert isinstance(images, s.EnsureImage) and isinstance(files, s.CheckFiles)
         assert (images.image, images.image_id, images.source) == (image, image_id, "n1")
         assert files.files == ("/etc/kubernetes",)
     seen, node = third(own(spec=replace(spec, binds=tuple(bind for bind in spec.binds if bind.startswith(DATA)))))
-    assert [type(step) for step in maker(seen).prepare(node, seen.node("n1"))] == [s.EnsureImage]
+    assert [type(step) for step in prepare_joiner(context(seen), node, seen.node("n1"))] == [s.EnsureImage]
 
 
 @pytest.mark.parametrize(
@@ -116,7 +122,7 @@ def test_which_version_tells_whether_there_are_learners(
         db=replace(database(9), cluster_version=stored),
         containers=(replace(there, image=f"etcd:{image}" if image == "latest" else f"etcd:v{image}"),),
     )
-    assert maker(BROKEN).learners(chief) is learns
+    assert joins_as_learner(context(BROKEN), chief) is learns
 
 
 @pytest.mark.parametrize(
@@ -134,7 +140,7 @@ def test_which_version_tells_whether_there_are_learners(
 def test_a_learner_gets_its_own_container_before_its_vote(containers: tuple[Container, ...], steps: list[str]) -> None:
     """Its client port is waited for by that container's name, where it opens in it."""
     seen, node = third(*containers, has_member=True)
-    part = maker(seen).grow(node, seen.node("n1"), ClusterMember(3, "etcd-n3", (), True, "n3"))
+    part = join_stage(context(seen), node, seen.node("n1"), ClusterMember(3, "etcd-n3", (), True, "n3"))
     assert part is not None and part.essential == frozenset()
     told = [
         f"{type(step).__name__} {getattr(step, 'waits', getattr(step, 'name', ''))}".rstrip() for step in part.steps
@@ -144,7 +150,7 @@ def test_a_learner_gets_its_own_container_before_its_vote(containers: tuple[Cont
 
 def test_where_there_are_no_learners_who_comes_in_must() -> None:
     seen = changed(BROKEN, "n1", status=replace(status(1), version="3.3.15"))
-    part = maker(seen).grow(seen.node("n3"), seen.node("n1"))
+    part = join_stage(context(seen), seen.node("n3"), seen.node("n1"))
     assert part is not None and part.essential == {"n3"}
 
 
@@ -165,14 +171,14 @@ def test_who_has_joined_gets_its_own_container_or_keeps_the_joiner(
     containers: tuple[Container, ...], joins: bool, steps: list[str]
 ) -> None:
     seen, node = third(*containers, has_member=True)
-    part = maker(seen).settle([(node, joins)], seen.node("n1"))
+    part = hand_over_stage(context(seen), [(node, joins)], seen.node("n1"))
     assert [type(step).__name__ for step in (part.steps if part else ())] == steps
 
 
 def test_a_joiner_that_stays_is_asked_as_it_was_made() -> None:
     spec = replace(container_spec(own().spec), command=("etcd", "--listen-client-urls=http://10.0.0.3:4001"))
     seen, node = third(ours(spec=spec), has_member=True)
-    part = maker(seen).settle([(node, False)], seen.node("n1"))
+    part = hand_over_stage(context(seen), [(node, False)], seen.node("n1"))
     assert part is not None
     [asked] = [step for step in part.steps if isinstance(step, s.Reopen)]
     assert asked.spec == spec
@@ -181,8 +187,8 @@ def test_a_joiner_that_stays_is_asked_as_it_was_made() -> None:
 def test_why_a_host_does_not_come_in() -> None:
     silent = FakeFleet.broken(3, wiped=1, dead=1).survey()
     for problem, why in ((silent.node("n3").problem, "n3: no answer"), (None, "not reachable")):
-        plans = maker(changed(silent, "n3", problem=problem))
-        assert [node.name for node in plans.joiners("n1")] == ["n2"]
+        plans = context(changed(silent, "n3", problem=problem))
+        assert [node.name for node in select_joiners(plans, "n1")] == ["n2"]
         assert plans.left_out == {"n3": why}
 
 
@@ -194,7 +200,7 @@ def test_what_stands_there_is_written_down_but_for_what_the_run_has_made() -> No
     there = (own(), ours(name="j"), ours("quarantine", name="q"), ours("joining", run=NEXT, name="x"))
     for fleet, more in ((BROKEN, ()), (degraded(3, 1).survey(), (f"quarantine of {RUN}",))):
         seen = changed(fleet, "n3", containers=there, keeps=())
-        [opened] = maker(seen).open(seen.node("n3"), "n1")
+        [opened] = open_run(context(seen), seen.node("n3"), "n1")
         assert isinstance(opened, s.OpenRun)
         assert {*opened.containers} == {own().id, f"joining of {NEXT}", *more}
 
@@ -207,42 +213,42 @@ def test_a_run_is_written_down_anew_where_a_reset_goes_on_otherwise() -> None:
     ):
         keep = RunDir(RUN, PATHS.root, PIN, containers=True)
         node = replace(seen.node("n3"), keeps=(keep,))
-        assert len(maker(seen).open(node, survivor)) == count
+        assert len(open_run(context(seen), node, survivor)) == count
 
 
 def test_a_joiner_of_an_earlier_run_has_no_policy_to_be_given_back() -> None:
     pin = replace(PIN, run=NEXT)
     stale = RunDir(NEXT, "/k", pin, finished=True, stale=True, policies={"joining of x": "always"})
     seen, node = third(ours(run="x"), keeps=(stale,))
-    assert [type(step) for step in maker(seen).close_stale(node)] == [s.CloseEarlier]
+    assert [type(step) for step in close_stale_runs(context(seen), node)] == [s.CloseEarlier]
 
 
 def test_who_runs_without_data_is_fenced_first() -> None:
     """It would vote for whoever is left."""
     seen = changed(BROKEN, "n1", containers=(own("running"),))
     seen = changed(seen, "n3", containers=(own("running"),))
-    assert [node.name for node in maker(seen).to_fence()] == ["n3", "n1", "n2"]
+    assert [node.name for node in fencing_order(context(seen))] == ["n3", "n1", "n2"]
 
 
 def test_what_the_run_has_made_is_not_fenced() -> None:
     seen, node = third(own("running", name="other"), ours(restart_policy="always"))
-    [fence] = maker(seen).fence(node)
-    assert isinstance(fence, s.Fence) and [target.name for target in fence.targets] == ["other"]
+    [step] = fence(context(seen), node)
+    assert isinstance(step, s.Fence) and [target.name for target in step.targets] == ["other"]
 
 
 def test_only_the_runs_own_container_is_replaced_by_the_nodes() -> None:
     for there, name in ((ours(), "etcd"), (ours(run=NEXT), None), (own("running"), None)):
         seen, node = third(there, *([] if there.role is None else [ASIDE]))
-        assert maker(seen).replaced_by(node) == name
+        assert temporary_instance(context(seen), node) == name
     seen, node = third(replace(ours("member"), settled=True))
-    assert maker(seen).replaced_by(node) is None, "the run is over there, and it is the node's own now"
+    assert temporary_instance(context(seen), node) is None, "the run is over there, and it is the node's own now"
 
 
 def test_what_stands_for_the_nodes_own_container_is_not_given_its_policy() -> None:
     """That one lies aside, since it carries the force flag."""
     kept = RunDir(RUN, PATHS.root, PIN, containers=True, policies={own().id: "always"}, names={own().id: "etcd"})
     seen, node = third(replace(ASIDE, forced=True), ours("member"), has_member=True, keeps=(kept,))
-    part = maker(seen).promotion(node, ClusterMember(3, "etcd-n3", (), True, "n3"), seen.node("n1"))
+    part = promotion_stage(context(seen), node, ClusterMember(3, "etcd-n3", (), True, "n3"), seen.node("n1"))
     assert part is not None and [type(step) for step in part.steps] == [s.Promote]
 
 
@@ -265,7 +271,7 @@ def test_a_nodes_own_container_is_started_unless_it_stands_as_it_should(
 ) -> None:
     kept = RunDir(RUN, PATHS.root, PIN, containers=True, policies={own().id: "always"}, names={own().id: "etcd"})
     seen, node = third(*containers, has_member=True, keeps=(kept,))
-    assert [type(step).__name__ for step in maker(seen).start_own(node, waits_for="nothing")] == steps
+    assert [type(step).__name__ for step in start_own_instance(context(seen), node, waits_for="nothing")] == steps
 
 
 def test_one_that_was_rebuilt_and_runs_is_waited_for_until_it_answers() -> None:
@@ -275,8 +281,8 @@ def test_one_that_was_rebuilt_and_runs_is_waited_for_until_it_answers() -> None:
         replace(ASIDE, forced=True), ours("member", restart_policy="always"), has_member=True, keeps=(kept,)
     )
     assert not node.healthy
-    assert [type(step) for step in maker(seen).start_own(node)] == [s.StartRebuilt]
-    assert maker(seen).start_own(replace(node, status=status(3, healthy=True, leader=3))) == []
+    assert [type(step) for step in start_own_instance(context(seen), node)] == [s.StartRebuilt]
+    assert start_own_instance(context(seen), replace(node, status=status(3, healthy=True, leader=3))) == []
 
 
 def test_what_is_discarded_gets_a_place_of_its_own() -> None:
@@ -287,7 +293,7 @@ def test_what_is_discarded_gets_a_place_of_its_own() -> None:
         (("discarded-1", "discarded-1-2"), "discarded-1-3"),
     ):
         kept = RunDir(RUN, PATHS.root, PIN, discarded=taken)
-        assert maker(BROKEN).discard(replace(node, keeps=(kept,))) == part
+        assert discard_name(context(BROKEN), replace(node, keeps=(kept,))) == part
 
 
 # --- the survivor ---
@@ -300,7 +306,7 @@ def test_a_survivor_at_anothers_peer_url_is_given_its_own_before_anybody_is_told
     moved = tuple(replace(m, peer_urls=("https://10.0.0.2:2380",)) if m.id == 1 else m for m in known.members)
     there = replace(chief, log=replace(chief.log, configuration_at_end=replace(known, members=moved)))
     seen = changed(BROKEN, "n1", log=there.log)
-    assert maker(BROKEN).place_survivor(chief) is None
+    assert correct_survivor_url(context(BROKEN), chief) is None
     plan = made(seen, RecoverOptions(method="reset"))
     part = plan.stage("place")
     assert part is not None
@@ -404,8 +410,8 @@ def test_a_run_is_closed_only_where_it_was_opened() -> None:
 @pytest.mark.parametrize(("facts", "dead"), [(OFF, set()), ({}, {"n3"})], ids=["away", "declared dead, and back"])
 def test_a_start_promises_no_repair_of_who_is_left_out(facts: dict[str, Any], dead: set[str]) -> None:
     seen = FakeFleet.broken(3, wiped=1).survey()
-    making = replace(maker(seen), survey=changed(seen, "n3", **facts), wish=RecoverOptions(frozenset(dead)))
-    assert making.plan().notes == ()
+    making = replace(context(seen), survey=changed(seen, "n3", **facts), options=RecoverOptions(frozenset(dead)))
+    assert build_plan(making, diagnose(seen, RecoverOptions())).notes == ()
 
 
 @pytest.mark.parametrize(("hosts", "said"), [(["n5"], "Stop n5 first: it"), (["n4", "n5"], "Stop n4, n5 first: they")])

@@ -6,21 +6,22 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.members import ClusterMember
+from fleetrecover.cluster.members import ClusterMember, peer_address
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, NodeFacts, Role
-from fleetrecover.planning.join import Joining
+from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.join import hand_over_learner, hand_over_stage, join_stage, prepare_joiner
 from fleetrecover.steps import Join, KeepData, Promote
 from tests.fakes.nodes import make_container
 from tests.planning.methods.test_reseed import changed, fleet
 
 
-def joining(*containers: Container, seats: tuple[ClusterMember, ...] = ()) -> tuple[Joining, NodeFacts, NodeFacts]:
+def joining(*containers: Container, seats: tuple[ClusterMember, ...] = ()) -> tuple[PlanContext, NodeFacts, NodeFacts]:
     """What makes the steps of run r1, n2 with these containers, and n1 which it joins."""
     seen, found = changed(fleet(), "n2", containers=containers), Diagnosis(Verdict.DEGRADED, Remedy.REPAIR, seats, ())
     return (
-        Joining(survey=seen, run="r1", started="", tool="", diagnosis=found, wish=RecoverOptions()),
+        PlanContext.of(survey=seen, run="r1", started="", tool="", diagnosis=found, options=RecoverOptions()),
         seen.node("n2"),
         seen.node("n1"),
     )
@@ -34,32 +35,34 @@ def ours(role: Role, number: int = 2) -> Container:
 
 @pytest.mark.parametrize("seated", [True, False])
 def test_the_data_of_a_voter_that_counts_stays_in_place(seated: bool) -> None:
-    maker, joiner, chief = joining(make_container(2, 3))
-    assert any(isinstance(step, KeepData) for step in maker.prepare(joiner, chief, seated=seated)) is not seated
+    ctx, joiner, chief = joining(make_container(2, 3))
+    assert (
+        any(isinstance(step, KeepData) for step in prepare_joiner(ctx, joiner, chief, keeps_data=seated)) is not seated
+    )
 
 
 @pytest.mark.parametrize(("host", "address"), [("n2", "10.0.0.8"), (None, "10.0.0.2")])
 def test_it_has_the_address_of_its_own_seat_and_of_no_other(host: str | None, address: str) -> None:
-    maker, joiner, _ = joining(
+    ctx, joiner, _ = joining(
         ours(Role.JOINING, 8), seats=(ClusterMember(8, "", ("https://10.0.0.8:2380",), True, host),)
     )
-    assert maker.etcd_address(joiner) == address
+    assert peer_address(ctx.survey, ctx.members, joiner) == address
 
 
 @pytest.mark.parametrize(("name", "steps"), [("", [Join, Promote]), ("etcd-n2", [Promote])])
 def test_one_that_runs_has_not_joined_before_the_cluster_knows_its_name(name: str, steps: list[type]) -> None:
-    maker, joiner, chief = joining(ours(Role.JOINING))
-    part = maker.grow(joiner, chief, ClusterMember(8, name, ("https://10.0.0.2:2380",), True, "n2"))
+    ctx, joiner, chief = joining(ours(Role.JOINING))
+    part = join_stage(ctx, joiner, chief, ClusterMember(8, name, ("https://10.0.0.2:2380",), True, "n2"))
     assert part is not None and [type(step) for step in part.steps] == steps
 
 
 @pytest.mark.parametrize("forced", [True, False])
 def test_a_container_with_the_force_flag_never_takes_over(forced: bool) -> None:
-    maker, joiner, _ = joining(replace(make_container(2, 3), forced=forced))
-    assert (maker.takes_over(joiner, joins=True) is None) is forced
+    ctx, joiner, _ = joining(replace(make_container(2, 3), forced=forced))
+    assert (hand_over_learner(ctx, joiner, joins=True) is None) is forced
 
 
 @pytest.mark.parametrize(("role", "left"), [(Role.JOINING, False), (Role.MEMBER, True)])
 def test_what_was_rebuilt_to_stay_is_not_settled_like_a_joiner(role: Role, left: bool) -> None:
-    maker, joiner, chief = joining(ours(role))
-    assert (maker.settle([(joiner, False)], chief) is None) is left
+    ctx, joiner, chief = joining(ours(role))
+    assert (hand_over_stage(ctx, [(joiner, False)], chief) is None) is left

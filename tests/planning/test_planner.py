@@ -19,16 +19,22 @@ from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import FleetRecoverError, Refused, Unsupported
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Proof, Role, RunDir, RunManifest
+from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.fencing import fence
 from fleetrecover.planning.guards import check_plan
+from fleetrecover.planning.instances import fleet_restart_policy, require_definition
+from fleetrecover.planning.join import hand_over_stage, member_identity
+from fleetrecover.planning.methods.reset import holds_voter_data, reset_steps
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.planner import Maker, made_like
+from fleetrecover.planning.planner import made_like
+from fleetrecover.planning.run_record import close_stale_runs, needs_closing, recovery_manifest
 from fleetrecover.planning.space import SPACE_MARGIN
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
 from fleetrecover.runtime.containers import Containers
 from tests.fakes import surveys
 from tests.fakes.nodes import CLUSTER, DATA, FakeFleet, address, make_log
 from tests.fakes.recovery import NEXT, RUN, all_steps, assert_whole, finish, interrupted_everywhere, planned
-from tests.planning.builders import PATHS, changed, degraded, left_behind, made, maker, of
+from tests.planning.builders import PATHS, changed, context, degraded, left_behind, made, of
 
 
 def steps_of(plan: Plan, kind: type[s.Step]) -> list[s.Step]:
@@ -137,7 +143,7 @@ def test_what_cannot_be_made_again_is_refused_by_name() -> None:
     seen = FakeFleet.broken(1).survey()
     [node] = seen.nodes
     [own] = node.containers
-    assert own.config is not None and maker(seen).spec(node, own) is own.spec
+    assert own.config is not None and require_definition(context(seen), node, own) is own.spec
     for change, said in (
         ({"spec": None, "spec_problem": "--gpus"}, "a setting that cannot be reproduced: --gpus"),
         ({"config": None, "spec_problem": "a script"}, "container etcd: a script"),
@@ -145,17 +151,17 @@ def test_what_cannot_be_made_again_is_refused_by_name() -> None:
     ):
         odd: dict[str, Any] = dict(change)
         with pytest.raises(Unsupported, match=said):
-            maker(seen).spec(node, replace(own, **odd))
+            require_definition(context(seen), node, replace(own, **odd))
 
 
 def test_who_has_no_peer_url_cannot_be_added() -> None:
     seen = FakeFleet.broken(1).survey()
     [node] = seen.nodes
     spec = container_spec(node.containers[0].spec)
-    assert maker(seen).member_of(node, spec) == ("etcd-n1", ("https://10.0.0.1:2380",))
+    assert member_identity(context(seen), node, spec) == ("etcd-n1", ("https://10.0.0.1:2380",))
     less = replace(spec, command=tuple(word for word in spec.command or () if "advertise-peer-urls" not in word))
     with pytest.raises(Unsupported, match="gives no --name or no --initial-advertise-peer-urls"):
-        maker(seen).member_of(node, less)
+        member_identity(context(seen), node, less)
 
 
 def test_the_fleets_policy_is_that_of_the_first_that_starts_by_itself() -> None:
@@ -163,9 +169,9 @@ def test_the_fleets_policy_is_that_of_the_first_that_starts_by_itself() -> None:
     [one], [two] = seen.nodes[0].containers, seen.nodes[1].containers
     seen = changed(seen, "n1", containers=(replace(one, restart_policy="no"),))
     seen = changed(seen, "n2", containers=(replace(two, restart_policy="unless-stopped"),))
-    assert maker(seen).fleet_policy() == "unless-stopped"
+    assert fleet_restart_policy(context(seen)) == "unless-stopped"
     nobody = replace(seen, nodes=seen.nodes[:1])
-    assert maker(nobody).fleet_policy() == "always"
+    assert fleet_restart_policy(context(nobody)) == "always"
 
 
 def test_what_has_the_name_is_set_aside_though_it_is_down_for_good() -> None:
@@ -174,7 +180,7 @@ def test_what_has_the_name_is_set_aside_though_it_is_down_for_good() -> None:
     idle = replace(own, restart_policy="no")
     for there, fenced in (((idle,), ["etcd"]), ((own, replace(idle, id="x", name="other")), ["etcd"])):
         node = replace(seen.nodes[0], containers=there)
-        [step] = maker(replace(seen, nodes=(node,))).fence(node)
+        [step] = fence(context(replace(seen, nodes=(node,))), node)
         assert isinstance(step, s.Fence) and [target.name for target in step.targets] == fenced
 
 
@@ -184,7 +190,7 @@ def test_what_goes_when_it_stops_is_left_alone_where_no_unit_makes_it_anew() -> 
     [own] = seen.nodes[0].containers
     leaving = replace(own, state="running", spec=replace(container_spec(own.spec), auto_remove=True))
     node = replace(seen.nodes[0], containers=(leaving,))
-    assert maker(replace(seen, nodes=(node,))).fence(node) == []
+    assert fence(context(replace(seen, nodes=(node,))), node) == []
 
 
 def test_who_joins_is_asked_as_its_own_command_says_and_not_as_a_joiner_that_was_left() -> None:
@@ -198,10 +204,10 @@ def test_who_joins_is_asked_as_its_own_command_says_and_not_as_a_joiner_that_was
     fleet.nodes[1].container, fleet.nodes[1].others = None, [left]
     fleet.nodes[1].keeps[NEXT] = RunDir(NEXT, "/k", RunManifest(NEXT, "fake", "n1", "2026-01-01T00:00:00Z", "reset"))
     seen = fleet.survey()
-    part = maker(seen).settle([(seen.node("n2"), True)], seen.node("n1"))
+    part = hand_over_stage(context(seen), [(seen.node("n2"), True)], seen.node("n1"))
     assert part is not None
     [asked] = [step for step in part.steps if isinstance(step, s.Reopen)]
-    assert maker(seen).member_of(seen.node("n2"), asked.spec) == ("etcd-n2", ("https://10.0.0.2:2380",))
+    assert member_identity(context(seen), seen.node("n2"), asked.spec) == ("etcd-n2", ("https://10.0.0.2:2380",))
 
 
 def test_a_policy_that_is_as_it_was_is_not_given_back() -> None:
@@ -211,7 +217,7 @@ def test_a_policy_that_is_as_it_was_is_not_given_back() -> None:
     for policy, steps in (("always", [s.CloseEarlier]), ("no", [s.RestorePolicy, s.CloseEarlier])):
         keep = RunDir(NEXT, "/k", pin, finished=True, stale=True, policies={own.id: "always"})
         node = replace(seen.nodes[0], keeps=(keep,), containers=(replace(own, restart_policy=policy),))
-        assert [type(step) for step in maker(replace(seen, nodes=(node,))).close_stale(node)] == steps
+        assert [type(step) for step in close_stale_runs(context(replace(seen, nodes=(node,))), node)] == steps
 
 
 def test_data_that_lies_aside_is_no_voters_that_could_be_started() -> None:
@@ -222,15 +228,15 @@ def test_data_that_lies_aside_is_no_voters_that_could_be_started() -> None:
     assert data is not None
     pending = {"n2": next(seat for seat in diagnose(there, RecoverOptions()).seats if seat.host == "n2")}
     moved = changed(there, "n2", data=replace(data, has_member=False))
-    assert maker(there).seated(there.node("n2"), pending)
-    assert not maker(there).seated(moved.node("n2"), pending)
+    assert holds_voter_data(context(there), there.node("n2"), pending)
+    assert not holds_voter_data(context(there), moved.node("n2"), pending)
 
 
 def test_a_voter_that_is_waited_for_is_started_on_its_own_data_alone() -> None:
     there = FakeFleet.broken(3).survey()
     pending = {"n2": next(seat for seat in diagnose(there, RecoverOptions()).seats if seat.host == "n2")}
-    assert not maker(there).seated(replace(there.node("n2"), log=make_log(3, 3, 18)), pending)
-    assert not maker(there).seated(there.node("n3"), pending)
+    assert not holds_voter_data(context(there), replace(there.node("n2"), log=make_log(3, 3, 18)), pending)
+    assert not holds_voter_data(context(there), there.node("n3"), pending)
 
 
 @pytest.mark.parametrize(
@@ -264,7 +270,7 @@ def test_a_reset_goes_on_from_what_lies_there(keep: dict[str, Any], steps: list[
     assert node.data is not None
     kept = RunDir(RUN, PATHS.root, pin, containers=True, **keep)
     node = replace(node, keeps=(kept,), data=replace(node.data, has_member=there))
-    left = maker(seen).reset_steps(node, kept, PATHS, DATA)
+    left = reset_steps(context(seen), node, kept, PATHS, DATA)
     told = [f"{type(step).__name__} {getattr(step, 'part', '')}".rstrip() for step in left]
     assert told == [each for each in steps if there or not each.startswith("KeepData") or not keep]
 
@@ -281,7 +287,9 @@ def test_what_is_written_down_of_a_run_that_is_gone_on_with() -> None:
     ):
         under_way = UnderWay(run, "n1", kind, pinned, ("n1",), "2026-01-01T00:00:00Z", (), method="reseed")
         found = replace(there, open_run=under_way)
-        pin = Maker(survey=seen, run=RUN, started="", tool="", diagnosis=found, wish=RecoverOptions()).pin("n1")
+        pin = recovery_manifest(
+            PlanContext.of(survey=seen, run=RUN, started="", tool="", diagnosis=found, options=RecoverOptions()), "n1"
+        )
         assert (pin.kind, pin.method) == kept
 
 
@@ -290,10 +298,10 @@ def test_a_run_is_closed_where_it_has_begun_or_begins() -> None:
     pin = RunManifest(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset")
     opens = s.OpenRun("n1", PATHS, DATA, pin, ())
     stages = [None, s.stage("fence", "", [[opens], [s.Fence("n2", PATHS, DATA, ())]])]
-    assert [maker(seen).to_close(node, stages) for node in seen.nodes] == [True, False, False]
+    assert [needs_closing(context(seen), node, stages) for node in seen.nodes] == [True, False, False]
     for finished in (False, True):
         begun = replace(seen.node("n2"), keeps=(RunDir(RUN, PATHS.root, pin, finished=finished),))
-        assert maker(seen).to_close(begun, stages) is not finished
+        assert needs_closing(context(seen), begun, stages) is not finished
 
 
 def test_the_space_for_the_copy_is_asked_to_the_byte() -> None:

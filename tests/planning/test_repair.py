@@ -9,12 +9,13 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.members import ClusterMember
+from fleetrecover.cluster.members import ClusterMember, peer_address
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, NodeFacts, Problem, RunDir, RunManifest, Survey
-from fleetrecover.planning.planner import Maker
+from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.repair import needed_for_quorum, remove_dead
 from tests.fakes.logs import log
 from tests.fakes.nodes import CLUSTER, Unit, address, make_log
 from tests.fakes.recovery import NEXT, RUN
@@ -368,54 +369,54 @@ def test_one_on_which_quorum_may_rest_is_not_stopped(
     seen = changed(listed(whole(4), 4, is_learner=True), "n4", status=None)
     seen = changed(seen, "n3", **ILL, containers=containers)
     found, wish = diagnose(seen, RecoverOptions()), RecoverOptions()
-    maker = Maker(survey=seen, run=NEXT, started="", tool="", diagnosis=found, wish=wish)
+    ctx = PlanContext.of(survey=seen, run=NEXT, started="", tool="", diagnosis=found, options=wish)
     if healthy == 1:
-        maker.survey = changed(seen, "n2", **ILL)
+        ctx.survey = changed(seen, "n2", **ILL)
     mine = replace(ClusterMember(3, "etcd-n3", (), False, "n3"), **seat)
-    assert (maker.needed(seen.node("n3"), mine) is not None) is needed
-    assert maker.needed(seen.node("n3"), None) is None
+    assert (needed_for_quorum(ctx, seen.node("n3"), mine) is not None) is needed
+    assert needed_for_quorum(ctx, seen.node("n3"), None) is None
 
 
 def test_who_answers_is_named_by_the_word_that_was_typed_for_him() -> None:
     seen = whole()
     words = frozenset({("one", "n1"), ("two", "n2")})
-    maker = Maker(
+    ctx = PlanContext.of(
         survey=seen,
         run=NEXT,
         started="",
         tool="",
         diagnosis=diagnose(seen, RecoverOptions()),
-        wish=RecoverOptions(spelt=words),
+        options=RecoverOptions(spelt=words),
     )
-    seat = next(seat for seat in maker.diagnosis.seats if seat.host == "n2")
+    seat = next(seat for seat in ctx.members if seat.host == "n2")
     with pytest.raises(Refused) as refused:
-        maker.remove_dead(seat, seen.node("n1"))
+        remove_dead(ctx, seat, seen.node("n1"))
     assert refused.value.hint == "leave out --dead two"
 
 
 def test_a_member_without_peer_urls_has_the_address_by_which_ssh_reaches_it() -> None:
     seen = listed(whole(), 2, peer_urls=())
-    maker = Maker(
-        survey=seen, run=NEXT, started="", tool="", diagnosis=diagnose(seen, RecoverOptions()), wish=RecoverOptions()
+    ctx = PlanContext.of(
+        survey=seen, run=NEXT, started="", tool="", diagnosis=diagnose(seen, RecoverOptions()), options=RecoverOptions()
     )
-    seats = tuple(replace(seat, peer_urls=(), host="n2") if seat.id == 2 else seat for seat in maker.diagnosis.seats)
-    maker.diagnosis = replace(maker.diagnosis, seats=seats)
-    assert maker.etcd_address(seen.node("n2")) == address(2)
+    seats = tuple(replace(seat, peer_urls=(), host="n2") if seat.id == 2 else seat for seat in ctx.members)
+    ctx.members = seats
+    assert peer_address(ctx.survey, ctx.members, seen.node("n2")) == address(2)
 
 
 def test_a_host_that_has_anothers_disk_has_its_own_address_all_the_same() -> None:
     """Its etcd was made anew with the other host's address and certificate, and nobody talked to it (a night on the lab)."""
     for named, given in ((3, 2), (77, 77)):
         seen = listed(whole(), 2, peer_urls=(f"https://{address(named)}:2380",))
-        maker = Maker(
+        ctx = PlanContext.of(
             survey=seen,
             run=NEXT,
             started="",
             tool="",
             diagnosis=diagnose(seen, RecoverOptions()),
-            wish=RecoverOptions(),
+            options=RecoverOptions(),
         )
-        assert maker.etcd_address(seen.node("n2")) == address(given)
+        assert peer_address(ctx.survey, ctx.members, seen.node("n2")) == address(given)
 
 
 def test_nobody_is_added_while_a_voter_is_on_no_host_that_answers() -> None:

@@ -11,7 +11,18 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
 from fleetrecover.facts import NodeFacts, Proof, RunDir, WorkDir
-from fleetrecover.planning.space import JOIN_MARGIN, SPACE_MARGIN, Room
+from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.data_layout import require_movable_data
+from fleetrecover.planning.space import (
+    JOIN_MARGIN,
+    SPACE_MARGIN,
+    back_up_to_work_dir,
+    copy_size,
+    extra_wal_space,
+    lacks_space,
+    probe_reflink,
+    uses_work_dir,
+)
 from tests.fakes.logs import log
 from tests.fakes.recovery import RUN
 from tests.fakes.surveys import database, node, survey
@@ -21,9 +32,11 @@ WORK = WorkDir("/spare", "/spare", 10**10)
 PROOF = Proof(30, 7, 0, 1, 9, "3.4.23")
 
 
-def room(*nodes: NodeFacts, work: WorkDir | None = None) -> Room:
+def room(*nodes: NodeFacts, work: WorkDir | None = None) -> PlanContext:
     seen, wish = survey(*nodes), RecoverOptions()
-    return Room(survey=seen, run=RUN, started="t", tool="", diagnosis=diagnose(seen, wish), wish=wish, work=work)
+    return PlanContext.of(
+        survey=seen, run=RUN, started="t", tool="", diagnosis=diagnose(seen, wish), options=wish, work_dir=work
+    )
 
 
 def disk(space: int, keep: RunDir | None = None, **data: Any) -> NodeFacts:
@@ -74,9 +87,9 @@ def test_a_copy_needs_its_size_and_a_segment_beside_what_the_run_has_there(
     least: int, keep: RunDir | None, data: dict[str, Any], size: int
 ) -> None:
     enough, short = disk(least, keep, **data), disk(least - 1, keep, **data)
-    assert room(enough).need(enough) == (size, False)
+    assert copy_size(room(enough), enough) == (size, False)
     with pytest.raises(Refused, match="the copy of its data needs") as caught:
-        room(short).need(short)
+        copy_size(room(short), short)
     assert ("first `fleetrecover undo`" in (caught.value.hint or "")) is (keep is not None and keep.original)
 
 
@@ -84,16 +97,16 @@ def test_it_is_said_how_much_is_to_be_freed() -> None:
     for data, need in (({}, "1,067"), (SHARED, "1,167")):
         there = disk(10**8, **data)
         with pytest.raises(Refused, match=f"needs {need} MB, only 100 MB are free") as caught:
-            room(there).need(there)
+            copy_size(room(there), there)
         assert f"with {need} MB free: --work-dir" in (caught.value.hint or "")
 
 
 def test_a_log_that_is_in_its_place_needs_no_room_any_more() -> None:
     full = APART | {"wal_free": 0}
     done, begun = disk(0, its(original=True, proof=PROOF), **full), disk(0, its(original=True), **full)
-    assert room(done).wal_again(done) == 0
+    assert extra_wal_space(room(done), done) == 0
     with pytest.raises(Refused, match="the copy of its WAL needs 167 MB"):
-        room(begun).wal_again(begun)
+        extra_wal_space(room(begun), begun)
 
 
 @pytest.mark.parametrize(
@@ -110,10 +123,10 @@ def test_a_log_that_is_in_its_place_needs_no_room_any_more() -> None:
 def test_data_in_pieces_is_refused_until_it_was_moved(data: dict[str, Any], keep: RunDir | None, why: str) -> None:
     there = disk(0, keep, **data)
     if not why:
-        room(there).refuse_scattered(there)
+        require_movable_data(room(there), there)
         return
     with pytest.raises(Refused, match=why) as caught:
-        room(there).refuse_scattered(there)
+        require_movable_data(room(there), there)
     assert ("cp -aL" in (caught.value.hint or "")) is ("inner" in data)
 
 
@@ -140,10 +153,10 @@ def test_a_copy_that_shares_its_blocks_needs_two_segments_and_what_is_no_copy_of
     """What lies on another filesystem shares nothing."""
     enough, short = disk(least, keep, filesystem="xfs", **data), disk(least - 1, keep, filesystem="xfs", **data)
     shares = keep is None or keep.elsewhere is None
-    assert room(enough).need(enough) == (SIZE, shares)
-    assert [type(step).__name__ for step in room(enough).probe_reflink(enough)] == ["ProbeReflink"] * shares
+    assert copy_size(room(enough), enough) == (SIZE, shares)
+    assert [type(step).__name__ for step in probe_reflink(room(enough), enough)] == ["ProbeReflink"] * shares
     with pytest.raises(Refused):
-        room(short).need(short)
+        copy_size(room(short), short)
 
 
 @pytest.mark.parametrize(
@@ -161,10 +174,10 @@ def test_a_copy_that_shares_its_blocks_needs_two_segments_and_what_is_no_copy_of
 )
 def test_whether_a_filesystem_shares_blocks_is_tried_until_the_copy_is_made(keep: RunDir | None, asks: bool) -> None:
     short = disk(2 * M, keep, filesystem="btrfs")
-    assert bool(room(short).probe_reflink(short)) is asks
-    assert room(short, work=WORK).probe_reflink(short) == [], "nothing is copied there"
+    assert bool(probe_reflink(room(short), short)) is asks
+    assert probe_reflink(room(short, work=WORK), short) == [], "nothing is copied there"
     enough = disk(SIZE + M, keep, filesystem="btrfs")
-    assert room(enough).probe_reflink(enough) == []
+    assert probe_reflink(room(enough), enough) == []
 
 
 @pytest.mark.parametrize(
@@ -185,11 +198,11 @@ def test_whether_a_filesystem_shares_blocks_is_tried_until_the_copy_is_made(keep
 def test_the_original_goes_elsewhere_until_its_copy_is_there(keep: RunDir | None, without: bool, named: bool) -> None:
     """Without --work-dir only where the run has begun so; data that is moved already stays where it is."""
     there, bare = disk(0, keep), disk(0, keep, has_member=False)
-    assert (room(there).keeps_elsewhere(there, keep), room(there, work=WORK).keeps_elsewhere(there, keep)) == (
+    assert (uses_work_dir(room(there), there, keep), uses_work_dir(room(there, work=WORK), there, keep)) == (
         without,
         named,
     )
-    assert not room(bare, work=WORK).keeps_elsewhere(bare, keep)
+    assert not uses_work_dir(room(bare, work=WORK), bare, keep)
 
 
 @pytest.mark.parametrize(
@@ -206,10 +219,10 @@ def test_new_data_must_fit_beside_the_old(least: int, at: str, data: dict[str, A
     chief = node(2, log(2, [(2, 20)]), db=replace(database(9), size=SIZE))
     enough, short = disk(0, None, **(data | {at: least})), disk(0, None, **(data | {at: least - 1}))
     site = room(enough, chief)
-    assert site.crowded(enough, chief) is None
-    assert "its old data is kept, and the new needs" in (site.crowded(short, chief) or "")
-    assert site.crowded(short, replace(chief, db=None)) is None, "nobody knows how much it is"
-    assert site.crowded(disk(0, None, has_member=False, **(data | {at: 0})), chief) is None, "nothing is kept"
+    assert lacks_space(site, enough, chief) is None
+    assert "its old data is kept, and the new needs" in (lacks_space(site, short, chief) or "")
+    assert lacks_space(site, short, replace(chief, db=None)) is None, "nobody knows how much it is"
+    assert lacks_space(site, disk(0, None, has_member=False, **(data | {at: 0})), chief) is None, "nothing is kept"
 
 
 @pytest.mark.parametrize(
@@ -230,14 +243,16 @@ def test_a_work_directory_takes_the_data_and_leaves_a_segment_to_be_free(
     site = room(there, work=work)
     if why:
         with pytest.raises(Refused, match=why):
-            site.keep_elsewhere(there, None, site.paths(there), "/var/lib/etcd")
+            back_up_to_work_dir(site, there, None, site.paths(there), "/var/lib/etcd")
         return
-    step = site.keep_elsewhere(there, None, site.paths(there), "/var/lib/etcd")
+    step = back_up_to_work_dir(site, there, None, site.paths(there), "/var/lib/etcd")
     assert (step.work, step.need) == (work.real, SIZE)
-    begun = site.keep_elsewhere(there, its(elsewhere=f"/other/{RUN}/original"), site.paths(there), "/var/lib/etcd")
+    begun = back_up_to_work_dir(
+        site, there, its(elsewhere=f"/other/{RUN}/original"), site.paths(there), "/var/lib/etcd"
+    )
     assert begun.work == "/other", "the run has chosen its place"
 
 
 def test_an_empty_wal_directory_takes_no_space() -> None:
     one = disk(SIZE + M, wal="/w", wal_shared=True)
-    assert room(one).need(one) == (SIZE, False)
+    assert copy_size(room(one), one) == (SIZE, False)

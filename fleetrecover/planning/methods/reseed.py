@@ -18,7 +18,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from fleetrecover.cluster.distributions import foreign_bootstrap
 from fleetrecover.cluster.instances import called, noun_for, own_container, standing_container, true_policy
@@ -26,9 +25,30 @@ from fleetrecover.cluster.members import ClusterMember, quorum, seats_of
 from fleetrecover.cluster.versions import version_of
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Definition, NodeFacts, Proof, Role
+from fleetrecover.model import Fleet
+from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.election import alone, candidate
-from fleetrecover.planning.methods.reseed_preflight import ReseedSpec, SeedTarget, built, need, told
+from fleetrecover.planning.fencing import (
+    existing_quarantines,
+    fence,
+    fencing_order,
+    quarantine_names,
+    remove_leftovers,
+    stop_rolling_snapshots,
+)
+from fleetrecover.planning.instances import (
+    fleet_restart_policy,
+    require_definition,
+    require_instance,
+    start_own_instance,
+    temporary_instance,
+)
+from fleetrecover.planning.join import ensure_requirements
+from fleetrecover.planning.methods.reseed_invariants import check_reseed
+from fleetrecover.planning.methods.reseed_preflight import Refusal, ReseedSpec, SeedTarget, built, need, reseeding, told
 from fleetrecover.planning.ownership import data_owner
+from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.run_record import close_stale_runs, discard_name, open_run
 from fleetrecover.steps import (
     AdoptSeed,
     AwaitQuorum,
@@ -42,11 +62,6 @@ from fleetrecover.steps import (
     Step,
     stage,
 )
-
-if TYPE_CHECKING:
-    from fleetrecover.planning.methods.reseed_preflight import Refusal
-    from fleetrecover.planning.planner import Maker
-
 
 FIRST, REST, FOLLOW = "adopt-first", "adopt", "follow"
 """The names of the stages in which new data comes in place: the survivor's, the others', and theirs who get it when a quorum
@@ -63,279 +78,326 @@ def refuse(refusals: Sequence[Refusal]) -> Refused:
     )
 
 
-class ReseedStages:
-    """Makes the stages. `maker` knows the run, its paths, and how a node's own container comes back."""
-
-    def __init__(self, maker: Maker, survivor: str) -> None:
-        self.maker = maker
-        self.survey = maker.survey
-        self.chief = self.survey.node(survivor)
-
-    def stages(self, found: ReseedSpec | tuple[Refusal, ...]) -> tuple[list[Stage | None], list[str]]:
-        """The stages, and the hosts that come in afterwards, one at a time, when quorum stands. Raises Refused."""
-        if self.maker.adopted(self.chief):
-            return self.go_on()
-        if not isinstance(found, ReseedSpec):
-            raise refuse(found)
-        self.tell()
-        begin, wait = self.waves(found)
-        nodes, hosts = [self.survey.node(heir.host) for heir in begin], [heir.host for heir in begin]
-        seeding = [self.making(heir, found) for heir in begin]
-        first = [self.adoption(heir, found) for heir in begin if heir.host == self.chief.name]
-        rest = [self.adoption(heir, found) for heir in begin if heir.host != self.chief.name]
-        # who comes in afterwards gives its data up now: until then it would be data that the cluster lacks
-        later = self.others(found.hosts)
-        aside = [self.survey.node(name) for name in (*found.hosts, *later)]
-        stages = [
-            stage("fence", "Fence every node", self.fences(()), essential=[n.name for n in self.maker.nodes()]),
-            self.prepare(found.hosts),
-            stage("keep", "Move the data of each aside", [self.keep(node) for node in aside], found.hosts),
-            stage(
-                "seed", f"Give each the data of {self.chief.name}, beside its own; boot a copy of it", seeding, hosts
-            ),
-            stage(FIRST, f"Put the new data in place on {self.chief.name}", first, [self.chief.name]),
-            stage(REST, "Put the new data in place on the others", rest, hosts),
-            *self.start(nodes, found.term, standing=()),
-            self.follow(wait, found),
-        ]
-        return stages, later
-
-    def waves(self, found: ReseedSpec) -> tuple[Sequence[SeedTarget], Sequence[SeedTarget]]:
-        """Who starts at first, and who when these serve. With `writable_first` a quorum begins, the survivor among it."""
-        if not self.maker.wish.writable_first:
-            return found.heirs, ()
-        order = sorted(found.heirs, key=lambda heir: (heir.host != self.chief.name, heir.member.id not in found.voters))
-        begin = order[: quorum(len(found.voters))]
-        return [heir for heir in found.heirs if heir in begin], [heir for heir in found.heirs if heir not in begin]
-
-    def follow(self, heirs: Sequence[SeedTarget], found: ReseedSpec) -> Stage | None:
-        """Who gets the data while the others serve: as a member that was away since, each for itself.
-
-        Nothing lies in place there before it is whole, and nobody has promised anything by its id in the new term.
-        """
-        lanes = [
-            [self.seed(heir, found), *self.adoption(heir, found), self.own(self.survey.node(heir.host), "health")]
-            for heir in heirs
-        ]
-        return stage(FOLLOW, f"Give the others the data of {self.chief.name}, and start them", lanes)
-
-    def tell(self) -> None:
-        """What the operator should know of the survivor's data before everybody gets it."""
-        db, version = self.chief.db, version_of(self.survey, self.chief)
-        if re.match(r"3\.5\.[012](?!\d)", version):
-            self.maker.notes.append(
-                f"etcd {version} is known to lose writes of its database in a crash: `fleetrecover diagnose --trial` compares "
-                "the copies' hashes, and with --survivor another is chosen; then upgrade"
+def refusals(ctx: PlanContext) -> list[Refused]:
+    """Return why the cluster cannot be reseeded."""
+    found = []
+    if ctx.options.work_dir is not None:
+        found.append(
+            Refused(
+                "--work-dir is for a reset alone: a reseed makes new data beside the old on every node; nothing was changed",
+                hint="leave --work-dir out, or --method reseed",
             )
-        for alarm in db.alarms if db is not None else ():
-            self.maker.notes.append(
-                f"the alarm {alarm.kind} is raised in {self.chief.name}'s data, and stays so on all"
-            )
+        )
+    # Once the survivor has adopted its data, members may have voted: the reseed has to be finished.
+    if not ctx.is_adopted(ctx.survivor_node):
+        reseed = reseeding(ctx.survey, ctx.options, ctx.survivor_node.name)
+        if not isinstance(reseed, ReseedSpec):
+            found.append(refuse(reseed))
+    return found
 
-    def go_on(self) -> tuple[list[Stage | None], list[str]]:
-        """The survivor's new data is in place: the others' too, or it lies ready."""
-        keep, log = self.maker.keep(self.chief), self.chief.log
-        if keep is None or keep.proof is None or log is None:
-            raise Refused(f"{self.chief.name}: what lies in place there cannot be read")
-        ready: list[NodeFacts] = []
-        standing: list[str] = []
-        adopting: list[list[Step]] = []
-        for seat in seats_of(self.survey, log.configuration_at_end):
-            node = self.survey.node(seat.host) if seat.host is not None else None
-            if node is None or not node.accessible or self.maker.dead(node):
-                continue
-            if self.waits(node):
-                adopt = self.adopt(node.name, seat, keep.proof.term, keep.proof.index)
-                adopting.append([*self.keep(node), adopt])
-            elif self.stands(node, seat, keep.proof):
-                standing.append(node.name)
-            else:
-                continue
-            ready.append(node)
-        hosts = [node.name for node in ready]
-        fences = self.fences(standing)
-        stages = [
-            stage("fence", "Fence every node", fences, essential=[n.name for n in self.maker.nodes()]),
-            stage(REST, "Put the new data in place on the others", adopting, hosts),
-            *self.start(ready, log.hard_state.term, standing),
+
+def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
+    """Return the remaining stages, and the hosts that join as new members once there is quorum."""
+    if ctx.is_adopted(ctx.survivor_node):
+        return resume_stages(ctx)
+    reseed = reseeding(ctx.survey, ctx.options, ctx.survivor_node.name)
+    if not isinstance(reseed, ReseedSpec):
+        raise refuse(reseed)
+    _note_risks(ctx)
+    begin, wait = _waves(ctx, reseed)
+    nodes, hosts = [ctx.survey.node(target.host) for target in begin], [target.host for target in begin]
+    seeding = [_seed_lane(ctx, target, reseed) for target in begin]
+    first = [_adopt_target(ctx, target, reseed) for target in begin if target.host == ctx.survivor_node.name]
+    rest = [_adopt_target(ctx, target, reseed) for target in begin if target.host != ctx.survivor_node.name]
+    # who comes in afterwards gives its data up now: until then it would be data that the cluster lacks
+    later = _later_joiners(ctx, reseed.hosts)
+    aside = [ctx.survey.node(name) for name in (*reseed.hosts, *later)]
+    planned = [
+        _fence_stage(ctx, ()),
+        _prepare_stage(ctx, reseed.hosts),
+        stage("keep", "Move the data of each aside", [_back_up(ctx, node) for node in aside], reseed.hosts),
+        stage(
+            "seed", f"Give each the data of {ctx.survivor_node.name}, beside its own; boot a copy of it", seeding, hosts
+        ),
+        stage(FIRST, f"Put the new data in place on {ctx.survivor_node.name}", first, [ctx.survivor_node.name]),
+        stage(REST, "Put the new data in place on the others", rest, hosts),
+        *_start_stages(ctx, nodes, reseed.term, adopted=()),
+        _follow_stage(ctx, wait, reseed),
+    ]
+    return planned, later
+
+
+def check(plan: Plan, fleet: Fleet) -> None:
+    """Check the order of the steps. Raises FleetRecoverError, which means a bug in this module."""
+    check_reseed(fleet, plan.stages)
+
+
+def _waves(ctx: PlanContext, reseed: ReseedSpec) -> tuple[Sequence[SeedTarget], Sequence[SeedTarget]]:
+    """Split the targets into those that start first and those that follow.
+
+    With --writable-first, only a quorum starts first.
+    """
+    if not ctx.options.writable_first:
+        return reseed.heirs, ()
+    order = sorted(
+        reseed.heirs, key=lambda target: (target.host != ctx.survivor_node.name, target.member.id not in reseed.voters)
+    )
+    begin = order[: quorum(len(reseed.voters))]
+    return [target for target in reseed.heirs if target in begin], [
+        target for target in reseed.heirs if target not in begin
+    ]
+
+
+def _follow_stage(ctx: PlanContext, targets: Sequence[SeedTarget], reseed: ReseedSpec) -> Stage | None:
+    """Seed and start the remaining members, independently of each other, while a quorum is available.
+
+    This is safe because their data is put in place only when complete, and they have not voted in the new term.
+    """
+    lanes = [
+        [
+            _seed(ctx, target, reseed),
+            *_adopt_target(ctx, target, reseed),
+            _start_member(ctx, ctx.survey.node(target.host), "health"),
         ]
-        return stages, self.others(hosts)
+        for target in targets
+    ]
+    return stage(FOLLOW, f"Give the others the data of {ctx.survivor_node.name}, and start them", lanes)
 
-    def waits(self, node: NodeFacts) -> bool:
-        """Whether its new data lies ready: whatever lies in place is not it."""
-        keep = self.maker.keep(node)
-        return keep is not None and keep.work
 
-    def stands(self, node: NodeFacts, seat: ClusterMember, proof: Proof) -> bool:
-        """Whether what lies in place is the data of that member of the cluster that this run has made."""
-        log = node.log
-        return node.has_member and log is not None and log.node_id == seat.id and log.hard_state.term >= proof.term
-
-    # --- the stages ---
-
-    def fences(self, standing: Sequence[str]) -> list[list[Step]]:
-        """Every node that answers, but for those whose new data stands in place."""
-        maker, lanes = self.maker, []
-        for node in maker.to_fence():
-            fences = [] if node.name in standing else maker.fence(node)
-            opening = [*maker.close_stale(node), *maker.open(node, self.chief.name)]
-            lanes.append([*opening, *maker.leftovers(node), *maker.rolling(node), *fences])
-        return lanes
-
-    def prepare(self, hosts: Sequence[str]) -> Stage | None:
-        """Check that the hosts without a definition can run the survivor's, while a reset is still possible."""
-        bare = [node for node in map(self.survey.node, hosts) if own_container(self.survey, node) is None]
-        hint = "copy them there, or recover the other members first: `fleetrecover recover --method reset`"
-        lanes = [self.maker.requirements(node, self.chief, self.definition(node)[0], hint) for node in bare]
-        names = [node.name for node in bare]
-        return stage("prepare", f"Prepare {', '.join(names)}", lanes, names)
-
-    def definition(self, node: NodeFacts) -> tuple[Definition, tuple[str, ...]]:
-        """The definition for a node that has none, and the values that were replaced in the survivor's."""
-        return built(self.survey, node, self.chief, self.maker.spec(self.chief, self.maker.own(self.chief)))
-
-    def keep(self, node: NodeFacts) -> list[Step]:
-        """Move aside whatever lies in place."""
-        maker = self.maker
-        if not node.has_member:
-            return []
-        keep = maker.keep(node)
-        part = maker.discard(node) if keep is not None and keep.original else "original"
-        return [KeepData(node.name, maker.paths(node), maker.data(node), part=part)]
-
-    def seed(self, heir: SeedTarget, found: ReseedSpec) -> Step:
-        """Make its new data; where it has no directory for it, one like the survivor's."""
-        maker, node, data = self.maker, self.survey.node(heir.host), self.chief.data
-        absent = node.data is None or not node.data.exists
-        own = own_container(self.survey, node) or own_container(self.survey, self.chief)
-        return SeedData(
-            *maker.where(node),
-            source=self.chief.name,
-            kept=maker.paths(self.chief),
-            seed=found.seed(heir),
-            end=found.log.last,
-            voters=found.voters,
-            need=need(self.chief),
-            owner=data_owner(own.spec if own else None, node, [self.chief]),
-            mode=data.mode if data is not None and absent else "",
-            label=data.label if data is not None and absent else "",
-            quarantine=() if node is self.chief else maker.leftover(node),  # what is booted there may be running
+def _note_risks(ctx: PlanContext) -> None:
+    """Warn about problems in the survivor's data that every member will inherit."""
+    db, version = ctx.survivor_node.db, version_of(ctx.survey, ctx.survivor_node)
+    if re.match(r"3\.5\.[012](?!\d)", version):
+        ctx.notes.append(
+            f"etcd {version} is known to lose writes of its database in a crash: `fleetrecover diagnose --trial` compares "
+            "the copies' hashes, and with --survivor another is chosen; then upgrade"
         )
+    for alarm in db.alarms if db is not None else ():
+        ctx.notes.append(f"the alarm {alarm.kind} is raised in {ctx.survivor_node.name}'s data, and stays so on all")
 
-    def making(self, heir: SeedTarget, found: ReseedSpec) -> list[Step]:
-        """Make a host's new data. On the survivor's it is booted, too, and answers by the time that all of it is made.
 
-        A copy is booted, made of what was moved aside; where nobody else gets the data, the data itself: a member that is alone,
-        and whose .snap knows others, waits for a whole election timeout before it stands for election, so it takes a snapshot
-        in quarantine, and starts with that.
-        """
-        made = self.seed(heir, found)
-        if heir.host != self.chief.name:
-            return [made]
-        itself = len(found.heirs) == 1
-        boot, ask = self.prove(found, itself=itself)
-        return [made, boot, ask] if itself else [boot, made, ask]
+def resume_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
+    """Resume after the survivor has adopted its new data. Every other member has adopted its own, or has it staged."""
+    run_dir, log = ctx.run_dir(ctx.survivor_node), ctx.survivor_node.log
+    if run_dir is None or run_dir.proof is None or log is None:
+        raise Refused(f"{ctx.survivor_node.name}: what lies in place there cannot be read")
+    ready: list[NodeFacts] = []
+    adopted: list[str] = []
+    adopting: list[list[Step]] = []
+    for member in seats_of(ctx.survey, log.configuration_at_end):
+        node = ctx.survey.node(member.host) if member.host is not None else None
+        if node is None or not node.accessible or ctx.is_dead(node):
+            continue
+        if _has_staged_data(ctx, node):
+            adopt = _adopt(ctx, node.name, member, run_dir.proof.term, run_dir.proof.index)
+            adopting.append([*_back_up(ctx, node), adopt])
+        elif has_seeded_data(ctx, node, member, run_dir.proof):
+            adopted.append(node.name)
+        else:
+            continue
+        ready.append(node)
+    hosts = [node.name for node in ready]
+    planned = [
+        _fence_stage(ctx, adopted),
+        stage(REST, "Put the new data in place on the others", adopting, hosts),
+        *_start_stages(ctx, ready, log.hard_state.term, adopted),
+    ]
+    return planned, _later_joiners(ctx, hosts)
 
-    def prove(self, found: ReseedSpec, *, itself: bool) -> tuple[Step, Step]:
-        """Boot the survivor's data, alone, and ask it."""
-        maker, chief = self.maker, self.chief
-        paths, own = maker.paths(chief), maker.own(chief)
-        name = paths.quarantine_name(maker.name(chief))
-        spec = maker.rt(chief).quarantined(
-            maker.spec(chief, own),
-            name=name,
-            data=paths.at("booted"),
-            wal=None,
-            run=maker.run,
-            force=False,
-            extra={"snapshot-count": "1"} if itself else {},
-        )
-        boot = BootSeed(
-            *maker.where(chief),
-            spec=spec,
-            container=name,
-            kept=paths,
-            seed=found.alone,
-            end=found.log.last,
-            need=need(chief),
-            quarantine=maker.quarantines(chief),
-            itself=itself,
-        )
-        revision = chief.db.revision if chief.db is not None else 0
-        where, member = maker.where(chief), found.log.node_id
-        ended = found.log.last.term
-        return boot, ProveSeed(*where, name, member, revision, found.term, found.last, itself=itself, ended=ended)
 
-    def adoption(self, heir: SeedTarget, found: ReseedSpec) -> list[Step]:
-        """Put in place what was made for a host."""
-        return [self.adopt(heir.host, heir.member, found.term, found.seed(heir).end)]
+def _has_staged_data(ctx: PlanContext, node: NodeFacts) -> bool:
+    """Return whether the node's new data is still staged, so that the data in place is not the new data."""
+    run_dir = ctx.run_dir(node)
+    return run_dir is not None and run_dir.work
 
-    def adopt(self, host: str, seat: ClusterMember, term: int, index: int) -> Step:
-        """Put a host's new data in place."""
-        node = self.survey.node(host)
-        cluster = self.chief.log.cluster_id if self.chief.log is not None else 0
-        return AdoptSeed(
-            *self.maker.where(node),
-            member_id=seat.id,
-            cluster_id=cluster,
-            term=term,
-            index=index,
-            quarantine=self.maker.quarantines(node),
-            foreign_server=foreign_bootstrap(self.survey, node, self.chief),
-        )
 
-    def start(self, nodes: Sequence[NodeFacts], term: int, standing: Sequence[str]) -> list[Stage | None]:
-        """Each one's own container as it was, in that term; of those that stand already only what is missing."""
-        hosts = [node.name for node in nodes]
-        lanes = [self.resume(node) if node.name in standing else [self.own(node)] for node in nodes]
-        called = candidate(self.survey, self.chief, term, hosts) if len(hosts) > 1 else alone(self.survey, self.chief)
-        wait = AwaitQuorum(*self.maker.where(self.chief), nodes=tuple(hosts), else_reset=False, candidate=called)
-        return [
-            stage("start", "Start all, as they were", lanes, hosts),
-            stage("quorum", "Wait for a leader", [[wait]], hosts),
-        ]
+def has_seeded_data(ctx: PlanContext, node: NodeFacts, member: ClusterMember, proof: Proof) -> bool:
+    """Return whether the data in place is what this run seeded for that member."""
+    log = node.log
+    return node.has_member and log is not None and log.node_id == member.id and log.hard_state.term >= proof.term
 
-    def resume(self, node: NodeFacts) -> list[Step]:
-        """Start a node whose new data is already in place, unless it runs."""
-        if own_container(self.survey, node) is not None:
-            return self.maker.start_own(node, waits_for="nothing")
-        there = standing_container(self.survey, node)
-        runs = there is not None and there.made_by == self.maker.run and there.state == "running"
-        return [*self.maker.leftovers(node), *([] if runs else [self.new(node)])]
 
-    def new(self, node: NodeFacts, waits_for: str = "nothing") -> Step:
-        """Create and start a container for a node that has none. It stays as the node's own when the run is closed."""
-        maker, name = self.maker, self.maker.name(node)
-        spec, replaced = self.definition(node)
-        marked = maker.rt(node).plain(spec, name=name, run=maker.run, role=Role.MEMBER)
-        reason = f"the node has no etcd {noun_for(self.survey, node)} of its own"
-        return StartNew(*maker.where(node), marked, name, maker.fleet_policy(), reason, replaced, waits_for)
+def _fence_stage(ctx: PlanContext, adopted: Sequence[str]) -> Stage | None:
+    """Fence every reachable node except those in `adopted`, whose new data is in place."""
+    lanes = []
+    for node in fencing_order(ctx):
+        fences = [] if node.name in adopted else fence(ctx, node)
+        opening = [*close_stale_runs(ctx, node), *open_run(ctx, node, ctx.survivor_node.name)]
+        lanes.append([*opening, *remove_leftovers(ctx, node), *stop_rolling_snapshots(ctx, node), *fences])
+    return stage("fence", "Fence every node", lanes, essential=[node.name for node in ctx.reachable])
 
-    def own(self, node: NodeFacts, waits_for: str = "nothing") -> Step:
-        """Start the node's own container, unchanged, or a new one if it has none; the others bring the quorum."""
-        if own_container(self.survey, node) is None:
-            return self.new(node, waits_for)
-        maker, own = self.maker, self.maker.own(node)
-        policy, replaces = true_policy(node, own), maker.replaced_by(node)
-        if own.network not in COMMON:
-            maker.notes.append(f"{node.name}'s {called(self.survey, node, own)} starts on its network {own.network}")
-        return StartOriginal(*maker.where(node), own.id, maker.name(node), policy, replaces, waits_for)
 
-    def others(self, hosts: Sequence[str]) -> list[str]:
-        """Who is no member: left out where that is nobody to bring in, and brought in afterwards where it is."""
-        later = []
-        for node in self.survey.nodes:
-            if node.name in hosts:
-                continue
-            if self.maker.dead(node):
-                self.maker.left_out[node.name] = "declared dead"
-            elif not node.accessible:
-                self.maker.left_out[node.name] = node.problem.message if node.problem else "not reachable"
-            else:
-                later.append(node.name)
-        if later:
-            names = ", ".join(later)
-            self.maker.notes.append(
-                f"when quorum stands, {names} {'is' if len(later) == 1 else 'are'} brought in as new"
-            )
-        return later
+def _prepare_stage(ctx: PlanContext, hosts: Sequence[str]) -> Stage | None:
+    """Check that the hosts without a definition can run the survivor's, while a reset is still possible."""
+    bare = [node for node in map(ctx.survey.node, hosts) if own_container(ctx.survey, node) is None]
+    hint = "copy them there, or recover the other members first: `fleetrecover recover --method reset`"
+    lanes = [
+        ensure_requirements(ctx, node, ctx.survivor_node, _derived_definition(ctx, node)[0], hint) for node in bare
+    ]
+    names = [node.name for node in bare]
+    return stage("prepare", f"Prepare {', '.join(names)}", lanes, names)
+
+
+def _derived_definition(ctx: PlanContext, node: NodeFacts) -> tuple[Definition, tuple[str, ...]]:
+    """Return a definition for a node that has none, and the values that were replaced in the survivor's."""
+    return built(
+        ctx.survey,
+        node,
+        ctx.survivor_node,
+        require_definition(ctx, ctx.survivor_node, require_instance(ctx, ctx.survivor_node)),
+    )
+
+
+def _back_up(ctx: PlanContext, node: NodeFacts) -> list[Step]:
+    """Move the node's current data to the run directory."""
+    if not node.has_member:
+        return []
+    run_dir = ctx.run_dir(node)
+    part = discard_name(ctx, node) if run_dir is not None and run_dir.original else "original"
+    return [KeepData(*ctx.where(node), part=part)]
+
+
+def _seed(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec) -> Step:
+    """Stage a host's new data. A missing data directory is created like the survivor's."""
+    node, data = ctx.survey.node(target.host), ctx.survivor_node.data
+    absent = node.data is None or not node.data.exists
+    own = own_container(ctx.survey, node) or own_container(ctx.survey, ctx.survivor_node)
+    return SeedData(
+        *ctx.where(node),
+        source=ctx.survivor_node.name,
+        kept=ctx.paths(ctx.survivor_node),
+        seed=reseed.seed(target),
+        end=reseed.log.last,
+        voters=reseed.voters,
+        need=need(ctx.survivor_node),
+        owner=data_owner(own.spec if own else None, node, [ctx.survivor_node]),
+        mode=data.mode if data is not None and absent else "",
+        label=data.label if data is not None and absent else "",
+        quarantine=()
+        if node is ctx.survivor_node
+        else existing_quarantines(ctx, node),  # what is booted there may be running
+    )
+
+
+def _seed_lane(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec) -> list[Step]:
+    """Stage a host's new data. The survivor also boots a copy in isolation, which is ready by the time staging ends.
+
+    If the survivor is the only target, the staged data itself is booted. A sole member whose .snap file lists others
+    waits a full election timeout, so it writes a new snapshot in isolation and starts from that.
+    """
+    made = _seed(ctx, target, reseed)
+    if target.host != ctx.survivor_node.name:
+        return [made]
+    itself = len(reseed.heirs) == 1
+    boot, ask = _boot_and_verify(ctx, reseed, itself=itself)
+    return [made, boot, ask] if itself else [boot, made, ask]
+
+
+def _boot_and_verify(ctx: PlanContext, reseed: ReseedSpec, *, itself: bool) -> tuple[Step, Step]:
+    """Return the steps that boot the survivor's data as a single member and verify it."""
+    survivor = ctx.survivor_node
+    paths, own = ctx.paths(survivor), require_instance(ctx, survivor)
+    name = paths.quarantine_name(ctx.instance_name(survivor))
+    spec = ctx.runtime(survivor).quarantined(
+        require_definition(ctx, survivor, own),
+        name=name,
+        data=paths.at("booted"),
+        wal=None,
+        run=ctx.run,
+        force=False,
+        extra={"snapshot-count": "1"} if itself else {},
+    )
+    boot = BootSeed(
+        *ctx.where(survivor),
+        spec=spec,
+        container=name,
+        kept=paths,
+        seed=reseed.alone,
+        end=reseed.log.last,
+        need=need(survivor),
+        quarantine=quarantine_names(ctx, survivor),
+        itself=itself,
+    )
+    revision = survivor.db.revision if survivor.db is not None else 0
+    where, member = ctx.where(survivor), reseed.log.node_id
+    ended = reseed.log.last.term
+    return boot, ProveSeed(*where, name, member, revision, reseed.term, reseed.last, itself=itself, ended=ended)
+
+
+def _adopt_target(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec) -> list[Step]:
+    """Put a target's staged data in place."""
+    return [_adopt(ctx, target.host, target.member, reseed.term, reseed.seed(target).end)]
+
+
+def _adopt(ctx: PlanContext, host: str, member: ClusterMember, term: int, index: int) -> Step:
+    """Return the step that checks a host's staged data and puts it in place."""
+    node = ctx.survey.node(host)
+    cluster = ctx.survivor_node.log.cluster_id if ctx.survivor_node.log is not None else 0
+    return AdoptSeed(
+        *ctx.where(node),
+        member_id=member.id,
+        cluster_id=cluster,
+        term=term,
+        index=index,
+        quarantine=quarantine_names(ctx, node),
+        foreign_server=foreign_bootstrap(ctx.survey, node, ctx.survivor_node),
+    )
+
+
+def _start_stages(
+    ctx: PlanContext, nodes: Sequence[NodeFacts], term: int, adopted: Sequence[str]
+) -> list[Stage | None]:
+    """Start every member and wait for a leader. Hosts in `adopted` may be running already."""
+    hosts = [node.name for node in nodes]
+    lanes = [_ensure_started(ctx, node) if node.name in adopted else [_start_member(ctx, node)] for node in nodes]
+    called = (
+        candidate(ctx.survey, ctx.survivor_node, term, hosts)
+        if len(hosts) > 1
+        else alone(ctx.survey, ctx.survivor_node)
+    )
+    wait = AwaitQuorum(*ctx.where(ctx.survivor_node), nodes=tuple(hosts), else_reset=False, candidate=called)
+    return [
+        stage("start", "Start all, as they were", lanes, hosts),
+        stage("quorum", "Wait for a leader", [[wait]], hosts),
+    ]
+
+
+def _ensure_started(ctx: PlanContext, node: NodeFacts) -> list[Step]:
+    """Start a node whose new data is already in place, unless it runs."""
+    if own_container(ctx.survey, node) is not None:
+        return start_own_instance(ctx, node, waits_for="nothing")
+    current = standing_container(ctx.survey, node)
+    runs = current is not None and current.made_by == ctx.run and current.state == "running"
+    return [*remove_leftovers(ctx, node), *([] if runs else [_start_new(ctx, node)])]
+
+
+def _start_new(ctx: PlanContext, node: NodeFacts, waits_for: str = "nothing") -> Step:
+    """Create and start an instance for a node that has none. It becomes the node's own when the run is closed."""
+    name = ctx.instance_name(node)
+    spec, replaced = _derived_definition(ctx, node)
+    marked = ctx.runtime(node).plain(spec, name=name, run=ctx.run, role=Role.MEMBER)
+    reason = f"the node has no etcd {noun_for(ctx.survey, node)} of its own"
+    return StartNew(*ctx.where(node), marked, name, fleet_restart_policy(ctx), reason, replaced, waits_for)
+
+
+def _start_member(ctx: PlanContext, node: NodeFacts, waits_for: str = "nothing") -> Step:
+    """Start the node's own instance unchanged, or a new one if it has none."""
+    if own_container(ctx.survey, node) is None:
+        return _start_new(ctx, node, waits_for)
+    own = require_instance(ctx, node)
+    policy, replaces = true_policy(node, own), temporary_instance(ctx, node)
+    if own.network not in COMMON:
+        ctx.notes.append(f"{node.name}'s {called(ctx.survey, node, own)} starts on its network {own.network}")
+    return StartOriginal(*ctx.where(node), own.id, ctx.instance_name(node), policy, replaces, waits_for)
+
+
+def _later_joiners(ctx: PlanContext, hosts: Sequence[str]) -> list[str]:
+    """Return the hosts outside `hosts` that can join later, and record why the rest are left out."""
+    later = []
+    for node in ctx.survey.nodes:
+        if node.name not in hosts and not ctx.leave_out_if_absent(node):
+            later.append(node.name)
+    if later:
+        names = ", ".join(later)
+        ctx.notes.append(f"when quorum stands, {names} {'is' if len(later) == 1 else 'are'} brought in as new")
+    return later

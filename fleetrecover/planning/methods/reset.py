@@ -9,126 +9,194 @@ from fleetrecover.cluster.members import ClusterMember, seats_of
 from fleetrecover.cluster.placement import changes, misplaced
 from fleetrecover.cluster.runs import regrown
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.errors import Refused
+from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.wal import raise_commit
 from fleetrecover.facts import Definition, NodeFacts, RunDir
+from fleetrecover.model import Fleet
 from fleetrecover.planning import election
-from fleetrecover.planning.join import Joining
+from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.data_layout import require_movable_data
+from fleetrecover.planning.fencing import (
+    fence,
+    fencing_order,
+    quarantine_names,
+    remove_leftovers,
+    stop_rolling_snapshots,
+)
+from fleetrecover.planning.instances import require_definition, require_instance, start_own_instance
+from fleetrecover.planning.join import hand_over_stage, join_stage, prepare_joiner, select_joiners, update_peer_urls
+from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.run_record import close_stale_runs, discard_name, open_run
+from fleetrecover.planning.space import back_up_to_work_dir, copy_size, probe_reflink, uses_work_dir
+from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import (
+    AddMember,
     Adopt,
     CopyData,
+    Join,
     KeepData,
     KeepElsewhere,
     Quarantine,
     RaiseCommit,
     Stage,
+    StartOriginal,
+    StartRebuilt,
     Step,
     stage,
 )
 
 
-class Resetting(Joining):
-    """Makes the stages of a reset."""
+def refusals(ctx: PlanContext) -> list[Refused]:
+    """Return why the cluster cannot be reset. Only the survivor matters: a host that cannot join is left out."""
+    survivor = ctx.survivor_node
+    if ctx.is_adopted(survivor):
+        return []
+    try:
+        if fence(ctx, survivor):
+            probe_reflink(ctx, survivor)
+        reset_steps(ctx, survivor, ctx.run_dir(survivor), ctx.paths(survivor), ctx.data_dir(survivor))
+    except Refused as refused:
+        return [refused]
+    return []
 
-    def reset(self, survivor: str) -> tuple[list[Stage | None], list[str]]:
-        """All stages, and the hosts that come in by them."""
-        fence_lanes: list[list[Step]] = []
-        for node in self.to_fence():
-            fences = [] if node.name == survivor and self.adopted(node) else self.fence(node)
-            # once it is fenced nothing is left to be spared
-            probing = self.probe_reflink(node) if fences and node.name == survivor else []
-            opening = [*self.close_stale(node), *self.open(node, survivor)]
-            fence_lanes.append([*opening, *self.leftovers(node), *probing, *self.rolling(node), *fences])
-        chief = self.survey.node(survivor)
-        pending = self.pending(chief)
-        joiners = sorted(self.joiners(survivor), key=lambda node: node.name not in pending)
-        reset_lanes = [self.survivor_lane(chief, alone=not pending)]
-        reset_lanes += [self.prepare(node, chief, seated=self.seated(node, pending)) for node in joiners]
-        stages: list[Stage | None] = [
-            stage("fence", "Fence every node", fence_lanes, essential=[n.name for n in self.nodes()]),
-            stage("reset", f"Reset a copy on {survivor}, prepare the others", reset_lanes, essential=[survivor]),
-            None if pending else self.place_survivor(chief),
-        ]
-        stages += [self.grow(node, chief, pending.get(node.name)) for node in joiners]
-        stages.append(self.settle([(node, True) for node in joiners], chief))
-        return stages, [node.name for node in joiners]
 
-    def place_survivor(self, chief: NodeFacts) -> Stage | None:
-        """Alone in its cluster, the survivor gets the peer URL of its host before anybody is told of it."""
-        if chief.log is None:
-            return None
-        known = seats_of(self.survey, chief.log.configuration_at_end)
-        alone = [seat for seat in known if seat.id == chief.log.node_id]
-        wrong = misplaced(self.survey, alone, sole=(chief.name,))
-        made, _ = changes(wrong, alone)
-        steps = [self.update(chief, change.seat, change.peer_urls, detour=False) for change in made]
-        return stage("place", f"Give {chief.name} the peer URL of its host", [steps], essential=[chief.name])
-
-    def pending(self, chief: NodeFacts) -> Mapping[str, ClusterMember]:
-        """The hosts without which the survivor has no quorum any more: voters that were added after the reset, by host.
-
-        A power cut leaves the survivor waiting for them; before 3.4, where a member is added as a voter, even for one that
-        has never started. That they are enough is part of the diagnosis.
-        """
-        grown = regrown(self.survey, self.wish.dead, self.run, chief.name)
-        return grown.at_hand if grown is not None else {}
-
-    def seated(self, node: NodeFacts, pending: Mapping[str, ClusterMember]) -> bool:
-        """Whether what lies on the node is the data of a voter that the survivor counts: it is started, not discarded."""
-        seat = pending.get(node.name)
-        return seat is not None and node.has_member and node.log is not None and node.log.node_id == seat.id
-
-    def survivor_lane(self, node: NodeFacts, *, alone: bool = True) -> list[Step]:
-        """Reset and start the survivor; unless it is `alone` it cannot answer before another one is there."""
-        keep, paths, data = self.keep(node), self.paths(node), self.data(node)
-        steps: list[Step] = []
-        if not self.adopted(node):
-            steps += self.reset_steps(node, keep, paths, data)
-        if not alone:
-            return steps + self.start_own(node, waits_for="nothing")
-        return steps + self.start_own(node, called=election.alone(self.survey, node))
-
-    def reset_steps(self, node: NodeFacts, keep: RunDir | None, paths: RunPaths, data: str) -> list[Step]:
-        """What is left of the reset on the survivor, up to the proven copy in its place. Raises Refused, Unsupported."""
-        own = self.own(node)
-        spec = self.spec(node, own)
-        if node.log is None:
-            raise Refused(f"{node.name}: its log cannot be read, so it cannot be reset")
-        has_member = node.has_member
-        kept = keep is not None and keep.original
-        steps: list[Step] = []
-        self.refuse_scattered(node)
-        if self.keeps_elsewhere(node, keep):
-            steps.append(self.keep_elsewhere(node, keep, paths, data))
-        elif not kept:
-            steps.append(KeepData(node.name, paths, data))
-        elif has_member:
-            steps.append(KeepData(node.name, paths, data, part=self.discard(node)))
-        proven = keep is not None and keep.reset and keep.proof is not None
-        if not proven:
-            if not (keep is not None and keep.work and not keep.booted):
-                if not any(isinstance(step, KeepElsewhere) for step in steps):
-                    need, reflink = self.need(node)
-                    steps.append(CopyData(node.name, paths, data, need, reflink, self.quarantines(node)))
-                last = node.log.last
-                steps.append(RaiseCommit(node.name, paths, data, raise_commit(node.log), last.term, last.index))
-            steps.append(self.quarantine(node, node.log, spec, paths, data))
-        # an interruption right after the reset was proven leaves its container
-        steps.append(Adopt(node.name, paths, data, self.quarantines(node)))
-        return steps
-
-    def quarantine(self, node: NodeFacts, log: Log, spec: Definition, paths: RunPaths, data: str) -> Quarantine:
-        """The reset of the copy in a network of its own."""
-        name = paths.quarantine_name(self.name(node))
-        shaped = self.rt(node).quarantined(
-            spec,
-            name=name,
-            data=paths.at("booted"),
-            wal=posixpath.join(paths.at("booted"), "member", "wal") if paths.wal else None,
-            run=self.run,
-            # its .snap knows it alone: etcd lets such a member stand for election at once, and not after its whole timeout
-            extra={"snapshot-count": "1"},
+def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
+    """Return the remaining stages, and the hosts that join as new members."""
+    survivor = ctx.survivor_node
+    name = survivor.name
+    fence_lanes: list[list[Step]] = []
+    for node in fencing_order(ctx):
+        fences = [] if node.name == name and ctx.is_adopted(node) else fence(ctx, node)
+        # once it is fenced nothing is left to be spared
+        probing = probe_reflink(ctx, node) if fences and node.name == name else []
+        opening = [*close_stale_runs(ctx, node), *open_run(ctx, node, name)]
+        fence_lanes.append(
+            [*opening, *remove_leftovers(ctx, node), *probing, *stop_rolling_snapshots(ctx, node), *fences]
         )
-        revision = node.db.revision if node.db is not None else 0
-        return Quarantine(node.name, paths, data, shaped, name, log.node_id, revision, log.last.term)
+    pending = _pending_voters(ctx, survivor)
+    joiners = sorted(select_joiners(ctx, name), key=lambda node: node.name not in pending)
+    reset_lanes = [_survivor_lane(ctx, survivor, alone=not pending)]
+    reset_lanes += [
+        prepare_joiner(ctx, node, survivor, keeps_data=holds_voter_data(ctx, node, pending)) for node in joiners
+    ]
+    planned: list[Stage | None] = [
+        stage("fence", "Fence every node", fence_lanes, essential=[n.name for n in ctx.reachable]),
+        stage("reset", f"Reset a copy on {name}, prepare the others", reset_lanes, essential=[name]),
+        None if pending else correct_survivor_url(ctx, survivor),
+    ]
+    planned += [join_stage(ctx, node, survivor, pending.get(node.name)) for node in joiners]
+    planned.append(hand_over_stage(ctx, [(node, True) for node in joiners], survivor))
+    return planned, [node.name for node in joiners]
+
+
+def check(plan: Plan, fleet: Fleet) -> None:
+    """Check the order of the steps. Raises FleetRecoverError, which means a bug in this module.
+
+    A resumed plan may lack steps that an earlier attempt has completed.
+    """
+    backed_up: set[str] = set()
+    added: str | None = None
+    starts = [s for s in plan.steps if isinstance(s, StartOriginal | StartRebuilt) and s.node == plan.survivor]
+    started = not starts
+    for step in plan.steps:
+        if isinstance(step, Quarantine):
+            runtime_of(fleet, step.node).check_quarantine(step.spec)
+        started = started or step in starts
+        if isinstance(step, KeepData):
+            backed_up.add(step.node)
+        if isinstance(step, CopyData) and not plan.resumed and step.node not in backed_up:
+            raise FleetRecoverError(f"invariant broken: {step.node}'s data would be copied before it was moved aside")
+        if isinstance(step, AddMember):
+            if not started:
+                raise FleetRecoverError(f"invariant broken: {step.node} would be added before the survivor was started")
+            added = step.node
+        if isinstance(step, Join) and added != step.node and not plan.resumed:
+            raise FleetRecoverError(f"invariant broken: {step.node} would join without having been added")
+
+
+def correct_survivor_url(ctx: PlanContext, survivor: NodeFacts) -> Stage | None:
+    """Give the survivor its host's peer URL while it is the only member, before a joiner learns a wrong one."""
+    if survivor.log is None:
+        return None
+    known = seats_of(ctx.survey, survivor.log.configuration_at_end)
+    alone = [member for member in known if member.id == survivor.log.node_id]
+    wrong = misplaced(ctx.survey, alone, sole=(survivor.name,))
+    made, _ = changes(wrong, alone)
+    steps = [update_peer_urls(ctx, survivor, change.seat, change.peer_urls, detour=False) for change in made]
+    return stage("place", f"Give {survivor.name} the peer URL of its host", [steps], essential=[survivor.name])
+
+
+def _pending_voters(ctx: PlanContext, survivor: NodeFacts) -> Mapping[str, ClusterMember]:
+    """Return the voters added since the reset that the survivor now needs for quorum, by host.
+
+    After a power cut the survivor waits for them; before etcd 3.4 even for one that never started. The diagnosis has
+    checked that enough of them are reachable.
+    """
+    grown = regrown(ctx.survey, ctx.options.dead, ctx.run, survivor.name)
+    return grown.at_hand if grown is not None else {}
+
+
+def holds_voter_data(ctx: PlanContext, node: NodeFacts, pending: Mapping[str, ClusterMember]) -> bool:
+    """Return whether the node has the data of a pending voter. That data is started, not discarded."""
+    member = pending.get(node.name)
+    return member is not None and node.has_member and node.log is not None and node.log.node_id == member.id
+
+
+def _survivor_lane(ctx: PlanContext, node: NodeFacts, *, alone: bool = True) -> list[Step]:
+    """Reset and start the survivor. Unless it is `alone`, it cannot become healthy before another voter starts."""
+    run_dir, paths, data = ctx.run_dir(node), ctx.paths(node), ctx.data_dir(node)
+    steps: list[Step] = []
+    if not ctx.is_adopted(node):
+        steps += reset_steps(ctx, node, run_dir, paths, data)
+    if not alone:
+        return steps + start_own_instance(ctx, node, waits_for="nothing")
+    return steps + start_own_instance(ctx, node, called=election.alone(ctx.survey, node))
+
+
+def reset_steps(ctx: PlanContext, node: NodeFacts, run_dir: RunDir | None, paths: RunPaths, data: str) -> list[Step]:
+    """Return the remaining steps until the verified copy is in place on the survivor. Raises Refused or Unsupported."""
+    own = require_instance(ctx, node)
+    spec = require_definition(ctx, node, own)
+    if node.log is None:
+        raise Refused(f"{node.name}: its log cannot be read, so it cannot be reset")
+    has_member = node.has_member
+    kept = run_dir is not None and run_dir.original
+    steps: list[Step] = []
+    require_movable_data(ctx, node)
+    if uses_work_dir(ctx, node, run_dir):
+        steps.append(back_up_to_work_dir(ctx, node, run_dir, paths, data))
+    elif not kept:
+        steps.append(KeepData(node.name, paths, data))
+    elif has_member:
+        steps.append(KeepData(node.name, paths, data, part=discard_name(ctx, node)))
+    proven = run_dir is not None and run_dir.reset and run_dir.proof is not None
+    if not proven:
+        if not (run_dir is not None and run_dir.work and not run_dir.booted):
+            if not any(isinstance(step, KeepElsewhere) for step in steps):
+                need, reflink = copy_size(ctx, node)
+                steps.append(CopyData(node.name, paths, data, need, reflink, quarantine_names(ctx, node)))
+            last = node.log.last
+            steps.append(RaiseCommit(node.name, paths, data, raise_commit(node.log), last.term, last.index))
+        steps.append(_isolated_reset(ctx, node, node.log, spec, paths, data))
+    # an interruption right after the reset was proven leaves its container
+    steps.append(Adopt(node.name, paths, data, quarantine_names(ctx, node)))
+    return steps
+
+
+def _isolated_reset(
+    ctx: PlanContext, node: NodeFacts, log: Log, spec: Definition, paths: RunPaths, data: str
+) -> Quarantine:
+    """Return the step that runs --force-new-cluster on the copy in an isolated container."""
+    name = paths.quarantine_name(ctx.instance_name(node))
+    shaped = ctx.runtime(node).quarantined(
+        spec,
+        name=name,
+        data=paths.at("booted"),
+        wal=posixpath.join(paths.at("booted"), "member", "wal") if paths.wal else None,
+        run=ctx.run,
+        # its .snap knows it alone: etcd lets such a member stand for election at once, and not after its whole timeout
+        extra={"snapshot-count": "1"},
+    )
+    revision = node.db.revision if node.db is not None else 0
+    return Quarantine(node.name, paths, data, shaped, name, log.node_id, revision, log.last.term)

@@ -32,7 +32,8 @@ from fleetrecover.facts import (
 )
 from fleetrecover.planning.conclusion import excluded
 from fleetrecover.planning.fingerprint import basis, differences
-from fleetrecover.planning.guards import check_plan, check_reseed
+from fleetrecover.planning.guards import check_plan
+from fleetrecover.planning.methods.reseed_invariants import check_reseed
 from fleetrecover.planning.methods.reseed_preflight import (
     HIGHEST_TERM,
     SPARE,

@@ -16,10 +16,12 @@ from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, NodeFacts, Proof, RunManifest
-from fleetrecover.planning.methods.registry import TimeEstimates, method_of
-from fleetrecover.planning.methods.reseed import ReseedStages
+from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.join import joins_as_learner
+from fleetrecover.planning.methods.estimates import TimeEstimates
+from fleetrecover.planning.methods.reseed import has_seeded_data, resume_stages
 from fleetrecover.planning.methods.reseed_preflight import Refusal, reseeding
-from fleetrecover.planning.planner import Maker
+from fleetrecover.planning.methods.selection import method_of
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
 from fleetrecover.steps import AddMember, AdoptSeed, Fence, Join, SeedData, StartOriginal
 from fleetrecover.steps import OpenRun as OpenStep
@@ -127,14 +129,14 @@ def test_only_the_new_data_of_a_member_stands() -> None:
     """What lies in place may be what it had before, another one's, or a log that was read where it was moved."""
     fleet, wish = broken(3, 0, 0, "3.4.23")
     seen = fleet.survey()
-    maker = Maker(survey=seen, run="r1", started="", tool="", diagnosis=diagnose(seen, wish), wish=wish)
+    ctx = PlanContext.of(survey=seen, run="r1", started="", tool="", diagnosis=diagnose(seen, wish), options=wish)
     second, seat = seen.node("n2"), ClusterMember(2, "", (), False, "n2")
     assert second.log is not None and second.data is not None
     made = replace(second, log=replace(second.log, hard_state=replace(second.log.hard_state, term=9)))
     proof = Proof(30, 7, 0, 1, 9, "3.4.23", term=9)
 
     def stands(node: NodeFacts, seat: ClusterMember = seat) -> bool:
-        return ReseedStages(maker, "n1").stands(node, seat, proof)
+        return has_seeded_data(replace(ctx, survivor="n1"), node, seat, proof)
 
     assert stands(made)
     assert not stands(second)
@@ -210,10 +212,10 @@ def test_once_data_was_moved_the_method_never_changes() -> None:
 def test_nobody_joins_an_etcd_of_unknown_version() -> None:
     fleet, wish = broken(3, 0, 0, "3.4.23")
     seen = fleet.survey()
-    maker = Maker(survey=seen, run="r1", started="", tool="", diagnosis=diagnose(seen, wish), wish=wish)
+    ctx = PlanContext.of(survey=seen, run="r1", started="", tool="", diagnosis=diagnose(seen, wish), options=wish)
     chief = replace(seen.nodes[0], log=None, db=None, status=None, containers=())
     with pytest.raises(Refused, match="neither its database nor its image tells its etcd's version"):
-        maker.learners(chief)
+        joins_as_learner(ctx, chief)
 
 
 def test_auto_leaves_large_data_to_etcd() -> None:
@@ -294,10 +296,10 @@ def test_who_is_given_up_half_way_is_left_out_of_what_follows() -> None:
             third = replace(seen.node("n3"), cli_version=None)
             seen = replace(seen, nodes=(*seen.nodes[:2], third))
         given = replace(wish, dead=frozenset(wish_more))
-        maker = Maker(survey=seen, run=RUN, started="", tool="", diagnosis=diagnose(seen, wish), wish=given)
-        stages, later = ReseedStages(maker, "n1").go_on()
+        ctx = PlanContext.of(survey=seen, run=RUN, started="", tool="", diagnosis=diagnose(seen, wish), options=given)
+        stages, later = resume_stages(replace(ctx, survivor="n1"))
         touched = {step.node for part in stages if part is not None for step in part.steps}
-        assert (touched - {"n3"}, later, maker.left_out) == ({"n1", "n2"}, [], {"n3": why})
+        assert (touched - {"n3"}, later, ctx.left_out) == ({"n1", "n2"}, [], {"n3": why})
         assert not [
             s for part in stages if part for s in part.steps if s.node == "n3" and not isinstance(s, Fence | OpenStep)
         ]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fleetrecover.planning.methods.registry import TimeEstimates
+from fleetrecover.planning.methods.estimates import TimeEstimates
 
 MB = 1_000_000
 

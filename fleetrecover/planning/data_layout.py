@@ -1,0 +1,54 @@
+"""Data directory layouts that cannot be moved or recreated."""
+
+from __future__ import annotations
+
+from fleetrecover.cluster.instances import own_container
+from fleetrecover.errors import Refused
+from fleetrecover.facts import NodeFacts
+from fleetrecover.planning.context import PlanContext
+
+
+def spans_filesystems(ctx: PlanContext, node: NodeFacts) -> str | None:
+    """Return why a rename would not move all of the node's data (links, mount points), or None."""
+    inner = node.data.inner if node.data else ()
+    run_dir = ctx.run_dir(node)
+    if run_dir is not None and run_dir.original:
+        return None
+    if node.data is not None and node.data.wal_mount:
+        return f"its WAL directory {node.data.wal} is a mount point, so it cannot be moved"
+    if not inner:
+        return None
+    return f"in its data directory {ctx.data_dir(node)}, {', '.join(inner)}; it would not be moved or copied whole"
+
+
+def require_movable_data(ctx: PlanContext, node: NodeFacts) -> None:
+    """Raise Refused unless a rename moves all of the node's data."""
+    why = spans_filesystems(ctx, node)
+    if why is not None and node.data is not None and node.data.wal_mount:
+        raise Refused(
+            f"{node.name}: {why}",
+            hint="etcd being stopped, move the WAL into a directory below that one and name it with --wal-dir (etcd itself "
+            "cannot make a new log in a mount point); or choose another survivor: --survivor NAME",
+        )
+    if why is not None:
+        raise Refused(
+            f"{node.name}: {why}",
+            hint="copy the data to one directory with `cp -aL`, etcd being stopped, and put that in its place; or choose "
+            "another survivor: --survivor NAME",
+        )
+
+
+def wal_is_mount_point(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> str | None:
+    """Return why a new member could not create its WAL, or None.
+
+    etcd recreates that directory, which fails on a mount point.
+    """
+    own = own_container(ctx.survey, node) or own_container(ctx.survey, contact)
+    if own is None or own.spec is None or own.config is None or not own.config.wal_apart:
+        return None
+    if not ctx.runtime(node).own_mount(own.spec, own.config.wal_apart):
+        return None
+    return (
+        f"etcd cannot make a new log in {own.config.wal_apart}, which is a mount point in its container: give it a "
+        "--wal-dir below that"
+    )

@@ -1,0 +1,125 @@
+"""Find a node's own etcd instance and its definition, and start it."""
+
+from __future__ import annotations
+
+from fleetrecover.cluster.instances import (
+    called,
+    noun_for,
+    own_container,
+    policy_to_give,
+    standing_container,
+    true_policy,
+)
+from fleetrecover.commands.election import ElectionCandidate
+from fleetrecover.diagnosis.advice import no_container
+from fleetrecover.errors import Refused, Unsupported
+from fleetrecover.facts import Container, Definition, NodeFacts, Role
+from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.fencing import remove_leftovers
+from fleetrecover.steps import (
+    RestorePolicy,
+    StartOriginal,
+    StartRebuilt,
+    Step,
+)
+
+
+def fleet_restart_policy(ctx: PlanContext) -> str:
+    """Return the restart policy that the other etcd instances had before the run, or "always" if none had one."""
+    for node in ctx.survey.nodes:
+        own = own_container(ctx.survey, node)
+        if own is not None and true_policy(node, own) not in ("no", ""):
+            return true_policy(node, own)
+    return "always"
+
+
+def temporary_instance(ctx: PlanContext, node: NodeFacts) -> str | None:
+    """Return the instance name if a container created by this run currently holds it."""
+    current = standing_container(ctx.survey, node)
+    return (
+        ctx.instance_name(node)
+        if current is not None and current.role is not None and current.made_by == ctx.run
+        else None
+    )
+
+
+def require_instance(ctx: PlanContext, node: NodeFacts) -> Container:
+    """Return the node's own etcd instance. Raises Refused if it has none."""
+    own = own_container(ctx.survey, node)
+    if own is None:
+        raise Refused(
+            f"{node.name} has no etcd {noun_for(ctx.survey, node)}, so its command is not known",
+            hint=no_container(ctx.survey, node),
+        )
+    return own
+
+
+def require_definition(ctx: PlanContext, node: NodeFacts, own: Container) -> Definition:
+    """Return a definition that a recovery can rewrite and start. Raises Unsupported or Refused otherwise."""
+    named = called(ctx.survey, node, own)
+    if own.spec is not None and (own.config is None or own.config.opaque):
+        raise Unsupported(
+            f"{node.name}: {named}: {own.spec_problem}",
+            hint=f"only a {noun_for(ctx.survey, node)} whose command is etcd and its flags can be rewritten: "
+            "make one by hand",
+        )
+    definition = reproducible_definition(ctx, node, own)
+    if node.data is not None and node.data.wal and own.config is not None and not own.config.wal_apart:
+        # the listing goes by what an open run has moved where the container says nothing of it
+        raise Refused(
+            f"{node.name}: the run that is open there has moved a WAL with a directory of its own, and {named} "
+            "has no --wal-dir now",
+            hint="give its command the --wal-dir that it had; or take the run back: `fleetrecover undo --last`",
+        )
+    return definition
+
+
+def reproducible_definition(ctx: PlanContext, node: NodeFacts, own: Container) -> Definition:
+    """Return an instance's definition. Raises Unsupported if it cannot be reproduced."""
+    named = called(ctx.survey, node, own)
+    if own.spec is None or own.config is None:
+        raise Unsupported(f"{node.name}: {named} has a setting that cannot be reproduced: {own.spec_problem}")
+    if own.config.opaque:
+        raise Unsupported(f"{node.name}: {named}: {own.spec_problem}")
+    return own.spec
+
+
+def start_own_instance(
+    ctx: PlanContext,
+    node: NodeFacts,
+    *,
+    waits_for: str = "health",
+    afresh: bool = False,
+    called: ElectionCandidate | None = None,
+) -> list[Step]:
+    """Start the node's own instance unless it already runs as it should. One with --force-new-cluster is rebuilt
+    without the flag.
+
+    `afresh` restarts a running instance as well. `called` triggers an election as soon as the member has started.
+    """
+    own = require_instance(ctx, node)
+    policy = policy_to_give(node, own)
+    paths, data = ctx.paths(node), ctx.data_dir(node)
+    current = standing_container(ctx.survey, node)
+    left = remove_leftovers(ctx, node)
+    if own.forced:
+        definition = require_definition(ctx, node, own)
+        plain = ctx.runtime(node).plain(definition, name=ctx.instance_name(node), run=ctx.run, role=Role.MEMBER)
+        runs = current is not None and current.role is Role.MEMBER and current.running
+        if runs and (node.healthy or waits_for == "nothing"):
+            return []
+        reason = f"{own.name} carries --force-new-cluster: its next start would expel every other member"
+        start = StartRebuilt(node.name, paths, data, plain, ctx.instance_name(node), policy, reason)
+        made = current is not None and current.role is Role.MEMBER and current.restart_policy != policy
+        loose = [RestorePolicy(node.name, paths, data, ctx.instance_name(node), policy)]
+        return [*left, start, *(loose if made else [])]  # one that was made before is started as it stands
+    # one that crashes again and again waits up to a minute for its next try: it is started afresh; a paused one is woken
+    steady = own.state == "running"
+    standing = own.name == ctx.instance_name(node) and own.restart_policy == policy and steady
+    if standing and not afresh and (node.healthy or waits_for == "nothing"):
+        return left
+    replaces = temporary_instance(ctx, node)
+    return [
+        *left,
+        StartOriginal(node.name, paths, data, own.id, ctx.instance_name(node), policy, replaces, waits_for, called),
+    ]

@@ -1,0 +1,79 @@
+"""The order of steps that makes a reseed safe."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from fleetrecover.cluster.members import quorum
+from fleetrecover.errors import FleetRecoverError
+from fleetrecover.model import Fleet
+from fleetrecover.runtime import runtime_of
+from fleetrecover.steps import (
+    AdoptSeed,
+    AwaitQuorum,
+    BootSeed,
+    Fence,
+    KeepData,
+    ProveSeed,
+    SeedData,
+    Stage,
+    StartNew,
+    StartOriginal,
+    Step,
+)
+
+STARTS = (StartOriginal, StartNew)
+"""The steps that start a member: from its own definition, or from one that was built for it."""
+
+
+def check_reseed(fleet: Fleet, stages: Sequence[Stage]) -> None:
+    """Check the invariants. Raises FleetRecoverError: a fault of the program itself.
+
+    - every host's data is made, and the copy proven, before any is put in place, and the survivor's comes first;
+    - all data is in place before anything starts; or that of a quorum, and the others follow when it serves;
+    - the quarantine has neither the force flag nor a network.
+    """
+    order = [step for part in stages for step in part.steps]
+    serves = next((at for at, step in enumerate(order) if isinstance(step, AwaitQuorum)), len(order))
+    _check_start(fleet, order[:serves])
+    _check_followers(order[:serves], order[serves:])
+
+
+def _check_start(fleet: Fleet, order: Sequence[Step]) -> None:
+    """Of what is done until a quorum serves."""
+    begun: set[type[Step]] = set()
+    made: set[str] = set()
+    seeded = _nodes(order, SeedData)
+    for step in order:
+        if isinstance(step, SeedData | BootSeed | KeepData | Fence) and begun & {*STARTS}:
+            raise FleetRecoverError(f"invariant broken: {step.node}'s data would be touched after another was started")
+        if isinstance(step, SeedData) and AdoptSeed in begun:
+            raise FleetRecoverError(f"invariant broken: {step.node}'s data would be made after another's was in place")
+        if isinstance(step, AdoptSeed) and seeded and (ProveSeed not in begun or step.node not in seeded):
+            raise FleetRecoverError(f"invariant broken: {step.node} would get data that was not proven")
+        if isinstance(step, AdoptSeed) and begun & {*STARTS}:
+            raise FleetRecoverError(f"invariant broken: {step.node} would get its data after another was started")
+        if isinstance(step, ProveSeed) and (step.node not in made or BootSeed not in begun):
+            raise FleetRecoverError(f"invariant broken: {step.node}'s data would be proven before it is made")
+        if isinstance(step, BootSeed):
+            runtime_of(fleet, step.node).check_no_force(step.spec)
+            runtime_of(fleet, step.node).check_isolated(step.spec)
+        begun.add(type(step))
+        made |= {step.node} if isinstance(step, SeedData) else set()
+    if seeded and not seeded == _nodes(order, AdoptSeed) == _nodes(order, *STARTS):
+        raise FleetRecoverError("invariant broken: some would be started on other data than the rest")
+
+
+def _check_followers(before: Sequence[Step], after: Sequence[Step]) -> None:
+    """Of who gets its data when a quorum serves: it has not been started, and it starts with all of it."""
+    seeds = [step for step in before if isinstance(step, SeedData)]
+    if seeds and len({step.seed.node_id for step in seeds} & seeds[0].voters) < quorum(len(seeds[0].voters)):
+        raise FleetRecoverError("invariant broken: fewer than a quorum would be started")
+    for name in _nodes(after, SeedData, AdoptSeed, *STARTS):
+        does = [type(step) for step in after if step.node == name]
+        if name in _nodes(before, *STARTS) or does[:-1] != [SeedData, AdoptSeed] or does[-1] not in STARTS:
+            raise FleetRecoverError(f"invariant broken: {name} would follow with other data than the rest")
+
+
+def _nodes(steps: Sequence[Step], *kinds: type[Step]) -> set[str]:
+    return {step.node for step in steps if isinstance(step, kinds)}

@@ -1,0 +1,87 @@
+"""Choose the recovery method: that of a run in progress, the one requested, or the best that is safe."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from fleetrecover.cluster.instances import own_container
+from fleetrecover.cluster.options import AUTO, RecoverOptions
+from fleetrecover.cluster.runs import ActiveRun
+from fleetrecover.errors import Refused
+from fleetrecover.facts import RESEED, RESET
+from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.methods.estimates import SMALL, TimeEstimates
+from fleetrecover.planning.methods.reseed_preflight import Refusal, ReseedSpec, reseeding, size_of, told
+from fleetrecover.planning.plan import Method
+
+
+def choose_method(ctx: PlanContext, *, survivor_is_fixed: bool) -> Method:
+    """Return the method for recovering from `ctx.survivor`. Notes the time estimates if they may affect the choice."""
+    survivor = ctx.survivor_node
+    reseed = reseeding(ctx.survey, ctx.options, survivor.name)
+    estimates = TimeEstimates(
+        size=survivor.db.size if survivor.db is not None else 0,
+        hosts=len(reseed.heirs) if isinstance(reseed, ReseedSpec) else 1,
+        log=size_of(survivor.log) if survivor.log else 0,
+    )
+    own = own_container(ctx.survey, survivor)
+    embedded_in = ctx.runtime(survivor).within(own.spec) if own is not None and own.spec is not None else ""
+    method = method_of(ctx.options, ctx.open_run, reseed, estimates, embedded_in)
+    if estimates.large and not survivor_is_fixed:
+        ctx.notes.append(estimates.told())
+    return method
+
+
+def method_of(
+    wish: RecoverOptions,
+    run: ActiveRun | None,
+    reseeding: ReseedSpec | Sequence[Refusal],
+    ways: TimeEstimates = SMALL,
+    within: str = "",
+) -> Method:
+    """The method of a plan that resets or reseeds. `run` is the one under way, if this plan goes on with it.
+
+    `ways` is how long each takes; `within` the program of which the etcds are parts (`Runtime.within`), if any.
+
+    Once data was moved the method never changes. Raises Refused where another one is typed then, and where none will do.
+    """
+    if run is not None and run.pinned:
+        if wish.method not in (AUTO, run.method):
+            raise Refused(
+                f"run {run.run} goes by {run.method} and has moved data; it cannot change to {wish.method} now; nothing was "
+                "changed",
+                hint=f"`fleetrecover recover` goes on with it; or `fleetrecover undo {run.run}`, and begin again",
+            )
+        return Method(run.method, f"run {run.run} goes by it")
+    if within and wish.method != RESEED:
+        return _within(within, wish, reseeding)
+    if wish.method != AUTO:
+        return Method(wish.method, "asked for with --method")
+    if run is not None and run.method == RESEED and isinstance(reseeding, ReseedSpec):
+        return Method(RESEED, f"run {run.run} has begun with it")
+    if wish.work_dir is not None:
+        return Method(RESET, "--work-dir is its own")
+    if not isinstance(reseeding, ReseedSpec):
+        return Method(RESET, f"the way of the runbook; it cannot be reseeded: {told(reseeding)}")
+    if wish.writable_first:
+        return Method(RESEED, "a quorum starts first, as asked for with --writable-first")
+    if ways.large:
+        return Method(RESET, "with so much data it takes writes sooner, and etcd itself brings it to those who join")
+    return Method(RESEED, "every member stays who it is, and nobody has to join; the runbook's way: --method reset")
+
+
+def _within(within: str, wish: RecoverOptions, reseeding: ReseedSpec | Sequence[Refusal]) -> Method:
+    """Servers that join by themselves alone would leave one that was reset without them, and it would wait for their votes."""
+    if wish.method != AUTO or wish.work_dir is not None:
+        raise Refused(
+            f"{within}'s servers join by themselves alone, so a reset could bring none in; nothing was changed",
+            hint="without --method and --work-dir each is given the data under its own member id",
+        )
+    if not isinstance(reseeding, ReseedSpec):
+        raise Refused(
+            f"{within}'s servers cannot be reseeded, and nothing else can be done for them here: {told(reseeding)}; nothing was "
+            "changed",
+            hint=f"mend that, then run the same command again; or go {within}'s own way, which keeps less: `{within} server "
+            "--cluster-reset`",
+        )
+    return Method(RESEED, f"{within}'s servers join by themselves alone, so each is given the data")

@@ -1,0 +1,157 @@
+"""The membership of a restored cluster: its hosts, their definitions, and what is recorded about it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from fleetrecover.cluster.instances import derived, noun_for, own_container
+from fleetrecover.cluster.members import quorum
+from fleetrecover.errors import Refused, Unsupported
+from fleetrecover.etcd.membership import cluster_id, member_id
+from fleetrecover.facts import Definition, NodeFacts, Restored
+from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.instances import reproducible_definition
+from fleetrecover.planning.plan import LeftOutReason
+from fleetrecover.planning.restore_inputs import BUMP, RestoreJob, is_of_another
+from fleetrecover.runtime import runtime_of
+
+
+def select_targets(ctx: PlanContext, job: RestoreJob) -> list[NodeFacts]:
+    """Return the hosts to restore on, and record why the others are left out. Raises Refused if none remains."""
+    found, begun = [], {str(host) for host in (job.note or {}).get("hosts", [])}
+    for node in ctx.survey.nodes:
+        if begun and node.name not in begun:
+            ctx.leave_out(
+                node,
+                LeftOutReason.RESTORE_UNDER_WAY,
+                "the restore has begun without it: `fleetrecover recover` brings it in afterwards",
+            )
+        elif not ctx.leave_out_if_absent(node):
+            found.append(node)
+    if not found and begun:
+        raise Refused(
+            f"run {ctx.run} restores on {', '.join(sorted(begun))}, and none of them can be reached",
+            hint="if these hosts were called so: call them so in hosts.toml again",
+        )
+    if not found:
+        raise Refused("there is no node left to restore on")
+    return found
+
+
+def member_definition(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> tuple[Definition, tuple[str, ...]]:
+    """Return the node's own definition, or another's adapted to it, and the values that were replaced."""
+    own = own_container(ctx.survey, node)
+    if own is not None:
+        return reproducible_definition(ctx, node, own), ()
+    return derived(ctx.survey, ctx.members, node, *_model_definition(ctx, job))
+
+
+def _model_definition(ctx: PlanContext, job: RestoreJob) -> tuple[Definition, str]:
+    """Return the definition to copy for nodes without one, and its host's name. Raises Refused if none is known."""
+    for node in ctx.survey.nodes:
+        own = own_container(ctx.survey, node)
+        if own is not None and own.spec is not None:
+            return reproducible_definition(ctx, node, own), node.hostname
+    if job.inputs.like is not None:
+        return job.inputs.like, job.inputs.like_hostname
+    typed = runtime_of(ctx.survey.fleet).hand.definition()
+    raise Refused(
+        f"no node has an etcd {noun_for(ctx.survey)}, so its command is not known; nothing was changed",
+        hint=f"give {typed} as --like FILE: every run keeps it as containers.json",
+    )
+
+
+def stopped_only(ctx: PlanContext, targets: Sequence[NodeFacts]) -> list[NodeFacts]:
+    """Return the reachable nodes that are not restored. They are stopped, so `undo` has to know about them."""
+    names = {node.name for node in targets}
+    return [node for node in ctx.survey.nodes if node.accessible and node.name not in names]
+
+
+def initial_cluster(
+    ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts]
+) -> tuple[tuple[str, tuple[str, ...]], ...]:
+    """Return the name and peer URLs of every member. A resumed restore keeps the list that it began with."""
+    if job.note is not None and isinstance(job.note.get("cluster"), list):
+        listed = tuple((str(name), tuple(str(url) for url in urls)) for name, urls in job.note["cluster"])
+        hosts = [str(host) for host in job.note.get("hosts", [])]
+        here = [node.name for node in targets]
+        if len(here) < quorum(len(hosts)):
+            raise Refused(
+                f"run {ctx.run} restores on {', '.join(hosts)}; now it would be {', '.join(here)}",
+                hint=f"`fleetrecover undo {ctx.run}`, then restore anew",
+            )
+        return listed
+    found: dict[str, tuple[str, ...]] = {}
+    for node in targets:
+        config = ctx.runtime(node).config(member_definition(ctx, job, node)[0])
+        if not config.advertise_peer_urls:
+            raise Unsupported(f"{node.name}: its etcd's command gives no --name or no --initial-advertise-peer-urls")
+        if config.name in found:
+            raise Refused(f"{node.name}: another node's etcd is called {config.name}, too")
+        found[config.name] = config.advertise_peer_urls
+    return tuple(found.items())
+
+
+def new_note(
+    ctx: PlanContext,
+    job: RestoreJob,
+    cluster: tuple[tuple[str, tuple[str, ...]], ...],
+    bump: int,
+    targets: Sequence[NodeFacts],
+) -> Mapping[str, Any]:
+    """Return the record of a new restore that is stored on every target."""
+    chosen = job.inputs.chosen
+    return {
+        "snapshot": chosen.name,
+        "identity": chosen.identity,
+        "sha256": chosen.sha256,
+        "size": chosen.size,
+        "revision": chosen.revision,
+        "token": job.token,
+        "bump": bump,
+        "cluster": [[name, list(urls)] for name, urls in cluster],
+        "hosts": [node.name for node in targets],
+    }
+
+
+def restored_cluster(ctx: PlanContext, job: RestoreJob, note: Mapping[str, Any]) -> Restored:
+    """Describe the restored cluster for the run manifest, so that a returning host's old data can be recognised."""
+    chosen = job.inputs.chosen
+    members = [member_id(urls, str(note["token"])) for _, urls in note["cluster"]]
+    return Restored(
+        revision=chosen.revision,
+        index=chosen.index,
+        voters=tuple(sorted(member.id for member in chosen.members if not member.learner)),
+        raised=int(note["bump"]),
+        cluster=cluster_id(members),
+        members=tuple(sorted(members)),
+    )
+
+
+def revision_bump(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts]) -> int:
+    """Return how far the revision is raised: as recorded, or BUMP if every host's restore tool supports it."""
+    if job.note is not None:
+        return int(job.note.get("bump") or 0)
+    return BUMP if all(job.inputs.tools[node.name].bumps for node in targets) else 0
+
+
+def add_notes(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts], bump: int, members: set[str]) -> None:
+    """Add what the operator should know before confirming."""
+    if bump:
+        ctx.notes.append(f"the revision is raised by {bump} and what is below is compacted, so that watches start anew")
+    else:
+        ctx.notes.append(
+            "these etcd images cannot raise the revision (from 3.4.27 and 3.5.10): clients that have seen a higher one "
+            "must be restarted; the containers of [kubernetes] restart are, on the hosts of this inventory"
+        )
+    gone = [member.label for member in ctx.members if member.host not in {node.name for node in targets}]
+    if gone and not job.note:
+        ctx.notes.append(f"{', '.join(gone)} will not be a member any more")
+    were = {member.name for member in job.inputs.chosen.members}
+    if were and were != members:
+        ctx.notes.append(f"when it was taken the members were {', '.join(sorted(were))}")
+    if is_of_another(ctx.survey, job.inputs):
+        ctx.notes.append("the snapshot is of ANOTHER CLUSTER; what is here is replaced by it")
+    if job.inputs.chosen.auth:
+        ctx.notes.append("authentication is on in this snapshot: checks that ask etcd need a user and may fail")

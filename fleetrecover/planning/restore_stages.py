@@ -1,0 +1,328 @@
+"""The stages of a restore."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from fleetrecover.cluster.instances import noun_for, own_container, standing_container, true_policy
+from fleetrecover.commands.restore import RestoredIdentity
+from fleetrecover.errors import Refused
+from fleetrecover.facts import Definition, NodeFacts, Role
+from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.instances import fleet_restart_policy
+from fleetrecover.planning.ownership import data_owner
+from fleetrecover.planning.restore_inputs import (
+    KIND,
+    RestoreJob,
+    RestorePlan,
+    under_way,
+)
+from fleetrecover.planning.restore_members import (
+    add_notes,
+    initial_cluster,
+    member_definition,
+    new_note,
+    restored_cluster,
+    revision_bump,
+    select_targets,
+    stopped_only,
+)
+from fleetrecover.planning.run_record import base_manifest
+from fleetrecover.planning.space import SPACE_MARGIN
+from fleetrecover.planning.units import aside_targets, units_of_plan
+from fleetrecover.steps import (
+    AdoptRestored,
+    AwaitQuorum,
+    CheckFiles,
+    EnsureImage,
+    Fence,
+    FinishRun,
+    KeepData,
+    NoteRestore,
+    OpenRun,
+    RestoreData,
+    SendSnapshot,
+    Stage,
+    StartNeighbours,
+    StartNew,
+    StartOriginal,
+    Step,
+    StopNeighbours,
+    TrialBoot,
+    stage,
+)
+
+
+def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> RestorePlan:
+    """Assemble the plan of a restore."""
+    targets = select_targets(ctx, job)
+    cluster = initial_cluster(ctx, job, targets)
+    members = {name for name, _ in cluster}
+    specs = {node.name: member_definition(ctx, job, node) for node in targets}
+    bump = revision_bump(ctx, job, targets)
+    prover = min(targets, key=lambda node: (node.name in job.inputs.givers, own_container(ctx.survey, node) is None))
+    stages = _stages(ctx, job, targets, specs, cluster, bump, prover)
+    closing = stage(
+        "finish", "Close the run", [[FinishRun(*ctx.where(n))] for n in [*targets, *stopped_only(ctx, targets)]]
+    )
+    add_notes(ctx, job, targets, bump, members)
+    return RestorePlan(
+        run=ctx.run,
+        cluster=ctx.survey.fleet.cluster,
+        chosen=job.inputs.chosen,
+        token=job.token,
+        bump=bump,
+        targets=tuple(node.name for node in targets),
+        prover=prover.name,
+        stages=tuple(part for part in stages if part is not None),
+        closing=closing,
+        left_out=dict(ctx.left_out),
+        notes=tuple(ctx.notes),
+        resumed=resumed,
+    )
+
+
+def _stages(
+    ctx: PlanContext,
+    job: RestoreJob,
+    targets: Sequence[NodeFacts],
+    specs: Mapping[str, tuple[Definition, tuple[str, ...]]],
+    cluster: tuple[tuple[str, tuple[str, ...]], ...],
+    bump: int,
+    prover: NodeFacts,
+) -> list[Stage | None]:
+    """Return every stage but the closing one; None for one that is done.
+
+    `specs` has each host's `member_definition`.
+    """
+    note = job.note or new_note(ctx, job, cluster, bump, targets)
+    ready = all(job.state(n).adopted or job.state(n).restored for n in targets)
+    hosts = [node.name for node in targets]
+    moved = under_way(job.inputs)
+    stages: list[Stage | None] = [
+        stage(
+            "open",
+            "Record the run on the nodes",
+            [
+                *(_open_target(ctx, job, node, note) for node in targets),
+                *(_open_stopped(ctx, job, node, note) for node in stopped_only(ctx, targets)),
+            ],
+            hosts,
+        ),
+        None if moved or ready else _trial_stage(ctx, job, prover, specs[prover.name][0]),
+        stage(
+            "prepare",
+            "Restore on every node, beside what is there; nothing is stopped yet",
+            [_stage_data(ctx, job, node, specs[node.name][0], cluster, bump) for node in targets],
+            hosts,
+        ),
+        stage("fence", "Stop what lives by etcd, and etcd", _fence_lanes(ctx, job, targets), hosts),
+        stage("switch", "Old data aside, new data in", [_switch_data(ctx, job, n) for n in targets], hosts),
+        stage("start", "Start every node's etcd", [_start(ctx, job, n, *specs[n.name]) for n in targets]),
+    ]
+    if any(part is not None for part in stages[2:]) or not any(node.healthy for node in targets):
+        wait = AwaitQuorum(*ctx.where(prover), tuple(node.name for node in targets))
+        stages.append(stage("quorum", "Wait for a leader", [[wait]], [prover.name]))
+    stages = _with_units(ctx, stages, targets)
+    again = [_start_dependents(ctx, job, node) for node in ctx.survey.nodes if node.accessible]
+    return [*stages, stage("kubernetes", "Start again what lives by etcd", again)]
+
+
+def _with_units(ctx: PlanContext, stages: Sequence[Stage | None], targets: Sequence[NodeFacts]) -> list[Stage | None]:
+    """Add the stages for systemd units. Units on a node that is only stopped stay held."""
+    units = units_of_plan(ctx)
+    spared = frozenset(node.name for node in targets if node.healthy)
+    kept = frozenset(node.name for node in stopped_only(ctx, targets))
+    for node in stopped_only(ctx, targets):
+        for step in units.hold(node):
+            ctx.notes.append(
+                f"the unit {step.unit} on {node.name}, which is declared dead, is kept from starting for good: "
+                f"`systemctl disable {step.unit}` there before the run is cleaned away"
+            )
+    return units.around(stages, spared=spared, alone=frozenset(), release=True, kept=kept)
+
+
+def _open_target(ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Mapping[str, Any]) -> list[Step]:
+    """Record the run and the restore note on a target, unless both are there."""
+    run_dir = node.keep(ctx.run)
+    if run_dir is not None and run_dir.pin is not None and run_dir.containers and job.state(node).note is not None:
+        return []
+    return [_open_step(ctx, job, node, note), NoteRestore(*ctx.where(node), note)]
+
+
+def _open_stopped(ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Mapping[str, Any]) -> list[Step]:
+    """Record the run on a node that is only stopped."""
+    run_dir = node.keep(ctx.run)
+    return (
+        []
+        if run_dir is not None and run_dir.pin is not None and run_dir.containers
+        else [_open_step(ctx, job, node, note)]
+    )
+
+
+def _open_step(ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Mapping[str, Any]) -> OpenRun:
+    """Return the step that writes the run manifest."""
+    manifest = replace(base_manifest(ctx, KIND, str(note["hosts"][0])), restored=restored_cluster(ctx, job, note))
+    theirs = tuple(c.id for c in node.theirs)
+    return OpenRun(*ctx.where(node), manifest, theirs)
+
+
+def _send(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> SendSnapshot:
+    """Return the step that uploads the snapshot."""
+    chosen = job.inputs.chosen
+    return SendSnapshot(*ctx.where(node), chosen.name, chosen.size, chosen.sha256)
+
+
+def _trial_stage(ctx: PlanContext, job: RestoreJob, node: NodeFacts, spec: Definition) -> Stage | None:
+    """Restore the snapshot on one node and boot it in isolation."""
+    chosen = job.inputs.chosen
+    arch = ctx.runtime(node).config(spec).given.get("unsupported-arch")
+    environment = (f"ETCD_UNSUPPORTED_ARCH={arch}",) if arch else ()
+    container = ctx.paths(node).quarantine_name(ctx.instance_name(node))
+    trial = TrialBoot(
+        *ctx.where(node),
+        spec.image,
+        job.inputs.tools[node.name],
+        container,
+        chosen.size,
+        chosen.revision,
+        environment,
+    )
+    title = f"Prove the snapshot on {node.name}: restore it aside and boot it without network"
+    return stage("prove", title, [[_send(ctx, job, node), trial]], [node.name])
+
+
+def _stage_data(
+    ctx: PlanContext,
+    job: RestoreJob,
+    node: NodeFacts,
+    spec: Definition,
+    cluster: tuple[tuple[str, tuple[str, ...]], ...],
+    bump: int,
+) -> list[Step]:
+    """Restore the snapshot beside the node's data, unless that is done."""
+    state = job.state(node)
+    if state.adopted or state.restored:
+        return []
+    _require_space(ctx, job, node)
+    config = ctx.runtime(node).config(spec)
+    identity = RestoredIdentity(config.name, config.advertise_peer_urls, cluster, job.token)
+    steps: list[Step] = []
+    if own_container(ctx.survey, node) is None:
+        files = tuple(sorted(set(ctx.runtime(node).files(spec)) - {ctx.data_dir(node), ctx.paths(node).wal}))
+        if files:
+            steps.append(CheckFiles(*ctx.where(node), files))
+    owner = data_owner(spec, node, ctx.survey.nodes)
+    giver = job.inputs.givers.get(node.name)
+    if giver is not None:
+        steps.append(EnsureImage(*ctx.where(node), spec.image, giver[1], giver[0]))
+    tool, size = job.inputs.tools[node.name], job.inputs.chosen.size
+    steps += [
+        _send(ctx, job, node),
+        RestoreData(*ctx.where(node), spec.image, tool, identity, size, bump, owner),
+    ]
+    return steps
+
+
+def _require_space(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> None:
+    """Raise Refused if the restored data does not fit, or the old data cannot be moved."""
+    need = 2 * job.inputs.chosen.size + 2 * SPACE_MARGIN
+    data = node.data
+    if data is not None and data.wal_mount and data.has_member and not job.state(node).adopted:
+        raise Refused(
+            f"{node.name}: its WAL directory {data.wal} is a mount point, so it cannot be moved",
+            hint="etcd being stopped, move the WAL into a directory below that one and name it with --wal-dir",
+        )
+    if data is not None and data.wal and not data.wal_shared and data.wal_free < SPACE_MARGIN:
+        raise Refused(
+            f"{node.name}: the restore needs {SPACE_MARGIN / 1e6:,.0f} MB in {data.wal}, only {data.wal_free / 1e6:,.0f} MB "
+            "are free",
+            hint=f"free {(SPACE_MARGIN - data.wal_free) / 1e6:,.0f} MB on the filesystem of {data.wal}",
+        )
+    free = data.free if data else None
+    if free is not None and free < need:
+        raise Refused(
+            f"{node.name}: the restore needs {need / 1e6:,.0f} MB beside its data, only {free / 1e6:,.0f} MB are free",
+            hint=f"free {(need - free) / 1e6:,.0f} MB on the filesystem of {ctx.data_dir(node)}",
+        )
+
+
+def _fence_lanes(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts]) -> list[list[Step]]:
+    """Fence every reachable node, even one declared dead: its etcd must not keep serving the old data."""
+    names = {node.name for node in targets}
+    return [_fence(ctx, job, node, target=node.name in names) for node in ctx.survey.nodes if node.accessible]
+
+
+def _fence(ctx: PlanContext, job: RestoreJob, node: NodeFacts, *, target: bool) -> list[Step]:
+    """Stop the node's etcd and the containers that depend on it.
+
+    Unlike a recovery, this includes instances that an earlier run created.
+    """
+    if target and job.state(node).adopted:
+        return []
+    steps: list[Step] = []
+    names = job.inputs.neighbours.get(node.name, ())
+    if names:
+        steps.append(StopNeighbours(*ctx.where(node), names))
+    stopping = [
+        container
+        for container in node.containers
+        if container.role is not Role.QUARANTINE and (container.armed or container.name == ctx.instance_name(node))
+    ]
+    if stopping:
+        steps.append(Fence(*ctx.where(node), aside_targets(ctx.paths(node), node, stopping)))
+    return steps
+
+
+def _switch_data(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> list[Step]:
+    """Back up the old data and put the restored data in place."""
+    state = job.state(node)
+    if state.adopted:
+        return []
+    steps: list[Step] = []
+    if node.has_member:
+        run_dir = node.keep(ctx.run)
+        taken = set(run_dir.discarded) if run_dir else set()
+        part = "original"
+        # a node that had no data has ours, where an earlier attempt was interrupted right after moving it in
+        if "original" in state.parts or (run_dir is not None and run_dir.no_data):
+            number = 1
+            while f"discarded-{number}" in taken:
+                number += 1
+            part = f"discarded-{number}"
+        steps.append(KeepData(*ctx.where(node), part))
+    return [*steps, AdoptRestored(*ctx.where(node))]
+
+
+def _start(
+    ctx: PlanContext, job: RestoreJob, node: NodeFacts, spec: Definition, replaced: tuple[str, ...]
+) -> list[Step]:
+    """Start the node's own instance, or a new one if it has none or its own has --force-new-cluster."""
+    own = own_container(ctx.survey, node)
+    current = standing_container(ctx.survey, node)
+    adopted = job.state(node).adopted
+    if own is not None and not own.forced:
+        policy = true_policy(node, own)
+        if adopted and own.name == ctx.instance_name(node) and own.running and own.restart_policy == policy:
+            return []
+        replaces = ctx.instance_name(node) if current is not None and current.role is Role.MEMBER else None
+        return [StartOriginal(*ctx.where(node), own.id, ctx.instance_name(node), policy, replaces, "nothing")]
+    if adopted and current is not None and current.role is Role.MEMBER and current.running:
+        return []
+    plain = ctx.runtime(node).plain(spec, name=ctx.instance_name(node), run=ctx.run, role=Role.MEMBER)
+    reason = (
+        f"{own.name} carries --force-new-cluster"
+        if own
+        else f"the node has no etcd {noun_for(ctx.survey, node)} of its own"
+    )
+    return [StartNew(*ctx.where(node), plain, ctx.instance_name(node), fleet_restart_policy(ctx), reason, replaced)]
+
+
+def _start_dependents(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> list[Step]:
+    """Start the containers that depend on etcd again."""
+    if node.name in ctx.options.dead:
+        return []
+    names = job.inputs.neighbours.get(node.name, ())
+    return [StartNeighbours(*ctx.where(node), names)] if names else []

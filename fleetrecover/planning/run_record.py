@@ -1,0 +1,106 @@
+"""Steps that record a run on the nodes, so that it can be resumed or undone."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+
+from fleetrecover.cluster.instances import (
+    leftovers,
+    standing_container,
+    true_policy,
+)
+from fleetrecover.cluster.options import Remedy
+from fleetrecover.cluster.run_ids import naming_of
+from fleetrecover.facts import RESET, NodeFacts, RunManifest
+from fleetrecover.planning.context import PlanContext
+from fleetrecover.steps import (
+    CloseEarlier,
+    OpenRun,
+    RestorePolicy,
+    Stage,
+    Step,
+)
+
+
+def needs_closing(ctx: PlanContext, node: NodeFacts, stages: Iterable[Stage | None]) -> bool:
+    """Return whether the run is open on the node, or will be opened there by these stages."""
+    run_dir = ctx.run_dir(node)
+    if run_dir is not None:
+        return not run_dir.finished
+    return any(isinstance(step, OpenRun) and step.node == node.name for s in stages if s for step in s.steps)
+
+
+def recovery_manifest(ctx: PlanContext, survivor: str | None) -> RunManifest:
+    """Return the manifest that records this recovery on the nodes."""
+    # one that has moved nothing is whatever is to be done now: it has no survivor yet
+    was_reset = ctx.open_run is not None and ctx.open_run.pinned and ctx.open_run.kind == Remedy.RESET
+    kind = Remedy.RESET if ctx.remedy is Remedy.RESET or was_reset else Remedy.REPAIR
+    return replace(
+        base_manifest(ctx, kind.value, survivor or ""),
+        meant=tuple(sorted(ctx.options.meant)),
+        names_only=ctx.names_only,
+        method=ctx.method.name if ctx.method else ctx.open_run.method if ctx.open_run else RESET,
+    )
+
+
+def base_manifest(ctx: PlanContext, kind: str, survivor: str) -> RunManifest:
+    """Return the part of the run manifest that recoveries and restores share."""
+    return RunManifest(
+        run=ctx.run,
+        cluster=ctx.survey.fleet.cluster,
+        survivor=survivor,
+        started=ctx.started,
+        kind=kind,
+        dead=tuple(sorted(ctx.options.dead)),
+        tool=ctx.tool,
+        naming=naming_of(ctx.survey.fleet),
+    )
+
+
+def open_run(ctx: PlanContext, node: NodeFacts, survivor: str | None) -> list[Step]:
+    """Return the step that records the run on a node, unless the record there is up to date."""
+    run_dir, manifest = ctx.run_dir(node), recovery_manifest(ctx, survivor)
+    if run_dir is not None and run_dir.pin is not None:
+        manifest = replace(manifest, meant=tuple(sorted({*run_dir.pin.meant, *manifest.meant})))
+    # what an earlier run left is removed, and cannot be put back: it is written down, so that undo says so
+    left = {found.id for found in leftovers(node, ctx.run, resets=ctx.resets)}
+    theirs = tuple(c.id for c in node.containers if c.role is None or c.id in left)
+    if run_dir is not None and run_dir.containers and run_dir.pin is not None and not run_dir.undone:
+        same = (run_dir.pin.survivor, run_dir.pin.kind, run_dir.pin.method) == (
+            manifest.survivor,
+            manifest.kind,
+            manifest.method,
+        )
+        # what it does, and what its words stood for, is looked up there later
+        grown = (run_dir.pin.names_only and not manifest.names_only) or not {*manifest.meant} <= {*run_dir.pin.meant}
+        if not grown and (same or ctx.remedy is not Remedy.RESET):
+            return []
+    return [OpenRun(*ctx.where(node), manifest, theirs)]
+
+
+def close_stale_runs(ctx: PlanContext, node: NodeFacts) -> list[Step]:
+    """Close earlier runs that have no work left.
+
+    A closed run's record is no longer consulted, so any restart policy that it removed is restored first.
+    """
+    paths, data = ctx.paths(node), ctx.data_dir(node)
+    stale = [replace(paths, run=run_dir.run) for run_dir in node.keeps if run_dir.stale]
+    current = standing_container(ctx.survey, node)
+    loose = current is not None and current.role is None and current.restart_policy != true_policy(node, current)
+    steps: list[Step] = []
+    if stale and current is not None and loose:
+        steps.append(RestorePolicy(node.name, paths, data, ctx.instance_name(node), true_policy(node, current)))
+    return [*steps, *(CloseEarlier(node.name, paths, data, earlier) for earlier in stale)]
+
+
+def discard_name(ctx: PlanContext, node: NodeFacts) -> str:
+    """Return an unused name in the run directory for the data of a failed join."""
+    own = f"{node.log.node_id:x}" if node.log is not None else "unread"
+    run_dir = ctx.run_dir(node)
+    taken = set(run_dir.discarded) if run_dir else set()
+    part, count = f"discarded-{own}", 1
+    while part in taken:
+        count += 1
+        part = f"discarded-{own}-{count}"
+    return part
