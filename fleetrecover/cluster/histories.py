@@ -7,8 +7,13 @@ from dataclasses import dataclass, replace
 
 from fleetrecover.cluster.lineage import had_more, had_no_more
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.replica import cluster_of, committed_index, diverged, is_empty, revision_of, surely_empty
-from fleetrecover.cluster.runs import ActiveRun, lies_aside
+from fleetrecover.cluster.replica import (
+    By,
+    Replica,
+    compare,
+    have_diverged,
+)
+from fleetrecover.cluster.runs import ActiveRun, lies_aside, run_of
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.util.timestamps import iso
@@ -33,12 +38,13 @@ def given_up(survey: Survey, run: ActiveRun | None) -> frozenset[str]:
         return frozenset()
     if survey.healthy and not any(node.keep(run.run) is not None for node in survey.healthy):
         return frozenset()  # what serves is not what that run has made
-    kept = {node.name for node in survey.nodes if (keep := node.keep(run.run)) is not None and keep.original}
+    kept = {node.name for node, run_dir in run_of(survey, run.run).dirs if run_dir.original}
     return frozenset(kept - {run.survivor})
 
 
 def greatest_seen(nodes: list[NodeFacts]) -> SeenRevision | None:
-    found = [(revision, node.name) for node in nodes if (revision := revision_of(node)) is not None]
+    """Return the highest revision on these nodes, and its host; None if none is known."""
+    found = [(revision, node.name) for node in nodes if (revision := Replica.of(node).revision) is not None]
     best = max(found, key=lambda pair: pair[0], default=None)
     return SeenRevision(*best) if best is not None else None
 
@@ -53,6 +59,8 @@ def greatest_seen(nodes: list[NodeFacts]) -> SeenRevision | None:
 
 MOVING = 5000
 """Entries, or revisions, that a member that follows may be ahead of what its cluster said a moment before."""
+
+_COMMITTED_DATA = By.COMMIT | By.REVISION
 
 
 @dataclass(frozen=True)
@@ -69,7 +77,7 @@ class History:
     @property
     def cluster(self) -> int | None:
         """The id of the cluster that they name."""
-        return next((found for node in self.nodes if (found := cluster_of(node)) is not None), None)
+        return next((found for node in self.nodes if (found := Replica.of(node).cluster_id) is not None), None)
 
     @property
     def serves(self) -> bool:
@@ -79,12 +87,12 @@ class History:
     @property
     def revision(self) -> int | None:
         """The greatest revision that one of them tells of."""
-        return max((found for node in self.nodes if (found := revision_of(node)) is not None), default=None)
+        return max((found for node in self.nodes if (found := Replica.of(node).revision) is not None), default=None)
 
     @property
     def richest(self) -> NodeFacts:
         """The one whose data has the greatest revision."""
-        return max(self.nodes, key=lambda node: revision_of(node) or 0)
+        return max(self.nodes, key=lambda node: Replica.of(node).revision or 0)
 
     @property
     def index(self) -> int:
@@ -106,7 +114,7 @@ class History:
     @property
     def empty(self) -> bool:
         """Whether nothing was ever written there, as far as every one of them tells."""
-        return all(is_empty(node) for node in self.nodes)
+        return all(Replica.of(node).is_empty for node in self.nodes)
 
     @property
     def writes(self) -> int | None:
@@ -116,9 +124,12 @@ class History:
     @property
     def exact(self) -> bool:
         """Whether the revision is of all that the log holds: said by a running etcd, or applied to the end."""
-        return self.empty or all(
-            n.status or (n.db and n.log and n.db.consistent_index >= n.log.last.index) for n in self.nodes
-        )
+        return self.empty or all(Replica.of(node).revision_is_exact for node in self.nodes)
+
+    @property
+    def replica(self) -> Replica:
+        """The furthest positions that any of the nodes has reached."""
+        return Replica(self.cluster, commit=self.commit, last=self.index, revision=self.revision)
 
     def told(self, *, cluster: bool = False) -> str:
         """The side in one clause."""
@@ -152,16 +163,16 @@ def beyond(survey: Survey, spare: Collection[str] = ()) -> tuple[NodeFacts, ...]
     live = as_they_serve(survey)
     if not live:
         return ()
-    clusters = {cluster_of(node) for node in live}
-    spare = {*spare, *(node.name for node in survey.nodes if surely_empty(node))}
+    clusters = {Replica.of(node).cluster_id for node in live}
+    spare = {*spare, *(node.name for node in survey.nodes if Replica.of(node).is_empty_and_idle)}
     return tuple(
         node
         for node in survey.nodes
         if (not node.healthy or lies_aside(node))
         and node.name not in spare
-        and cluster_of(node) in {*clusters, None}
+        and Replica.of(node).cluster_id in {*clusters, None}
         and not had_no_more(survey, node)
-        and (_more(survey, node, live) or _still_behind(survey, node, live))
+        and _has_more(survey, node, live)
     )
 
 
@@ -171,9 +182,10 @@ def empty_and_apart(survey: Survey, node: NodeFacts) -> bool:
     It cannot be started as it is: the leader would overwrite them, and its database skip whatever comes in their place.
     """
     live = as_they_serve(survey)
-    if not live or not surely_empty(node):
+    if not live or not Replica.of(node).is_empty_and_idle:
         return False
-    return committed_index(node) > History(live).index or any(diverged(node, other) for other in live)
+    lead = compare(Replica.of(node), History(live).replica, by=By.KNOWN_COMMIT)
+    return lead.ahead or any(have_diverged(node, other) for other in live)
 
 
 def as_they_serve(survey: Survey) -> tuple[NodeFacts, ...]:
@@ -181,43 +193,38 @@ def as_they_serve(survey: Survey) -> tuple[NodeFacts, ...]:
     return tuple(replace(node, log=None, db=None) if lies_aside(node) else node for node in survey.healthy)
 
 
-def _more(survey: Survey, node: NodeFacts, live: Sequence[NodeFacts]) -> bool:
+def _has_more(survey: Survey, node: NodeFacts, live: Sequence[NodeFacts]) -> bool:
+    """Return whether a node has committed data that the serving nodes lack, or belongs to another history."""
     serving = History(tuple(live))
-    # an empty cluster has not moved on: whoever has writes had them before it began
-    slack = (
-        MOVING if _follows(node, live) and not lies_aside(node) and not (serving.empty and not is_empty(node)) else 0
-    )
-    decided = node.log.commit if node.log is not None else 0
-    revision = node.db.revision if node.db is not None else 0
-    if decided > serving.index + slack or revision > (serving.revision or 0) + slack:
+    # A follower is probed after the cluster and may have advanced in between. A backup cannot have, and an empty cluster
+    # has not: writes beside it are older than it is.
+    predates_cluster = serving.empty and not Replica.of(node).is_empty
+    slack = MOVING if _follows(node, live) and not lies_aside(node) and not predates_cluster else 0
+    if compare(Replica.on_disk(node), serving.replica, by=_COMMITTED_DATA, slack=slack).ahead:
         return True
-    seated = frozenset(member.id for each in live for member in each.members or ())
-    if seated and had_more(survey, node, seated) is not None:
-        return True
-    return any(diverged(node, other) for other in live)
-
-
-def _still_behind(survey: Survey, node: NodeFacts, live: Sequence[NodeFacts]) -> bool:
-    """Whether what serves now lacks what the node knew to be decided a moment before: then that was no race between two looks."""
+    # A second survey allows no slack: the cluster must by now have what the node had committed during the first.
     commit, revision = survey.decided.get(node.name, (0, 0))
-    serving = History(tuple(live))
-    return commit > serving.index or revision > (serving.revision or 0)
+    if compare(Replica.at(index=commit, revision=revision), serving.replica, by=_COMMITTED_DATA).ahead:
+        return True
+    member_ids = frozenset(member.id for each in live for member in each.members or ())
+    if member_ids and had_more(survey, node, member_ids) is not None:
+        return True
+    return any(have_diverged(node, other) for other in live)
 
 
 def ahead(survey: Survey) -> dict[str, tuple[int, int]]:
-    """What hosts whose etcd runs without answering well know beyond what serves: (commit, revision); a second look tells.
+    """Return (commit, revision) by host for running, unhealthy members that appear to be ahead of the serving cluster.
 
-    One that follows may have moved on while we looked.
+    A follower may simply have advanced between the probes, so the caller surveys again with this as `Survey.decided`.
     """
     live = survey.healthy
-    serving, clusters = History(tuple(live)), {cluster_of(node) for node in live}
+    serving, clusters = History(live).replica, {Replica.of(node).cluster_id for node in live}
     found = {}
-    for node in survey.nodes if live else ():
-        runs = bool(node.up)
-        known = (node.log.commit if node.log else 0, node.db.revision if node.db else 0)
-        more = known[0] > serving.index or known[1] > (serving.revision or 0)
-        if runs and more and not node.healthy and cluster_of(node) in clusters:
-            found[node.name] = known
+    for node in survey.nodes:
+        if node.up and not node.healthy and Replica.of(node).cluster_id in clusters:
+            disk = Replica.on_disk(node)
+            if compare(disk, serving, by=_COMMITTED_DATA).ahead:
+                found[node.name] = (disk.commit or 0, disk.revision or 0)
     return found
 
 
@@ -252,7 +259,7 @@ def histories(survey: Survey) -> tuple[History, ...]:
 
 
 def _fit(one: NodeFacts, other: NodeFacts) -> bool:
-    return is_empty(one) == is_empty(other) and not diverged(one, other)
+    return Replica.of(one).is_empty == Replica.of(other).is_empty and not have_diverged(one, other)
 
 
 def given_up_for(survey: Survey, survivor: str | None) -> frozenset[str]:
@@ -266,7 +273,8 @@ def given_up_for(survey: Survey, survivor: str | None) -> frozenset[str]:
     return frozenset(
         node.name
         for node in survey.nodes
-        if cluster_of(node) not in (None, cluster_of(chief)) and (node.status is None or not node.status.leader_id)
+        if Replica.of(node).cluster_id not in (None, Replica.of(chief).cluster_id)
+        and (node.status is None or not node.status.leader_id)
     )
 
 

@@ -10,7 +10,8 @@ import posixpath
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from fleetrecover.cluster.runs import adopted, moves
+from fleetrecover.cluster.replica import By, Comparison, Order, Replica, compare
+from fleetrecover.cluster.runs import Run, adopted, moves, run_of, runs_of
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import RESET, KeptData, NodeFacts, Restored, RunDir, Survey
@@ -48,53 +49,74 @@ def ahead_of_serving(survey: Survey, run: str, *, originals_only: bool = False) 
     for node, data in kept_parts(survey, run):
         if originals_only and not is_original(data):
             continue
-        beyond = _beyond(survey, run, data)
-        if isinstance(beyond, str):
-            unknown.append(f"{node.name}: {data.part}: {beyond}")
-        elif beyond > (best.revisions, best.entries):
-            best = BackupLead(*beyond, f"{data.part} on {node.name}")
+        found = _compare_backup(survey, run, data)
+        if found.order is Order.UNKNOWN:
+            unknown.append(f"{node.name}: {data.part}: {found.reason}")
+        elif (found.revisions, found.entries) > (best.revisions, best.entries):
+            best = BackupLead(found.revisions, found.entries, f"{data.part} on {node.name}")
     return replace(best, unknown=tuple(unknown))
 
 
-def _beyond(survey: Survey, run: str, data: KeptData) -> tuple[int, int] | str:
-    """By how many revisions, and entries, it is ahead of what serves; why, where that cannot be told."""
+def _compare_backup(survey: Survey, run: str, data: KeptData) -> Comparison:
+    """Compare one backup of a run with the serving cluster. An UNKNOWN result has a reason."""
     serving = survey.serving
     if not data.known:
-        return data.problem or "nobody has looked"
+        return Comparison(Order.UNKNOWN, reason=data.problem or "nobody has looked")
     if serving and data.cluster_id not in (None, serving[0].cluster_id):
-        return beyond_served(survey, data) or "it is of another cluster than what serves"
-    revision = max((status.revision for status in serving), default=0)
-    commit = max((status.commit for status in serving), default=0)
-    if serving:
-        # what a join has left had followed what the run has made, and what an undo took out is that
-        parted = partings(survey, serving[0].cluster_id)
-        later = [name for name in forgotten(survey) if name > run or (name == run and not _followed(data))]
-        if _taken_out(data) and is_reset(survey, run) and all(each.run != run for each in parted):
-            later.append(run)
-        if later:
-            return f"from what run {min(later)} went on is not known any more"
-        # what an undo took out has the writes of its reset's survivor, and then its own: it parts from all others there
-        own = next((each for each in parted if each.run == run), None) if _taken_out(data) else None
-        term = data.term if own is None else own.ended or data.term
-        if own is None and _overwritten(survey, data):
-            return "what serves has something else where its last write stands"
-        anew = begun_anew_since(survey)
-        if anew is not None or (term or 0) > max(said.raft_term for said in serving):
-            return f"what serves has begun anew since run {anew or run}, under the same ids"
-        for each in parted:
-            # one that came back after a reseed was away when the members went on in another term
-            away = 0 < (term or 0) < each.term
-            after = each.run > run or away or (each.run == run and not _followed(data))
-            if each is own or (each.stands and after):
-                if each.lacks(term):
-                    return f"run {each.run} went on from another member, without which this had gone on"
-                revision, commit = min(revision, each.revision), min(commit, each.index or commit)
-        if data.differs is not None and data.differs <= revision:  # where no reset that is known has parted them
-            return f"what serves has another write at its revision {data.differs}"
-    known = data.commit or 0
-    known = known if data.written is None else min(known, data.written)  # elections and changes of members are no loss
-    entries = known - commit if serving and data.cluster_id is not None else 0
-    return max(0, (data.revision or 0) - revision), max(0, entries)
+        return compare_across_restores(survey, data)
+    shared = _shared_history(survey, run, data) if serving else Replica.at(index=0, revision=0)
+    if isinstance(shared, Comparison):
+        return shared
+    # Entries after the last client write are elections and membership changes, which are no loss.
+    commit = data.commit or 0
+    commit = commit if data.written is None else min(commit, data.written)
+    # A backup of which only the log or only the database is readable is judged by that part.
+    backup = Replica.at(index=commit, revision=data.revision or 0)
+    return compare(
+        backup, shared, by=By.REVISION | By.COMMIT if serving and data.cluster_id is not None else By.REVISION
+    )
+
+
+def _shared_history(survey: Survey, run: str, data: KeptData) -> Replica | Comparison:
+    """Return the serving cluster cut off at the resets that separate it from a backup, or UNKNOWN if there is no such point."""
+    serving = survey.serving
+    forks = partings(survey, serving[0].cluster_id)
+    # Data that an undo took out has the writes of the reset's survivor and then its own, so it forks at that reset.
+    own = next((fork for fork in forks if fork.run == run), None) if _taken_out(data) else None
+    term = data.term if own is None else own.ended or data.term
+    if reason := _why_incomparable(survey, run, data, own, term):
+        return Comparison(Order.UNKNOWN, reason=reason)
+    revision = max(status.revision for status in serving)
+    commit = max(status.commit for status in serving)
+    for fork in forks:
+        # A member that came back after a reseed is still in a term from before it.
+        missed_reseed = 0 < (term or 0) < fork.term
+        after_backup = fork.run > run or missed_reseed or (fork.run == run and not _followed(data))
+        if fork is own or (fork.stands and after_backup):
+            if fork.lacks(term):
+                reason = f"run {fork.run} went on from another member, without which this had gone on"
+                return Comparison(Order.UNKNOWN, reason=reason)
+            # Writes made after the fork reuse the same revisions and indexes, and replace nothing that was lost there.
+            revision, commit = min(revision, fork.revision), min(commit, fork.index or commit)
+    if data.differs is not None and data.differs <= revision:  # a fork that no recorded reset explains
+        return Comparison(Order.UNKNOWN, reason=f"what serves has another write at its revision {data.differs}")
+    return Replica.at(index=commit, revision=revision)
+
+
+def _why_incomparable(survey: Survey, run: str, data: KeptData, own: ForkPoint | None, term: int | None) -> str | None:
+    """Return why the recorded fork points do not describe how a backup relates to the serving cluster; None if they do."""
+    # Data from an unfinished join already follows this run's reset, so that reset does not separate it from the cluster.
+    unrecorded = [name for name in forgotten(survey) if name > run or (name == run and not _followed(data))]
+    if _taken_out(data) and own is None and run_of(survey, run).planned_reset:
+        unrecorded.append(run)
+    if unrecorded:
+        return f"from what run {min(unrecorded)} went on is not known any more"
+    if own is None and _overwritten(survey, data):
+        return "what serves has something else where its last write stands"
+    since = begun_anew_since(survey)
+    if since is not None or (term or 0) > max(status.raft_term for status in survey.serving):
+        return f"what serves has begun anew since run {since or run}, under the same ids"
+    return None
 
 
 def _overwritten(survey: Survey, data: KeptData) -> bool:
@@ -122,10 +144,7 @@ def _taken_out(data: KeptData) -> bool:
 def kept_parts(survey: Survey, run: str) -> list[tuple[NodeFacts, KeptData]]:
     """Everything that the run keeps, with its node; a keep at which nobody has looked is one part that is not known."""
     found: list[tuple[NodeFacts, KeptData]] = []
-    for node in survey.nodes:
-        keep = node.keep(run)
-        if keep is None:
-            continue
+    for node, keep in run_of(survey, run).dirs:
         if keep.kept is None and (keep.original or keep.discarded or keep.withdrawn or keep.work):
             found.append((node, KeptData(keep.path)))
         found += [(node, data) for data in keep.kept or ()]
@@ -164,11 +183,17 @@ class ForkPoint:
         """Whether it cannot have had a write of that term: other members had gone on without the one whose data it was."""
         return bool(self.ended) and term is not None and term > self.ended
 
+    def compare(self, node: NodeFacts) -> Comparison:
+        """Compare the data of a member that missed the reset with the data that the reset started from."""
+        if node.log is not None and self.lacks(last_written_term(node.log)):
+            return Comparison(Order.DIVERGED)
+        return compare(Replica.on_disk(node), Replica.at(revision=self.revision), by=By.REVISION)
+
 
 def partings(survey: Survey, cluster: int | None) -> tuple[ForkPoint, ...]:
     """Those of a cluster that are known, one for each run, the oldest first."""
     found: dict[str, ForkPoint] = {}
-    for keep in _of_resets(survey):
+    for keep in (run_dir for run in runs_of(survey) for run_dir in _reset_dirs(run)):
         proof = keep.reset_at
         if proof is not None and proof.cluster_id == cluster:
             stands = not (keep.undone or keep.undoing)
@@ -179,29 +204,31 @@ def partings(survey: Survey, cluster: int | None) -> tuple[ForkPoint, ...]:
 
 
 def forgotten(survey: Survey) -> frozenset[str]:
-    """The runs that have reset a cluster, and of which nobody knows any more from what: the survivor's record is gone."""
-    keeps = list(_of_resets(survey))
-    known = {keep.run for keep in keeps if keep.reset_at is not None}
-    known |= {keep.run for node in survey.nodes for keep in node.keeps if keep.pin and keep.pin.survivor == node.name}
-    return frozenset(keep.run for keep in keeps if keep.finished and keep.run not in known)
+    """Return the finished resets whose fork point is unknown, because the survivor's record is gone."""
+    return frozenset(
+        run.id
+        for run in runs_of(survey)
+        if any(run_dir.finished for run_dir in _reset_dirs(run))
+        and all(run_dir.reset_at is None for run_dir in _reset_dirs(run))
+        and not any(run_dir.pin and run_dir.pin.survivor == node.name for node, run_dir in run.dirs)
+    )
 
 
 def is_reset(survey: Survey, run: str) -> bool:
-    """Whether a run has reset a cluster, or was to."""
-    return any(keep.run == run for keep in _of_resets(survey))
+    """Return `Run.planned_reset`."""
+    return run_of(survey, run).planned_reset
 
 
-def _of_resets(survey: Survey) -> Iterator[RunDir]:
-    for node in survey.nodes:
-        yield from (keep for keep in node.keeps if keep.pin is not None and keep.pin.kind == RESET)
+def _reset_dirs(run: Run) -> list[RunDir]:
+    return [run_dir for _, run_dir in run.dirs if run_dir.pin is not None and run_dir.pin.kind == RESET]
 
 
 def had_more(survey: Survey, node: NodeFacts, seated: frozenset[int]) -> ForkPoint | None:
-    """The reset that went on without a member which had more; None where there is none. `seated` are the members now."""
+    """Return the reset that lost writes which this former member has, if any. `seated` are the ids of the current members."""
     if node.log is None or node.db is None or node.log.node_id in seated:
         return None
-    first = _without(survey, node)
-    return first if first and (node.db.revision > first.revision or first.lacks(last_written_term(node.log))) else None
+    fork = _without(survey, node)
+    return fork if fork is not None and not fork.compare(node).contained else None
 
 
 def had_no_more(survey: Survey, node: NodeFacts) -> bool:
@@ -212,7 +239,7 @@ def had_no_more(survey: Survey, node: NodeFacts) -> bool:
     first, term = _without(survey, node), last_written_term(log)
     if first is None or not first.ended or first.ended - term >= MARGIN:  # it had parted by a reseed before that one
         return False
-    return not first.lacks(term) and db.revision <= first.revision
+    return first.compare(node).contained
 
 
 def _without(survey: Survey, node: NodeFacts) -> ForkPoint | None:
@@ -281,24 +308,29 @@ def raised(survey: Survey) -> int:
     return next((each.raised for each in restores(survey) if each.cluster in clusters), 0)
 
 
+def compare_across_restores(survey: Survey, data: KeptData) -> Comparison:
+    """Compare a backup of another cluster with as much of that cluster as restores have carried into the serving one."""
+    backup = Replica.at(index=data.written or 0, revision=data.revision or 0)
+    if not backup.has_revisions and not data.written:
+        return Comparison(Order.BEHIND)
+    by, carried, voters = By.REVISION | By.COMMIT, _served_of(survey), data.voters
+    origin = next((each for each in restores(survey, standing=False) if each.cluster == data.cluster_id), None)
+    if voters not in carried and origin is not None:
+        # The backup's cluster came from a restore. Its log starts with one entry per member, and anything later is its own.
+        start = Replica.at(index=len(origin.members), revision=origin.revision + origin.raised)
+        if (own_writes := compare(backup, start, by=by)).ahead:
+            return own_writes
+        backup, voters = Replica.at(index=origin.index, revision=origin.revision), frozenset(origin.voters)
+    if voters not in carried:
+        return Comparison(Order.UNKNOWN, reason="it is of another cluster than what serves")
+    revision, index = carried[voters]
+    return compare(backup, Replica.at(index=index, revision=revision), by=by)
+
+
 def beyond_served(survey: Survey, data: KeptData) -> Reach | None:
-    """How far data of another cluster goes beyond what serves has of it; None where that cannot be told."""
-    revision, written = data.revision or 0, data.written or 0
-    if revision <= 1 and not written:
-        return 0, 0
-    had = _served_of(survey)
-    made = next((each for each in restores(survey, standing=False) if each.cluster == data.cluster_id), None)
-    if data.voters not in had and made is not None:
-        since = revision - made.revision - made.raised
-        own = written - len(made.members)  # which begins with an entry for each
-        if since > 0 or own > 0:
-            return max(0, since), max(0, own)
-        revision, written, voters = made.revision, made.index, frozenset(made.voters)
-    else:
-        voters = data.voters
-    if voters not in had:
-        return None
-    return max(0, revision - had[voters][0]), max(0, written - had[voters][1])
+    """Return the lead that `compare_across_restores` finds, in revisions and entries; None if it is unknown."""
+    found = compare_across_restores(survey, data)
+    return None if found.order is Order.UNKNOWN else (found.revisions, found.entries)
 
 
 def _served_of(survey: Survey) -> dict[frozenset[int], Reach]:
@@ -348,8 +380,7 @@ def change_by(survey: Survey, run: str, kind: str, todo: Sequence[NodeFacts]) ->
 
 def _since_the_proof(survey: Survey, run: str, moving: Sequence[NodeFacts], after: int | None) -> UndoChange:
     """Since the reset's proof, on the survivor: 0 where it never got so far as to serve."""
-    pins = [keep.pin for node in survey.nodes if (keep := node.keep(run)) is not None and keep.pin]
-    name = next((pin.survivor for pin in pins if pin.kind == "reset"), "")
+    name = next((pin.survivor for pin in run_of(survey, run).manifests if pin.kind == "reset"), "")
     chief = survey.at_hand(name)
     keep = chief.keep(run) if chief is not None else None
     if chief is None or keep is None:

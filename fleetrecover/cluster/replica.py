@@ -1,111 +1,324 @@
-"""One copy of the cluster's data, and how two copies compare."""
+"""One copy of the cluster's data, and the comparison of two copies.
+
+A question about one copy is a property of `Replica`. "Does A have data that B lacks?" is `compare(a, b, by=...)`, where `by`
+names the evidence that the caller accepts. Across a reset or a restore, positions are comparable only up to the fork point:
+`lineage` supplies the replica to compare with there.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from dataclasses import dataclass, field, replace
+from enum import Enum, Flag, auto
+
+from fleetrecover.cluster.logs import blank, lacks, newborn, writes_beyond  # noqa: F401
 from fleetrecover.etcd.log import Log, compare_logs
-from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.facts import EtcdStatus, KeptData, NodeFacts, Survey
+
+EMPTY_REVISION = 1
+"""The revision of a store to which nothing was ever written."""
 
 
-def newborn(log: Log) -> bool:
-    """Whether a log has nothing at all, or only the first members, which etcd writes itself into an empty directory."""
-    return log.last.index <= len(log.configuration_at_end.members)
+class DbFault(Enum):
+    """Why etcd cannot start on a log with the database beside it. Verified with 3.3.25, 3.4.23, 3.5.16 and 3.6.14."""
+
+    CORRUPT = auto()
+    MISSING = auto()
+    OUTDATED = auto()  # older than the snapshot with which the log starts
 
 
-def blank(log: Log) -> bool:
-    """Whether a log has not one entry of a client, from its first on: no evidence that there never was one.
+def _db_fault(node: NodeFacts) -> DbFault | None:
+    # A database that is written while it is read may look damaged.
+    if node.up or node.log is None:
+        return None
+    start, problem, db = node.log.snapshot.index, node.db_problem, node.db
+    if problem is not None and problem.kind == "corrupt":
+        return DbFault.CORRUPT
+    if start and problem is not None and db is None:
+        return DbFault.MISSING  # without a snapshot, etcd rebuilds the database from the log
+    if db is not None and db.consistent_index < start and start not in node.received:
+        return DbFault.OUTDATED  # etcd would switch to a database that a leader has sent for that snapshot
+    return None
 
-    An emptied disk that was begun anew is more than a newborn as soon as it has had a leader, or a change of members. A snapshot
-    of no more than the members with which it began tells of no write either.
+
+@dataclass(frozen=True)
+class Replica:
+    """One copy of the data. A position that could not be read is None.
+
+    `commit` and `last` are the WAL's commit index and last index, `applied` is the database's consistent index.
+    `revision` is the highest one known, `db_revision` the database's. `db_stable`: the database did not change while it was
+    read. `running`: etcd runs now. `live`: it runs, is paused or is being restarted.
     """
-    return newborn(log) or (log.writes == 0 and log.from_the_beginning)
+
+    cluster_id: int | None = None
+    commit: int | None = None
+    last: int | None = None
+    applied: int | None = None
+    revision: int | None = None
+    db_revision: int | None = None
+    log: Log | None = field(default=None, repr=False)
+    status: EtcdStatus | None = None
+    db_fault: DbFault | None = None
+    db_stable: bool = False
+    running: bool = False
+    live: bool = False
+
+    @classmethod
+    def on_disk(cls, node: NodeFacts) -> Replica:
+        """Return what a node's WAL and database show, without what its running etcd reports."""
+        log, db = node.log, node.db
+        return cls(
+            cluster_id=log.cluster_id if log else None,
+            commit=log.commit if log else None,
+            last=log.last.index if log else None,
+            applied=db.consistent_index if db else None,
+            revision=db.revision if db else None,
+            db_revision=db.revision if db else None,
+            log=log,
+            db_fault=_db_fault(node),
+            db_stable=db is not None and db.stable,
+            running=bool(node.up),
+            live=bool(node.living),
+        )
+
+    @classmethod
+    def of(cls, node: NodeFacts) -> Replica:
+        """Return all that is known of a node's data: its disk, and the cluster id and revision that its etcd reports."""
+        disk, status = cls.on_disk(node), node.status
+        if status is None:
+            return disk
+        revision = max(status.revision, disk.revision or 0)
+        return replace(disk, cluster_id=status.cluster_id, revision=revision, status=status)
+
+    @classmethod
+    def kept(cls, data: KeptData) -> Replica:
+        """Return the replica in a run's backup."""
+        return cls(data.cluster_id, commit=data.commit, last=data.index, revision=data.revision)
+
+    @classmethod
+    def at(cls, *, index: int | None = None, revision: int | None = None) -> Replica:
+        """Return a replica of which only the position was recorded, with everything up to `index` committed and applied."""
+        return cls(commit=index, last=index, applied=index, revision=revision)
+
+    # Is it empty?
+
+    @property
+    def has_revisions(self) -> bool:
+        """Whether the store is known to have applied a write. The log is not consulted, unlike in `is_empty`."""
+        return self.revision is not None and self.revision > EMPTY_REVISION
+
+    @property
+    def is_empty(self) -> bool:
+        """Whether etcd was bootstrapped in an empty directory, and no client has written since."""
+        if self.has_revisions:
+            return False
+        if self.log is None:
+            return self.status is not None
+        # The log decides, because the database lags behind acknowledged writes after every crash. A log that starts with a
+        # snapshot may belong to restored data, so it counts only if the revision confirms it.
+        confirmed = self.log.snapshot.index == 0 or self.revision is not None
+        return confirmed and self.log.from_the_beginning and self.log.writes == 0
+
+    @property
+    def is_empty_and_idle(self) -> bool:
+        """Whether the log shows that it is empty, and no write can be in flight: etcd is down or has no leader."""
+        idle = not self.running if self.status is None else self.status.leader_id == 0
+        return idle and self.log is not None and self.is_empty
+
+    # Do its database and its log agree?
+
+    @property
+    def applied_past_log(self) -> bool:
+        """Whether the consistent index was past the end of the log when they were read: enough to refuse to start on it."""
+        return self.applied is not None and self.last is not None and self.applied > self.last
+
+    @property
+    def db_ahead_of_log(self) -> bool:
+        """Whether `applied_past_log` holds for a database that was not being written. The database is read after the log."""
+        return self.applied_past_log and self.db_stable
+
+    @property
+    def lost_wal_entries(self) -> bool:
+        """Whether the WAL has lost entries that the database applied. Such a member would skip the next committed entries."""
+        # A member with a quorum may have applied writes between the two reads.
+        return self.db_ahead_of_log and not (self.status is not None and self.status.healthy)
+
+    @property
+    def skips_writes(self) -> bool:
+        """Whether etcd runs a new log beside an old database, and so skips every entry up to the old consistent index."""
+        status = self.status
+        # A write between the probes also moves the consistent index ahead, but it changes the revision too.
+        if status is None or self.db_revision != status.revision:
+            return False
+        return self.applied_past_log and (self.applied or 0) > status.commit
+
+    @property
+    def revision_is_exact(self) -> bool:
+        """Whether the revision covers the whole log: etcd reported it, or the database has applied the last entry."""
+        return self.status is not None or (
+            self.applied is not None and self.last is not None and self.applied >= self.last
+        )
+
+    @property
+    def known_commit(self) -> int | None:
+        """The highest index known to be committed. The WAL records a new commit index only with the next entry."""
+        log, status = self.log, self.status
+        if log is None:
+            return None
+        # etcd's commit index applies to this log only if it ends in the current term: then it agrees with the leader's.
+        reported = status.commit if status is not None and log.last.term == status.raft_term else 0
+        return max(log.commit, min(max(reported, self.applied or 0), log.last.index))
+
+    @property
+    def unlogged_revisions(self) -> int:
+        """A lower bound on the revisions that the log cannot explain; 0 if there are none or it cannot be determined."""
+        log, status = self.log, self.status
+        if log is None or log.snapshot.index or log.entries.first > 1 or log.writes is None or not len(log.entries):
+            return 0
+        if status is not None and status.commit > log.last.index:
+            return 0  # it advanced after its log was read, as a new member does when it catches up
+        # The status was queried before the log was read. The database was read after it, so it counts only if it was stable.
+        revision = status.revision if status is not None else 0
+        if not revision and self.db_stable:
+            revision = self.db_revision or 0
+        return max(0, revision - EMPTY_REVISION - log.writes)
 
 
-def writes_beyond(log: Log, other: Log) -> bool:
-    """Whether a log has entries of clients, not known to be decided, that the other one has not."""
-    above = sum(log.above_commit.values())
-    clients = above - log.above_commit.get("conf-change", 0) - log.above_commit.get("empty", 0)
-    if not clients:
-        return False
-    agreed = min(log.last.index, other.last.index)
-    if lacks(other, log, agreed):
-        return True
-    lacking = log.last.index - agreed
-    changes = sum(1 for change in log.conf_changes_above_commit if change.index > agreed)
-    opened = sum(1 for run in log.terms if run.first > agreed)
-    return lacking > changes + opened
+class By(Flag):
+    """The evidence that a comparison of `a` with `b` uses. Combine members with `|`."""
+
+    COMMIT = auto()  # the commit index in a's WAL, against the end of b's log
+    KNOWN_COMMIT = auto()  # a's `known_commit`, against the end of b's log
+    APPLIED = auto()  # what a's database has applied, against the end of b's log
+    LOG_END = auto()  # the ends of both logs, committed or not
+    REVISION = auto()
+    DATABASE = auto()  # APPLIED; REVISION if b's log has no client write, since elections alone make a log longer
+
+    LOG_FORK = auto()  # the two logs alone break a Raft invariant
+    COMMITTED_ENTRIES = auto()  # the logs differ at an index that both sides know to be committed
+    REVISION_ORDER = auto()  # of two stopped databases, the one that has applied less has more revisions
+    HISTORY = LOG_FORK | COMMITTED_ENTRIES | REVISION_ORDER
 
 
-def lacks(log: Log, top: Log, index: int) -> bool:
-    """Whether a log does not hold the entry that `top` has at `index`."""
-    if log.last.index < index:
-        return True
-    mine, theirs = log.term_at(index), top.term_at(index)
-    return mine is not None and theirs is not None and mine != theirs
+class Order(Enum):
+    """How replica `a` relates to replica `b`."""
+
+    SAME = auto()  # neither has anything that the other lacks
+    BEHIND = auto()  # b has everything that a has, and has or may have more
+    AHEAD = auto()  # a has something that b lacks
+    DIVERGED = auto()  # they cannot belong to one history
+    UNKNOWN = auto()  # a position is missing, or none was compared
 
 
-def is_ahead(node: NodeFacts, chief: NodeFacts) -> bool:
-    """Whether a database without a readable log has what the survivor's log cannot have."""
-    assert node.db is not None
-    if chief.log is None:
-        return False
-    if blank(chief.log):
-        return node.db.revision > 1 and node.db.revision > (revision_of(chief) or 0)
-    return node.db.consistent_index > chief.log.last.index
+@dataclass(frozen=True)
+class Comparison:
+    """The order of two replicas, and by how many revisions and log entries `a` leads. `reason` explains UNKNOWN to the user."""
+
+    order: Order
+    revisions: int = 0
+    entries: int = 0
+    reason: str = ""
+
+    @property
+    def ahead(self) -> bool:
+        """Whether `a` is known to be further along than `b`."""
+        return self.order is Order.AHEAD
+
+    @property
+    def diverged(self) -> bool:
+        """Whether the replicas are known to belong to different histories."""
+        return self.order is Order.DIVERGED
+
+    @property
+    def contained(self) -> bool:
+        """Whether `b` is known to have everything that `a` has. This is not `not ahead`: UNKNOWN is neither."""
+        return self.order in (Order.SAME, Order.BEHIND)
 
 
-def in_the_log_alone(best: NodeFacts, chief: NodeFacts) -> bool:
-    """Whether a database has applied nothing that the survivor's log has not."""
-    if best.db is None or best.log is None or chief.log is None:
-        return False
-    return best.db.consistent_index <= chief.log.last.index < best.log.last.index
+def compare(a: Replica, b: Replica, *, by: By, slack: int = 0) -> Comparison:
+    """Return how `a` relates to `b`. A lead of up to `slack` entries or revisions is ignored.
 
-
-def cluster_of(node: NodeFacts) -> int | None:
-    """The cluster that a node's etcd, or its data, belongs to."""
-    return node.status.cluster_id if node.status else node.log.cluster_id if node.log else None
-
-
-def revision_of(node: NodeFacts) -> int | None:
-    """The revision of a node's data: what its etcd says, or what its database has, whichever is greater."""
-    found = [node.status.revision] if node.status else []
-    return max([*found, *([node.db.revision] if node.db else [])], default=None)
-
-
-def is_empty(node: NodeFacts) -> bool:
-    """Whether a node's etcd has begun with an empty directory, and no client has written anything since.
-
-    The log tells: what was acknowledged is in it, while a database may lag behind, and does after each crash. A snapshot of
-    no more than the first members tells of no write, where the database has none: else it is a restored one.
+    >>> compare(Replica.at(index=9, revision=4), Replica.at(index=7), by=By.COMMIT)
+    Comparison(order=<Order.AHEAD: 3>, revisions=0, entries=2, reason='')
+    >>> compare(Replica.at(index=7, revision=4), Replica.at(index=7), by=By.COMMIT | By.REVISION).order
+    <Order.UNKNOWN: 5>
     """
-    revision = revision_of(node)
-    if revision is not None and revision > 1:
+    if _have_diverged(a, b, by):
+        return Comparison(Order.DIVERGED)
+    leads = list(_leads(a, b, by))
+    if any(lead is not None and lead > slack for _, lead in leads):
+        revisions = max([0, *(lead or 0 for unit, lead in leads if unit is By.REVISION)])
+        entries = max([0, *(lead or 0 for unit, lead in leads if unit is not By.REVISION)])
+        return Comparison(Order.AHEAD, revisions, entries)
+    # One position proves a lead, but only all of them together rule one out.
+    if not leads or any(lead is None for _, lead in leads):
+        return Comparison(Order.UNKNOWN)
+    level = all(lead is not None and lead <= slack for _, lead in _leads(b, a, by))
+    return Comparison(Order.SAME if level else Order.BEHIND)
+
+
+def _leads(a: Replica, b: Replica, by: By) -> Iterator[tuple[By, int | None]]:
+    """Yield the lead of `a` over `b` for each selected position; None if either side's is missing."""
+    revision = b.revision
+    if By.DATABASE in by:
+        if b.log is not None and blank(b.log):
+            by, revision = by | By.REVISION, max(revision or 0, EMPTY_REVISION)
+        else:
+            by |= By.APPLIED
+    for position, mine, theirs in (
+        (By.COMMIT, a.commit, b.last),
+        (By.KNOWN_COMMIT, a.known_commit, b.last),
+        (By.APPLIED, a.applied, b.last),
+        (By.LOG_END, a.last, b.last),
+        (By.REVISION, a.revision, revision),
+    ):
+        if position in by:
+            yield position, None if mine is None or theirs is None else mine - theirs
+
+
+def _have_diverged(a: Replica, b: Replica, by: By) -> bool:
+    if by & (By.LOG_FORK | By.COMMITTED_ENTRIES):
+        if a.log is None or b.log is None:
+            return False
+        agreement = compare_logs(a.log, b.log)
+        if By.LOG_FORK in by and agreement.fork is not None:
+            return True
+        # Above the commit index Raft allows logs to differ: the next leader overwrites one of them.
+        differ = agreement.differ_from
+        if (
+            By.COMMITTED_ENTRIES in by
+            and differ is not None
+            and differ <= min(a.known_commit or 0, b.known_commit or 0)
+        ):
+            return True
+    return By.REVISION_ORDER in by and _revisions_fall(a, b)
+
+
+def _revisions_fall(a: Replica, b: Replica) -> bool:
+    # A database that may be written gives no consistent pair of numbers. An empty one has a finding of its own.
+    if any(each.live or not each.db_stable or each.is_empty for each in (a, b)):
         return False
-    if node.log is None:
-        return node.status is not None
-    known = node.log.snapshot.index == 0 or revision is not None
-    return known and node.log.from_the_beginning and node.log.writes == 0
+    less, more = sorted((a, b), key=lambda each: each.applied or 0)
+    return (less.applied or 0) < (more.applied or 0) and (less.db_revision or 0) > (more.db_revision or 0)
 
 
-def surely_empty(node: NodeFacts) -> bool:
-    """The same, where nothing can be under way either: its etcd does not run, crashes again and again, or has no leader."""
-    if node.status is not None:
-        quiet = node.status.leader_id == 0
-    else:
-        quiet = not node.up
-    return quiet and node.log is not None and is_empty(node)
+def have_diverged(one: NodeFacts, other: NodeFacts, by: By = By.HISTORY) -> bool:
+    """Return whether the data of two nodes is known to belong to different histories."""
+    return compare(Replica.of(one), Replica.of(other), by=by).diverged
 
 
 def rebootstrapped(survey: Survey) -> dict[str, str]:
-    """The hosts whose data is surely empty and of another history than data that another host has, and why, by host.
+    """Return the hosts that were wiped and bootstrapped a new, empty cluster while another host has data, with the reasons.
 
-    They are no evidence and no member of anything that is to come back; what lies there is kept aside all the same.
+    Such a host is neither evidence nor a member of the cluster to recover. Its data is still backed up.
     """
-    full = [node for node in survey.nodes if node.log is not None and not is_empty(node)]
+    with_data = [node for node in survey.nodes if node.log is not None and not Replica.of(node).is_empty]
     found: dict[str, str] = {}
     for node in survey.nodes:
-        if node.log is None or not surely_empty(node):
+        if not Replica.of(node).is_empty_and_idle:
             continue
-        other = next((each for each in full if diverged(node, each)), None)
+        # An empty log that agrees with the others may belong to a member that was cut off early, and that one still votes.
+        other = next((each for each in with_data if have_diverged(node, each)), None)
         if other is not None:
             found[node.name] = (
                 f"{node.name}'s data was begun anew and is empty, beside that of {other.name}: its disk was emptied, and its "
@@ -114,90 +327,77 @@ def rebootstrapped(survey: Survey) -> dict[str, str]:
     return found
 
 
+def without_database(node: NodeFacts) -> str:
+    """Explain to the user why etcd cannot start with the node's database; empty if `Replica.db_fault` is None."""
+    replica = Replica.on_disk(node)
+    if replica.db_fault is None or node.log is None:
+        return ""
+    what = {
+        DbFault.CORRUPT: f"its database is damaged ({node.db_problem.message if node.db_problem else ''})",
+        DbFault.MISSING: "there is no database",
+        DbFault.OUTDATED: f"its database has only applied entry {replica.applied}",
+    }[replica.db_fault]
+    if start := node.log.snapshot.index:
+        return f"{node.name}'s log begins with the snapshot at {start}, and {what}: no etcd starts on it"
+    return f"{node.name} has a log, but {what}: no etcd starts on it"
+
+
+def is_ahead(node: NodeFacts, chief: NodeFacts) -> bool:
+    """Return whether a node's database has data that the survivor's log cannot have."""
+    return compare(Replica.on_disk(node), Replica.of(chief), by=By.DATABASE).ahead
+
+
+def in_the_log_alone(best: NodeFacts, chief: NodeFacts) -> bool:
+    """Return whether a node's log is longer than the survivor's, but its database has applied none of the extra entries."""
+    one, other = Replica.of(best), Replica.of(chief)
+    return compare(one, other, by=By.APPLIED).contained and compare(one, other, by=By.LOG_END).ahead
+
+
+def cluster_of(node: NodeFacts) -> int | None:
+    """Return `Replica.cluster_id`."""
+    return Replica.of(node).cluster_id
+
+
+def revision_of(node: NodeFacts) -> int | None:
+    """Return `Replica.revision`."""
+    return Replica.of(node).revision
+
+
+def is_empty(node: NodeFacts) -> bool:
+    """Return `Replica.is_empty`."""
+    return Replica.of(node).is_empty
+
+
+def surely_empty(node: NodeFacts) -> bool:
+    """Return `Replica.is_empty_and_idle`."""
+    return Replica.of(node).is_empty_and_idle
+
+
 def contradict(one: Log, other: Log) -> bool:
-    """Whether two logs cannot be of one history."""
-    return compare_logs(one, other).fork is not None
+    """Return whether two logs cannot belong to one history."""
+    return compare(Replica(log=one), Replica(log=other), by=By.LOG_FORK).diverged
 
 
 def diverged(one: NodeFacts, other: NodeFacts) -> bool:
-    """Whether two nodes' logs cannot be of one history, with what their running etcds know to be decided of them."""
-    if one.log is None or other.log is None:
-        return False
-    found = compare_logs(one.log, other.log)
-    differ = found.differ_from
-    if revisions_fall(one, other):
-        return True
-    return found.fork is not None or (
-        differ is not None and differ <= min(committed_index(one), committed_index(other))
-    )
+    """Return `have_diverged` by all evidence."""
+    return have_diverged(one, other)
 
 
 def revisions_fall(one: NodeFacts, other: NodeFacts) -> bool:
-    """Whether of two databases at rest the one that has applied less has more revisions: no history goes so."""
-    if one.db is None or other.db is None or one.living or other.living or not (one.db.stable and other.db.stable):
-        return False
-    if is_empty(one) or is_empty(other):
-        return False  # which is told elsewhere
-    less, more = sorted((one.db, other.db), key=lambda db: db.consistent_index)
-    return less.consistent_index < more.consistent_index and less.revision > more.revision
+    """Return `have_diverged` by the order of revisions."""
+    return have_diverged(one, other, By.REVISION_ORDER)
 
 
 def committed_index(node: NodeFacts) -> int:
-    """How much of its log is decided, by what etcd itself tells, or has applied: the log says it later, with the next entry.
-
-    Where the log ends in the term that etcd is in, all of it came from that term's leader, or agrees with it.
-    """
-    log, said = node.log, node.status
-    assert log is not None
-    running = said.commit if said is not None and log.last.term == said.raft_term else 0
-    applied = node.db.consistent_index if node.db is not None else 0
-    return max(log.commit, min(max(running, applied), log.last.index))
+    """Return `Replica.known_commit` of a node that has a log."""
+    return Replica.of(node).known_commit or 0
 
 
 def unlogged(node: NodeFacts) -> int:
-    """How many revisions of a member's database its log cannot explain, at least; 0 where none, or where it cannot be told.
-
-    What a running etcd says was asked before its log was read; a database that is written to is read after it, and not counted.
-    """
-    log = node.log
-    if log is None or log.snapshot.index or log.entries.first > 1 or log.writes is None or not len(log.entries):
-        return 0
-    if node.status is not None and node.status.commit > log.last.index:
-        return 0  # it has moved on since its log was read: a member that has just come gets all of it at once
-    revision = node.status.revision if node.status is not None else 0
-    if not revision and node.db is not None and node.db.stable:
-        revision = node.db.revision
-    return max(0, revision - 1 - log.writes)
+    """Return `Replica.unlogged_revisions`."""
+    return Replica.of(node).unlogged_revisions
 
 
 def behind_its_database(node: NodeFacts) -> bool:
-    """Whether a member's log ends before what its database has applied: with that log it would skip what others decide next.
-
-    Where etcd takes writes while we look the database, which is read after the log, may be ahead of it.
-    """
-    db, log = node.db, node.log
-    return (
-        db is not None and log is not None and db.stable and not node.healthy and db.consistent_index > log.last.index
-    )
-
-
-def without_database(node: NodeFacts) -> str:
-    """Why no etcd starts on a log with the database that is there, or is not. Empty where one does, or runs.
-
-    Tried with 3.3.25, 3.4.23, 3.5.16 and 3.6.14. A database that is written to while it is read may seem damaged.
-    """
-    log, problem, db = node.log, node.db_problem, node.db
-    if node.up or log is None:
-        return ""
-    begins, what = log.snapshot.index, ""
-    if problem is not None and problem.kind == "corrupt":
-        what = f"its database is damaged ({problem.message})"
-    elif begins and problem is not None and db is None:
-        what = "there is no database"
-    elif db is not None and db.consistent_index < begins and begins not in node.received:
-        what = f"its database has only applied entry {db.consistent_index}"
-    if not what:
-        return ""
-    if begins:
-        return f"{node.name}'s log begins with the snapshot at {begins}, and {what}: no etcd starts on it"
-    return f"{node.name} has a log, but {what}: no etcd starts on it"
+    """Return `Replica.lost_wal_entries`."""
+    return Replica.of(node).lost_wal_entries

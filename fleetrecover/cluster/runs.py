@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from enum import Enum, auto
+from functools import cached_property
+from typing import cast
 
 from fleetrecover.cluster.declared_dead import resolved
 from fleetrecover.cluster.members import ClusterMember, quorum, seats_of, voting
@@ -49,37 +52,189 @@ def moved_by(node: NodeFacts) -> RunDir | None:
     return max((keep for keep in node.keeps if evidence_moved(node, keep)), key=lambda keep: keep.run, default=None)
 
 
+class RunState(Enum):
+    """The state of a run across all nodes."""
+
+    OPEN = auto()  # started, and has moved no data yet
+    PINNED = auto()  # has moved data, so its survivor can no longer change
+    FINISHED = auto()
+    UNDOING = auto()  # an undo has started on some node and has not ended there
+    UNDONE = auto()
+    UNKNOWN = auto()  # no node has a manifest or a marker, as after an interrupted trial
+
+
+@dataclass(frozen=True)
+class Run:
+    """One run as all nodes show it. `dirs` has its directory on each node that has one, in inventory order.
+
+    The nodes may disagree, because a node can be unreachable during any step. The properties say how that is resolved.
+    """
+
+    id: str
+    dirs: tuple[tuple[NodeFacts, RunDir], ...] = ()
+
+    def dir_on(self, name: str) -> RunDir | None:
+        """Return the run's directory on a host, if it has one."""
+        return next((run_dir for node, run_dir in self.dirs if node.name == name), None)
+
+    @property
+    def manifests(self) -> tuple[RunManifest, ...]:
+        """The manifests that could be read, in inventory order."""
+        return tuple(run_dir.pin for _, run_dir in self.dirs if run_dir.pin)
+
+    @property
+    def kind(self) -> str:
+        """What the run has become: see `kind_of`."""
+        return kind_of(run_dir for _, run_dir in self.dirs)
+
+    @property
+    def survivor(self) -> str:
+        """The host whose data the run recovers from; empty for a restore, or if no manifest could be read."""
+        return _latest_manifest(self.dirs).survivor if self.manifests else ""
+
+    @property
+    def method(self) -> str:
+        """RESET or RESEED; empty if no manifest could be read."""
+        return _latest_manifest(self.dirs).method if self.manifests else ""
+
+    @property
+    def state(self) -> RunState:
+        """The run's state. An undo in progress on one node overrides what the others show."""
+        if self.undoing_on:
+            return RunState.UNDOING
+        if (active := self.active) is not None:
+            return RunState.PINNED if active.pinned else RunState.OPEN
+        if self.undone_anywhere:
+            return RunState.UNDONE
+        return RunState.FINISHED if self.closed_anywhere else RunState.UNKNOWN
+
+    @property
+    def is_over(self) -> bool:
+        """Whether the run is closed, even if a node that was unreachable at the time does not show it."""
+        # One finished node is enough. An undo counts only on a node with a quorum: otherwise the others still need it.
+        return any(run_dir.finished or (run_dir.undone and node.healthy) for node, run_dir in self.dirs)
+
+    @property
+    def closed_anywhere(self) -> bool:
+        """Whether any node marks the run as finished or undone."""
+        return any(run_dir.closed for _, run_dir in self.dirs)
+
+    @property
+    def undone_anywhere(self) -> bool:
+        """Whether an undo has completed on any node."""
+        return any(run_dir.undone for _, run_dir in self.dirs)
+
+    @property
+    def undoing_on(self) -> tuple[str, ...]:
+        """The hosts on which an undo has started and not ended."""
+        return tuple(node.name for node, run_dir in self.dirs if run_dir.undoing)
+
+    @property
+    def is_stale(self) -> bool:
+        """Whether no node marks the run as finished, and `close_stale` has closed it on all of them."""
+        return bool(self.manifests) and all(run_dir.stale for _, run_dir in self.dirs)
+
+    @property
+    def is_trial(self) -> bool:
+        """Whether the directory belongs to `diagnose --trial`."""
+        return self.id.startswith("trial-")
+
+    @property
+    def planned_reset(self) -> bool:
+        """Whether the run has reset a cluster or was going to. Unlike `kind`, this stays true if it ended as a repair."""
+        return any(manifest.kind == RESET for manifest in self.manifests)
+
+    @property
+    def names_only(self) -> bool:
+        """Whether all manifests say that the run only gave containers their names back."""
+        return bool(self.manifests) and all(manifest.names_only for manifest in self.manifests)
+
+    @property
+    def backups(self) -> tuple[tuple[NodeFacts, RunDir], ...]:
+        """The directories that `clean` can remove: closed and on a reachable node. There are none during an undo."""
+        if any(run_dir.undoing and not run_dir.undone for _, run_dir in self.dirs):
+            return ()
+        return tuple(
+            (node, run_dir) for node, run_dir in self.dirs if node.reachable and run_dir.pin and run_dir.closed
+        )
+
+    @cached_property
+    def active(self) -> ActiveRun | None:
+        """What is needed to resume the run, from the nodes on which it is still open; None if there are none."""
+        over = self.is_over
+        still_open = [(node, d) for node, d in self.dirs if d.pin and not d.closed and (d.undoing or not over)]
+        if not still_open:
+            return None
+        manifest = _latest_manifest(still_open)
+        return ActiveRun(
+            run=self.id,
+            survivor=manifest.survivor,
+            kind=manifest.kind,
+            pinned=any(run_dir.moved for _, run_dir in still_open),
+            nodes=tuple(node.name for node, _ in still_open),
+            started=manifest.started,
+            dead=manifest.dead,
+            cluster=manifest.cluster,
+            method=manifest.method,
+        )
+
+
+def _latest_manifest(dirs: Sequence[tuple[NodeFacts, RunDir]]) -> RunManifest:
+    # Nodes on which data was moved take precedence: the survivor must not change after that.
+    manifests = [d.pin for _, d in dirs if d.pin and d.moved] or [d.pin for _, d in dirs if d.pin]
+    # A run that began by starting members and then had to reset one is a reset.
+    return max(manifests, key=lambda manifest: (manifest.kind == Remedy.RESET, manifest.started))
+
+
+def runs_of(survey: Survey) -> tuple[Run, ...]:
+    """Return every run that has a directory on some node, oldest first. The result is cached on the survey."""
+    if "runs" not in survey.answers:
+        dirs: dict[str, list[tuple[NodeFacts, RunDir]]] = {}
+        for node in survey.nodes:
+            for run_dir in node.keeps:
+                dirs.setdefault(run_dir.run, []).append((node, run_dir))
+        survey.answers["runs"] = tuple(Run(run_id, tuple(dirs[run_id])) for run_id in sorted(dirs))
+    return cast("tuple[Run, ...]", survey.answers["runs"])
+
+
+def run_of(survey: Survey, run_id: str) -> Run:
+    """Return the run with that id. It has no directories if no node knows it."""
+    return next((run for run in runs_of(survey) if run.id == run_id), Run(run_id))
+
+
+def last_recovery(survey: Survey) -> RunDir | None:
+    """Return a directory of the latest reset or restore that finished and was not undone; the one with the proof, if any."""
+    for run in reversed(runs_of(survey)):
+        finished = [d for _, d in run.dirs if d.pin and d.pin.kind != Remedy.REPAIR and d.finished and not d.undone]
+        if finished:
+            return max(finished, key=lambda run_dir: run_dir.proof is not None)
+    return None
+
+
+def later_runs(survey: Survey, run_id: str, hosts: Collection[str]) -> tuple[str, ...]:
+    """Return the later runs that are not undone on one of the hosts, oldest first. They must be undone before this one."""
+    return tuple(
+        run.id
+        for run in runs_of(survey)
+        if run.id > run_id and any(node.name in hosts and not run_dir.undone for node, run_dir in run.dirs)
+    )
+
+
 def can_undo(survey: Survey, run: str) -> bool:
-    """Whether a hint may offer `undo` for an open run: it is refused for a repair while the cluster has a quorum."""
-    kept = [(keep, keep.pin) for node in survey.nodes if (keep := node.keep(run)) is not None and keep.pin]
-    repairs = any(pin.kind not in (RESET, RESTORE) and not pin.names_only for _, pin in kept)
-    resets = any(pin.kind == RESET and keep.moved for keep, pin in kept)
+    """Return whether advice may offer `undo` for an open run. Undoing a repair is refused while the cluster has a quorum."""
+    found = run_of(survey, run)
+    repairs = any(manifest.kind not in (RESET, RESTORE) and not manifest.names_only for manifest in found.manifests)
+    resets = any(moved(run_dir) for _, run_dir in found.dirs)
     return not survey.healthy or not repairs or resets
 
 
-# The run that has begun and is not closed: which one it is, and which ones are over though a node does not show it.
-
-
 def find_open_run(survey: Survey) -> ActiveRun | None:
-    """The run that has begun and is not closed; the youngest of those that moved data, else the youngest.
+    """Return the run to resume: the latest open one that has moved data, else the latest open one.
 
-    A run that is finished on any node is finished: the others were away when it ended. One that was only taken back on
-    some nodes is open on the others, unless the cluster serves without it. The cluster's name in the inventory of the
-    bastion that began it may be another: it is the same run all the same.
+    The cluster name is ignored, because the run may have been started from a bastion whose inventory uses another.
     """
-    closed = _over(survey)
-    found: dict[str, list[tuple[str, RunDir]]] = {}
-    for node in survey.nodes:
-        for keep in node.open_keeps():
-            if keep.undoing or keep.run not in closed:
-                found.setdefault(keep.run, []).append((node.name, keep))
-    runs = [_open_run(run, keeps) for run, keeps in found.items()]
-    return max(runs, key=lambda run: (run.pinned, run.run), default=None)
-
-
-def _over(survey: Survey) -> set[str]:
-    """The runs that are closed, though a node that was away then may not show it: finished, or undone where etcd serves."""
-    return {keep.run for node in survey.nodes for keep in node.keeps if keep.finished or (keep.undone and node.healthy)}
+    active = [run.active for run in runs_of(survey) if run.active is not None]
+    return max(active, key=lambda run: (run.pinned, run.run), default=None)
 
 
 def close_stale(survey: Survey, wish: RecoverOptions) -> Survey:
@@ -89,7 +244,7 @@ def close_stale(survey: Survey, wish: RecoverOptions) -> Survey:
     but whose cluster has lost its quorum again, with every missing voter declared dead (`regrown`); and a reseed whose
     survivor is dead, and all that it had in place on others (`inherited`). The next run closes them on the nodes.
     """
-    over = _over(survey)
+    over = {run.id for run in runs_of(survey) if run.is_over}
     run, wish = find_open_run(survey), resolved(survey, wish)
     if run is not None and run.pinned and run.kind == Remedy.RESET:
         chief = survey.at_hand(run.survivor)
@@ -117,24 +272,6 @@ def _closed(node: NodeFacts, over: Collection[str]) -> NodeFacts:
     stale = {keep.run for keep in node.open_keeps() if keep.run in over and not keep.undoing}
     keeps = tuple(replace(keep, finished=True, stale=True) if keep.run in stale else keep for keep in node.keeps)
     return replace(node, keeps=keeps, containers=settle(node.containers, keeps))
-
-
-def _open_run(run: str, keeps: list[tuple[str, RunDir]]) -> ActiveRun:
-    moved = [(name, k) for name, k in keeps if k.moved]
-    pins = [keep.pin for _, keep in moved or keeps if keep.pin]
-    # a run that began to start members, and then had to reset one, is of the kind that it has become
-    newest = max(pins, key=lambda pin: (pin.kind == Remedy.RESET, pin.started))
-    return ActiveRun(
-        run=run,
-        survivor=newest.survivor,
-        kind=newest.kind,
-        pinned=bool(moved),
-        nodes=tuple(name for name, _ in keeps),
-        started=newest.started,
-        dead=newest.dead,
-        cluster=newest.cluster,
-        method=newest.method,
-    )
 
 
 # The cluster that a run's reset has made, while the run is not finished: who votes in it, and who is left of it.
@@ -207,6 +344,7 @@ def heirs(survey: Survey, run: str) -> tuple[NodeFacts, ...]:
 
 
 def ready(node: NodeFacts, run: str) -> bool:
+    """Return whether an open reseed has staged its data on the node, and no member data is in place."""
     keep = node.keep(run)
     return keep is not None and not keep.closed and keep.work and not node.has_member
 
@@ -296,17 +434,13 @@ def find_run(survey: Survey, wanted: str) -> str:
         raise Undetermined(
             f"no node can be reached: {told}; nothing was changed", hint="`fleetrecover diagnose` says more"
         )
-    keeps = [keep for node in survey.nodes for keep in node.keeps]
-    runs = {keep.run for keep in keeps}
-    if wanted == LAST:
-        runs = {keep.run for keep in keeps if keep.pin} - {keep.run for keep in keeps if keep.undone}
-    return match_run(wanted, runs, where=NODES)
+    runs = [run for run in runs_of(survey) if wanted != LAST or (run.manifests and not run.undone_anywhere)]
+    return match_run(wanted, {run.id for run in runs}, where=NODES)
 
 
 def closed_runs(survey: Survey) -> tuple[str, ...]:
-    """The runs that are finished or undone, oldest first."""
-    keeps = [keep for node in survey.nodes for keep in node.keeps]
-    return tuple(sorted({keep.run for keep in keeps if keep.pin and keep.closed}))
+    """Return the ids of the runs that are finished or undone on some node, oldest first."""
+    return tuple(run.id for run in runs_of(survey) if any(run_dir.pin and run_dir.closed for _, run_dir in run.dirs))
 
 
 NODES = "on any node that can be reached"
@@ -329,9 +463,8 @@ def _has_reset(keep: RunDir) -> bool:
 
 
 def only_names(survey: Survey, run: str) -> bool:
-    """Whether the run gave containers their names back and did nothing else, by what every node has of it."""
-    pins = [keep.pin for node in survey.nodes if (keep := node.keep(run)) is not None and keep.pin]
-    return bool(pins) and all(pin.names_only for pin in pins)
+    """Return `Run.names_only`."""
+    return run_of(survey, run).names_only
 
 
 @dataclass(frozen=True)

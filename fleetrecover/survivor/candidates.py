@@ -22,8 +22,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
+from fleetrecover.cluster.logs import blank, newborn
 from fleetrecover.cluster.members import quorum
-from fleetrecover.cluster.replica import blank, newborn
 from fleetrecover.etcd.log import Log, compare_logs
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.survivor.electorates import YOUNG, Committed, Electorates, before_last_change, last_certain

@@ -32,8 +32,8 @@ from enum import StrEnum
 from functools import cached_property
 from itertools import combinations
 
+from fleetrecover.cluster.logs import lacks, newborn, writes_beyond
 from fleetrecover.cluster.members import logs_needed, quorum
-from fleetrecover.cluster.replica import lacks, newborn, writes_beyond
 from fleetrecover.etcd.log import compare_logs
 from fleetrecover.survivor.candidates import (
     FORGETFUL,

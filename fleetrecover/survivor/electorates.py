@@ -19,7 +19,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from fleetrecover.cluster.replica import lacks
+from fleetrecover.cluster.logs import lacks
 from fleetrecover.etcd.log import Log, compare_logs
 
 YOUNG = 5000

@@ -9,7 +9,8 @@ from fleetrecover.cluster.declared_dead import resolved
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import ClusterMember, quorum, seats_of, seats_of_list, voting
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.replica import behind_its_database, without_database
+from fleetrecover.cluster.replica import Replica, without_database
+from fleetrecover.cluster.runs import runs_of
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.survivor.candidates import Candidate, Disqualified, rank
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
@@ -54,7 +55,7 @@ def _resets_before(survey: Survey, chosen: str) -> list[tuple[str, str]]:
 
     One is taken back only where its survivor shows that: an undo without it knows nothing of what was written there.
     """
-    kept = [(node, keep, keep.pin) for node in survey.nodes for keep in node.keeps if keep.pin is not None]
+    kept = [(node, keep, keep.pin) for run in runs_of(survey) for node, keep in run.dirs if keep.pin is not None]
     back = {pin.run for node, keep, pin in kept if keep.undone and pin.survivor == node.name}
     return sorted(
         {
@@ -86,24 +87,23 @@ def candidates_of(survey: Survey, wish: RecoverOptions) -> tuple[Candidate, ...]
     for node in survey.nodes:
         if node.log is None or node.name in dead:
             continue
-        container, db = own_container(survey, node), node.db
+        replica, container = Replica.of(node), own_container(survey, node)
+        if replica.db_fault is not None:
+            note = without_database(node)
+            found.append(Candidate(node.name, node.log, honest=False, note=note, usable=False, code="no-database"))
+            continue
+        lost = replica.lost_wal_entries
+        no_fsync = container is not None and container.config is not None and container.config.unsafe_no_fsync
         notes = []
-        if db is not None and behind_its_database(node):
+        if lost:
             notes.append(
-                f"{node.name}'s database has applied index {db.consistent_index}, its log ends at {node.log.last.index}: "
+                f"{node.name}'s database has applied index {replica.applied}, its log ends at {replica.last}: "
                 "its WAL has lost data"
             )
-        lost = bool(notes)
-        if container is not None and container.config is not None and container.config.unsafe_no_fsync:
+        if no_fsync:
             notes.append(f"{node.name} runs with --unsafe-no-fsync: what it acknowledged may not be on its disk")
-        bare = without_database(node)
-        if bare:
-            found.append(Candidate(node.name, node.log, honest=False, note=bare, usable=False, code="no-database"))
-            continue
-        revision = db.revision if db is not None else None
-        found.append(
-            Candidate(node.name, node.log, honest=not notes, note="; ".join(notes), usable=not lost, revision=revision)
-        )
+        honest, note = not (lost or no_fsync), "; ".join(notes)
+        found.append(Candidate(node.name, node.log, honest, note, usable=not lost, revision=replica.db_revision))
     return tuple(found)
 
 
@@ -123,7 +123,7 @@ def may_be_electing(survey: Survey) -> bool:
     """
     if survey.healthy:
         return False
-    nodes = tuple(replace(node, db=None) if behind_its_database(node) else node for node in survey.nodes)
+    nodes = tuple(replace(node, db=None) if Replica.of(node).lost_wal_entries else node for node in survey.nodes)
     candidates = candidates_of(replace(survey, nodes=nodes), RecoverOptions())
     known = known_seats(survey, candidates)
     choice = choose_survivor(candidates, {})

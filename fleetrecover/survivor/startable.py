@@ -6,9 +6,10 @@ from collections.abc import Sequence
 
 from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.instances import own_container
+from fleetrecover.cluster.logs import lacks
 from fleetrecover.cluster.members import ClusterMember, quorum, voting
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.replica import lacks, without_database
+from fleetrecover.cluster.replica import Replica
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import Survey
 
@@ -35,9 +36,10 @@ def startable(
         found, log = own_container(survey, node), node.log
         if not node.accessible or found is None or found.forced or (files and files_missing(node)):
             continue
-        if not node.has_member or log is None or log.node_id != seat.id or without_database(node):
+        if not node.has_member or log is None or log.node_id != seat.id:
             continue
-        if node.db is None or node.db.consistent_index <= log.last.index:
+        replica = Replica.on_disk(node)
+        if replica.db_fault is None and not replica.applied_past_log:
             ready[seat.id] = (seat.host, log)
     ready = _able_to_follow(survey, ready)
     voters = voting(known)

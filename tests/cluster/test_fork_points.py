@@ -12,10 +12,10 @@ from fleetrecover.cluster.lineage import (
     forgotten,
     had_more,
     had_no_more,
-    is_reset,
     last_written_term,
     partings,
 )
+from fleetrecover.cluster.runs import run_of
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import VoterChange
 from fleetrecover.etcd.seed import MARGIN
@@ -67,8 +67,12 @@ def test_a_reset_is_known_by_what_its_survivor_answered() -> None:
 
 def test_which_runs_have_reset() -> None:
     seen = beside(away(), kept(FIRST), kept(SECOND, kind="repair"))
-    assert (is_reset(seen, FIRST), is_reset(seen, SECOND), is_reset(seen, "r3")) == (True, False, False)
-    assert is_reset(beside(away(), kept(FIRST), kept("r3")), "r3")
+    assert (
+        run_of(seen, FIRST).planned_reset,
+        run_of(seen, SECOND).planned_reset,
+        run_of(seen, "r3").planned_reset,
+    ) == (True, False, False)
+    assert run_of(beside(away(), kept(FIRST), kept("r3")), "r3").planned_reset
 
 
 def test_data_of_which_no_term_is_known_is_not_said_to_have_gone_on_alone() -> None:

@@ -18,7 +18,12 @@ from fleetrecover.cluster.histories import (
     histories,
 )
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.replica import diverged, is_empty, rebootstrapped, revision_of, revisions_fall, surely_empty
+from fleetrecover.cluster.replica import (
+    By,
+    Replica,
+    have_diverged,
+    rebootstrapped,
+)
 from fleetrecover.diagnosis.data_advice import move_away, way_out
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.histories import beyond_finding, two_clusters, two_histories
@@ -190,11 +195,11 @@ def test_what_is_decided_is_asked_of_the_etcd_that_runs() -> None:
     """A log says how much is decided with its next entry only; two that differ there are of two histories all the same."""
     one = node(1, log(1, [(1, 3), (3, 5)], commit=5))
     serves = node(2, log(2, [(1, 3), (2, 5)], commit=3), status=status(2, healthy=True, leader=2, commit=5))
-    assert diverged(one, serves) and diverged(serves, one)
+    assert have_diverged(one, serves) and have_diverged(serves, one)
     lags = replace(serves, status=status(2, healthy=True, leader=2, commit=3))
-    assert not diverged(one, lags)
+    assert not have_diverged(one, lags)
     earlier = replace(serves, status=status(2, healthy=True, leader=2, commit=5, term=4))
-    assert not diverged(one, earlier), "in a later term a new leader may have replaced that entry"
+    assert not have_diverged(one, earlier), "in a later term a new leader may have replaced that entry"
 
 
 def test_a_side_without_a_readable_log_is_gone_on_from_by_its_database() -> None:
@@ -231,7 +236,7 @@ def resting(number: int, revision: int, applied: int, **more: Any) -> NodeFacts:
     ids=["more with less", "as many", "as far", "rising", "runs", "written to", "not read", "both empty", "one empty"],
 )
 def test_no_history_has_fewer_revisions_later(one: NodeFacts, other: NodeFacts, falls: bool) -> None:
-    assert revisions_fall(one, other) is revisions_fall(other, one) is falls
+    assert have_diverged(one, other, By.REVISION_ORDER) is have_diverged(other, one, By.REVISION_ORDER) is falls
 
 
 def test_logs_that_differ_are_of_one_history_where_nothing_is_decided_there() -> None:
@@ -239,7 +244,7 @@ def test_logs_that_differ_are_of_one_history_where_nothing_is_decided_there() ->
     for commit, excluded in ((6, False), (7, True)):
         one = node(1, log(1, [(1, 3), (2, 6)], commit=commit))
         other = node(2, log(2, [(1, 3), (2, 3), (3, 3)], commit=commit))
-        assert diverged(one, other) is diverged(other, one) is excluded
+        assert have_diverged(one, other) is have_diverged(other, one) is excluded
 
 
 def test_an_empty_disk_is_sure_only_where_nothing_can_be_under_way() -> None:
@@ -252,7 +257,7 @@ def test_an_empty_disk_is_sure_only_where_nothing_can_be_under_way() -> None:
         (node(1, written(1, 4), containers=DOWN), False),
         (node(1, None, status=replace(status(1), revision=1)), False),
     ):
-        assert surely_empty(there) is empty
+        assert Replica.of(there).is_empty_and_idle is empty
     full = node(2, log(2, [(1, 3), (2, 9)], cluster=8), containers=DOWN)
     here, without = node(1, blank, containers=DOWN), node(3, None, containers=DOWN)
     assert [*rebootstrapped(survey(here, full, without))] == ["etcd1"]
@@ -318,12 +323,12 @@ def test_any_database_is_richer_than_none() -> None:
 
 @pytest.mark.parametrize(("stored", "revision"), [(9, 10), (11, 11)])
 def test_of_what_etcd_says_and_its_database_has_the_greater_counts(stored: int, revision: int) -> None:
-    assert revision_of(node(1, status=status(1), db=database(stored))) == revision
+    assert Replica.of(node(1, status=status(1), db=database(stored))).revision == revision
 
 
 @pytest.mark.parametrize(("revision", "empty"), [(1, True), (2, False)])
 def test_one_write_is_data(revision: int, empty: bool) -> None:
-    assert is_empty(node(1, status=replace(status(1), revision=revision))) is empty
+    assert Replica.of(node(1, status=replace(status(1), revision=revision))).is_empty is empty
 
 
 def test_nobody_was_emptied_where_nobody_has_data() -> None:
@@ -332,7 +337,7 @@ def test_nobody_was_emptied_where_nobody_has_data() -> None:
 
 
 def test_a_log_of_which_nothing_is_decided_excludes_nobody() -> None:
-    assert not diverged(node(1, log(1, [(1, 3)], commit=0)), node(2, log(2, [(2, 3)], commit=0)))
+    assert not have_diverged(node(1, log(1, [(1, 3)], commit=0)), node(2, log(2, [(2, 3)], commit=0)))
 
 
 def test_the_log_or_the_database_alone_is_reason_for_a_second_look() -> None:

@@ -10,7 +10,7 @@ from functools import partial
 
 import pytest
 
-from fleetrecover.cluster import replica
+from fleetrecover.cluster import logs as raft_logs
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.wal import read_log
 from fleetrecover.survivor import candidates, choice, electorates
@@ -124,7 +124,7 @@ def test_the_model_finds_the_fault_of_believing_a_snapshot(monkeypatch: pytest.M
 
 def test_the_model_finds_the_fault_of_believing_bare_disks(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(candidates, "newborn", lambda log: False)
-    monkeypatch.setattr(replica, "newborn", lambda log: False)
+    monkeypatch.setattr(raft_logs, "newborn", lambda log: False)
     monkeypatch.setattr(choice, "newborn", lambda log: False)
     assert lost(monkeypatch)
 

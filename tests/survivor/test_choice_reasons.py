@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.replica import lacks, writes_beyond
+from fleetrecover.cluster.logs import lacks, writes_beyond
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange, VoterChange
 from fleetrecover.survivor.candidates import Candidate

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 import pytest
 
-from fleetrecover.cluster.replica import lacks
+from fleetrecover.cluster.logs import lacks
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange, VoterChange
 from fleetrecover.etcd.wal import read_log
