@@ -1,4 +1,4 @@
-"""PURE: what the certificate files say that etcd's command names, and whether etcd can start with them."""
+"""Reads the certificate files in etcd's configuration, and checks whether etcd can start with them."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _FAULTS = {
 
 
 def read_certificate(found: CertificateBytes, now: datetime) -> Certificate:
-    """The facts of one certificate at `now` (the node's time); `problem` says why there are none."""
+    """Parse and check one certificate at the node's time `now`. `problem` is set if it cannot be parsed."""
     path = found.files.cert
     faults = _faults(found)
     if not found.cert or any(fault.path == path for fault in faults):
@@ -58,7 +58,7 @@ def read_certificate(found: CertificateBytes, now: datetime) -> Certificate:
 
 
 def _faults(found: CertificateBytes) -> tuple[FileFault, ...]:
-    """What is wrong with the files themselves; what we may not look at is not judged."""
+    """Return the faults of the files themselves. Files that the login user may not read are skipped."""
     wanted = "holds no certificate in PEM", "holds no private key in PEM", "holds no certificate in PEM"
     paths = found.files.cert, found.files.key, found.files.ca
     told = [
@@ -86,9 +86,9 @@ def _unread(found: CertificateBytes, problem: str, faults: tuple[FileFault, ...]
 
 
 def files_missing(node: NodeFacts) -> tuple[FileFault, ...]:
-    """The files with which the node's etcd cannot start: missing, empty, of another kind, a key of another certificate.
+    """Return the TLS files that keep etcd from starting: missing, empty, of the wrong type, or a mismatched key.
 
-    Each once, in the order in which etcd's command names them. Such a node must not be counted as one that can be started.
+    Each appears once, in the order of etcd's configuration. A node with any of them must not count as startable.
     """
     found = [fault for each in node.certificates for fault in each.faults]
     found += [
@@ -114,7 +114,7 @@ def _names(cert: x509.Certificate) -> tuple[str, ...]:
 
 
 def _issuers(cert: x509.Certificate, bundle: bytes) -> tuple[x509.Certificate, ...] | None:
-    """Those of the bundle's certificates that have signed it; None where the bundle cannot be read."""
+    """Return the certificates in the bundle that signed `cert`; None if the bundle cannot be parsed."""
     try:
         authorities = x509.load_pem_x509_certificates(bundle)
     except ValueError:
@@ -130,6 +130,6 @@ def _issuers(cert: x509.Certificate, bundle: bytes) -> tuple[x509.Certificate, .
 
 
 def _ended(issuers: Iterable[x509.Certificate], now: datetime) -> str:
-    """When the last of these has expired; empty where one has not, or there is none."""
+    """Return when the last issuer expired; empty if one is still valid or there is none."""
     ends = [issuer.not_valid_after_utc for issuer in issuers]
     return _iso(max(ends)) if ends and max(ends) < now else ""

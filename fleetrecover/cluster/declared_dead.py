@@ -1,7 +1,7 @@
-"""PURE: whom the operator's `--dead` means: hosts, and members that are no hosts. Asked once, here, for all that follows.
+"""Resolves the arguments of `--dead` to hosts, or to members that have no host.
 
-`--dead` is for what is switched off for good. A host that answers can be stopped and read, so it needs no such word, and
-its log counts; to believe the word and not the host is how the best log gets thrown away.
+`--dead` is for hosts that are switched off for good. A host that responds can be stopped and read, so its log counts.
+Trusting the flag over the host could discard the best log.
 """
 
 from __future__ import annotations
@@ -16,18 +16,18 @@ from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import NodeFacts, Survey
 
 ANSWERED = frozenset({"host-key", "login", "sudo"})
-"""Kinds of problems that only a host which is switched on can give: an SSH server spoke."""
+"""Kinds of problems that prove a host is switched on, because an SSH server responded."""
 
 
 def resolved(survey: Survey, wish: RecoverOptions) -> RecoverOptions:
-    """The wish with its words for the dead made into names of hosts, and ids (hexadecimal) of members that are no hosts.
+    """Return the options with `dead` resolved to host names, and to hexadecimal ids for members without a host.
 
-    A word is a host's name, else a member's name, else a member's id. What is none of them stays, for `check_wish` to
-    refuse. Resolving once more changes nothing.
+    An argument is a host name, else a member name, else a member id. Unknown ones are kept for the caller to refuse.
+    The function is idempotent.
 
-    A run makes a host's new member under the name that one had which was declared dead: what a word stood for when a run
-    began it stands for while that run is under way, and afterwards where it is nobody's any more, or that of a host that
-    answers. So the same command can be given again.
+    A run may give a dead member's name to a new member. So that the same command can be repeated, an argument keeps the
+    meaning that it had when the run started: while the run is open, and afterwards if it names no member or a host that
+    responds.
     """
     hosts = {node.name for node in survey.nodes}
     words = wish.dead - hosts - {member for _, member in wish.meant}
@@ -42,11 +42,11 @@ def resolved(survey: Survey, wish: RecoverOptions) -> RecoverOptions:
 
 
 def _one(survey: Survey, word: str, known: Iterable[ClusterMember]) -> str | None:
-    """The host or the id that a word stands for; None where it is nobody's."""
+    """Return the host or member id that an argument stands for; None if it is unknown."""
     under_way = dict(_meant(survey, over=False))
     if word in under_way:
         return under_way[word]
-    by_name = _named(survey, word) if word else None  # one that has not started has no name
+    by_name = _named(survey, word) if word else None  # a member that never started has an empty name
     seat = by_name or next((seat for seat in known if seat.id == _id(word)), None)
     if seat is None or (seat.host is not None and answers(survey.node(seat.host))):
         past = dict(_meant(survey, over=True)).get(word)
@@ -57,9 +57,9 @@ def _one(survey: Survey, word: str, known: Iterable[ClusterMember]) -> str | Non
 
 
 def _named(survey: Survey, name: str) -> ClusterMember | None:
-    """The member of that name, by who is to be believed first; of two the one that no host at hand has.
+    """Return the member of that name in the most trusted membership; of two, the one whose host does not respond.
 
-    A copy of a member's disk on another host gives that member the host's name.
+    Two can share a name when a member's disk was copied to another host.
     """
     for row in _rosters(survey):
         found = [seat for seat in row if seat.name == name]
@@ -69,7 +69,7 @@ def _named(survey: Survey, name: str) -> ClusterMember | None:
 
 
 def word_for(survey: Survey, seat: ClusterMember) -> str:
-    """What to type for a member: its host's name, else its own, else its id: where the name is a host's, or another's, too."""
+    """Return the `--dead` argument for a member: its host's name, else its own name if that is unambiguous, else its id."""
     if seat.host is not None:
         return seat.host
     hosts = {node.name for node in survey.nodes}
@@ -81,7 +81,7 @@ def word_for(survey: Survey, seat: ClusterMember) -> str:
 
 
 def _meant(survey: Survey, *, over: bool) -> Iterator[tuple[str, str]]:
-    """What words stood for when runs began; of runs that are over, or of those under way. None of one that was undone."""
+    """Yield what arguments meant when runs started: finished runs if `over`, else open ones. Undone runs are skipped."""
     for node in survey.nodes:
         for keep in sorted(node.keeps, key=lambda keep: keep.run):
             if keep.pin is not None and not keep.undone and keep.finished == over:
@@ -96,15 +96,13 @@ def _id(word: str) -> int | None:
 
 
 def _known(survey: Survey) -> Iterator[ClusterMember]:
-    """Every member that is told of."""
+    """Yield every member that any node knows."""
     return (seat for row in _rosters(survey) for seat in row)
 
 
 def _rosters(survey: Survey) -> Iterator[tuple[ClusterMember, ...]]:
-    """Who the members are, as each tells it, whom to believe first: what serves, the logs that go furthest, the others.
-
-    Nothing is believed of what was begun anew and is empty: its members have the old names and other places.
-    """
+    """Yield every known membership, most trusted first: member lists, then logs from the furthest one down."""
+    # A rebootstrapped cluster reuses the old member names, possibly for other hosts.
     anew = rebootstrapped(survey)
     for node in sorted(survey.nodes, key=lambda node: not node.healthy):
         if node.members:
@@ -116,11 +114,11 @@ def _rosters(survey: Survey) -> Iterator[tuple[ClusterMember, ...]]:
 
 
 def answers(node: NodeFacts) -> bool:
-    """Whether an SSH server speaks there: the host is switched on, even where it does not let us in."""
+    """Return whether an SSH server responds on the host, even if it refuses the login."""
     return node.reachable or (node.problem is not None and node.problem.kind in ANSWERED)
 
 
 def living_dead(survey: Survey, wish: RecoverOptions) -> tuple[NodeFacts, ...]:
-    """The hosts that were declared dead and answer."""
+    """Return the hosts that were declared dead but respond."""
     dead = resolved(survey, wish).dead
     return tuple(node for node in survey.nodes if node.name in dead and answers(node))

@@ -1,8 +1,9 @@
-"""PURE: what a reseed must know about a k3s or RKE2 server besides its etcd data.
+"""What a reseed must know about a k3s or RKE2 server besides its etcd data.
 
-A first server whose disk was lost bootstraps a new cluster as soon as its unit starts, with new certificate authorities. Given
-the old data, it exits at every start because `server/tls` and `server/cred` are "newer than datastore". Without those files
-it restores them from the datastore, which it decrypts with the cluster's token (k3s `pkg/cluster/bootstrap.go`).
+A first server whose disk was lost bootstraps a new cluster as soon as its unit starts, with new certificate
+authorities. Given the old data, it exits at every start because `server/tls` and `server/cred` are "newer than
+datastore". Without those files it restores them from the datastore, which it decrypts with the cluster's token (k3s
+`pkg/cluster/bootstrap.go`).
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ def server_directory(survey: Survey, node: NodeFacts) -> str:
 
 
 def foreign_bootstrap(survey: Survey, node: NodeFacts, survivor: NodeFacts) -> str:
-    """The same directory if its certificates belong to another cluster than the survivor's; else empty."""
+    """Return the `server` directory if its certificates belong to another cluster than the survivor's; else empty."""
     own, theirs = server_of(survey, node), server_of(survey, survivor)
     if own is None or theirs is None or own.authority in ("", theirs.authority):
         return ""

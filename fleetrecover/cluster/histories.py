@@ -1,4 +1,9 @@
-"""PURE: the greatest revision that was seen before a run, on whichever disk: what comes of the run must not be behind it."""
+"""Groups of nodes whose data belongs to one history, and the nodes that are ahead of the serving cluster.
+
+Histories diverge in two ways. Wiped members that restart with their old command bootstrap a new, empty cluster, under
+the old member ids and often the old cluster id. Or someone resets or restores one side. The serving side may then not
+be the best one, and a repair would discard the better data, so nothing is done until the operator has seen both.
+"""
 
 from __future__ import annotations
 
@@ -28,16 +33,16 @@ class SeenRevision:
 
 
 def best_at_rest(survey: Survey) -> SeenRevision | None:
-    """The same of what does not run: a member that runs may have moved on since the others were asked."""
+    """Return the highest revision among stopped members. A running one may have advanced since the others were probed."""
     return greatest_seen([n for n in survey.nodes if not n.living])
 
 
 def given_up(survey: Survey, run: ActiveRun | None) -> frozenset[str]:
-    """The hosts whose data the run under way has set aside: whose data it goes on with was settled when it began."""
+    """Return the hosts whose data the open reset has replaced. That choice was made when the run started."""
     if run is None or run.kind != Remedy.RESET:
         return frozenset()
     if survey.healthy and not any(node.keep(run.run) is not None for node in survey.healthy):
-        return frozenset()  # what serves is not what that run has made
+        return frozenset()  # the serving cluster did not come from this run
     kept = {node.name for node, run_dir in run_of(survey, run.run).dirs if run_dir.original}
     return frozenset(kept - {run.survivor})
 
@@ -49,81 +54,73 @@ def greatest_seen(nodes: list[NodeFacts]) -> SeenRevision | None:
     return SeenRevision(*best) if best is not None else None
 
 
-# Histories of a cluster that exclude each other: whose data is ahead, which is empty, and what leads out of it.
-#
-# Two ways lead there. Members whose disks were emptied and that start again with their old command make a new cluster, under
-# the old ids and often the old cluster id: it answers, and it is empty. And somebody has reset or restored one side. What
-# serves is then not what is best, and repairing it would set the better data aside; so nothing is done before a person has
-# seen both sides.
-
-
 MOVING = 5000
-"""Entries, or revisions, that a member that follows may be ahead of what its cluster said a moment before."""
+"""Entries or revisions by which a follower may be ahead of what its cluster reported a moment earlier."""
 
 _COMMITTED_DATA = By.COMMIT | By.REVISION
 
 
 @dataclass(frozen=True)
 class History:
-    """Nodes whose data is of one history."""
+    """Nodes whose data belongs to one history."""
 
     nodes: tuple[NodeFacts, ...]
 
     @property
     def names(self) -> str:
-        """The hosts, for a sentence."""
+        """The host names, for a message."""
         return ", ".join(node.name for node in self.nodes)
 
     @property
     def cluster(self) -> int | None:
-        """The id of the cluster that they name."""
+        """Their cluster id."""
         return next((found for node in self.nodes if (found := Replica.of(node).cluster_id) is not None), None)
 
     @property
     def serves(self) -> bool:
-        """Whether one of them has a quorum behind it."""
+        """Whether one of them has a quorum."""
         return any(node.healthy for node in self.nodes)
 
     @property
     def revision(self) -> int | None:
-        """The greatest revision that one of them tells of."""
+        """The highest revision among them."""
         return max((found for node in self.nodes if (found := Replica.of(node).revision) is not None), default=None)
 
     @property
     def richest(self) -> NodeFacts:
-        """The one whose data has the greatest revision."""
+        """The node with the highest revision."""
         return max(self.nodes, key=lambda node: Replica.of(node).revision or 0)
 
     @property
     def index(self) -> int:
-        """The last index that one of them knows."""
+        """The highest log index among them."""
         ends = [node.log.last.index for node in self.nodes if node.log]
         return max([*ends, *(node.status.commit for node in self.nodes if node.status)], default=0)
 
     @property
     def commit(self) -> int:
-        """The last index that one of them knows to be decided."""
+        """The highest commit index among them."""
         decided = [node.log.commit for node in self.nodes if node.log]
         return max([*decided, *(node.status.commit for node in self.nodes if node.status)], default=0)
 
     @property
     def made(self) -> float | None:
-        """When the oldest of their WALs was begun, in our time; None where no filesystem tells."""
+        """When their oldest WAL was created, by the bastion's clock; None if no filesystem records it."""
         return min((n.made - (n.clock_offset or 0.0) for n in self.nodes if n.made is not None), default=None)
 
     @property
     def empty(self) -> bool:
-        """Whether nothing was ever written there, as far as every one of them tells."""
+        """Whether all of them are empty."""
         return all(Replica.of(node).is_empty for node in self.nodes)
 
     @property
     def writes(self) -> int | None:
-        """How many writes of clients the logs hold that could be read."""
+        """The highest number of client writes in any readable log."""
         return max((n.log.writes for n in self.nodes if n.log is not None and n.log.writes is not None), default=None)
 
     @property
     def exact(self) -> bool:
-        """Whether the revision is of all that the log holds: said by a running etcd, or applied to the end."""
+        """Whether `revision` is exact and not only a lower bound."""
         return self.empty or all(Replica.of(node).revision_is_exact for node in self.nodes)
 
     @property
@@ -132,7 +129,7 @@ class History:
         return Replica(self.cluster, commit=self.commit, last=self.index, revision=self.revision)
 
     def told(self, *, cluster: bool = False) -> str:
-        """The side in one clause."""
+        """Describe the history in one clause."""
         verb = "serves" if len(self.nodes) == 1 else "serve"
         parts = [f"{self.names} ({verb})" if self.serves else self.names]
         name = f" of cluster {hex_id(self.cluster)}" if cluster and self.cluster is not None else ""
@@ -150,15 +147,12 @@ class History:
         return "".join(parts)
 
 
-# --- what serves, and what is beyond it ---
-
-
 def beyond(survey: Survey, spare: Collection[str] = ()) -> tuple[NodeFacts, ...]:
-    """The nodes at rest, or running without a quorum, whose data has what the cluster that serves has not.
+    """Return the nodes without a quorum whose data has something that the serving cluster lacks.
 
-    Whatever their member ids: a hand-made reset, or one replacement before the disks were emptied, unseats those who
-    have the data. `spare` are hosts whose data was given up with open eyes. One that is empty has nothing that could be
-    missing, however far its log goes.
+    Member ids are ignored, because a manual reset or a replacement may have removed the members that have the data.
+    `spare` are hosts whose data the operator has agreed to discard. An empty node has nothing to lose, however long its
+    log.
     """
     live = as_they_serve(survey)
     if not live:
@@ -177,9 +171,10 @@ def beyond(survey: Survey, spare: Collection[str] = ()) -> tuple[NodeFacts, ...]
 
 
 def empty_and_apart(survey: Survey, node: NodeFacts) -> bool:
-    """Whether a member that has no write to lose has applied entries all the same that what serves has not.
+    """Return whether an empty member has applied entries that the serving cluster does not have.
 
-    It cannot be started as it is: the leader would overwrite them, and its database skip whatever comes in their place.
+    It cannot be started as it is: the leader would overwrite those entries, and its database would skip their
+    replacements.
     """
     live = as_they_serve(survey)
     if not live or not Replica.of(node).is_empty_and_idle:
@@ -189,7 +184,7 @@ def empty_and_apart(survey: Survey, node: NodeFacts) -> bool:
 
 
 def as_they_serve(survey: Survey) -> tuple[NodeFacts, ...]:
-    """The healthy nodes, without what a run keeps beside what they serve."""
+    """Return the healthy nodes, without any log or database that was read from a backup."""
     return tuple(replace(node, log=None, db=None) if lies_aside(node) else node for node in survey.healthy)
 
 
@@ -229,23 +224,20 @@ def ahead(survey: Survey) -> dict[str, tuple[int, int]]:
 
 
 def _follows(node: NodeFacts, live: Sequence[NodeFacts]) -> bool:
-    """Whether a node runs as a member of the cluster that serves, in its term: it may have moved on while we looked."""
+    """Return whether a node runs as a member of the serving cluster, in its current term."""
     runs = bool(node.up)
     terms = {each.status.raft_term for each in live if each.status}
     seated = {member.id for each in live for member in each.members or ()}
     return runs and node.log is not None and node.log.last.term in terms and node.log.node_id in seated
 
 
-# --- sides that exclude each other ---
-
-
 def by_cluster(survey: Survey, clusters: Iterable[Iterable[str]]) -> tuple[History, ...]:
-    """One side for each cluster, given its hosts."""
+    """Return one history per cluster, given each cluster's hosts."""
     return tuple(History(tuple(survey.node(name) for name in names)) for names in clusters)
 
 
 def histories(survey: Survey) -> tuple[History, ...]:
-    """The nodes with a log, in groups in which no two exclude each other; empty ones apart from those with data."""
+    """Group the nodes that have a log so that no two in a group have diverged. Empty nodes form groups of their own."""
     groups: list[list[NodeFacts]] = []
     for node in survey.nodes:
         if node.log is None:
@@ -263,23 +255,21 @@ def _fit(one: NodeFacts, other: NodeFacts) -> bool:
 
 
 def given_up_for(survey: Survey, survivor: str | None) -> frozenset[str]:
-    """The hosts whose data is of another cluster than the one that serves, where a member of that was named as survivor.
-
-    What serves, or names a leader, is not given up by a word.
-    """
+    """Return the hosts of other clusters, if a member of a serving cluster was named as survivor."""
     chief = next((node for node in survey.healthy if node.name == survivor), None)
     if chief is None:
         return frozenset()
     return frozenset(
         node.name
         for node in survey.nodes
+        # A node that has a leader may be serving clients, so naming a survivor is not enough to discard it.
         if Replica.of(node).cluster_id not in (None, Replica.of(chief).cluster_id)
         and (node.status is None or not node.status.leader_id)
     )
 
 
 def best_side(sides: Sequence[History]) -> History | None:
-    """The side that is ahead, by revision where all tell theirs, else by what is decided; None where two are level."""
+    """Return the furthest history, by revision if all are known, else by commit index; None if the best two are level."""
     told = all(side.revision is not None for side in sides)
 
     def rank(side: History) -> tuple[bool, int, int, int]:

@@ -1,4 +1,9 @@
-"""PURE: containers that a run of ours made and left standing, though the run is over or gone, or another one goes on."""
+"""Finds a node's own etcd instance (container, service or pod), its name and its restart policy.
+
+The inventory's name comes first: the host's, else `[etcd] container`. If no instance has it, the running one is used,
+as with Kubespray's etcd1 and etcd2. An instance keeps its name, unless it was clearly set aside by hand (`etcd-old`):
+that one gets the inventory's name again.
+"""
 
 from __future__ import annotations
 
@@ -12,14 +17,14 @@ from fleetrecover.facts import KEPT_INFIX, Container, Definition, NodeFacts, Rol
 from fleetrecover.model import Fleet, Host
 
 TRIAL = "trial-"
-"""How the runs of `diagnose --trial` are called: they are short, and clean up by themselves."""
+"""The prefix of the run ids of `diagnose --trial`. These runs clean up after themselves."""
 
 
 def leftovers(node: NodeFacts, run: str | None, *, resets: bool = False) -> tuple[Container, ...]:
-    """The joiners and quarantines of every run but `run`, which is gone on with, if any; but for a joiner that is the node's own.
+    """Return the joining and isolated containers that other runs than `run` left on the node, and that would block it.
 
-    Of several runs that were not finished one is gone on with: what the others made stands in its way. So does its own
-    quarantine, unless it `resets`: it was interrupted, and enough members have come back by themselves.
+    The isolated container of `run` itself is included unless the run still `resets`: enough members may have returned
+    while it was interrupted.
     """
     return tuple(
         container
@@ -31,41 +36,34 @@ def leftovers(node: NodeFacts, run: str | None, *, resets: bool = False) -> tupl
     )
 
 
-# Which container is a node's own etcd, and what it is called: the one place that knows.
-#
-# The inventory's name (the host's, else `[etcd] container`) comes first. Where no container has it, the own one is found by
-# what runs: Kubespray's etcd1, etcd2, kolla's, compose's. It comes back under the name that it had; only one that was plainly set
-# aside by hand (`etcd-old`) gets the inventory's name again.
-
-
 _BY_HAND = re.compile(r"[-_.](old|older|bak|backup|orig|original|broken|save|saved|prev|previous|bad)([-_.]?\d*)", re.I)
 
 
 def wanted_name(fleet: Fleet, node: NodeFacts) -> str:
-    """The name that the inventory says, which need not be there."""
+    """Return the instance name that the inventory gives. No such instance need exist."""
     return runtime.wanted_name(fleet, node.host)
 
 
 def files_on_host(fleet: Fleet, host: Host, container: Container, *named: str) -> CertificateFiles:
-    """Where a certificate, its key and its CA lie on the host, as its etcd names them; empty for one that lies nowhere there."""
+    """Return the host paths of a certificate, its key and its CA; empty for a file that is not on the host."""
     rt, spec = runtime.runtime_of(fleet, host), container.spec
     return CertificateFiles(*((rt.on_host(spec, path) or "") if spec is not None and path else "" for path in named))
 
 
 def own_of(fleet: Fleet, node: NodeFacts) -> Container | None:
-    """The node's own etcd container, whatever it is called now; None where it has none."""
+    """Return the node's own etcd instance, whatever its current name; None if it has none."""
     return node.original(wanted_name(fleet, node))
 
 
 def own_container(survey: Survey, node: NodeFacts) -> Container | None:
-    """The same, of a survey."""
+    """Return `own_of` for the survey's fleet."""
     return own_of(survey.fleet, node)
 
 
 def own_name(survey: Survey, node: NodeFacts) -> str:
-    """What the node's own container is called when it stands; where it has none, what one is to be called."""
+    """Return the proper name of the node's own instance, or the name to give a new one."""
     asked, known = ("own name", node.name), survey.answers
-    if asked not in known or known[asked][0] is not node:  # another one of that name, changed since, is asked anew
+    if asked not in known or known[asked][0] is not node:  # a modified copy of the node is looked up again
         found = own_container(survey, node)
         name = _name_of(survey.fleet, node, found) if found is not None else _name_to_give(survey, node)
         known[asked] = (node, name)
@@ -73,24 +71,24 @@ def own_name(survey: Survey, node: NodeFacts) -> str:
 
 
 def standing_container(survey: Survey, node: NodeFacts) -> Container | None:
-    """The container that has the own one's name now; None while a run, or somebody, has set it aside."""
+    """Return the instance that has the proper name now; None while it is set aside."""
     return node.named(own_name(survey, node))
 
 
 def noun_for(survey: Survey, node: NodeFacts | None = None) -> str:
-    """What a person calls an etcd of that node, or of the fleet's nodes in general: "container", "service", "pod"."""
+    """Return the word for an etcd instance on the node, or in the fleet: "container", "service" or "pod"."""
     return runtime.runtime_of(survey.fleet, node.host if node is not None else None).hand.noun
 
 
 def called(survey: Survey, node: NodeFacts, container: Container) -> str:
-    """What a person calls one that is there: "container etcd", "service etcd"."""
+    """Return an instance's name for messages, such as "container etcd"."""
     return f"{noun_for(survey, node)} {container.name}"
 
 
 def derived(
     survey: Survey, seats: Sequence[ClusterMember], node: NodeFacts, model: Definition, hostname: str
 ) -> tuple[Definition, tuple[str, ...]]:
-    """A definition for a node that has none, built from `model` of the host `hostname`; and the values that were replaced."""
+    """Build a definition for a node that has none from `model`, that of host `hostname`. Also return the replaced values."""
 
     def identity(old: str) -> runtime.MemberIdentity:
         name, address = member_name(seats, node, old, hostname), peer_address(survey, seats, node)
@@ -100,7 +98,7 @@ def derived(
 
 
 def unclear(fleet: Fleet, node: NodeFacts) -> tuple[Container, ...]:
-    """The containers of which each could be the node's own, on data of their own; empty where it is clear which is."""
+    """Return the instances with different data directories that could each be the node's own; empty if it is unambiguous."""
     wanted = wanted_name(fleet, node)
     theirs = node.theirs
     if any(wanted in (c.name, c.kept_name) for c in theirs):
@@ -118,7 +116,9 @@ def _name_of(fleet: Fleet, node: NodeFacts, container: Container) -> str:
 
 
 def _name_to_give(survey: Survey, node: NodeFacts) -> str:
-    """For a node without one: its joiner's, the inventory's for it, else what the others' names tell, else the inventory's."""
+    """Return the name for a new instance: the joining container's, the host's setting, the others' pattern, or the
+    default.
+    """
     ours = next((c.name for c in node.containers if c.role in (Role.JOINING, Role.MEMBER)), None)
     wanted, by_unit = wanted_name(survey.fleet, node), runtime.named_by_unit(survey.fleet, node.host)
     said = ours or (wanted if by_unit else node.host.container)
@@ -135,7 +135,7 @@ def _name_to_give(survey: Survey, node: NodeFacts) -> str:
 
 
 def _member_name(survey: Survey, node: NodeFacts) -> str:
-    """The member name that any log, or a running cluster, has for that host; empty where none tells."""
+    """Return the host's member name according to any log; empty if none has it."""
     mine = own_id(node)
     for each in survey.nodes:
         for seat in seats_of(survey, each.log.configuration_at_end) if each.log is not None else ():
@@ -144,19 +144,16 @@ def _member_name(survey: Survey, node: NodeFacts) -> str:
     return ""
 
 
-# The restart policies that the nodes' containers have of themselves, and what a whole cluster must look like.
-
-
 def true_policy(node: NodeFacts, container: Container) -> str:
-    """A container's restart policy as it is meant to be: before a run took it away, where it is that run that has it.
+    """Return the restart policy that a container had before a run disabled it.
 
-    A run has taken it while the run is under way, and as long as the container lies set aside under the run's name, or did
-    when a run began that is under way now. What a run that is over has written down besides is the past: since then the
-    policy is the operator's. But an undo leaves none to those whom it does not start, and that is no operator's word.
+    A run's record applies while the run is open, while the container is set aside under the run's name, or if it was
+    when an open run started. Otherwise the current policy is the operator's choice, except for the "no" that an undo
+    leaves on members that it does not start.
     """
     under_way = {keep.run for keep in node.keeps if keep.stale or not keep.closed}
     aside = {container.run} | {set_aside_by(k.names.get(container.id, "")) for k in node.keeps if k.run in under_way}
-    # while another run had set it aside it had none, whoever noted that down
+    # A policy recorded while another run had set the container aside is that run's "no", not the operator's.
     told = [
         keep
         for keep in sorted(node.keeps, key=lambda k: k.run)
@@ -165,7 +162,7 @@ def true_policy(node: NodeFacts, container: Container) -> str:
     taken = next((number for number, keep in enumerate(told) if keep.run in under_way | aside), len(told))
     policy = told[taken].policies[container.id] if taken < len(told) else container.restart_policy
     if container.run and not told and policy == "no":
-        return "always"  # made anew while that run was under way: it has set it aside, and not noted what it was
+        return "always"  # recreated during the run, which set it aside without recording its policy
     before = told[:taken]
     while policy == "no" and before and before[-1].undone:
         policy = before.pop().policies[container.id]
@@ -173,31 +170,23 @@ def true_policy(node: NodeFacts, container: Container) -> str:
 
 
 def policy_to_give(node: NodeFacts, own: Container) -> str:
-    """The restart policy for whatever serves in the own container's place.
-
-    One that carries the force flag may have none, taken by hand: what is rebuilt without the flag starts by itself again.
-    """
+    """Return the restart policy for the instance that replaces the node's own."""
     policy = true_policy(node, own)
+    # An operator may have disabled restarts because of --force-new-cluster. The replacement does not have that flag.
     return "always" if own.forced and policy in ("no", "") else policy
 
 
-# A node's own container that somebody has renamed while its etcd serves on: it is given its own name back.
-#
-# A container's name is nothing to its etcd, but all to who looks after it by that name (RKE, a person, this program). What a
-# container is to be called is told by `own`: one that its owner calls otherwise keeps its name.
-
-
 def renamed(survey: Survey, node: NodeFacts) -> Container | None:
-    """The container that serves on the node under another name than its own; None where it has it, or nothing can be done.
-
-    Nothing is done where anything else has the name, nor where another etcd runs there, too: which of them serves?
+    """Return the serving instance if someone has renamed it and it can get its name back. RKE and operators rely on the
+    name.
     """
     own = own_container(survey, node)
     if own is None or not node.healthy or standing_container(survey, node) is not None:
         return None
+    # With a second etcd running, it is unknown which one serves.
     return own if node.living == (own,) else None
 
 
 def in_place(survey: Survey, node: NodeFacts) -> Container | None:
-    """The container that has the own one's name, or serves in its stead."""
+    """Return the instance that has the proper name, else the renamed one that serves."""
     return standing_container(survey, node) or renamed(survey, node)

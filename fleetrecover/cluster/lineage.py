@@ -1,7 +1,11 @@
-"""PURE: what a run keeps, beside what serves: which of them knows more.
+"""Where resets and restores forked the cluster's history, and what the serving cluster inherited across them.
 
-Within one cluster the index of what is decided tells, and the revision. Of another cluster's data only restores tell
-(`restores`): it is in what serves as far as their snapshots had it. What cannot be told is not taken for nothing.
+Revisions and indexes are comparable only up to a reset. Later writes reuse the same numbers and replace nothing that
+was lost.
+
+A restore starts a new cluster, often with bumped revisions, so no position is comparable across it. Each restore
+therefore records its snapshot's position and the cluster it created (`facts.Restored`), and the chain of these records
+leads back from the serving cluster.
 """
 
 from __future__ import annotations
@@ -20,9 +24,9 @@ from fleetrecover.util.timestamps import seconds
 
 @dataclass(frozen=True)
 class BackupLead:
-    """By how much a run's kept data is ahead of what serves. `where` names the part that is furthest ahead.
+    """How far a run's backups are ahead of the serving cluster.
 
-    `unknown` says of which parts it cannot be told, and why.
+    `where` names the backup that is furthest ahead. `unknown` lists those that could not be compared, with the reasons.
     """
 
     revisions: int = 0
@@ -32,18 +36,18 @@ class BackupLead:
 
     @property
     def count(self) -> int:
-        """So many revisions; where there are none, so many entries of the log."""
+        """The lead in revisions, or in log entries if there is none in revisions."""
         return self.revisions or self.entries
 
     @property
     def told(self) -> str:
-        """The count in words."""
+        """The count with its unit, for a message."""
         number, what = self.count, "revision" if self.revisions else "log entry"
         return f"{number} {what}" if number == 1 else f"{number} {'revisions' if self.revisions else 'log entries'}"
 
 
 def ahead_of_serving(survey: Survey, run: str, *, originals_only: bool = False) -> BackupLead:
-    """Compare everything that the run keeps (or its originals) with what serves now."""
+    """Compare all backups of a run, or only the original data, with the serving cluster."""
     best = BackupLead()
     unknown: list[str] = []
     for node, data in kept_parts(survey, run):
@@ -120,9 +124,9 @@ def _why_incomparable(survey: Survey, run: str, data: KeptData, own: ForkPoint |
 
 
 def _overwritten(survey: Survey, data: KeptData) -> bool:
-    """Whether a log that serves has another term where the last decided write of the data stands: it parted before that.
+    """Return whether a serving log has another term at the backup's last committed write, which proves an earlier fork.
 
-    The same term proves nothing: a cluster that was begun anew counts terms and indexes from the beginning.
+    An equal term proves nothing, because a newly bootstrapped cluster counts terms and indexes from the start again.
     """
     at = data.written
     if not at or data.term is None or at > (data.commit or 0):
@@ -132,17 +136,17 @@ def _overwritten(survey: Survey, data: KeptData) -> bool:
 
 
 def _followed(data: KeptData) -> bool:
-    """Whether a join of the run has made it, which did not come to its end."""
+    """Return whether the backup was left by an unfinished join of the run."""
     return posixpath.basename(data.part).startswith("discarded")
 
 
 def _taken_out(data: KeptData) -> bool:
-    """Whether the run had put it in place, and its undo has taken it out."""
+    """Return whether the run had put the data in place and an undo took it out."""
     return posixpath.basename(data.part).startswith("withdrawn")
 
 
 def kept_parts(survey: Survey, run: str) -> list[tuple[NodeFacts, KeptData]]:
-    """Everything that the run keeps, with its node; a keep at which nobody has looked is one part that is not known."""
+    """Return all backups of a run with their nodes. A directory that was not inspected counts as one unknown backup."""
     found: list[tuple[NodeFacts, KeptData]] = []
     for node, keep in run_of(survey, run).dirs:
         if keep.kept is None and (keep.original or keep.discarded or keep.withdrawn or keep.work):
@@ -152,22 +156,16 @@ def kept_parts(survey: Survey, run: str) -> list[tuple[NodeFacts, KeptData]]:
 
 
 def is_original(data: KeptData) -> bool:
-    """Whether it is the data that lay in place before the run."""
+    """Return whether the backup is the data that was in place before the run."""
     return data.part.endswith("/original")
-
-
-# Where resets parted what serves from what was there before: what was beyond that point is in nothing that serves.
-#
-# Revisions and indexes of one cluster can be compared only up to there. However much is written afterwards, that makes up for
-# nothing: a member that was away and had more has it still, and so has what a run keeps.
 
 
 @dataclass(frozen=True)
 class ForkPoint:
-    """A reset of that cluster by a run: what it went on from had that `revision`, and `index` where that was noted, else 0.
+    """The position from which a run has reset a cluster. `index`, `ended` and `term` are 0 if they were not recorded.
 
-    `ended` is the term in which its log had ended, and `term` that in which the new one begins; each 0 where it was not noted.
-    `stands`: no undo has taken it back. `began`: when, in seconds since the epoch.
+    `ended` is the last term of the survivor's log, and `term` the first one of the new log. `stands`: the reset was not
+    undone. `began` is in seconds since the epoch.
     """
 
     run: str
@@ -180,7 +178,7 @@ class ForkPoint:
     began: float | None
 
     def lacks(self, term: int | None) -> bool:
-        """Whether it cannot have had a write of that term: other members had gone on without the one whose data it was."""
+        """Return whether a write in that term is missing from the reset, because it came after the survivor's last term."""
         return bool(self.ended) and term is not None and term > self.ended
 
     def compare(self, node: NodeFacts) -> Comparison:
@@ -191,7 +189,7 @@ class ForkPoint:
 
 
 def partings(survey: Survey, cluster: int | None) -> tuple[ForkPoint, ...]:
-    """Those of a cluster that are known, one for each run, the oldest first."""
+    """Return the recorded fork points of a cluster, one per run, oldest first."""
     found: dict[str, ForkPoint] = {}
     for keep in (run_dir for run in runs_of(survey) for run_dir in _reset_dirs(run)):
         proof = keep.reset_at
@@ -232,20 +230,22 @@ def had_more(survey: Survey, node: NodeFacts, seated: frozenset[int]) -> ForkPoi
 
 
 def had_no_more(survey: Survey, node: NodeFacts) -> bool:
-    """Whether a reset went on without a member whose every write it had: what its log has beyond is nothing of a client's."""
+    """Return whether a reset that this member missed kept all of its client writes."""
     log, db = node.log, node.db
+    # The database's revision speaks for the log only if it has applied the last write.
     if log is None or db is None or log.last_write is None or log.last_write > db.consistent_index:
         return False
     first, term = _without(survey, node), last_written_term(log)
-    if first is None or not first.ended or first.ended - term >= MARGIN:  # it had parted by a reseed before that one
+    if first is None or not first.ended or first.ended - term >= MARGIN:  # it had already forked at an earlier reseed
         return False
     return first.compare(node).contained
 
 
 def _without(survey: Survey, node: NodeFacts) -> ForkPoint | None:
-    """The first reset that has gone on while a member was away: what came after it says nothing of that member's data.
+    """Return the first reset that this member missed. Later resets say nothing about its data.
 
-    Who was at hand then has that run's directory. Who came in afterwards has a log that began later, or that tells of the reset.
+    A node that took part has the run's directory. One that joined afterwards has a younger WAL, or a log that records
+    the reset.
     """
     assert node.log is not None
     last = max((keep.run for keep in node.keeps), default="")
@@ -258,14 +258,15 @@ def _without(survey: Survey, node: NodeFacts) -> ForkPoint | None:
 
 
 def last_written_term(log: Log) -> int:
-    """The term of a client's last write, as far as the log tells; else that of its end."""
+    """Return the term of the last client write if the log shows it, else the log's last term."""
     return (log.term_at(log.last_write) if log.last_write else None) or log.last.term
 
 
 def begun_anew_since(survey: Survey) -> str | None:
-    """The run whose reset what serves cannot come from, though it has the same id: a term never falls, nor does a revision.
+    """Return the run from whose reset the serving cluster cannot descend, because terms and revisions never decrease.
 
-    RKE restores a snapshot under the old ids, and so does etcd begin anew on an emptied disk.
+    The cluster id does not show this: RKE restores snapshots under the old ids, and so does a bootstrap on a wiped
+    disk.
     """
     if not survey.serving:
         return None
@@ -273,8 +274,8 @@ def begun_anew_since(survey: Survey) -> str | None:
     revision = max(said.revision for said in survey.serving)
     standing = [each for each in partings(survey, survey.serving[0].cluster_id) if each.stands]
     for each in standing:
-        # a later reseed raises the term again; where its survivor's log had ended tells what it was before, unless that
-        # is where this one's had: then nobody was elected between the two
+        # A later reseed raises the term again. Its survivor's last term shows what the term was before, unless both
+        # runs started from the same position: then no leader was elected between them.
         since = [x for x in standing if x.run > each.run and (x.ended, x.revision) != (each.ended, each.revision)]
         lowest = min([term, *(later.ended for later in since if later.ended)])
         if max(each.term, each.ended) > lowest or each.revision > revision:
@@ -282,19 +283,12 @@ def begun_anew_since(survey: Survey) -> str | None:
     return None
 
 
-# What the restores on these hosts have made of what, and so how much of some old data is in what serves now.
-#
-# A restore begins a new cluster, often with raised revisions: neither indexes nor revisions can be compared with what was there
-# before. So each writes down of whom its snapshot was, how far it went, and what it has made (`facts.Restored`). From the one
-# that has made what serves one goes back, snapshot by snapshot.
-
-
 Reach = tuple[int, int]
-"""How far data goes: its revision, and the index of its last write; or by how much it goes beyond."""
+"""A revision and the index of the last write, or a lead in both."""
 
 
 def restores(survey: Survey, *, standing: bool = True) -> Iterator[Restored]:
-    """What the restores have noted; with `standing` only of those that were finished and not taken back."""
+    """Yield the records of restores; with `standing`, only of those that finished and were not undone."""
     for node in survey.nodes:
         for keep in node.keeps:
             stands = keep.finished and not (keep.undone or keep.undoing)
@@ -303,7 +297,7 @@ def restores(survey: Survey, *, standing: bool = True) -> Iterator[Restored]:
 
 
 def raised(survey: Survey) -> int:
-    """By how much a restore has raised the revisions of what serves."""
+    """Return by how much a restore has bumped the serving cluster's revisions."""
     clusters = {said.cluster_id for said in survey.serving}
     return next((each.raised for each in restores(survey) if each.cluster in clusters), 0)
 
@@ -334,7 +328,7 @@ def beyond_served(survey: Survey, data: KeptData) -> Reach | None:
 
 
 def _served_of(survey: Survey) -> dict[frozenset[int], Reach]:
-    """How much of a cluster is in what serves now, by who its voters were when it was last taken over."""
+    """Return how much of each ancestor cluster the serving one contains, keyed by the ancestor's voters."""
     said = max(survey.serving, key=lambda each: each.revision, default=None)
     if said is None:
         return {}
@@ -350,9 +344,9 @@ def _served_of(survey: Survey) -> dict[frozenset[int], Reach]:
 
 @dataclass(frozen=True)
 class UndoChange:
-    """What an undo changes. `revisions` and `entries` of the log are lost by it; None where that cannot be known.
+    """The `revisions` and log `entries` that an undo loses; None if unknown.
 
-    `gains`: by how many revisions what is put back is ahead of what serves or lies in place now.
+    `gains` is the number of revisions by which the data that it puts back is ahead of the current data.
     """
 
     revisions: int | None
@@ -361,7 +355,7 @@ class UndoChange:
 
 
 def change_by(survey: Survey, run: str, kind: str, todo: Sequence[NodeFacts]) -> UndoChange:
-    """What the undo of a run that is no restore takes out and brings back. `todo` are the nodes that it acts on."""
+    """Return what the undo of a reset or repair loses and regains. `todo` are the nodes that it acts on."""
     moving = [node for node in todo if (keep := node.keep(run)) is not None and moves(node, keep)]
     if not moving:
         return UndoChange(0)
@@ -370,7 +364,7 @@ def change_by(survey: Survey, run: str, kind: str, todo: Sequence[NodeFacts]) ->
         return _since_the_proof(survey, run, moving, after)
     stays = [node for node in survey.healthy if node not in moving]
     if not stays and not any(node.data is None or node.data.has_member for node in moving):
-        return UndoChange(0)  # the run had moved the data aside, and nothing has come in its place
+        return UndoChange(0)  # the run backed the data up and put nothing in its place
     now = _in_place(stays or moving)
     if stays:
         return UndoChange(0, 0, _more(after, now))
@@ -379,17 +373,17 @@ def change_by(survey: Survey, run: str, kind: str, todo: Sequence[NodeFacts]) ->
 
 
 def _since_the_proof(survey: Survey, run: str, moving: Sequence[NodeFacts], after: int | None) -> UndoChange:
-    """Since the reset's proof, on the survivor: 0 where it never got so far as to serve."""
+    """Return what was written since the reset was verified; 0 if the survivor never became available."""
     name = next((pin.survivor for pin in run_of(survey, run).manifests if pin.kind == "reset"), "")
     chief = survey.at_hand(name)
     keep = chief.keep(run) if chief is not None else None
     if chief is None or keep is None:
         return UndoChange(None)
     if keep.proof is None:
-        # an undo sets the proof aside once the copy is out; then others may still have what was written to it
+        # An undo moves the proof away once the copy is out. Other nodes may still have what was written to that copy.
         return UndoChange(None if keep.undoing or keep.undone else 0)
     if any(said.cluster_id != keep.proof.cluster_id for said in survey.serving) or begun_anew_since(survey):
-        return UndoChange(None)  # another one was begun since, by a restore
+        return UndoChange(None)  # a restore has started another cluster since
     members = _recovered(survey, chief, run)
     if not members:
         others = [node for node in moving if node is not chief and node.has_member]
@@ -403,12 +397,12 @@ def _since_the_proof(survey: Survey, run: str, moving: Sequence[NodeFacts], afte
 
 
 def _joined_by(nodes: Iterable[NodeFacts], run: str) -> bool:
-    """Whether any of them has data in place that is not its original: what the run has brought in."""
+    """Return whether the run has replaced the data of any of these nodes."""
     return any(keep.original or keep.no_data for node in nodes if (keep := node.keep(run)) is not None)
 
 
 def _recovered(survey: Survey, chief: NodeFacts, run: str) -> list[NodeFacts]:
-    """The members of the cluster that the reset has made: those that serve, else those that the survivor's log counts."""
+    """Return the members of the reset cluster: the healthy ones, else those in the survivor's log."""
     live = list(survey.healthy)
     if live:
         return live
@@ -419,7 +413,7 @@ def _recovered(survey: Survey, chief: NodeFacts, run: str) -> list[NodeFacts]:
 
 
 def _in_place(nodes: Iterable[NodeFacts]) -> int | None:
-    """The highest revision that serves or lies in place on these nodes; None where one of them cannot be read."""
+    """Return the highest revision in service or in place on these nodes; None if one of them cannot be read."""
     found: list[int] = []
     for node in nodes:
         if node.serves is not None:
@@ -434,7 +428,7 @@ def _in_place(nodes: Iterable[NodeFacts]) -> int | None:
 
 
 def _best_after(survey: Survey, run: str, moving: Sequence[NodeFacts]) -> int | None:
-    """The highest revision that the disks have after the undo; None where none of them is known."""
+    """Return the highest revision on any disk after the undo; None if none is known."""
     found: list[int] = []
     for node in survey.nodes:
         keep = node.keep(run)

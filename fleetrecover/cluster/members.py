@@ -1,9 +1,4 @@
-"""PURE: members that name a leader while no read comes back from a quorum: such a cluster may serve, and is never fenced.
-
-etcd runs Raft with CheckQuorum: a leader that hears no quorum for an election timeout steps down, and a follower that hears
-no leader for one to two of them names none. So who goes on naming one proves that one lives, wherever it is, and
-whatever else may be wrong: a slow disk, authentication, a node that cannot be asked.
-"""
+"""The cluster's members, their quorum, and the inventory host on which each one runs."""
 
 from __future__ import annotations
 
@@ -17,28 +12,29 @@ from fleetrecover.etcd.membership import Configuration, Member, hex_id
 from fleetrecover.facts import LiveMember, NodeFacts, Survey
 
 DEFAULT_ELECTION = 5.0
-"""Seconds; RKE's. Used where no container tells its own."""
+"""Seconds. RKE's election timeout, used if no container sets one."""
 LONGEST_ELECTION = 50.0
 """Seconds; etcd allows no more."""
 
 
 def followers(survey: Survey) -> tuple[NodeFacts, ...]:
-    """The reachable members that name a leader though no linearizable read succeeds anywhere; nobody where one does."""
+    """Return the members that report a leader although no linearizable read succeeds. Such a cluster is never fenced.
+
+    With CheckQuorum, a leader without a quorum steps down after one election timeout, and followers forget it after at
+    most two. A member that keeps reporting a leader therefore proves that one is alive, whatever else is wrong.
+    """
     if survey.healthy:
         return ()
     return tuple(node for node in survey.nodes if node.status is not None and node.status.leader_id != 0)
 
 
 def leading(survey: Survey) -> frozenset[int]:
-    """The ids of the members that healthy ones name as their leader: they live, whatever is said of their hosts."""
+    """Return the ids that healthy members report as their leader. These are alive, even if declared dead."""
     return frozenset(said.leader_id for said in survey.serving) - {0}
 
 
 def has_just_gone(survey: Survey) -> bool:
-    """Whether members that serve name a leader whose data is at hand and on which nothing runs: it has just ended.
-
-    Until the others have elected another one they go on naming it, and it would be taken for one that lives.
-    """
+    """Return whether healthy members still report a leader whose etcd has stopped, as they do until the next election."""
     resting = {
         node.log.node_id for node in survey.nodes if node.log is not None and node.accessible and not node.living
     }
@@ -46,7 +42,7 @@ def has_just_gone(survey: Survey) -> bool:
 
 
 def election_timeout(survey: Survey) -> float:
-    """The longest election timeout of the etcds that run, in seconds, as their containers set it."""
+    """Return the longest election timeout among the running members, in seconds."""
     found = [
         container.config.election / 1000
         for node in survey.nodes
@@ -56,14 +52,11 @@ def election_timeout(survey: Survey) -> float:
     return min(max(found, default=DEFAULT_ELECTION), LONGEST_ELECTION)
 
 
-# Whose member is whose: from members of a configuration to hosts of the inventory.
-
-
 PEER_PORT = 2380
 
 
 def quorum(voters: int) -> int:
-    """How many of `voters` must agree.
+    """Return how many of `voters` must agree.
 
     >>> [quorum(n) for n in (1, 2, 3, 4, 5)]
     [1, 2, 2, 3, 3]
@@ -72,9 +65,9 @@ def quorum(voters: int) -> int:
 
 
 def logs_needed(voters: int) -> int:
-    """How many sound logs always include one that holds every acknowledged write: n − q + 1.
+    """Return how many intact logs always include one with every acknowledged write: n − q + 1.
 
-    Every acknowledged write is on q voters; n − q + 1 voters cannot all be among the other n − q.
+    Every acknowledged write is on q voters, and n − q + 1 voters cannot all be among the other n − q.
 
     >>> [logs_needed(n) for n in (1, 2, 3, 4, 5)]
     [1, 1, 2, 2, 3]
@@ -84,7 +77,7 @@ def logs_needed(voters: int) -> int:
 
 @dataclass(frozen=True)
 class ClusterMember:
-    """A member of the cluster's configuration, and the inventory's host that it is, if any."""
+    """A member of the cluster's configuration, and its inventory host if it has one."""
 
     id: int
     name: str
@@ -94,37 +87,35 @@ class ClusterMember:
 
     @property
     def label(self) -> str:
-        """How a person would call it: the host's name, else the member's."""
+        """The name for messages: the host's, else the member's, else its id."""
         return self.host or self.name or self.by_id
 
     @property
     def called(self) -> str:
-        """The same with the word member before it, once."""
+        """The label, starting with the word "member"."""
         return f"member {self.host or self.name}" if self.host or self.name else self.by_id
 
     @property
     def by_id(self) -> str:
-        """The same by its id, which nobody else has."""
+        """The unambiguous label, by id."""
         return f"member {self.id:x}"
 
     def among(self, names: frozenset[str]) -> bool:
-        """Whether it is one of these, as `decide.dead` makes them of an operator's words: hosts, and ids of members without.
-
-        A member whose name is that of another one's host is not meant by it.
-        """
+        """Return whether `names`, the resolved arguments of `--dead`, include this member."""
+        # A member's name counts only if it has no host, because it may equal another member's host name.
         own = {self.host} if self.host is not None else {self.name}
         return bool(names & {*own, hex_id(self.id)})
 
 
 def following(node: NodeFacts, seat: ClusterMember) -> bool:
-    """Whether a node's etcd says that it is this member, a learner, and has a leader: it answers no linearizable read then."""
+    """Return whether the node runs as this learner and has a leader. A learner answers no linearizable read."""
     said = node.status
     return seat.learner and said is not None and said.is_learner and said.member_id == seat.id and said.leader_id != 0
 
 
 @lru_cache(maxsize=4096)
 def host_of_url(url: str) -> str:
-    """The host part of a URL, without brackets and port; empty where there is none.
+    """Return the host of a URL, without brackets and port; empty if it has none.
 
     >>> host_of_url("https://10.0.0.1:2380"), host_of_url("https://[fd00::1]:2380")
     ('10.0.0.1', 'fd00::1')
@@ -136,7 +127,7 @@ def host_of_url(url: str) -> str:
 
 
 def addresses_of(node: NodeFacts) -> frozenset[str]:
-    """Every address under which a node's etcd may stand in a peer URL."""
+    """Return every address that a peer URL may use for the node."""
     found = {node.host.address, node.host.etcd_address or node.host.address}
     for container in node.containers:
         found.update(host_of_url(url) for url in container.peer_urls)
@@ -144,7 +135,7 @@ def addresses_of(node: NodeFacts) -> frozenset[str]:
 
 
 def peer_addresses(nodes: Iterable[NodeFacts]) -> dict[str, tuple[str, int]]:
-    """The address and port at which each node's etcd listens to its peers, by the node's name, as its own command says."""
+    """Return the advertised peer address and port of each node, by host name."""
     found: dict[str, tuple[str, int]] = {}
     for node in nodes:
         for container in node.containers:
@@ -156,7 +147,7 @@ def peer_addresses(nodes: Iterable[NodeFacts]) -> dict[str, tuple[str, int]]:
 
 
 def port_of_url(url: str) -> int:
-    """The port of a peer URL, etcd's own where none is said.
+    """Return the port of a peer URL, or etcd's default.
 
     >>> port_of_url("https://10.0.0.1:2380"), port_of_url("https://10.0.0.1")
     (2380, 2380)
@@ -168,14 +159,14 @@ def port_of_url(url: str) -> int:
 
 
 def own_id(node: NodeFacts) -> int | None:
-    """The member id that a node's running etcd, or the WAL in its data directory, names."""
+    """Return the member id that the node's running etcd reports, else the one in its WAL."""
     if node.status is not None:
         return node.status.member_id
     return node.log.node_id if node.log is not None else None
 
 
 def seats(survey: Survey, members: tuple[Member, ...], learners: frozenset[int]) -> tuple[ClusterMember, ...]:
-    """Find each member's host: by the id in its data, else by an address in its peer URL, else by its etcd name."""
+    """Find each member's host: by the id in its data, else by its peer address, else by its etcd name."""
     asked = ("seats", members, learners)
     if asked not in survey.answers:
         survey.answers[asked] = _seats(survey, members, learners)
@@ -183,13 +174,15 @@ def seats(survey: Survey, members: tuple[Member, ...], learners: frozenset[int])
 
 
 def seats_of_list(survey: Survey, listed: Iterable[LiveMember]) -> tuple[ClusterMember, ...]:
-    """The seats of the member list that a running etcd gives."""
+    """Return the members of a running etcd's member list, with their hosts."""
     members = tuple(Member(m.id, m.name, m.peer_urls, m.client_urls, m.is_learner) for m in listed)
     return seats(survey, members, frozenset(m.id for m in members if m.learner))
 
 
 def member_name(seats: Iterable[ClusterMember], node: NodeFacts, old: str, hostname: str) -> str:
-    """What the member of a host is called: as its seat is, else like `old`, that of the host `hostname`, else as the host."""
+    """Return a host's member name: the existing one, else `old` with `hostname` replaced by its own, else the host's
+    name.
+    """
     for seat in seats:
         if seat.host == node.name and seat.name:
             return seat.name
@@ -214,12 +207,12 @@ def peer_address(survey: Survey, seats: Iterable[ClusterMember], node: NodeFacts
 
 
 def voting(seats: Iterable[ClusterMember]) -> list[ClusterMember]:
-    """Those that vote."""
+    """Return the members that are not learners."""
     return [seat for seat in seats if not seat.learner]
 
 
 def _seats(survey: Survey, members: tuple[Member, ...], learners: frozenset[int]) -> tuple[ClusterMember, ...]:
-    # of two hosts with one member's id, it is the one whose etcd runs
+    # If two hosts have the same member id, the one whose etcd runs is that member.
     running_last = sorted(survey.nodes, key=lambda node: node.status is not None)
     held = {own: node for node in running_last if (own := own_id(node)) is not None}
     addresses = [(node, addresses_of(node)) for node in survey.nodes]
@@ -227,7 +220,7 @@ def _seats(survey: Survey, members: tuple[Member, ...], learners: frozenset[int]
     taken: dict[str, int] = {}
     found: list[ClusterMember] = []
     for member in sorted(members, key=lambda m: m.id not in by_id):
-        # where disks were exchanged, the host at a member's address is another member's by its data
+        # After a disk swap, the host at a member's address holds another member's data.
         likely = (by_id.get(member.id), _by_address(addresses, member), _by_name(survey, member))
         node = next((each for each in likely if each is not None and each.name not in taken), None)
         if node is not None:
@@ -248,9 +241,9 @@ def _seats(survey: Survey, members: tuple[Member, ...], learners: frozenset[int]
 def _away(
     survey: Survey, member: Member, holder: NodeFacts, addresses: Sequence[tuple[NodeFacts, frozenset[str]]]
 ) -> bool:
-    """Whether a member may live where its peer URL leads, out of our sight, while `holder` has its data at rest: a copy.
+    """Return whether a member may be running on the unreachable host at its peer URL, while `holder` has only a copy.
 
-    Where a cluster serves it may be one of those that do: whoever takes `holder` for it has a living member removed.
+    Mistaking the copy for the member would remove a live member from a serving cluster.
     """
     if holder.status is not None:
         return False
@@ -259,7 +252,7 @@ def _away(
 
 
 def seats_of(survey: Survey, configuration: Configuration) -> tuple[ClusterMember, ...]:
-    """The seats of a configuration that a log tells of. A voter whose addresses are not known still has its seat."""
+    """Return the members of a configuration in a log, with their hosts. Voters without known addresses are included."""
     known = {member.id: member for member in configuration.members}
     ids = configuration.voters | configuration.learners
     members = tuple(known.get(member_id, Member(member_id)) for member_id in sorted(ids))
@@ -267,9 +260,9 @@ def seats_of(survey: Survey, configuration: Configuration) -> tuple[ClusterMembe
 
 
 def homes_of(survey: Survey, configuration: Configuration) -> frozenset[str]:
-    """The hosts on which the voters of a configuration may belong, wherever their disks lie now.
+    """Return the hosts on which the voters of a configuration may belong, wherever their disks are now.
 
-    Where a disk lies on a host that is not its member's, and its own is not known, that may be any that cannot be looked at.
+    If a disk is on a foreign host and its own host is unknown, every inaccessible host is a possibility.
     """
     addresses = [(node, addresses_of(node)) for node in survey.nodes]
     found: set[str] = set()
@@ -289,7 +282,7 @@ def _by_address(addresses: Sequence[tuple[NodeFacts, frozenset[str]]], member: M
 
 
 def _elsewhere(node: NodeFacts, member: Member) -> bool:
-    """Whether a host's own containers give themselves another peer address than that at which the member is known."""
+    """Return whether the host's containers advertise another peer address than the member's."""
     mine = {host_of_url(url) for container in node.containers for url in container.peer_urls}
     return bool(mine and member.peer_urls) and not mine & {host_of_url(url) for url in member.peer_urls}
 
@@ -306,16 +299,13 @@ def _by_name(survey: Survey, member: Member) -> NodeFacts | None:
     return matching[0] if len(matching) == 1 else None
 
 
-# Members of the old cluster that came back after the others went on without them.
-#
-# A recovered cluster keeps its cluster id (docs/how-it-works.md), so a member that was left behind is told that it was removed as
-# soon as it reaches one of the others, and ends. Until then, and again after each restart, it runs on its old data; two or more
-# of them that reach each other but not the cluster can form the old quorum, and serve what was true before the recovery.
-
-
 @dataclass(frozen=True)
 class ReturnedMember:
-    """A host whose data is that of a member that is no more. `armed`: its etcd runs, or would start by itself."""
+    """A host with the data of a removed member. `armed`: its etcd runs or would start by itself.
+
+    A recovered cluster keeps its cluster id, so such a member exits once it reaches a current one. Until then it runs
+    on its old data, and several of them can form the old quorum and serve the state from before the recovery.
+    """
 
     node: str
     member_id: int
@@ -324,7 +314,7 @@ class ReturnedMember:
 
 
 def returned_members(survey: Survey, members: frozenset[int], dead: frozenset[str]) -> tuple[ReturnedMember, ...]:
-    """The hosts with data of this cluster under an id that is not in its member list."""
+    """Return the hosts that have this cluster's data under an id that is not in its member list."""
     clusters = {said.cluster_id for said in survey.serving}
     found = []
     for node in survey.nodes:
@@ -338,12 +328,12 @@ def returned_members(survey: Survey, members: frozenset[int], dead: frozenset[st
 
 
 def armed(survey: Survey, node: NodeFacts) -> bool:
-    """Whether an etcd runs in the open on the node, or would after a reboot."""
+    """Return whether an etcd with network access runs on the node, or would after a reboot."""
     return any(not c.isolated and c.armed for c in node.theirs)
 
 
 def old_quorum(returned: Sequence[ReturnedMember]) -> tuple[str, ...]:
-    """Those armed members that could form a quorum of their own old configuration, if there are enough of them."""
+    """Return the hosts of returned members that could start and form a quorum of their old configuration."""
     for one in returned:
         mine = [other for other in returned if other.armed and other.member_id in one.electorate]
         if one.armed and len(mine) >= quorum(len(one.electorate)):
@@ -352,7 +342,7 @@ def old_quorum(returned: Sequence[ReturnedMember]) -> tuple[str, ...]:
 
 
 def split(survey: Survey) -> tuple[tuple[str, ...], ...]:
-    """The groups of healthy nodes that do not agree on who the members are: more than one is a split brain."""
+    """Return the groups of healthy nodes that disagree about the membership; empty unless there is a split brain."""
     groups: dict[frozenset[int], list[str]] = {}
     for node in survey.nodes:
         if node.healthy and node.members is not None:
@@ -364,6 +354,6 @@ def split(survey: Survey) -> tuple[tuple[str, ...], ...]:
 
 
 def live_seats(survey: Survey, live: Sequence[NodeFacts]) -> tuple[ClusterMember, ...]:
-    """The seats by the member list of a healthy member; empty where none could be had."""
+    """Return the members in a healthy node's member list; empty if no list could be read."""
     listed = next((node.members for node in live if node.members is not None), None)
     return seats_of_list(survey, listed or ())

@@ -13,8 +13,8 @@ class Remedy(StrEnum):
     """What `recover` would do."""
 
     NONE = "none"
-    FINISH = "finish"  # everything stands; a run has still to be closed
-    REPAIR = "repair"  # quorum stands: replace members one at a time
+    FINISH = "finish"  # the cluster is healthy, but a run is still open
+    REPAIR = "repair"  # there is a quorum: replace members one at a time
     START = "start"  # enough members can simply be started
     RESET = "reset"  # quorum is lost for good
     BLOCKED = "blocked"  # not safe, or nothing to recover from
@@ -22,17 +22,13 @@ class Remedy(StrEnum):
 
 @dataclass(frozen=True)
 class RecoverOptions:
-    """What the operator has said. `survivor` is a host; `dead` are words for hosts or members, as they were typed.
+    """The operator's options for `recover`. `survivor` is a host; `dead` are hosts or members as they were typed.
 
-    `decide.dead.resolved` makes of those words hosts, and ids of members that are no hosts, once, for all that follows.
+    `declared_dead.resolved` resolves `dead`. It records each argument that is not a host name, with the host or member
+    id that it stands for, in `meant`, and in `spelt` for use in messages.
 
-    `meant` has the words of it that are no hosts' names, each with the host or the id of a member that was found for it;
-    `spelt` the same and what a run has noted, to say of which word is spoken.
-
-    `work_dir` is a directory on the survivor's node that takes the kept original, where there is no space for a copy.
-
-    `method` is how a cluster without quorum is brought back: AUTO, or facts' RESET or RESEED. With `writable_first` a reseed
-    starts a quorum before the others get their data.
+    `work_dir` is a directory on the survivor that takes the backup if there is no space for a copy. `method` is AUTO,
+    RESET or RESEED. With `writable_first`, a reseed starts a quorum before it seeds the other members.
     """
 
     dead: frozenset[str] = frozenset()

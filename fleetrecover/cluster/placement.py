@@ -1,9 +1,8 @@
-"""PURE: does each member run on the host that its peer URL names, and the changes of URLs that set it right.
+"""Finds members that run on another host than their peer URL names, and the URL changes that fix this.
 
-Where the data of two hosts was exchanged (disks, volumes, an address given to another machine), each etcd goes on as the
-member that its data names, at an address that the others know as somebody else's: they find another id there ("ID mismatch")
-and do not talk to it. Such a member is heard only by way of the connections that it opens itself to members that are where
-they belong; two of them never hear each other.
+After disks or addresses were swapped, each etcd runs as the member in its data, at an address where its peers expect
+another id ("ID mismatch"). Such a member is heard only over connections that it opens to correctly placed members. Two
+misplaced members never hear each other.
 """
 
 from __future__ import annotations
@@ -18,10 +17,10 @@ from fleetrecover.facts import NodeFacts, Survey
 
 @dataclass(frozen=True)
 class MisplacedMember:
-    """A member whose data lies on `host` while its peer URL names another one.
+    """A member whose data is on `host` while its peer URL names another one.
 
-    `named` are the hosts (of the inventory, else addresses) that the URL names. `wanted` are the peer URLs that the host's own
-    container gives itself; empty where they are not known.
+    `named` are the hosts, or else addresses, in the URL. `wanted` are the peer URLs that the host's own instance
+    advertises; empty if unknown.
     """
 
     seat: ClusterMember
@@ -32,7 +31,7 @@ class MisplacedMember:
 
 @dataclass(frozen=True)
 class PeerUrlChange:
-    """The peer URLs that a member is to get. `detour`: only for a moment, to free the URL for another one."""
+    """New peer URLs for a member. `detour`: they are temporary, and free the old URL for another member."""
 
     seat: ClusterMember
     host: str
@@ -43,11 +42,11 @@ class PeerUrlChange:
 def misplaced(
     survey: Survey, seats: Sequence[ClusterMember], sole: Collection[str] = (), *, sure: bool = False
 ) -> tuple[MisplacedMember, ...]:
-    """The members that do not run where their peer URL points.
+    """Return the members that do not run where their peer URL points.
 
-    An address that no host of the inventory has may be another network card of the right one, or one that the host had before.
-    So it counts where the own container says another one, for those hosts in `sole` (a survivor that was reset: nobody else is
-    there yet), and for who does not answer well; not if only what is `sure` is wanted.
+    An address that is not in the inventory may be a second interface of the right host. It counts only if the instance
+    advertises another one, and the host is either in `sole` (a survivor that is alone after its reset) or, unless
+    `sure` is set, unhealthy.
     """
     found = []
     for seat in seats:
@@ -71,11 +70,8 @@ def misplaced(
 def displaced(
     survey: Survey, seats: Sequence[ClusterMember], dead: frozenset[str] = frozenset()
 ) -> tuple[ClusterMember, ...]:
-    """The members that run nowhere: at their peer URL another one serves, and no host of the inventory has their data.
-
-    Only where every host's disk is known, or the host in `dead`: one that cannot be looked at may be where the data is. Those
-    that are declared dead themselves are not among them.
-    """
+    """Return the members, not declared dead, whose data is on no host and at whose peer URL another member serves."""
+    # A disk that could not be read may hold the member's data.
     if not all(node.name in dead or _disk_known(node) for node in survey.nodes):
         return ()
     ids = {seat.id for seat in seats}
@@ -94,13 +90,13 @@ def _disk_known(node: NodeFacts) -> bool:
 
 
 def wanted_urls(survey: Survey, node: NodeFacts) -> tuple[str, ...]:
-    """The peer URLs that the node's own container gives itself; none where they are not known."""
+    """Return the peer URLs that the node's own instance advertises; empty if unknown."""
     found = own_container(survey, node)
     return found.peer_urls if found is not None else ()
 
 
 def on_a_detour(peer_urls: Sequence[str]) -> bool:
-    """Whether these are URLs that an exchange was interrupted at.
+    """Return whether these are the temporary URLs of an interrupted swap.
 
     >>> on_a_detour(("https://10.0.0.1:02380",)), on_a_detour(("https://10.0.0.1:2380",))
     (True, False)
@@ -109,7 +105,7 @@ def on_a_detour(peer_urls: Sequence[str]) -> bool:
 
 
 def detour(url: str) -> str:
-    """Another spelling of the same address: etcd takes it for another URL, and every peer still finds the way there.
+    """Return another spelling of the same address. etcd treats it as a different URL, and peers can still connect.
 
     >>> detour("https://10.0.0.1:2380"), detour("https://[fd00::1]:2380")
     ('https://10.0.0.1:02380', 'https://[fd00::1]:02380')
@@ -122,11 +118,12 @@ def detour(url: str) -> str:
 def changes(
     wrong: Sequence[MisplacedMember], seats: Sequence[ClusterMember], removed: Collection[int] = ()
 ) -> tuple[tuple[PeerUrlChange, ...], tuple[tuple[MisplacedMember, ClusterMember], ...]]:
-    """The changes in an order that etcd takes, which refuses a peer URL that another member has; and those that are blocked.
+    """Return the URL changes in an order that etcd accepts, and the blocked members with the member that holds their
+    URL.
 
-    Each is one change of the configuration, voted on by a quorum that none of them makes smaller: a member that was not
-    found at its URL is not found less. Members in a ring (two that were exchanged) begin with a detour. Blocked is one
-    whose URL belongs to a member that is right, or away; those in `removed` are gone before.
+    etcd refuses a peer URL that another member has, so a cycle starts with a temporary URL. No change endangers the
+    quorum, because each affects a member that was already unreachable at its URL. Members in `removed` are gone before
+    the first change.
     """
     now = {seat.id: set(seat.peer_urls) for seat in seats if seat.id not in removed}
     todo = [each for each in wrong if each.wanted and each.seat.id in now]
@@ -157,11 +154,10 @@ def changes(
 
 
 def can_elect(survey: Survey, seats: Sequence[ClusterMember], ready: Sequence[str], *, sure: bool = False) -> bool:
-    """Whether the voters on the hosts `ready`, once started, hear enough of each other to elect a leader.
+    """Return whether the voters on the `ready` hosts could elect a leader once started. For `sure`, see `misplaced`.
 
-    Those that are where they belong hear each other. One that is not is found by nobody, and finds those that are, if it knows
-    of them: a member that was added last may stand in no other log as decided. A vote goes to whose log is no shorter. `sure`: as
-    for `misplaced`.
+    A misplaced member can reach only the correctly placed members that its committed configuration lists. A vote goes
+    only to a log that is at least as long as the voter's.
     """
     need = quorum(len(voting(seats)))
     wrong = {each.host for each in misplaced(survey, seats, sure=sure)} & set(ready)

@@ -1,7 +1,4 @@
-"""PURE: what a run has written on the nodes, by the names that this inventory gives its hosts.
-
-A run belongs to the nodes, and any bastion finishes it. Another one's inventory may call the hosts otherwise.
-"""
+"""Matches what the operator typed to a run id, and locates a run's files on a node."""
 
 from __future__ import annotations
 
@@ -16,19 +13,20 @@ from fleetrecover.facts import NodeFacts, RunDir, Survey
 from fleetrecover.model import Fleet
 
 _Names = Mapping[tuple[str, str, str], str]
-"""What a run, by an inventory's naming, calls a host, and how he is called now."""
+"""Maps (run, naming, recorded host name) to the host's name in this inventory."""
 
 
 def naming_of(fleet: Fleet) -> str:
-    """Which inventory gives its hosts their names: the same for all bastions that have the same names and addresses."""
+    """Return a fingerprint of the inventory's host names and addresses."""
     said = "\n".join(sorted(f"{host.name}={host.address}" for host in fleet.hosts))
     return blake2b(said.encode(), digest_size=6).hexdigest()
 
 
 def as_called_here(survey: Survey) -> Survey:
-    """The survey, in which each run names its hosts as they are called now; who is silent keeps the name that he had.
+    """Return the survey with the host names in all run manifests translated to this inventory's names.
 
-    One run may have been written down by several bastions, with another naming on each host.
+    Any bastion can finish a run, so each node's manifest may use another inventory's names. An unreachable host keeps
+    its recorded name.
     """
     mine = naming_of(survey.fleet)
     others = [(node, keep.run, keep.pin) for node in survey.nodes for keep in node.keeps if keep.pin]
@@ -37,14 +35,14 @@ def as_called_here(survey: Survey) -> Survey:
     if all(was == name for (*_, was), name in now.items() if was):
         return survey
     taken = {(run, naming, name) for (run, naming, was), name in now.items() if was != name} - now.keys()
-    # who is silent may have been called so
+    # An unreachable host may have been recorded under a name that now belongs to another host.
     now |= {(run, naming, name): f"{name} of run {run}" for run, naming, name in taken}
     nodes = [replace(node, keeps=tuple(_called(node, keep, now) for keep in node.keeps)) for node in survey.nodes]
     return replace(survey, nodes=tuple(nodes))
 
 
 def _survivors(survey: Survey) -> dict[tuple[str, str, str], str]:
-    """Of runs that say no names, since a version before this one began them: who has the reset's proof was its survivor."""
+    """Identify the survivors of runs by older releases, which record no host name: the survivor has the reset's proof."""
     return {
         (keep.run, keep.pin.naming, keep.pin.survivor): node.name
         for node in survey.nodes
@@ -66,21 +64,18 @@ def _called(node: NodeFacts, keep: RunDir, now: _Names) -> RunDir:
     return replace(keep, pin=replace(pin, host=node.name, survivor=here(pin.survivor), dead=dead, meant=meant))
 
 
-# Which run is meant: its id, or enough of its beginning or its end.
-
-
 LAST = "--last"
-"""Stands for the youngest run that can be meant."""
+"""Stands for the latest eligible run."""
 ENOUGH = 4
-"""So many characters of a run's end name it."""
+"""The minimum length of a suffix that names a run."""
 NEAREST = 5
 
 
 def match_run(wanted: str, runs: Collection[str], *, where: str) -> str:
-    """The run that is meant by `wanted`, among the ids of `runs`; `where` says whose they are, for the error.
+    """Return the id in `runs` that `wanted` names: exactly, else as a prefix, else as a suffix of at least four
+    characters.
 
-    An id that is whole wins; else one that begins with it, or ends with its four or more characters. Raises InputError
-    where that is none or several, with the nearest five.
+    Raises InputError if none or several match. `where` says in that error where the runs were found.
     """
     known = sorted(runs)
     if not known and wanted == LAST:
@@ -110,7 +105,7 @@ def match_run(wanted: str, runs: Collection[str], *, where: str) -> str:
 
 
 def nearest(wanted: str, runs: Collection[str]) -> tuple[str, ...]:
-    """The five runs whose ids are most like it, the most like first; of equals the youngest."""
+    """Return the five most similar run ids, best first. The later run wins a tie."""
 
     def alike(run: str) -> float:
         return max(difflib.SequenceMatcher(None, wanted, part).ratio() for part in (run, run[-len(wanted) :] or run))
@@ -119,5 +114,5 @@ def nearest(wanted: str, runs: Collection[str]) -> tuple[str, ...]:
 
 
 def run_paths(node: NodeFacts, run: str) -> RunPaths:
-    """Where a run keeps its things on that node."""
+    """Return the paths of a run's files on the node."""
     return RunPaths.of(node.data, run)

@@ -1,4 +1,4 @@
-"""PURE: whether what lies in a node's data directory is what a run has made, or still the evidence."""
+"""A run as all nodes show it: its kind, its state, and which run is still open."""
 
 from __future__ import annotations
 
@@ -18,13 +18,10 @@ from fleetrecover.facts import RESEED, RESET, RESTORE, NodeFacts, RunDir, RunMan
 
 
 def adopted(node: NodeFacts, run: str) -> bool:
-    """Whether the copy that the run has reset and proven is in the survivor's place already.
-
-    The copy is there only while the original lies kept: when undo has put that back, what is in place is the original,
-    with the dead in it, though a version before this one left the proof beside it. And it is the member of which the
-    proof is.
-    """
+    """Return whether the survivor's data directory holds the copy that the run has reset and verified."""
     keep = node.keep(run)
+    # The proof alone is not enough: an undo by an older release restores the original, with its dead members, and
+    # leaves the proof behind.
     if keep is None or keep.proof is None or not keep.original or not node.has_member:
         return False
     log = node.log
@@ -34,10 +31,10 @@ def adopted(node: NodeFacts, run: str) -> bool:
 
 
 def evidence_moved(node: NodeFacts, keep: RunDir) -> bool:
-    """Whether an open run's original/ is the evidence, and not what lies in place.
+    """Return whether a node's evidence is the open run's `original/` backup instead of its data directory.
 
-    On the survivor it is until the proven copy has been adopted, whatever somebody else may have put in place meanwhile;
-    on a joiner until it has new data. A restore has chosen a snapshot and no survivor: all its hosts are as joiners.
+    On the survivor that holds until the verified copy is in place, whatever else was put there meanwhile. On any other
+    node it holds until the node has new data. A restore has no survivor.
     """
     if keep.pin is None or not keep.original or keep.closed:
         return False
@@ -48,7 +45,7 @@ def evidence_moved(node: NodeFacts, keep: RunDir) -> bool:
 
 
 def moved_by(node: NodeFacts) -> RunDir | None:
-    """What the open run keeps that has moved a node's evidence, the youngest if several have; None where it lies in place."""
+    """Return the directory of the latest open run whose backup is the node's evidence; None if the data is in place."""
     return max((keep for keep in node.keeps if evidence_moved(node, keep)), key=lambda keep: keep.run, default=None)
 
 
@@ -238,11 +235,12 @@ def find_open_run(survey: Survey) -> ActiveRun | None:
 
 
 def close_stale(survey: Survey, wish: RecoverOptions) -> Survey:
-    """The survey in which runs that nothing is to be done for any more are finished, and what they made is the node's own.
+    """Return the survey with the runs that need no further work marked as finished. The next run closes them on the
+    nodes.
 
-    Such are: a run that another node has marked as finished, when it was killed in between; one whose reset is done,
-    but whose cluster has lost its quorum again, with every missing voter declared dead (`regrown`); and a reseed whose
-    survivor is dead, and all that it had in place on others (`inherited`). The next run closes them on the nodes.
+    - a run that was killed after marking only some nodes as finished;
+    - a completed reset whose cluster has lost its quorum again, with every missing voter declared dead;
+    - a reseed whose survivor is gone, and whose data is in place on other nodes.
     """
     over = {run.id for run in runs_of(survey) if run.is_over}
     run, wish = find_open_run(survey), resolved(survey, wish)
@@ -250,9 +248,9 @@ def close_stale(survey: Survey, wish: RecoverOptions) -> Survey:
         chief = survey.at_hand(run.survivor)
         grown = regrown(survey, wish.dead, run.run, run.survivor) if chief is not None else None
         left = (grown is not None and grown.lost) or inherited(survey, wish.dead, run)
-        if left and not survey.healthy:  # where a quorum serves, it is finished
+        if left and not survey.healthy:  # with a quorum, the run is finished normally
             over.add(run.run)
-        # a run that resets takes the place of those that only repaired: a node that was away then shows it when it is back
+        # A reset supersedes earlier repairs, which a node that was unreachable still shows as open.
         over |= {pin.run for pin in _open_pins(survey) if pin.kind == Remedy.REPAIR and pin.run < run.run}
     return replace(survey, nodes=tuple(_closed(node, over) for node in survey.nodes))
 
@@ -262,7 +260,7 @@ def _open_pins(survey: Survey) -> Iterator[RunManifest]:
 
 
 def superseded(survey: Survey, run: str) -> Survey:
-    """The survey in which that run is over: another one takes its place."""
+    """Return the survey with a run marked as finished, because another run replaces it."""
     return replace(survey, nodes=tuple(_closed(node, {run}) for node in survey.nodes))
 
 
@@ -274,19 +272,15 @@ def _closed(node: NodeFacts, over: Collection[str]) -> NodeFacts:
     return replace(node, keeps=keeps, containers=settle(node.containers, keeps))
 
 
-# The cluster that a run's reset has made, while the run is not finished: who votes in it, and who is left of it.
-#
-# Until the survivor's reset copy is in its place, a run's survivor is all there is. After that others become voters, and a
-# failure can take the quorum away once more: the survivor alone can then not go on. If those who are missing come back,
-# the run goes on with them. If they are declared dead, what the cluster was since the reset is lost like any other, and is
-# recovered like any other: by a new run, from the data as it is now, so that what was written since is kept.
-
-
 @dataclass(frozen=True)
 class PostResetMembership:
-    """How many vote; beside the survivor, those that can be brought in (`at_hand`, by host), and those that are `away`.
+    """The voters of a cluster that an unfinished run has reset and then added members to.
 
-    Who was declared dead is in neither.
+    Such a cluster can lose its quorum again. If the missing voters return, the run resumes with them. If they are
+    declared dead, a new run recovers from the current data, so that writes since the reset are kept.
+
+    `at_hand` has the other voters that can be started, by host, and `away` the unreachable ones. Members declared dead
+    are in neither.
     """
 
     voters: int
@@ -295,25 +289,26 @@ class PostResetMembership:
 
     @property
     def enough(self) -> bool:
-        """Whether the survivor and those at hand are a quorum."""
+        """Whether the survivor and the reachable voters form a quorum."""
         return len(self.at_hand) + 1 >= quorum(self.voters)
 
     @property
     def lost(self) -> bool:
-        """Whether there is no quorum, and nobody is left who could be waited for."""
+        """Whether there is no quorum, and no voter is left to wait for."""
         return not self.enough and not self.away
 
 
 def _withdrawn(survey: Survey, seat: ClusterMember, run: str) -> bool:
-    """Whether an undo of the run has taken this voter's data out again: it is no more, though its host answers."""
+    """Return whether an undo of the run has removed this voter's data, so that it is gone although its host is reachable."""
     keep = survey.node(seat.host).keep(run) if seat.host is not None else None
     return keep is not None and keep.undone
 
 
 def regrown(survey: Survey, dead: frozenset[str], run: str, survivor: str) -> PostResetMembership | None:
-    """Who votes beside the survivor by its own log, after its reset; None while it is alone, serves, or is not reset.
+    """Return the voters in the survivor's log after its reset; None if it is alone, has a quorum, or has not been
+    reset.
 
-    `dead` are host names, member names or ids in hex that the operator has declared dead.
+    `dead` are the host names, member names or hexadecimal ids that the operator has declared dead.
     """
     chief = survey.node(survivor)
     if not adopted(chief, run) or chief.healthy or chief.log is None:
@@ -329,7 +324,7 @@ def regrown(survey: Survey, dead: frozenset[str], run: str, survivor: str) -> Po
     keep = chief.keep(run)
     given = keep is not None and keep.pin is not None and keep.pin.method == RESEED
     hosts = {seat.host: seat for seat in wanted if seat.host is not None and survey.node(seat.host).accessible}
-    # whoever was given the data, and has it no more, has lost what it may have promised: it can be no voter again
+    # A seeded member that has lost its data has forgotten what it acknowledged, so it must not vote again.
     at_hand = {host: seat for host, seat in hosts.items() if not given or _has_data(survey.node(host), run)}
     return PostResetMembership(len(known), at_hand, tuple(seat for seat in wanted if seat.host not in hosts))
 
@@ -339,7 +334,7 @@ def _has_data(node: NodeFacts, run: str) -> bool:
 
 
 def heirs(survey: Survey, run: str) -> tuple[NodeFacts, ...]:
-    """The hosts at hand to which a reseed has given its survivor's data whole: in place, or ready beside it."""
+    """Return the accessible nodes that have a complete copy of a reseed's data, staged or in place."""
     return tuple(node for node in survey.nodes if node.accessible and (ready(node, run) or _in_place(node, run)))
 
 
@@ -350,17 +345,14 @@ def ready(node: NodeFacts, run: str) -> bool:
 
 
 def _in_place(node: NodeFacts, run: str) -> bool:
-    """Whether what lies in place came from a reseed of that run: nothing else has such a term, and what was there lies aside."""
+    """Return whether the node's data directory holds this run's seed. Only a reseed raises the term as high as MARGIN."""
     keep, log = node.keep(run), node.log
     moved = keep is not None and not keep.closed and (keep.original or keep.no_data) and not keep.copying
     return moved and node.has_member and log is not None and log.hard_state.term >= MARGIN
 
 
 def replaced(survey: Survey, run: ActiveRun) -> bool:
-    """Whether another machine, or another disk, stands under the name of a run's survivor: the run has no data there now.
-
-    Its etcd may have begun anew there. What others were given was made of what lay aside by then.
-    """
+    """Return whether the survivor's machine or disk was replaced, so that the run has no data there any more."""
     chief = survey.at_hand(run.survivor)
     if chief is None or chief.data is None:
         return False
@@ -370,22 +362,22 @@ def replaced(survey: Survey, run: ActiveRun) -> bool:
     given = [node for node in heirs(survey, run.run) if node is not chief]
     if keep.undone or keep.copying or keep.parted:
         return False
-    if keep.original:  # it has lost what was put in its place, and others go on from that
+    if keep.original:  # the seed that replaced the original is gone, and other nodes run on it
         return keep.proof is not None and not chief.has_member and any(_in_place(node, run.run) for node in given)
     return not chief.has_member or bool(given)
 
 
 def undone_and_lost(survey: Survey, run: ActiveRun) -> bool:
-    """Whether an undo has reached a run's survivor, and not all others, and the data that it put back is gone since."""
+    """Return whether a partial undo restored the survivor's data, and that data has since been lost."""
     chief = survey.at_hand(run.survivor)
     keep = chief.keep(run.run) if chief is not None else None
     return chief is not None and keep is not None and keep.undone and not keep.original and not chief.has_member
 
 
 def inherited(survey: Survey, dead: frozenset[str], run: ActiveRun) -> bool:
-    """Whether the survivor of a reseed is gone, and lives on in what it gave to others, in place there.
+    """Return whether a reseed's survivor is gone, and every node that was seeded has the seed in place.
 
-    The run is over then, and they are judged like any members: they may be a quorum, or one of them the next survivor.
+    The run is then over, and those nodes are ordinary members: they may form a quorum, or one may be the next survivor.
     """
     gone = run.survivor in dead or replaced(survey, run)
     given = heirs(survey, run.run) if run.method == RESEED and gone else ()
@@ -393,12 +385,15 @@ def inherited(survey: Survey, dead: frozenset[str], run: ActiveRun) -> bool:
 
 
 def lies_aside(node: NodeFacts) -> bool:
-    """Whether what is known of a node's data is what an open run keeps: its etcd runs on something else, if it runs."""
+    """Return whether the node's log and database were read from an open run's backup, not from what its etcd runs on."""
     return moved_by(node) is not None
 
 
 def goes_on_with(node: NodeFacts) -> RunDir | None:
-    """What a run keeps that is not over there, and has the node's data, or goes on from it: moved away, it would come again."""
+    """Return the directory of an unfinished run that holds the node's data or recovers from it.
+
+    Moving such data away by hand does not help, because the run would bring it back.
+    """
     in_place = node.has_member
     return next(
         (
@@ -413,21 +408,22 @@ def goes_on_with(node: NodeFacts) -> RunDir | None:
 
 
 def moved(keep: RunDir) -> bool:
-    """Whether a run that resets has moved data on a node: its survivor is settled then."""
+    """Return whether a reset has moved data in this directory, which fixes the run's survivor."""
     resets = keep.pin is not None and keep.pin.kind == Remedy.RESET
     return resets and keep.moved
 
 
 def moves(node: NodeFacts, keep: RunDir) -> bool:
-    """Whether data is still to be moved on the node."""
+    """Return whether an undo still has data to move on the node."""
     has_member = node.has_member
     return keep.original or keep.parted or (keep.no_data and has_member)
 
 
 def find_run(survey: Survey, wanted: str) -> str:
-    """The run that is meant: its id, or enough of its beginning or end; LAST: the youngest that is not undone.
+    """Return the id of the run that `wanted` names: an id, a prefix or suffix of one, or LAST for the latest not
+    undone.
 
-    Raises InputError, and Undetermined where no node could be looked at.
+    Raises InputError if there is no single match, and Undetermined if no node is reachable.
     """
     if not any(node.reachable for node in survey.nodes):
         told = "; ".join(node.problem.message for node in survey.nodes if node.problem)
@@ -447,9 +443,9 @@ NODES = "on any node that can be reached"
 
 
 def kind_of(keeps: Iterable[RunDir]) -> str:
-    """What a run is: a restore, or a reset, if it has become one on any node; else it started members, or exchanged them.
+    """Return a run's kind: restore or reset if it became one on any node, else start or repair.
 
-    One that was to reset, and had moved nothing yet when a quorum was there again, has repaired.
+    A planned reset counts as a repair if the quorum returned before it had moved any data.
     """
     there = [(keep.pin.kind, keep) for keep in keeps if keep.pin]
     kinds = {kind for kind, _ in there}
@@ -469,7 +465,7 @@ def only_names(survey: Survey, run: str) -> bool:
 
 @dataclass(frozen=True)
 class ActiveRun:
-    """A run that has begun and is not closed. `pinned` once data was moved: the survivor never changes after that."""
+    """An open run, as needed to resume it. `pinned`: it has moved data, so its survivor can no longer change."""
 
     run: str
     survivor: str

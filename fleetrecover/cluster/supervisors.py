@@ -11,12 +11,12 @@ from fleetrecover.runtime import Manager, lines_about, managers_of, remakes, sta
 
 
 def manager_of(node: NodeFacts, container: Container) -> Manager | None:
-    """The first who would start that container by itself; None for nobody."""
+    """Return the first supervisor that would start the container by itself, if any."""
     return next(managers_of(container, node.starters), None)
 
 
 def cannot_hold(node: NodeFacts, starter: Supervisor) -> str:
-    """Why a unit cannot be kept from starting by us; empty where it can. See commands/units.py."""
+    """Return why a unit cannot be blocked from starting; empty if it can. See commands/units.py."""
     root = node.data.keep_root if node.data is not None else ""
     forced = [c.name for c in node.theirs if c.forced and remakes(starter, c.given_name)]
     if not starter.service:
@@ -33,17 +33,17 @@ def cannot_hold(node: NodeFacts, starter: Supervisor) -> str:
 
 
 def makers_of(node: NodeFacts, name: str) -> Iterator[Supervisor]:
-    """The units that make the container of that name anew at each start."""
+    """Yield the units that recreate the container of that name at each start."""
     return (unit for unit in node.starters if unit.kind is SupervisorKind.UNIT and remakes(unit, name))
 
 
 def made_anew(node: NodeFacts, container: Container) -> bool:
-    """Whether a unit that can be held makes that container anew at each start: then its stop may destroy it."""
+    """Return whether a unit that can be blocked recreates the container at each start. Stopping the unit may destroy it."""
     return any(not cannot_hold(node, unit) for unit in makers_of(node, container.given_name))
 
 
 def own_units(node: NodeFacts) -> Iterator[Supervisor]:
-    """The units that run an etcd of the host's own, without a container; none where services are what the node's etcds are."""
+    """Yield the units that run etcd directly on the host, unless the node's runtime is systemd itself."""
     if any(container.id.partition("+")[0].endswith(".service") for container in node.containers):
         return
     for starter in node.starters:
@@ -52,19 +52,19 @@ def own_units(node: NodeFacts) -> Iterator[Supervisor]:
 
 
 def held_by_others(node: NodeFacts) -> tuple[tuple[Container, Manager], ...]:
-    """The node's own etcd containers that somebody else would start again: they must not be stopped by us."""
+    """Return the node's own instances that another supervisor would restart. These must not be stopped."""
     theirs = (c for c in node.containers if c.made_for is None)
     return tuple((c, manager) for c in theirs for manager in managers_of(c, node.starters) if not manager.harmless)
 
 
 def names_of(survey: Survey, node: NodeFacts) -> tuple[str, ...]:
-    """What the node's own etcd containers are called, or would be."""
+    """Return the current and intended names of the node's own instances."""
     theirs = (c.given_name for c in node.theirs)
     return tuple(dict.fromkeys((own_name(survey, node), *theirs)))
 
 
 def units_of(survey: Survey, node: NodeFacts) -> dict[str, tuple[Supervisor, str]]:
-    """The units that start the node's etcd, by name: each with the name of the container that it is about."""
+    """Return the units that start the node's etcd, by unit name, each with the name of its container."""
     found: dict[str, tuple[Supervisor, str]] = {}
     for starter in node.starters:
         about = next((name for name in names_of(survey, node) if lines_about(starter, name)), None)
@@ -74,5 +74,5 @@ def units_of(survey: Survey, node: NodeFacts) -> dict[str, tuple[Supervisor, str
 
 
 def made_by_unit(node: NodeFacts, container: Container) -> bool:
-    """Whether a unit may make that container anew at any moment, so that its id says nothing."""
+    """Return whether a unit may recreate the container at any moment, so that its id is not stable."""
     return any(True for _ in makers_of(node, container.given_name))

@@ -11,7 +11,7 @@ from fleetrecover.util.timestamps import seconds
 
 
 def version_of(survey: Survey, node: NodeFacts) -> str:
-    """The version of the etcd that a node's own container runs: what it said, else what its image's tag says; else empty."""
+    """Return the node's etcd version as reported, else from its image tag; empty if unknown."""
     if node.status is not None and node.status.version:
         return node.status.version
     own = own_container(survey, node)
@@ -20,7 +20,9 @@ def version_of(survey: Survey, node: NodeFacts) -> str:
 
 
 def running_version(survey: Survey) -> tuple[int, ...]:
-    """The oldest etcd that answers, such as (3, 5, 16); else what the databases tell of it, (3, 5); () where nothing does."""
+    """Return the oldest responding etcd's version, such as (3, 5, 16), else the databases', such as (3, 5); () if
+    unknown.
+    """
     told = [node.status.version for node in survey.nodes if node.status is not None]
     told = told or [node.db.cluster_version.removesuffix(".0") for node in survey.nodes if node.db is not None]
     numbers = [version_numbers(each) for each in told]
@@ -28,43 +30,43 @@ def running_version(survey: Survey) -> tuple[int, ...]:
 
 
 OLDEST = (3, 2)
-"""The oldest minor version that this program is for."""
+"""The oldest supported minor version."""
 NEWEST = (3, 7)
-"""The newest one: a later etcd may keep its data in a way that the readers here misjudge."""
+"""The newest supported minor version. A later etcd may store its data in a way that the readers misinterpret."""
 _GONE = (
     ((3, 6), re.compile(r"enable-v2|experimental-enable-v2v3|proxy(-.*)?")),
     ((3, 7), re.compile(r"experimental-.*")),
 )
-"""Since which version which flags are unknown, as `etcd --help` of 3.5.30, 3.6.14 and 3.7.1 lists them."""
+"""Removed flags by version, according to `etcd --help` of 3.5.30, 3.6.14 and 3.7.1."""
 GATES = "feature-gates"
 GATES_SINCE = (3, 6)
 _YOUNG_GATES = {"FastLeaseKeepAlive": (3, 7), "PriorityRequest": (3, 7)}
-"""Since which version which feature gates are known. None has gone yet. One that is not ends etcd, in a variable, too."""
+"""The version that introduced each feature gate. An unknown gate makes etcd exit, even in an environment variable."""
 
 
 def is_supported(version: str) -> bool:
-    """Whether that is a version from OLDEST to NEWEST."""
+    """Return whether the version is between OLDEST and NEWEST."""
     return OLDEST <= version_numbers(version, 2) <= NEWEST
 
 
 def survivor_version(chief: NodeFacts) -> tuple[int, ...]:
-    """The minor version of its data once all of its log is applied; () where nothing tells."""
+    """Return the minor version of the survivor's data once its whole log is applied; () if unknown."""
     stored = chief.db.version if chief.db is not None else ""
     logged = chief.log.configuration_at_end.cluster_version if chief.log is not None else ""
     return max(version_numbers(each, 2) for each in (stored, logged))
 
 
 def data_version(survey: Survey) -> tuple[int, ...]:
-    """The newest minor version that any database was written by, such as (3, 6); () where none tells."""
+    """Return the newest minor version that wrote any database, such as (3, 6); () if unknown."""
     told = [node.db.version for node in survey.nodes if node.db is not None]
     return max((version_numbers(each, 2) for each in told), default=())
 
 
 def wrong_tags(survey: Survey) -> frozenset[str]:
-    """Images whose tag says another etcd than is in them: their own container has run on data that such a one cannot read.
+    """Return the images whose tag is not their etcd version.
 
-    So it is where it was made before the data were last written. And there is no supported etcd below
-    OLDEST: such a tag is somebody's own, or `_unsupported` refuses it.
+    A tag is wrong if it is below OLDEST, or if the container has run on data that the tagged version cannot read. A
+    container counts as having run if it was created before the data was last written.
     """
     wrong = set()
     for node in survey.nodes:
@@ -80,16 +82,13 @@ def wrong_tags(survey: Survey) -> frozenset[str]:
 
 
 def image_version(container: Container) -> tuple[int, ...]:
-    """The minor version by the tag of its image, such as (3, 6); () for a tag that tells none."""
+    """Return the minor version in the image tag, such as (3, 6); () if the tag has none."""
     found = re.search(r":v?(\d+)\.(\d+)(?![\d])", container.image.rpartition("/")[2])
     return (int(found[1]), int(found[2])) if found else ()
 
 
 def unknown_flags(container: Container, version: tuple[int, ...]) -> tuple[str, ...]:
-    """The flags of its command that this version of etcd does not know any more, or not yet, and its feature gates.
-
-    What stands in a variable is no flag.
-    """
+    """Return the container's flags and feature gates that this etcd version rejects. Environment variables are not flags."""
     config = container.config
     if config is None or container.spec is None or config.opaque or not version:
         return ()

@@ -1,4 +1,4 @@
-"""PURE: who must be accounted for before anything is begun: voters that are silent, and etcds that run and cannot be asked."""
+"""The members that must be accounted for before a recovery: unreachable voters, and running ones that cannot be queried."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ from fleetrecover.survivor.evidence import candidates_of
 
 
 def unaccounted(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMember]) -> tuple[str, ...]:
-    """The voters that nobody can vouch for: neither stoppable by us nor declared dead by the operator.
+    """Return the voters that can neither be stopped nor were declared dead.
 
-    Those at the commit count beside those at the end of the log: an undecided removal may never come about. Where no
-    configuration is known, every host of the inventory counts as a voter.
+    Voters at the commit index count as well as those at the end of the log, because an uncommitted removal may never
+    take effect. If no configuration is known, every inventory host counts as a voter.
     """
     away: list[str] = []
     names = {node.name: node for node in survey.nodes}
@@ -27,13 +27,13 @@ def unaccounted(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMem
         if seat.among(wish.dead):
             continue
         if seat.host is None or not names[seat.host].accessible:
-            # a host at hand may have its name, and is not the one that is away
+            # A reachable host may have the same name, so the id is used if the label is ambiguous.
             clear = first[seat.label] == seat.id and survey.at_hand(seat.label) is None
             away.append(seat.label if clear else seat.by_id)
     unseen = [node for node in survey.nodes if not node.accessible and node.name not in wish.dead]
     if voters:
-        # a host that is switched on, and does not let us in, may serve by itself, whoever the best log says that the voters
-        # are; so may one that was a member: a reset by hand makes it a cluster of its own
+        # A host that is up but refuses the login may be serving on its own, whatever the best log says. So may a former
+        # member that was reset by hand.
         once = _once_members(survey) if unseen and not _others_removed(survey) else names.keys()
         unseen = [n for n in unseen if n.name in once or (n.problem is not None and n.problem.kind in ANSWERED)]
     away += [node.name for node in unseen if node.name not in away]
@@ -41,10 +41,7 @@ def unaccounted(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMem
 
 
 def _once_members(survey: Survey) -> frozenset[str]:
-    """The hosts that any log at hand has as a voter, though a better one may have removed them since.
-
-    By its disk and by its address: where disks were exchanged, these are two hosts.
-    """
+    """Return the hosts that any readable log lists as voters, by disk and by address, even if they were removed later."""
     logs = [node.log for node in survey.nodes if node.log is not None]
     told = [each for log in logs for each in (log.configuration, log.configuration_at_end)]
     seated = {seat.host for each in told for seat in voting(seats_of(survey, each)) if seat.host is not None}
@@ -52,10 +49,10 @@ def _once_members(survey: Survey) -> frozenset[str]:
 
 
 def _others_removed(survey: Survey) -> bool:
-    """Whether members were removed who may have lived on a host that is silent: any of those may serve by itself.
+    """Return whether a removed member may have been on any unreachable host, where it could be serving on its own.
 
-    The logs may tell no more of one than its id, or an address that the inventory does not have. Its disk tells where it lives,
-    unless it lies on a host that is another member's: that may be a copy.
+    The logs may have only its id, or an address that is not in the inventory. Its disk locates it, unless that disk is
+    on another member's host and so may be a copy.
     """
     logs = [node.log for node in survey.nodes if node.log is not None]
     removed = {member for log in logs for member in log.configuration_at_end.removed}
@@ -74,17 +71,15 @@ def _others_removed(survey: Survey) -> bool:
 
 
 def _known_by_address(survey: Survey) -> bool:
-    """Whether the inventory's addresses are those at which members are known: of a silent host nothing else tells."""
+    """Return whether the inventory uses the members' peer addresses. Nothing else identifies an unreachable host."""
     own = {node.name: {host_of_url(url) for c in node.containers for url in c.peer_urls} for node in survey.nodes}
     told = [node.host for node in survey.nodes if own[node.name]]
     return not told or any({host.address, host.etcd_address} & own[host.name] for host in told)
 
 
 def accountable(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMember]) -> tuple[ClusterMember, ...]:
-    """The seats that are known by the end of the best log, and those that vote by its commit alone.
-
-    What was begun anew and is empty is no evidence, so nobody has to answer for its voters.
-    """
+    """Return the members at the end of the best log, plus those that exist only at its commit index."""
+    # A rebootstrapped cluster is not evidence, so its voters need not be accounted for.
     anew = rebootstrapped(survey)
     best = next((each for each in rank(candidates_of(survey, wish)) if each.host not in anew), None)
     if best is None:
@@ -94,7 +89,7 @@ def accountable(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMem
 
 
 def running(survey: Survey, known: Sequence[ClusterMember]) -> tuple[str, ...]:
-    """The hosts of the voters whose etcd runs in the open; not those that surely run as somebody else, or anew."""
+    """Return the hosts of voters whose etcd runs, unless it runs as another member or without data."""
     found = []
     for seat in known:
         if seat.host is None or seat.learner:
@@ -108,10 +103,9 @@ def running(survey: Survey, known: Sequence[ClusterMember]) -> tuple[str, ...]:
 
 
 def unasked(survey: Survey, known: Sequence[ClusterMember]) -> tuple[str, ...]:
-    """The voters whose etcd runs on sound data but could not be asked, if they would be a quorum; else nothing.
+    """Return the voters that run on intact data but could not be queried, if they form a quorum.
 
-    A healthy cluster whose `etcdctl` does not work (a wrong option, no such file in the image) must never be taken for
-    one that has lost its quorum.
+    A healthy cluster with a broken `etcdctl` must never be mistaken for one that has lost its quorum.
     """
     voters = voting(known)
     mute = [

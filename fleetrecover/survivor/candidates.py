@@ -1,20 +1,19 @@
-"""PURE: the logs among which is chosen, and those that are no evidence.
+"""The candidates for survivor, and the logs that are disqualified as evidence.
 
-What is not evidence counts as missing: a log whose database is ahead of it, a member that ran without fsync, a copy of
-another's disk, and a disk that has forgotten something. Of forgetting there is proof, and there is suspicion:
+A disqualified log counts as missing. That applies to a log whose database is ahead of it, a member that ran without
+fsync, a copy of another member's disk, and a disk that has lost data. Data loss is either proven or suspected:
 
-- proof: a vote. Whoever was voted for in a term had that term on its own disk before it asked;
-- proof: a term that begins without its leader's first entry. What follows was written behind other entries than are there;
-- proof: a decided entry, or a leader of a term. A quorum had it on disk; if more members lack it than any electorate could
-  spare, some of them have forgotten it, and since none can say which, none of them proves anything;
-- suspicion: the same, where a snapshot hides by which electorate it was decided;
-- suspicion: a log with nothing but the members with which a cluster begins, or with nothing at all, while another goes
-  on: a directory that was emptied looks so when its container starts it anew, with state `new` and with `existing`;
-- suspicion: a log from a cluster's first entry on that has no entry in common with those that go on. Emptied members that were
-  begun anew, and have served since, look so.
+- Proven by a vote: a member has a term on its own disk before it asks for votes in that term.
+- Proven by a term that does not start with its leader's empty entry: what follows was appended to another log.
+- Proven by a committed entry, or a term with a leader: a quorum had it on disk. If more members lack it than any
+  electorate can spare, some of them have lost it. It is unknown which, so none of them counts.
+- Suspected in the same case, if a snapshot hides which electorate committed it.
+- Suspected if a log has only the initial members, or nothing, while another is longer. A wiped member looks like this
+  after a restart, with initial cluster state `new` or `existing`.
+- Suspected if a log starts at the cluster's first entry and shares no entry with the longer logs. Wiped members that
+  bootstrapped again and served clients look like this.
 
-What nobody can prove from logs: that a disk was rolled back by less than that; that one was emptied and has been filled
-again by a later leader; that fsync was honest.
+Logs cannot reveal a smaller rollback, a wiped disk that a later leader has refilled, or a disk that ignores fsync.
 """
 
 from __future__ import annotations
@@ -29,16 +28,16 @@ from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.survivor.electorates import YOUNG, Committed, Electorates, before_last_change, last_certain
 
 LOG_LOST = "wal-lost-data"
-"""Of a disk whose database has more than its log."""
+"""The code for a disk whose database is ahead of its log."""
 
 
 @dataclass(frozen=True)
 class Candidate:
-    """A member with a log that could be read.
+    """A member with a readable log.
 
-    `honest` is False where the log may lack what was acknowledged (fsync off): it proves nothing, but may be chosen.
-    `usable` is False where it surely lacks something (a database ahead of its WAL): it is never chosen either.
-    `note` says why, for a person, `code` for programs. `revision` is that of its database, where that is known.
+    `honest` is False if the log may lack acknowledged writes (fsync is off): it proves nothing, but may be chosen.
+    `usable` is False if it certainly lacks something: it is never chosen. `note` and `code` give the reason. `revision`
+    is the database's, if known.
     """
 
     host: str
@@ -66,13 +65,15 @@ class Candidate:
 
     @property
     def blank(self) -> bool:
-        """Whether nothing tells of a client's write: not the log, nor the database, where a snapshot hides the first entries."""
+        """Whether there is no sign of a client write in the log, or in the database if a snapshot hides the first
+        entries.
+        """
         return blank(self.log) or (self.log.writes == 0 and self.revision == 1)
 
 
 @dataclass(frozen=True)
 class Disqualified:
-    """A log that is no evidence, and why: `code` is a word for programs, `reason` for a person."""
+    """A log that does not count as evidence. `code` is for programs, `reason` for the user."""
 
     host: str
     code: str
@@ -80,25 +81,25 @@ class Disqualified:
 
 
 FORGETFUL = frozenset({"rolled-back", "newborn", "unproven", "grafted"})
-"""The codes of logs that may be chosen all the same, if there is nothing better; but they prove nothing."""
+"""The codes of logs that prove nothing, but may still be chosen if there is no better one."""
 
 
 def rank(candidates: Iterable[Candidate]) -> tuple[Candidate, ...]:
-    """Best first. Equal ones keep their order, which is the inventory's."""
+    """Sort candidates best first. Ties keep inventory order."""
     return tuple(sorted(candidates, key=lambda candidate: candidate.rank, reverse=True))
 
 
 def is_voter(candidate: Candidate) -> bool:
-    """Whether it is a voter of its own configuration when all its log is applied: else the reset panics.
+    """Return whether the member is a voter once its whole log is applied. Otherwise etcd panics on the reset.
 
-    The reset applies all of it, since the commit is raised to the end before. So a member whose promotion is the last that
-    it knows of may survive, and one whose removal is may not.
+    The reset advances the commit index to the end of the log. A member whose last entry is its promotion can therefore
+    survive, and one whose last entry is its removal cannot.
     """
     return candidate.log.node_id in candidate.log.configuration_at_end.voters
 
 
 def set_aside(ranked: Sequence[Candidate], possible: Electorates) -> list[Disqualified]:
-    """The logs that are of no voter, that have lost data, or that are an older copy of another's; best first."""
+    """Disqualify the logs of non-voters, logs that have lost data, and older copies of another log; best first."""
     everyone = frozenset[int]().union(*possible)
     gone = frozenset[int]().union(*(each.log.configuration.removed for each in ranked))
     found: list[Disqualified] = []
@@ -130,9 +131,9 @@ def _aside(candidate: Candidate, everyone: frozenset[int], gone: frozenset[int])
 
 
 def forgetful(voting: Sequence[Candidate], everybody: Sequence[Candidate], known: Committed) -> list[Disqualified]:
-    """The voters whose logs have forgotten something, by what any log of the cluster knows.
+    """Disqualify the voters whose logs have lost data according to any other log.
 
-    `voting` are the logs of voters, `everybody` all that could be read, those of learners and removed members too.
+    `voting` are the voters' logs. `everybody` are all readable logs, including those of learners and removed members.
     """
     found: dict[str, Disqualified] = {}
     for aside in (
@@ -178,7 +179,7 @@ def _forgotten_votes(voting: Sequence[Candidate], everybody: Sequence[Candidate]
 
 
 def _before_a_reseed(voting: Sequence[Candidate], everybody: Sequence[Candidate]) -> list[Disqualified]:
-    """Who lacks the term of a reseed: every member had it on disk before any started."""
+    """Disqualify the logs that lack a reseed's term. Every member had that term on disk before any of them started."""
     newest = max(each.log.last.term for each in everybody)
     return [
         Disqualified(
@@ -208,10 +209,10 @@ def _newborns(voting: Sequence[Candidate], everybody: Sequence[Candidate]) -> li
 
 
 def _unconnected(voting: Sequence[Candidate], everybody: Sequence[Candidate]) -> list[Disqualified]:
-    """Logs that begin with their cluster and meet none of those that lead to the furthest one.
+    """Disqualify the logs that start at the cluster's first entry and have no chain of overlaps to the furthest log.
 
-    A member that was cut off when its cluster was young looks the same. One whose log begins with a snapshot is of another kind:
-    it was there when the cluster was old.
+    A member that was cut off early looks the same. A log that starts with a snapshot is exempt, because it was present
+    later.
     """
     furthest, *others = rank(everybody)
     connected = [furthest]
@@ -231,11 +232,10 @@ def _unconnected(voting: Sequence[Candidate], everybody: Sequence[Candidate]) ->
 
 
 def lived_on(chosen: Candidate, everybody: Sequence[Candidate], possible: Electorates) -> tuple[str, ...]:
-    """Hosts of members that the chosen log has removed, which may have decided something since; best first.
+    """Return the hosts of removed members that may have committed writes since their removal; best first.
 
-    Their disks may have been emptied and begun anew under their old ids. One such log is enough: those that made a quorum with
-    it may have been filled by a leader's snapshot since. What it has cannot be compared where the chosen log begins behind it.
-    One that has no client's write has nothing to lose.
+    They may have been wiped and bootstrapped again under their old ids. One such log is enough, because a leader's
+    snapshot may since have overwritten the rest of its quorum. A log without client writes has nothing to lose.
     """
     seated = frozenset[int]().union(*possible)
     parted = (each for each in everybody if each.log.node_id not in seated and each.log.from_the_beginning)
@@ -243,7 +243,7 @@ def lived_on(chosen: Candidate, everybody: Sequence[Candidate], possible: Electo
 
 
 def _meet(one: Log, other: Log) -> bool:
-    """Whether two logs have a place in common at which both hold the same."""
+    """Return whether two logs agree on at least one position."""
     agreed = compare_logs(one, other)
     if agreed.last >= agreed.first:
         return True
@@ -254,20 +254,21 @@ def _meet(one: Log, other: Log) -> bool:
 def _forgotten_entry(
     voting: Sequence[Candidate], everybody: Sequence[Candidate], known: Committed
 ) -> list[Disqualified]:
-    """A decided entry that more members lack than may. It was decided by the voters at its place, or before them."""
+    """Disqualify the voters that lack the last committed entry, if too many do for a quorum to have had it."""
     group = [candidate for candidate in voting if not known.held_by(candidate.log)]
     if not _too_many(group, known.electorates):
         return []
     by = next(candidate.host for candidate in everybody if candidate.log is known.by)
-    # a leader counts one whose log is of two histories for more than it has, so fewer may have had the entry
+    # A leader overestimates a follower whose log mixes two histories, so fewer than a quorum may have had the entry.
     sure = not known.unknown and not known.by.grafted
     return _accuse(group, f"entry {known.index}, which {by} knows to be decided", sure=sure)
 
 
 def _forgotten_term(voting: Sequence[Candidate], everybody: Sequence[Candidate]) -> list[Disqualified]:
-    """A term that had a leader, and of which more members do not know than may.
+    """Disqualify the voters that do not know the latest leader's term, if too many do not for a quorum to have elected
+    it.
 
-    It was elected by the voters that its log tells of where the term began, or by those before them.
+    The electorate is the voters at the start of that term, or those before the preceding change.
     """
     newest = max(candidate.log.last.term for candidate in everybody)
     group = [c for c in voting if c.log.hard_state.term < newest and c.log.last.term < newest]
@@ -296,7 +297,7 @@ def _accuse(group: Sequence[Candidate], what: str, *, sure: bool) -> list[Disqua
 
 
 def _too_many(group: Sequence[Candidate], possible: Electorates) -> bool:
-    """Whether more members lack something than any electorate could spare when it was decided."""
+    """Return whether the group is larger than every possible electorate could spare from a quorum."""
     ids = {candidate.log.node_id for candidate in group}
     asked = [voters for voters in possible if voters]
     return bool(asked) and all(len(ids & voters) > len(voters) - quorum(len(voters)) for voters in asked)

@@ -1,27 +1,26 @@
-"""PURE: which member survives, and what that choice is worth.
+"""Chooses the survivor, and determines whether its log provably holds every acknowledged write.
 
-The rule: of the voters with a sound log, the one whose last entry has the greatest (term, index); ties by commit.
+The rule: among the voters with an intact log, take the one whose last entry has the greatest (term, index). The commit
+index breaks ties. This is Raft's election rule: an acknowledged write is on a quorum's disks, any n − q + 1 intact logs
+include one of that quorum, and the greatest log then holds everything committed. With fewer logs the choice is only the
+best available.
 
-Why it holds: a write is acknowledged once it is on a quorum's disks, and Raft's leader of any later term has it. Among
-n − q + 1 sound logs at least one belongs to such a quorum, and the log that ends with the greatest (term, index) holds
-all that is committed: that is the argument by which Raft elects. With fewer logs the choice is only the best there is.
+The theorem as it is checked here. Let L be the chosen log; D the last entry that any readable log knows to be
+committed, including those of learners and removed members; S the intact logs that end no later than L; and E an
+electorate: the voters before the last committed voter change, at D, or after a change that L holds above D (see
+`electorates`). If
 
-The theorem as it is checked here. Let L be the chosen log; D the last entry that any readable log of the cluster knows to
-be decided, be it a voter's, a learner's, a removed member's or of an older membership; S the sound logs that end no later
-than L; and E an electorate, a set of voters that may have acknowledged: those before the last decided change of the
-voters, those at D, and those after each change that L holds above D (`electorates` says why these and no others). If
+- (1) no two readable logs contradict each other (`compare_logs`),
+- (2) L holds D, and
+- (3) S has n − q + 1 members of every E,
 
-1. no two readable logs contradict each other (`compare_logs`),
-2. L holds D, and
-3. S holds n − q + 1 members of every E,
+then L holds every acknowledged write. Proof: let x be the first committed entry that L lacks. By (2) it is above D.
+Everything before it is in L, so a quorum of some E committed it. By (3) a member of S held it, so that log ends at or
+after x, in x's term or a later one. By the election rule so does L, which therefore holds x.
 
-then whatever was acknowledged is in L. For let x be the first decided entry that L lacks. By 2 it lies above D; all before
-it is in L; so it was decided by a quorum of some E, and by 3 a member of S held it and is sound, so its log ends with it
-or after it, in its term or a later one, and by Raft's election rule so does L, which then holds it.
-
-A log that was reset by hand is cut at its commit, so what its own member held is no evidence of what was before: until the
-cluster has grown again, the choice is best available. So it is where nobody can know one of the electorates, because a
-snapshot as young as the decided end stands for the entries that would tell. `candidates` says what is no evidence.
+A manual reset truncates the log at its commit index, so the choice is only the best available until the cluster has
+grown again. The same applies if a recent snapshot hides an electorate. `candidates` defines which logs count as
+evidence.
 """
 
 from __future__ import annotations
@@ -66,24 +65,24 @@ __all__ = [
 
 
 class ProofKind(StrEnum):
-    """What is proven of a choice. The values appear in JSON output."""
+    """What is proven about a choice. The values appear in the output."""
 
     COMPLETE = "provably-complete"
     BEST = "best-available"
 
 
 CONDITION = "if disks honour fsync, and none is an older copy, was refilled after a wipe, or was reset by force"
-"""On which COMPLETE is so; no disk need show that it does not hold (docs/data-loss.md)."""
+"""The assumption behind COMPLETE. A violation may leave no trace on any disk (docs/decisions/0047)."""
 
 
 @dataclass(frozen=True)
 class Choice:
-    """The survivor and the worth of the choice.
+    """The survivor, and how certain the choice is.
 
-    `uncertain` counts the survivor's entries above its commit that may have been acknowledged; `unacknowledged` those
-    that certainly were not. `loses` says what an overriding choice gives up. `doubts` are what weakens the proof, `aside`
-    the logs that are no evidence. `may_miss` says how much more the missing members may hold, as far as can be told.
-    `beyond` are hosts at hand whose disks have what the chosen log has not, and that cannot survive themselves.
+    `uncertain` counts the survivor's uncommitted entries that may have been acknowledged, `unacknowledged` those that
+    were not. `loses` describes what an override discards, `doubts` what weakens the proof, and `may_miss` the possible
+    loss. `aside` are the disqualified logs. `beyond` are the hosts that have data the survivor lacks but cannot survive
+    themselves.
     """
 
     survivor: str
@@ -106,7 +105,7 @@ class Choice:
 
 @dataclass(frozen=True)
 class NoChoice:
-    """Why nobody can be chosen. `contradiction` is set where the evidence contradicts itself."""
+    """Why no survivor can be chosen. `contradiction` is set if the logs have diverged."""
 
     reason: str
     contradiction: bool = False
@@ -116,7 +115,7 @@ class NoChoice:
 def choose_survivor(
     candidates: Sequence[Candidate], names: Mapping[int, str], override: str | None = None
 ) -> Choice | NoChoice:
-    """Choose among the candidates; `names` gives a label for each member id, for the words."""
+    """Choose among the candidates. `names` maps member ids to labels for messages; `override` is `--survivor`."""
     if not candidates:
         return NoChoice("no member's log could be read")
     ranked = rank(candidates)
@@ -124,7 +123,7 @@ def choose_survivor(
     if fork:
         return NoChoice(fork, contradiction=True)
     known = decided([candidate.log for candidate in ranked])
-    # the log that goes furthest knows of memberships that others do not, whether its own member still votes or not
+    # The furthest log knows memberships that the others do not, even if its own member no longer votes.
     possible = (*known.electorates, *electorates(ranked[0].log))
     aside = set_aside(ranked, possible)
     out = {why.host for why in aside}
@@ -134,7 +133,7 @@ def choose_survivor(
     forgot = {lapse.host for lapse in lapses}
     evidence = [replace(each, honest=False) if each.host in forgot else each for each in voting]
     eligible = [candidate for candidate in evidence if is_voter(candidate)]
-    # who has forgotten, or lacks what was decided, survives only where nobody else can; the sort keeps the ranks
+    # A log that has lost data or lacks a committed entry is the last resort. The sort is stable, so ranks are kept.
     eligible.sort(key=lambda each: (each.host in forgot, lacks(each.log, known.by, known.index)))
     best = next(iter(eligible), None)
     if best is None:
@@ -145,10 +144,10 @@ def choose_survivor(
         if named is None:
             return NoChoice(_not_eligible(override, aside, ranked), aside=tuple(aside))
         chosen = named
-    # a membership that the chosen log still knows to be possible counts, whatever a longer one has seen since
+    # A membership that is possible by the chosen log counts, even if a longer log has moved past it.
     possible = tuple(dict.fromkeys((*possible, *electorates(chosen.log))))
     told = _explain(_Case(chosen, best, evidence, ranked, possible, known, tuple(aside)), names)
-    # by name, with open eyes, also the best that can survive is chosen over a disk that cannot
+    # Naming the best eligible member is an override too, if an ineligible disk has more data.
     return replace(told, overridden=told.overridden or (override is not None and bool(told.beyond)))
 
 
@@ -178,12 +177,9 @@ def _not_eligible(host: str, aside: Sequence[Disqualified], ranked: Sequence[Can
     return f"{host} has no sound log, so it cannot survive"
 
 
-# --- what a choice is worth -----------------------------------------------------------------------------------------
-
-
 @dataclass(frozen=True)
 class _Case:
-    """All that the worth of a choice is judged by; `everybody` are all logs, `evidence` those of voters, best first."""
+    """The inputs of the proof. `everybody` are all logs and `evidence` the voters' logs, best first."""
 
     chosen: Candidate
     best: Candidate
@@ -195,36 +191,37 @@ class _Case:
 
     @property
     def proving(self) -> frozenset[int]:
-        """The members whose logs are sound and end no later than the chosen one."""
+        """The members whose logs are intact and end no later than the chosen one."""
         return frozenset(each.log.node_id for each in self.evidence if each.honest and each.end <= self.chosen.end)
 
     @property
     def enough(self) -> bool:
-        """Whether as many logs were read as each electorate asks for."""
+        """Whether every electorate has enough readable logs."""
         return all(len(self.proving & voters) >= logs_needed(len(voters)) for voters in self.possible)
 
     @property
     def complete(self) -> bool:
-        """Whether it is proven that the chosen log holds all that was acknowledged."""
+        """Whether the chosen log provably holds every acknowledged write."""
         sound = not self.chosen.blank and not self.known.unknown and not self.cut
         one_life = not self.two_lives and not self.lived_on and not self.strangers
         return self.enough and sound and one_life and not _decided_beyond(self.chosen, self.everybody)
 
     @property
     def two_lives(self) -> tuple[str, ...]:
-        """Whose log shows that members with emptied disks have decided anew what had been decided: the first may be in no log."""
+        """The hosts whose logs show that wiped members overwrote committed entries. The originals may be in no log."""
         return tuple(found.host for found in self.aside if found.code == "grafted")
 
     @cached_property
     def lived_on(self) -> tuple[str, ...]:
-        """Removed members that may have decided something among themselves, where the chosen log tells of nothing."""
+        """The hosts of removed members that may have committed writes among themselves."""
         return lived_on(self.chosen, self.everybody, self.possible)
 
     @property
     def strangers(self) -> tuple[str, ...]:
-        """Whose log is of a member that the chosen one has never heard of, or has voted for one.
+        """The hosts whose logs belong to, or voted for, a member that the chosen log does not know.
 
-        Nobody is sent an entry, or asks for a vote, before its addition is decided: so the chosen log lacks a decided entry.
+        A member receives entries and requests votes only after its addition is committed, so the chosen log lacks a
+        committed entry.
         """
         known = self.chosen.log.configuration_at_end
         heard_of = known.voters | known.learners | known.removed | {0}  # 0: it has not voted
@@ -233,23 +230,23 @@ class _Case:
 
     @property
     def cut(self) -> bool:
-        """Whether the chosen log was reset, and the cluster has not come back to what it was since.
+        """Whether the chosen log was reset, and the cluster has not regained its former size.
 
-        A reset by hand cuts the log at its commit, which may be less than what was acknowledged, and what the members that it
-        has expelled held is nowhere in it. Once as many members as before have come in again, it is what clients have seen.
+        A manual reset truncates the log at its commit index, which may drop acknowledged writes. Once as many members
+        have joined again, this log is the history that clients have seen.
         """
         return len(self.chosen.log.configuration_at_end.voters) <= len(self.expelled)
 
     @property
     def expelled(self) -> frozenset[int]:
-        """The voters that a reset has taken from the chosen one's cluster: another log may tell what its snapshot hides."""
+        """The voters that a reset removed from the chosen log's cluster. Another log may show what its snapshot hides."""
         log = self.chosen.log
         return log.expelled.union(*(each.log.expelled & log.configuration_at_end.removed for each in self.everybody))
 
 
 def _explain(case: _Case, names: Mapping[int, str]) -> Choice:
     chosen, evidence, possible = case.chosen, case.evidence, case.possible
-    # the electorate that is hardest to satisfy is the one to tell of
+    # Report the electorate that is hardest to satisfy.
     hardest = max(possible, key=lambda voters: (logs_needed(len(voters)) - len(case.proving & voters), len(voters)))
     read = {candidate.log.node_id for candidate in evidence if candidate.honest}
     missing = tuple(sorted(names.get(member, f"member {member:x}") for member in hardest - read))
@@ -275,7 +272,7 @@ def _explain(case: _Case, names: Mapping[int, str]) -> Choice:
 
 
 def _doubts(case: _Case) -> list[str]:
-    """What weakens the proof, in words."""
+    """Describe what weakens the proof."""
     doubts = [candidate.note for candidate in case.evidence if candidate.note]
     if len(case.possible) > 1 and not case.enough:
         sizes = " or ".join(sorted({str(len(voters)) for voters in case.possible}))
@@ -315,14 +312,14 @@ def _doubts(case: _Case) -> list[str]:
 
 
 def _decided_beyond(chosen: Candidate, everybody: Sequence[Candidate]) -> list[Candidate]:
-    """Who knows something to be decided that the chosen log does not hold, whatever it is a member of."""
+    """Return the candidates, voters or not, that know of a committed entry which the chosen log lacks."""
     return [each for each in everybody if lacks(chosen.log, each.log, each.log.commit)]
 
 
 def _beyond(chosen: Candidate, everybody: Sequence[Candidate], evidence: Sequence[Candidate]) -> tuple[str, ...]:
-    """The hosts whose disks have what was decided, or what clients wrote, and the chosen log has not. Best first."""
+    """Return the hosts that have committed entries or client writes which the chosen log lacks; best first."""
     found = {each.host for each in _decided_beyond(chosen, everybody)}
-    # a voter whose removal it knows of and that is not decided counts as one: a quorum may rest on its log
+    # A voter whose own removal is uncommitted still counts, because a quorum may have relied on its log.
     found |= {each.host for each in _unable(chosen, evidence) if writes_beyond(each.log, chosen.log)}
     if chosen.blank:
         found |= {each.host for each in everybody if not each.blank}
@@ -330,12 +327,12 @@ def _beyond(chosen: Candidate, everybody: Sequence[Candidate], evidence: Sequenc
 
 
 def _unable(chosen: Candidate, evidence: Sequence[Candidate]) -> list[Candidate]:
-    """Members that cannot survive but whose logs go further."""
+    """Return the members that cannot survive although their logs go further."""
     return [each for each in evidence if each.end > chosen.end and not is_voter(each)]
 
 
 def _further(chosen: Candidate, evidence: Sequence[Candidate]) -> list[str]:
-    """The same, in words."""
+    """Describe the members that `_unable` returns."""
     return [
         f"{candidate.host}'s log goes on to term {candidate.rank[0]}, index {candidate.rank[1]}, but by its own log it is "
         "no voter"
@@ -349,12 +346,12 @@ def certainly_unacknowledged(
     possible: Electorates,
     everybody: Sequence[Candidate] = (),
 ) -> int:
-    """How many of the last entries of a log were certainly never acknowledged.
+    """Return how many entries at the end of the chosen log were certainly never acknowledged.
 
-    An entry may have been if the members that are proven to hold it and those that nothing is known of make a quorum of
-    some electorate: holders(i) + (n − k) ≥ q. holders(i) only falls with i, so it is enough to find, for each
-    electorate, the last entry that q − (n − k) known members hold. What any log of `everybody`, a removed member's or one
-    without fsync too, knows to be decided may have been in any case.
+    An entry may have been acknowledged if its proven holders and the members without a readable log form a quorum of
+    some electorate: holders(i) + (n − k) ≥ q. holders(i) never grows with i, so it is enough to find, per electorate,
+    the last entry that q − (n − k) known members hold. An entry that any log in `everybody` knows to be committed
+    always counts.
     """
     proving = {candidate.host for candidate in evidence if candidate.honest}
     last = chosen.log.last.index

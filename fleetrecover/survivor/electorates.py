@@ -1,17 +1,15 @@
-"""PURE: the sets of voters that may have acknowledged something, as far as the readable logs tell.
+"""The sets of voters that may have acknowledged a write, according to the readable logs.
 
-etcd counts a commit by the membership that the leader has *applied*. A leader that holds a change of the voters and has
-not applied it still counts by the one before; one that has applied it counts by the one after. Who holds the change k
-knows that the change before it is decided, since etcd proposes one only when the one before is applied. So let k be the
-last decided change, and x the first decided entry that the chosen log does not hold. All that was decided before x is in
-the chosen log, and x was decided by
+etcd counts a commit by the membership that the leader has applied, so a leader that holds an unapplied change still
+counts by the previous one. A member that holds change k knows that the change before it is committed, because etcd
+proposes a change only after the previous one is applied. Let k be the last committed change, and x the first committed
+entry that the chosen log lacks. Everything committed before x is in the chosen log, so x was committed by
 
-- the voters before k, or after k, which are those at the decided end; or
-- the voters after a change that the chosen log holds above the decided end.
+- the voters before k, or the voters after k, which are those at the commit index; or
+- the voters after a change that the chosen log holds above the commit index.
 
-No other set is possible; it is enough to ask each of these. Where no entry tells of k, because a snapshot stands for it,
-the voters before it are asked of every other log that holds the entry. Where none does, and the entries that were read
-reach back by less than `YOUNG`, nobody can know.
+No other set is possible. If a snapshot hides k, the earlier voters are taken from any other log that holds the entry.
+If none does, and the readable entries reach back less than `YOUNG`, the electorate is unknown.
 """
 
 from __future__ import annotations
@@ -23,20 +21,19 @@ from fleetrecover.cluster.logs import lacks
 from fleetrecover.etcd.log import Log, compare_logs
 
 YOUNG = 5000
-"""Entries. A leader that has not applied a change held all that was decided since without knowing it to be decided; etcd
-keeps as many entries for its followers, and refuses proposals when it has as many decided ones to apply."""
+"""Entries. etcd refuses proposals once this many committed entries are unapplied, so an older change has been applied."""
 MOST_CHANGES = 100
-"""Changes above the commit, or doubtful ones, that are followed one by one; etcd has one at a time."""
+"""The most uncommitted or uncertain membership changes that are followed. etcd has only one pending at a time."""
 
 Electorates = tuple[frozenset[int], ...]
 
 
 @dataclass(frozen=True)
 class Committed:
-    """What the readable logs together know to be decided: up to `index`, by the log `by`.
+    """The highest commit `index` in any readable log, and the log `by` which it is known.
 
-    `electorates` are the voters there and before the last change below; `unknown` says why others are possible, and is
-    empty where none are.
+    `electorates` are the voters at that index and before the last change below it. `unknown` explains why others are
+    possible, and is empty if none are.
     """
 
     by: Log
@@ -45,15 +42,15 @@ class Committed:
     unknown: str = ""
 
     def held_by(self, log: Log) -> bool:
-        """Whether a log holds the last entry that is known to be decided."""
+        """Return whether a log holds the last entry that is known to be committed."""
         return not lacks(log, self.by, self.index)
 
 
 def electorates(log: Log) -> Electorates:
-    """The sets of voters that may have acknowledged something, as far as this log tells.
+    """Return the sets of voters that may have acknowledged a write according to this log.
 
-    Those at its commit, those before the last change at or below it, those after each change above it, and those before
-    the last change of all.
+    These are the voters at its commit index, before the last change at or below it, after each change above it, and
+    before the last change of all.
     """
     voters = log.configuration.voters
     found = [voters, *before_last_change(log, log.commit)]
@@ -72,9 +69,9 @@ def electorates(log: Log) -> Electorates:
 
 
 def before_last_change(log: Log, index: int, after: int = 0) -> Electorates:
-    """The voters before the last change of them in a log at or below `index`; nothing where it tells of none above `after`.
+    """Return the voters before the last voter change in (`after`, `index`]; nothing if the log has none there.
 
-    Where it is not certain whether the last one concerned a voter, the ones before it count as well.
+    If it is uncertain whether that change concerned a voter, earlier ones are included too.
     """
     if not log.voter_changes and log.voters_before is not None:
         return (log.voters_before,)
@@ -87,9 +84,9 @@ def before_last_change(log: Log, index: int, after: int = 0) -> Electorates:
 
 
 def decided(logs: Sequence[Log]) -> Committed:
-    """Unite what the logs know of the decided entries, and of the voters by whom the next ones were decided.
+    """Combine what the logs know about the commit index, and about the voters that committed the next entries.
 
-    The logs must be of one history (`compare_logs`), and there must be at least one.
+    There must be at least one log, and all must belong to one history (`compare_logs`).
     """
     top = max(logs, key=lambda log: log.commit)
     index = top.commit
@@ -115,9 +112,9 @@ def _unknown(top: Log, reach: int) -> str:
 
 
 def _agreed(log: Log, top: Log) -> int:
-    """Up to where a log's own entries are those that `top` knows to be decided."""
+    """Return the index up to which a log holds the entries that `top` knows to be committed."""
     end = min(log.last.index, top.commit)
-    if log.term_at(end) == top.term_at(end) is not None:  # as it mostly is, and is told soon
+    if log.term_at(end) == top.term_at(end) is not None:  # the common case, and cheap to check
         return end
     found = [log.commit]
     place = top.snapshot
@@ -130,12 +127,12 @@ def _agreed(log: Log, top: Log) -> int:
 
 
 def last_certain(log: Log, upto: int) -> int:
-    """The index of the last change of the voters at or below an index that certainly was one; 0 for none."""
+    """Return the index of the last certain voter change at or below `upto`; 0 if there is none."""
     return next((change.index for change in reversed(log.changes_between(0, upto)) if change.certain), 0)
 
 
 def _reach(spans: Sequence[tuple[int, int]], index: int) -> int:
-    """The lowest index from which on the spans (first, last) tell every entry up to `index`; index + 1 for none."""
+    """Return the lowest index from which the (first, last) spans cover every entry up to `index`; index + 1 if none do."""
     low = index + 1
     while True:
         further = min((first for first, last in spans if first < low <= last + 1), default=low)

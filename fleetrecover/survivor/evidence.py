@@ -1,4 +1,4 @@
-"""PURE: who is chosen of the members at hand, what that proves, and what is said of the logs that are set aside."""
+"""Turns a survey into candidates, chooses the survivor, and weakens the proof where earlier runs require it."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def choose(
     known: Sequence[ClusterMember],
     anew: Mapping[str, str],
 ) -> Choice | NoChoice:
-    """The survivor that the logs name, or the operator does, with what may be missing; `anew` are hosts that were begun anew."""
+    """Choose the survivor and estimate the possible loss. `anew` maps rebootstrapped hosts to the reason."""
     choice = choose_survivor(candidates, {seat.id: seat.label for seat in known}, wish.survivor)
     out = tuple(Disqualified(host, "newborn", reason) for host, reason in anew.items())
     choice = replace(choice, aside=(*choice.aside, *out))
@@ -34,7 +34,9 @@ def choose(
 
 
 def beside_a_reset(survey: Survey, choice: Choice | NoChoice) -> Choice | NoChoice:
-    """The choice; where a run has reset another host it proves nothing: what was written there since is in no log of before."""
+    """Downgrade the proof if an earlier run recovered without the chosen member: later writes are in none of the old
+    logs.
+    """
     if isinstance(choice, NoChoice):
         return choice
     chosen = survey.node(choice.survivor)
@@ -51,9 +53,11 @@ def beside_a_reset(survey: Survey, choice: Choice | NoChoice) -> Choice | NoChoi
 
 
 def _resets_before(survey: Survey, chosen: str) -> list[tuple[str, str]]:
-    """The resets that may have served, as (run, survivor), the oldest first; not the one that is under way for who is chosen.
+    """Return (run, survivor) for each reset that may have served clients, oldest first, except the chosen host's open
+    one.
 
-    One is taken back only where its survivor shows that: an undo without it knows nothing of what was written there.
+    A reset counts as undone only if its survivor shows that. An undo without the survivor cannot know what was written
+    there.
     """
     kept = [(node, keep, keep.pin) for run in runs_of(survey) for node, keep in run.dirs if keep.pin is not None]
     back = {pin.run for node, keep, pin in kept if keep.undone and pin.survivor == node.name}
@@ -69,7 +73,7 @@ def _resets_before(survey: Survey, chosen: str) -> list[tuple[str, str]]:
 
 
 def _came_in_after(node: NodeFacts, run: str, survivor: str) -> bool:
-    """Whether a host's data is of the cluster that the reset has made: by that run, another of its kind, or a later repair."""
+    """Return whether the node joined the reset cluster: in that run, another reset of that survivor, or a later repair."""
     pins = [(keep, keep.pin) for keep in node.keeps if keep.pin is not None and (keep.original or keep.no_data)]
     return node.has_member and any(
         (pin.kind == Remedy.RESET and pin.survivor == survivor) or (pin.kind == Remedy.REPAIR and keep.run > run)
@@ -77,11 +81,8 @@ def _came_in_after(node: NodeFacts, run: str, survivor: str) -> bool:
     )
 
 
-# The members whose logs are evidence, and who the members are by the best of them.
-
-
 def candidates_of(survey: Survey, wish: RecoverOptions) -> tuple[Candidate, ...]:
-    """The members whose logs are evidence: sound, and not declared dead."""
+    """Return a candidate for each node that has a readable log and was not declared dead."""
     dead = resolved(survey, wish).dead
     found = []
     for node in survey.nodes:
@@ -108,7 +109,7 @@ def candidates_of(survey: Survey, wish: RecoverOptions) -> tuple[Candidate, ...]
 
 
 def known_seats(survey: Survey, candidates: Sequence[Candidate]) -> tuple[ClusterMember, ...]:
-    """The members by the end of the best log; by a member list, where no log is evidence."""
+    """Return the members at the end of the best log, or those of a member list if there is no candidate."""
     best = next(iter(rank(candidates)), None)
     if best is not None:
         return seats_of(survey, best.log.configuration_at_end)
@@ -116,10 +117,10 @@ def known_seats(survey: Survey, candidates: Sequence[Candidate]) -> tuple[Cluste
 
 
 def may_be_electing(survey: Survey) -> bool:
-    """Whether enough sound voters run to make a quorum though none has a leader yet: worth another look in a moment.
+    """Return whether a quorum of intact voters is running without a leader, so that another survey is worthwhile.
 
-    A member whose log a peer's log proves to be forgetful does not count: an emptied one must not be waited for. One
-    whose database is ahead of its log does: that is read later, and its election may have ended in between.
+    A member that has provably lost data is not waited for. One whose database is ahead of its log is, because the
+    election may have ended between the two reads.
     """
     if survey.healthy:
         return False

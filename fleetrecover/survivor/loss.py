@@ -1,7 +1,7 @@
-"""PURE: with fewer logs than needed, how much may be missing, in words that a person can act on.
+"""Estimates how much data may be missing when too few logs are readable for a proof.
 
-Nothing here is proof. Times are those of files and containers, corrected by the clocks' offsets; a file's time says when
-etcd last wrote, which a member without a leader does at every vain election too.
+The estimates use file and container timestamps, corrected for clock offsets. A member without a leader also writes its
+WAL at every failed election.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ MIN_SPAN = 10
 
 
 def may_miss(choice: Choice, survey: Survey, known: Sequence[ClusterMember]) -> tuple[str, ...]:
-    """One sentence for each member whose log is missing, one for those that left no sign; nothing where the choice is proven."""
+    """Return the sentences that describe the possible loss; none if the choice is provably complete."""
     if choice.proof is ProofKind.COMPLETE or not choice.missing:
         return ()
     survivor = survey.node(choice.survivor)
@@ -51,7 +51,7 @@ def _sign_of(survey: Survey, host: str | None) -> tuple[float, str] | None:
 
 
 def _unknown(labels: Sequence[str], survivor: str, ended: float | None, rate: float | None) -> str:
-    """Of members that gave no sign of life at all."""
+    """Describe the members that have no last-seen time."""
     names, were = ", ".join(labels), "it was" if len(labels) == 1 else "they were"
     more = f"{names} may hold more, and nothing here tells how much"
     if ended is not None:
@@ -79,7 +79,9 @@ def _one(label: str, sign: tuple[float, str], survivor: str, ended: float | None
 
 
 def last_entry(node: NodeFacts) -> float | None:
-    """When the newest entry was written, at the latest, in our time: the older of the WAL's and the database's last write."""
+    """Return the latest possible time of the last entry, by the bastion's clock: the older of the WAL's and database's
+    mtime.
+    """
     wal = max((sign.mtime for sign in node.signs if parse_name(sign.name)), default=None)
     database = max((sign.mtime for sign in node.signs if sign.name == "db"), default=None)
     found = [moment for moment in (wal, database) if moment is not None]
@@ -87,14 +89,14 @@ def last_entry(node: NodeFacts) -> float | None:
 
 
 def last_sign(survey: Survey, node: NodeFacts) -> tuple[float, str] | None:
-    """The last moment at which a node's etcd is known to have lived, and how it is known."""
+    """Return when the node's etcd was last known to be alive, and the evidence for that."""
     offset = node.clock_offset or 0.0
     found: list[tuple[float, str]] = []
     read = node.data is not None and not node.data.forbidden
     emptied = read and not any(parse_name(sign.name) for sign in node.signs)
     for container in _own(survey, node):
         if container.running and emptied:
-            return None  # it is started again and again on nothing, and writes files anew: no sign of the one that had the data
+            return None  # it is crash-looping on a wiped disk, so its timestamps say nothing about the old member
         if container.running:
             found.append((seconds(survey.taken_at) or 0.0, f"its {noun_for(survey, node)} runs"))
         elif (ended := seconds(container.finished_at)) is not None:
@@ -109,9 +111,9 @@ def _own(survey: Survey, node: NodeFacts) -> Iterable[Container]:
 
 
 def entries_per_second(node: NodeFacts) -> float | None:
-    """How fast the log grew, by the indexes in the names of segments and snapshots and the times of those files.
+    """Estimate the log's growth rate from the indexes in segment and snapshot names, and those files' mtimes.
 
-    A segment is begun when the one before it was last written; a snapshot file is written when its index is reached.
+    A segment starts when its predecessor was last written. A snapshot file is written when its index is reached.
     """
     if node.log is None or not node.signs:
         return None

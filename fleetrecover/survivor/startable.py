@@ -1,4 +1,4 @@
-"""PURE: the members that could simply be started, and what they wait for."""
+"""Finds the members that can be started as they are, without a reset."""
 
 from __future__ import annotations
 
@@ -22,11 +22,10 @@ def startable(
     *,
     files: bool = True,
 ) -> tuple[str, ...]:
-    """The voters that could be started as they are: container there, own sound data in its place, with `files` those of TLS.
+    """Return the hosts of voters that have an instance, their own intact data and, with `files`, valid TLS files.
 
-    Not those `aside`, whose logs are no evidence: members that have forgotten what they acknowledged could, with each
-    other, elect one of them. Where they are a quorum of the voters, only those of them are named that could elect by what
-    their own logs say, at the commit and at the end: etcd goes by the one, and then by the other.
+    Hosts in `aside` are excluded: members that have forgotten acknowledged writes could elect one of their own. If the
+    rest form a quorum, only those that could hold an election by their own configurations are returned.
     """
     ready: dict[int, tuple[str, Log]] = {}
     for seat in known:
@@ -49,7 +48,7 @@ def startable(
 
 
 def _able_to_follow(survey: Survey, ready: dict[int, tuple[str, Log]]) -> dict[int, tuple[str, Log]]:
-    """Without those whose database has applied another entry than the one that would lead has there: they never follow it."""
+    """Drop the members whose database has applied an entry that the future leader lacks. They could never follow it."""
     if not ready:
         return ready
     best = max((log for _, log in ready.values()), key=lambda log: log.last)
@@ -61,10 +60,8 @@ def _able_to_follow(survey: Survey, ready: dict[int, tuple[str, Log]]) -> dict[i
 
 
 def _electable(ready: dict[int, tuple[str, Log]]) -> dict[int, tuple[str, Log]]:
-    """Those of the members that vote, and have a quorum among each other, by their own configuration, now and at its end.
-
-    And that cannot elect apart: no configuration may differ from the best log's by more than one member, for the quorums of
-    two that do need not meet.
+    """Keep the members that are voters and have a quorum by their own configuration, at the commit index and at the
+    log's end.
     """
     if not ready:
         return ready
@@ -75,6 +72,8 @@ def _electable(ready: dict[int, tuple[str, Log]]) -> dict[int, tuple[str, Log]]:
         if all(
             member_id in voters
             and len(voters & ready.keys()) >= quorum(len(voters))
+            # Quorums of configurations that differ by more than one member need not overlap, so each could elect a
+            # leader.
             and min(len(voters ^ other) for other in _own(best)) <= 1
             for voters in _own(found[1])
         )
