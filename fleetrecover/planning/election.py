@@ -1,4 +1,4 @@
-"""PURE: which member can be told to stand for election as soon as all have started."""
+"""Choose a member to campaign right after start-up, so that the cluster does not wait for an election timeout."""
 
 from __future__ import annotations
 
@@ -13,34 +13,36 @@ from fleetrecover.etcd.messages import ANY_TERM
 from fleetrecover.facts import NodeFacts, Survey
 
 SHARED = ("", "host")
-"""Networks in which the host sees the connections of its etcd."""
+"""Networks in which the host can see its etcd's connections."""
 
 
 def candidate(survey: Survey, node: NodeFacts, term: int, hosts: Collection[str]) -> ElectionCandidate | None:
-    """The member of that node, which starts in that term together with those of the other `hosts`; None where it must wait for
-    its own timer: without others, or where its peer port or the files for it are not known, or are not the host's.
+    """Return the node's member as a candidate that starts in `term` together with the other `hosts`.
+
+    Return None if it has to wait for its own timeout: it has no peers, or its peer port or TLS files are not usable
+    from the host.
     """
     itself, log = alone(survey, node), node.log
     if itself is None or log is None:
         return None
     known = seats_of(survey, log.configuration_at_end)
-    started = {seat.host: seat for seat in known if seat.host in hosts}
+    started = {member.host: member for member in known if member.host in hosts}
     mine, others = started.pop(node.name, None), list(started.values())
     if mine is None or mine.learner or not others:
         return None
-    url, *urls = (next(iter(seat.peer_urls), "") for seat in (mine, *others))
+    url, *urls = (next(iter(member.peer_urls), "") for member in (mine, *others))
     ports = {_tls_port(each) for each in urls}
     if not _tls_port(url) or 0 in ports:
         return None
     votes = min(len(others), quorum(len(voting(known))) - 1)  # beside its own; whoever is late follows
-    sender = min(seat.id for seat in others)
+    sender = min(member.id for member in others)
     return ElectionCandidate(url, mine.id, sender, log.cluster_id, term, votes, tuple(sorted(ports)), itself.files)
 
 
 def alone(survey: Survey, node: NodeFacts) -> ElectionCandidate | None:
-    """The member of that node as the only voter, in whatever term its quarantine has left it; None where it cannot be told.
+    """Return the node's member as the only voter, in any term; None if an election cannot be triggered.
 
-    It is told where its own etcd listens: the peer URL in its log may be another host's.
+    The URL comes from its definition, because the peer URL in its WAL may be another host's.
     """
     own, log = own_of(survey.fleet, node), node.log
     if own is None or own.config is None or log is None or own.network not in SHARED:
@@ -55,12 +57,12 @@ def alone(survey: Survey, node: NodeFacts) -> ElectionCandidate | None:
 
 
 def electable(survey: Survey, hosts: Collection[str]) -> NodeFacts:
-    """Whose log ends last: every voter may vote for it."""
+    """Return the host with the most up-to-date log. Raft allows every voter to vote for it."""
     return max(map(survey.node, hosts), key=lambda node: node.log.last if node.log is not None else Position(0, 0))
 
 
 def _tls_port(url: str) -> int:
-    """The port of an https URL; 0 where it is none, or names none."""
+    """Return the port of an https URL; 0 for another scheme or a missing port."""
     try:
         found = urlsplit(url)
         return found.port or 0 if found.scheme == "https" else 0

@@ -50,7 +50,7 @@ def fence(ctx: PlanContext, node: NodeFacts) -> list[Step]:
         for container in node.containers
         if container.role is None and (container.armed or container.name == ctx.instance_name(node))
     ]
-    # who was started with --rm is destroyed; where no unit makes it anew, `barriers` forbids the whole
+    # Stopping destroys a container started with --rm. Unless a unit recreates it, the guards refuse the plan.
     lasting = [container for container in stopping if not container.vanishes]
     paths, data = ctx.paths(node), ctx.data_dir(node)
     steps: list[Step] = [

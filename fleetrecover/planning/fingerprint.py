@@ -1,4 +1,11 @@
-"""PURE: whether what the operator has confirmed still holds once every etcd is stopped and its log is final."""
+"""Check that the plan that is about to run is the plan that the operator confirmed.
+
+The basis of a plan covers the remedy, method, survivor and dead hosts; each node's reachability, containers and open
+runs, and the end of its log if that matters; and the steps. It leaves out what changes by itself while there is quorum:
+the leader, momentary health, log progress, process states, clocks and sizes.
+
+Saved plans store the fingerprint, so the keys and values of the basis must never be reworded.
+"""
 
 from __future__ import annotations
 
@@ -15,10 +22,10 @@ from fleetrecover.survivor.choice import Choice, ProofKind
 
 
 def check_agreement(agreed: Plan, choice: Choice | None, fresh: Plan | None, judged: Choice | None) -> Plan:
-    """Return the fresh plan if it is what was agreed to: the same survivor, proven no less, and nothing left to fence.
+    """Return the fresh plan if it has the confirmed survivor and method, no weaker proof, and nothing left to fence.
 
-    `agreed` and `choice` are what was confirmed, `fresh` and `judged` what a look at the stopped nodes gives. Raises
-    StoppedPartWay: the etcds are stopped, no data was moved, and the same command shows what is known now.
+    `agreed` and `choice` were confirmed; `fresh` and `judged` come from a survey of the stopped nodes, whose logs are
+    final. Raises StoppedPartWay otherwise: etcd is stopped, but no data has been moved.
     """
     undo = "`fleetrecover undo` to start them again"
     if fresh is None or fresh.survivor != agreed.survivor:
@@ -51,26 +58,18 @@ def check_agreement(agreed: Plan, choice: Choice | None, fresh: Plan | None, jud
 
 
 def _why_not(choice: Choice) -> str:
-    """Why a choice is not proven: too few logs, or what the logs say."""
+    """Return why a choice is not proven: too few logs, or the doubts that they raise."""
     if choice.logs_read < choice.logs_needed or not choice.doubts:
         return f"{choice.logs_read} of the {choice.logs_needed} logs that are needed are evidence"
     return "; ".join(choice.doubts)
 
 
-# What a plan rests on: if it is equal, what was agreed to is what will be done; and in words, what is not.
-#
-# In it: what is to be done and how, who survives, who is dead; for each node whether it can be reached, its containers, the
-# runs under way on it, and where its log ends while that decides anything; and the steps. Not in it: what changes by itself
-# while quorum stands: who leads, whether a member answers at this moment, how far a log has come, states of processes, clocks,
-# sizes.
-
-
 Basis = Mapping[tuple[str, str], object]
-"""(whose, what) → its value; whose is a node's name, or empty."""
+"""Values by (node name, subject). The node name is empty for the cluster as a whole."""
 
 
 def fingerprint(survey: Survey, plan: Plan) -> str:
-    """The basis in one short word."""
+    """Return a short hash of the basis."""
     return hashlib.sha256(repr(sorted(basis(survey, plan).items())).encode()).hexdigest()[:16]
 
 
@@ -108,7 +107,7 @@ def _first_order(plan: Plan) -> list[s.Step]:
 
 
 def basis(survey: Survey, plan: Plan) -> Basis:
-    """What the plan rests on."""
+    """Return the facts and steps that a confirmation of this plan covers."""
     found: dict[tuple[str, str], object] = {
         ("", "the cluster"): plan.cluster,
         ("", "the way"): _way(plan.remedy),
@@ -124,12 +123,12 @@ def basis(survey: Survey, plan: Plan) -> Basis:
 
 
 def _way(remedy: Remedy) -> str:
-    """A run that has only to be closed, and one that has something to mend, differ in their steps."""
+    """Treat FINISH as REPAIR: a member's momentary health can turn one into the other, and the steps tell them apart."""
     return Remedy.REPAIR.value if remedy is Remedy.FINISH else remedy.value
 
 
 def _node(node: NodeFacts, plan: Plan) -> dict[str, str]:
-    # one that a unit makes anew again and again has another id, or none, at each look
+    # A container that a unit keeps recreating has a different id, or none, in every survey.
     lasting = (c for c in node.containers if not made_by_unit(node, c))
     containers = ", ".join(f"{c.name} ({c.id[:12]})" for c in sorted(lasting, key=lambda c: c.name))
     kept = [
@@ -148,10 +147,11 @@ def _node(node: NodeFacts, plan: Plan) -> dict[str, str]:
 
 
 def _idle(survey: Survey, step: s.Step) -> bool:
-    """Whether a step changes nothing that is agreed to: a record, or the start of a container that stands as it should.
+    """Return whether a step needs no confirmation: it writes a record, or starts an instance that is configured
+    correctly.
 
-    Whether that one, or a unit, runs at this moment changes by itself: it may be starting again and again. On an emptied disk
-    it makes a directory then, in which there is no log yet: that is set aside, and is nothing that anybody has agreed to keep.
+    A crash-looping instance or unit makes such steps come and go. On a wiped disk it also creates a directory without a
+    WAL, whose backup is equally irrelevant.
     """
     if isinstance(step, s.OpenRun | s.StopUnit):
         return True
@@ -164,7 +164,7 @@ def _idle(survey: Survey, step: s.Step) -> bool:
 
 
 def _step(step: s.Step) -> str:
-    """A step, without who is asked and without what is measured."""
+    """Describe a step without the member that it contacts and without measured values."""
     name = type(step).__name__
     match step:
         case s.RemoveMember():
@@ -186,7 +186,7 @@ def _step(step: s.Step) -> str:
             return f"{name} of {', '.join(step.nodes)}"
         case s.SeedData() | s.BootSeed():
             gone = ", ".join(f"{member:x}" for member in step.seed.removed) or "nobody"
-            # the new term is not in it: members without a leader raise theirs all the while
+            # The new term is left out, because members without a leader keep raising theirs.
             return f"{name} on {step.node} as {step.seed.node_id:x}, without {gone}"
         case s.AdoptSeed():
             return f"{name} on {step.node} as {step.member_id:x}"
@@ -196,7 +196,7 @@ def _step(step: s.Step) -> str:
 
 
 def differences(before: Basis, after: Basis) -> tuple[str, ...]:
-    """Each difference in words: whose, what it was, what it is. Of steps, those that have come and those that have gone."""
+    """Describe each difference between two bases, including the steps that were added or dropped."""
     found = []
     for key in dict.fromkeys([*before, *after]):
         whose, what = key

@@ -42,7 +42,7 @@ def check_plan(fleet: Fleet, plan: Plan) -> None:
 
 
 def refusal(survey: Survey, touched: Sequence[s.Step]) -> Finding | None:
-    """Why the steps must not be done: the first reason, in the inventory's order; None where there is none."""
+    """Return the first finding, in inventory order, that forbids these steps; None if there is none."""
     for node in survey.nodes:
         mine = [step for step in touched if step.node == node.name]
         if any(isinstance(step, (*TOUCHING, s.GiveNameBack)) for step in mine):
@@ -55,7 +55,7 @@ def refusal(survey: Survey, touched: Sequence[s.Step]) -> Finding | None:
 
 
 def _reasons(survey: Survey, node: NodeFacts, free: frozenset[str]) -> Iterator[Finding]:
-    """`free`: the units that would start etcd there while we work, since nothing holds them."""
+    """Yield the findings that forbid touching the node's etcd. `free` are the units that could start it during the run."""
     yield from other_runtime(survey, node)
     for container, manager in held_by_others(node):
         if manager.starter is None or manager.starter.name in free:

@@ -65,7 +65,8 @@ def require_definition(ctx: PlanContext, node: NodeFacts, own: Container) -> Def
         )
     definition = reproducible_definition(ctx, node, own)
     if node.data is not None and node.data.wal and own.config is not None and not own.config.wal_apart:
-        # the listing goes by what an open run has moved where the container says nothing of it
+        # The survey takes the WAL directory from the open run if the definition has none. etcd would start without its
+        # WAL.
         raise Refused(
             f"{node.name}: the run that is open there has moved a WAL with a directory of its own, and {named} "
             "has no --wal-dir now",
@@ -111,9 +112,9 @@ def start_own_instance(
         reason = f"{own.name} carries --force-new-cluster: its next start would expel every other member"
         start = StartRebuilt(node.name, paths, data, plain, ctx.instance_name(node), policy, reason)
         made = current is not None and current.role is Role.MEMBER and current.restart_policy != policy
-        loose = [RestorePolicy(node.name, paths, data, ctx.instance_name(node), policy)]
-        return [*left, start, *(loose if made else [])]  # one that was made before is started as it stands
-    # one that crashes again and again waits up to a minute for its next try: it is started afresh; a paused one is woken
+        wrong_policy = [RestorePolicy(node.name, paths, data, ctx.instance_name(node), policy)]
+        return [*left, start, *(wrong_policy if made else [])]  # an existing rebuilt instance keeps its old policy
+    # A crash-looping instance may wait a minute for its next attempt, so it is restarted. A paused one is resumed.
     steady = own.state == "running"
     standing = own.name == ctx.instance_name(node) and own.restart_policy == policy and steady
     if standing and not afresh and (node.healthy or waits_for == "nothing"):

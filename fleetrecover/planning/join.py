@@ -1,4 +1,4 @@
-"""PURE: how hosts come in as members: prepared, added, started, promoted, and given their own containers back."""
+"""Add hosts as members: prepare, add, start, promote, and hand over to their own instances."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ from fleetrecover.steps import (
 from fleetrecover.util.text import version_numbers
 
 LEARNERS = (3, 4)
-"""Since which version a cluster knows members without a vote."""
+"""The first version with learners."""
 PROMOTES = (3, 4, 4)
 """The first version that promotes a learner beside a single voter (etcd-io/etcd#11633)."""
 
@@ -86,7 +86,7 @@ def prepare_joiner(ctx: PlanContext, node: NodeFacts, contact: NodeFacts, *, kee
     run_dir = ctx.run_dir(node)
     steps: list[Step] = []
     has_data = node.has_member
-    # one that is tried again and again on an empty disk begins anew as soon as no peer says that it had begun before
+    # An etcd that crash-loops on an empty disk may bootstrap a new cluster at any moment, so expect data there too.
     crash_looping = not has_data and any(c.running for c in node.theirs)
     if (has_data or crash_looping) and not keeps_data:
         part = discard_name(ctx, node) if crash_looping or (run_dir is not None and run_dir.original) else "original"
@@ -190,6 +190,7 @@ def join_stage(
         ours = current is not None and current.role is Role.JOINING
         waits = ctx.instance_name(node) if own is not None or (joined and not ours) else ""
         steps.append(Promote(node.name, paths, data, contact.name, urls, waits))
+    # A voter counts towards quorum as soon as it is added, so its failure stops the run. A learner's does not.
     essential = [] if learner else [node.name]
     return stage(f"join-{node.name}", f"Bring {node.name} in", [steps], essential=essential)
 
@@ -203,6 +204,7 @@ def hand_over_learner(ctx: PlanContext, node: NodeFacts, *, joins: bool) -> Step
     """
     own, current = own_container(ctx.survey, node), standing_container(ctx.survey, node)
     ours = current is not None and current.role is Role.JOINING
+    # An instance with --force-new-cluster never takes over: it would drop every other member.
     if own is None or own.forced or not (joins or ours):
         return None
     ctx.handed_over.add(node.name)
@@ -249,6 +251,6 @@ def hand_over_stage(ctx: PlanContext, joined: Sequence[tuple[NodeFacts, bool]], 
 
 
 def chief_image(survey: Survey, chief: NodeFacts) -> str:
-    """The id of the image that the survivor's container ran."""
+    """Return the id of the image that a node's own instance uses."""
     own = own_container(survey, chief)
     return own.image_id if own else ""

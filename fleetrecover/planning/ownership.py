@@ -1,4 +1,4 @@
-"""PURE: which user a member's new data belongs to."""
+"""Choose the owner of a member's new data."""
 
 from __future__ import annotations
 

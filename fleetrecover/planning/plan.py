@@ -23,7 +23,7 @@ class LeftOutReason(Enum):
 
 @dataclass(frozen=True)
 class Method:
-    """The method, RESET or RESEED, and why it is that one."""
+    """The name of a recovery method, and why it was chosen."""
 
     name: str
     why: str
@@ -31,10 +31,11 @@ class Method:
 
 @dataclass(frozen=True)
 class Plan:
-    """Everything that would be done. `stages` in order; `closing` after the final check was good.
+    """Everything that `recover` would do: `stages` in order, then `closing` once verification has passed.
 
-    `joins` are the hosts that come in as new members; `method` is known where the remedy is a reset. Two plans with the same
-    `fingerprint` are the same plan. `undoable`: `undo` works afterwards; it is refused after a repair or a start.
+    `joins` are the hosts that become new members. `method` is set if the remedy is a reset. `left_out` has a message
+    for each host that does not become a member, and `left_out_reasons` the same as a value. `undoable` is false after a
+    repair or a start, where `undo` is refused.
     """
 
     run: str
@@ -60,14 +61,14 @@ class Plan:
 
     @property
     def steps(self) -> tuple[Step, ...]:
-        """All steps but the closing ones."""
+        """All steps except the closing ones."""
         return tuple(step for part in self.stages for step in part.steps)
 
     @property
     def empty(self) -> bool:
-        """Whether nothing is to be done."""
+        """Whether there is nothing to do."""
         return not self.steps and self.closing is None
 
     def stage(self, name: str) -> Stage | None:
-        """The stage of that name."""
+        """Return the stage with that name, if the plan has one."""
         return next((part for part in self.stages if part.name == name), None)

@@ -1,13 +1,7 @@
-"""PURE: from the survey and the wish to the ordered steps that remain.
+"""Turn a diagnosis into the ordered steps that remain.
 
-The plan is always made from what the nodes show, never from a saved position: where a run was interrupted, only what is
-missing comes out. Its invariants, checked by `check_plan` after each making:
-
-- the force flag is only on a container without network and without a restart policy;
-- a node's data is moved aside before anything is written in its place, and the survivor's copy is made from what was
-  moved aside; or, with --work-dir, the data is kept by a copy that was compared, and then serves as the working copy;
-- nobody is added before the survivor has been started, and members are added one at a time, in the inventory's order;
-- a reset never comes with a node that is neither fenced nor declared dead.
+A plan is always built from what the nodes show, never from a saved position, so an interrupted run yields only the
+missing steps. Each recovery method documents and checks its own invariants.
 """
 
 from __future__ import annotations
@@ -48,17 +42,17 @@ def make_plan(
     tool: str = "",
     work: WorkDir | None = None,
 ) -> Plan:
-    """Order the steps that remain. `run` is used unless the nodes show an open run; `started` in ISO 8601.
+    """Return the checked plan. `run` and `started` (ISO 8601) are used unless the nodes show an open run.
 
-    `work` is the wish's work directory as it is on the survivor's node.
-
-    Raises Refused where nothing safe can be done, Unsupported where a container cannot be reproduced.
+    `work` is --work-dir as found on the survivor's host. Raises Refused if nothing safe can be done, and Unsupported if
+    an instance cannot be reproduced.
     """
     if diagnosis.remedy is Remedy.BLOCKED:
         raise Refused(diagnosis.why)
     wish = resolved(survey, wish)
     for node in survey.nodes:
         rt = runtime_of(survey.fleet, node.host)
+        # An etcd that cannot be fenced could restart on the data while it is being moved.
         why = rt.cannot_fence(node.cli_version) if node.cli_version is not None else ""
         if why:
             raise Unsupported(
@@ -67,21 +61,23 @@ def make_plan(
             )
     known = diagnosis.open_run
     if known is not None and diagnosis.remedy is Remedy.RESET and known.kind == Remedy.REPAIR and known.run != run:
-        # a run that only changed a living membership and one that resets are taken back differently: they get two ids
+        # A repair and a reset are undone differently, so they must not share a run id.
         survey, diagnosis, known = superseded(survey, known.run), replace(diagnosis, open_run=None), None
     if known is not None:
         run, started = known.run, known.started
     ctx = PlanContext.of(survey, diagnosis, wish, run=run, started=started, tool=tool, work_dir=work)
     plan = build_plan(ctx, diagnosis)
     check_plan(survey.fleet, plan)
-    forbids = refusal(survey, plan.steps)
-    if forbids is not None:
-        raise Refused(f"{forbids.message}; nothing was changed", hint=forbids.advice or None)
+    blocker = refusal(survey, plan.steps)
+    if blocker is not None:
+        raise Refused(f"{blocker.message}; nothing was changed", hint=blocker.advice or None)
     return plan
 
 
 def made_like(survey: Survey, node: NodeFacts, model: NodeFacts) -> Definition:
-    """A definition for a host that has no etcd, after another's. Raises Unsupported for one that cannot be reproduced."""
+    """Return a definition for a host without etcd, adapted from `model`'s. Raises Unsupported if that cannot be
+    reproduced.
+    """
     options = RecoverOptions()
     ctx = PlanContext.of(survey, diagnose(survey, options), options, run="", started="", tool="")
     return joiner_definition(ctx, node, model)[0]

@@ -1,4 +1,4 @@
-"""PURE: the repair of a cluster that serves: what is gone is removed, what can be started is started, the rest replaced."""
+"""Repair a cluster that has quorum: remove dead members, start those that have their data, and replace the rest."""
 
 from __future__ import annotations
 
@@ -57,8 +57,8 @@ def repair_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     contact = _contact(ctx)
     seated = {member.host: member for member in ctx.members if member.host}
     work = _Work([remove_dead(ctx, member, contact) for member in ctx.members if member.among(ctx.options.dead)])
-    nowhere = displaced(ctx.survey, ctx.members, ctx.options.dead)
-    work.removing += [_remove(ctx, member, contact, "another member runs at its peer URL") for member in nowhere]
+    superseded = displaced(ctx.survey, ctx.members, ctx.options.dead)
+    work.removing += [_remove(ctx, member, contact, "another member runs at its peer URL") for member in superseded]
     settled: list[tuple[NodeFacts, bool]] = []
     for node in ctx.survey.nodes:
         joining = _plan_host(ctx, node, seated.get(node.name), contact, work)
@@ -69,7 +69,7 @@ def repair_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     moving = _correct_peer_urls(ctx, contact, work)
     growing = [join_stage(ctx, node, contact, member) for node, member in work.growing]
     planned = [
-        # first of all: from then on each etcd is asked in the container of that name
+        # Names come first, because later steps reach each etcd through its instance name.
         stage("names", "Give every etcd its own name back", naming, [contact.name]),
         stage("prepare", f"Prepare {', '.join(work.preparing)}", list(work.preparing.values())),
         *(_removal_stage(ctx, step, contact) for step in work.removing),
@@ -160,7 +160,7 @@ def _correct_peer_urls(ctx: PlanContext, contact: NodeFacts, work: _Work) -> lis
 def _postpone_additions(ctx: PlanContext, work: _Work) -> None:
     """Leave new members out while a remaining voter is disconnected, because etcd would refuse to add them."""
     gone = {step.member_id for step in work.removing}
-    # a silent host may hold the disk of a member that is on no other: disks are exchanged now and then
+    # Disks get swapped, so an unreachable host may run a member that no known host has.
     silent = {None} if any(not node.accessible and not ctx.is_dead(node) for node in ctx.survey.nodes) else set()
     away = [
         member
@@ -203,6 +203,8 @@ def _plan_host(
     if member is not None and _is_following_learner(ctx, node, member):
         work.starting.append(promotion_stage(ctx, node, member, contact))
         return False
+    # A member may restart on its data only if it is its own and complete. Otherwise it could vote without entries that
+    # it has acknowledged.
     usable = member is not None and own_id(node) == member.id and node.has_member
     usable = usable and node.name not in rebootstrapped(ctx.survey) and not behind_its_database(node)
     usable = usable and not empty_and_apart(ctx.survey, node)
@@ -211,8 +213,8 @@ def _plan_host(
         work.growing.insert(work.begun(), (node, member))
         return True
     if usable and own is not None and not _crashed_during_run(ctx, node, own):
-        # the one that is rebuilt without the force flag takes its name
-        learner = member is not None and member.learner  # to which a linearizable read is refused
+        # Fencing frees the name for the instance that is rebuilt without --force-new-cluster.
+        learner = member is not None and member.learner  # a learner fails the health check
         lane = [*(fence(ctx, node) if own.forced else ())]
         lane += start_own_instance(ctx, node, waits_for="nothing" if learner else "health", afresh=learner)
         if member is not None and learner:
@@ -303,12 +305,12 @@ def _plan_replacement(
     ctx: PlanContext, node: NodeFacts, member: ClusterMember | None, contact: NodeFacts, work: _Work
 ) -> None:
     """Replace a member whose data is missing or unusable: remove it, then add the host as a new member."""
-    ours = temporary_instance(ctx, node)  # a joiner of this run, on data that it cannot go on with
+    ours = temporary_instance(ctx, node)  # a joiner of this run whose data is unusable
     failed = [RemoveLeftover(*ctx.where(node), ours, ctx.run)] if ours is not None else []
     lane = [*remove_leftovers(ctx, node), *failed, *fence(ctx, node), *prepare_joiner(ctx, node, contact)]
     work.preparing[node.name] = lane
-    # added, and never started: it goes on with that seat, unless this is another host's by its peer URL, whose member
-    # it would start a second time
+    # A member that was added but never started is reused, unless its peer URL is another host's: that could start the
+    # same member twice.
     begun = member is not None and not member.name and not misplaced(ctx.survey, [member])
     if member is not None and not begun:
         why = "its data is gone" if node.log is None else "its data belongs to another member"
@@ -327,7 +329,9 @@ def _plan_replacement(
 
 @dataclass
 class _Work:
-    """What a repair is made of. `of` says whose the removed members were; `growing` has those first that have a seat."""
+    """The parts of a repair. `of` maps a removed member to its host; `growing` lists members that were already added
+    first.
+    """
 
     removing: list[RemoveMember]
     preparing: dict[str, list[Step]] = field(default_factory=dict)
@@ -336,5 +340,5 @@ class _Work:
     of: dict[int, str] = field(default_factory=dict)
 
     def begun(self) -> int:
-        """How many have been added already, and must be brought in before anybody else is."""
-        return sum(1 for _, seat in self.growing if seat is not None)
+        """Return how many members were already added. They must finish joining before another is added."""
+        return sum(1 for _, member in self.growing if member is not None)

@@ -1,15 +1,14 @@
-"""PURE: the plan of a restore: from a survey, a snapshot that was looked at, and what an interrupted restore has left.
+"""Plan a restore from a survey, an inspected snapshot and whatever an interrupted restore has left.
 
-Nothing that serves is touched before the snapshot has been booted in a container without network, and before every node has
-its restored data lying ready beside the old. Only then etcd is stopped, the old data moved aside, the new moved in, and every
-node's own container started as it was: once a WAL is there etcd ignores `--initial-*`, so the original command is right.
+No running etcd is touched until the snapshot has booted in an isolated container and every node has staged its restored
+data. Then etcd is stopped, the old data is backed up, the new data is moved in, and every node's own instance is
+started unchanged: etcd ignores `--initial-*` once it finds a WAL.
 
-Invariants, checked by `check_restore`:
-
-- a node's data is never replaced before it was moved aside, and never before its new data stands ready;
-- every node gets the same bytes, the same token and the same list of members;
-- no etcd is started while another one is still to be stopped;
-- what a systemd unit would start or make anew is held before the rest, and given back by the end (see `units`).
+Invariants:
+- a node's data is replaced only after it is backed up and its new data is staged;
+- every node gets the same bytes, token and member list;
+- no etcd is started while another is still to be stopped;
+- systemd units are held first and released last (see `units`).
 """
 
 from __future__ import annotations
@@ -70,9 +69,10 @@ __all__ = [
 
 
 def check_accounted(survey: Survey, situation: RestoreInputs) -> None:
-    """Raise Undetermined for a voter that may be serving elsewhere, Refused for a cluster that serves."""
+    """Raise Undetermined if a voter may be serving elsewhere, and Refused if the cluster is available."""
     if under_way(situation):
         return
+    # A member that is not fenced could keep serving the old data beside the restored cluster.
     away = unaccounted(survey, RecoverOptions(situation.dead), situation.seats)
     hosts = {node.name for node in survey.nodes if not node.accessible} - situation.dead
     missing = tuple(dict.fromkeys([*away, *sorted(hosts)]))
@@ -97,8 +97,8 @@ def check_accounted(survey: Survey, situation: RestoreInputs) -> None:
             "snapshot; nothing was changed",
             hint="if that is what you want: --replace-living",
         )
-    mute = unasked(survey, situation.seats)
-    may_serve = mute_finding(survey, mute) if mute else led_finding(survey, situation.seats)
+    unresponsive = unasked(survey, situation.seats)
+    may_serve = mute_finding(survey, unresponsive) if unresponsive else led_finding(survey, situation.seats)
     if may_serve is not None:
         raise Undetermined(
             f"{may_serve.message}; nothing was changed",
@@ -107,10 +107,10 @@ def check_accounted(survey: Survey, situation: RestoreInputs) -> None:
 
 
 def check_matches(survey: Survey, situation: RestoreInputs) -> None:
-    """Raise Refused for a snapshot that does not belong here: of another cluster, or too new for an image.
+    """Raise Refused for a snapshot that is from another cluster, or too new for an image.
 
-    Of another cluster: none of its members has the id, or a peer address, of a member or host of this one. Names do not
-    count, since RKE calls members alike everywhere. Two clusters with the same addresses cannot be told apart.
+    A snapshot is from another cluster if it shares no member id and no peer address with this one. Names do not count,
+    since RKE uses the same ones everywhere. Two clusters with the same addresses cannot be told apart.
     """
     chosen = situation.chosen
     if under_way(situation):
@@ -124,9 +124,9 @@ def check_matches(survey: Survey, situation: RestoreInputs) -> None:
         if tool.version and version_numbers(tool.version, 2) < version_numbers(chosen.cluster_version, 2)
     }
     if too_old:
-        told = ", ".join(f"{name} has {version}" for name, version in too_old.items())
+        details = ", ".join(f"{name} has {version}" for name, version in too_old.items())
         raise Refused(
-            f"{chosen.name} is of a cluster of version {chosen.cluster_version}, too new for the etcd images here: {told}; "
+            f"{chosen.name} is of a cluster of version {chosen.cluster_version}, too new for the etcd images here: {details}; "
             "etcd cannot go back to an older version; nothing was changed",
             hint="choose a snapshot from before the upgrade, or put the newer image on the nodes",
         )
@@ -141,8 +141,9 @@ def check_matches(survey: Survey, situation: RestoreInputs) -> None:
 def make_restore_plan(
     survey: Survey, situation: RestoreInputs, *, run: str, token: str, started: str, tool: str
 ) -> RestorePlan:
-    """Order the steps that remain. `run` and `token` are used unless a restore is under way. Raises Refused, Unsupported."""
+    """Return the checked plan. `run` and `token` are used unless a restore is resumed. Raises Refused or Unsupported."""
     known = situation.open_run
+    # The only copy of a member's data may be in that run's directory, where a restore would not back it up.
     if known is not None and known.kind != KIND and known.pinned:
         back = f", or take it back with `fleetrecover undo {known.run}`" if can_undo(survey, known.run) else ""
         raise Refused(
@@ -152,9 +153,10 @@ def make_restore_plan(
     check_accounted(survey, situation)
     ours = known if known is not None and known.kind == KIND else None
     note = next((s.note for s in situation.states.values() if s.note is not None), None) if ours is not None else None
+    # Some nodes may already have the first snapshot's data, and all members must get the same.
     if note is not None and note.get("identity") != situation.chosen.identity:
         run_open = ours.run if ours else ""
-        same = note.get("snapshot") == situation.chosen.name  # a file of that name has other content by now
+        same = note.get("snapshot") == situation.chosen.name  # same name, but the content has changed
         finish = (
             "" if same else f"finish it with `fleetrecover snapshot restore {quote(str(note.get('snapshot')))}`, or "
         )
@@ -174,14 +176,14 @@ def make_restore_plan(
     job = RestoreJob(situation, str(note["token"]) if note else token, note)
     plan = build_restore_plan(ctx, job, resumed=ours is not None)
     check_restore(survey.fleet, plan)
-    forbids = refusal(survey, [step for part in plan.stages for step in part.steps])
-    if forbids is not None:
-        raise Refused(f"{forbids.message}; nothing was changed", hint=forbids.advice or None)
+    blocker = refusal(survey, [step for part in plan.stages for step in part.steps])
+    if blocker is not None:
+        raise Refused(f"{blocker.message}; nothing was changed", hint=blocker.advice or None)
     return plan
 
 
 def check_restore(fleet: Fleet, plan: RestorePlan) -> None:
-    """Check the invariants of the module's docstring. Raises FleetRecoverError: a fault of the program itself."""
+    """Check the order of the steps. Raises FleetRecoverError, which means a bug in the planner."""
     seen: dict[str, set[type[Step]]] = {}
     identities = {(s.identity.token, s.identity.cluster, s.bump) for s in plan.steps if isinstance(s, RestoreData)}
     sent = {(s.sha256, s.size) for s in plan.steps if isinstance(s, SendSnapshot)}
@@ -202,11 +204,11 @@ def check_restore(fleet: Fleet, plan: RestorePlan) -> None:
 
 
 def fingerprint(survey: Survey, plan: RestorePlan) -> str:
-    """What the plan rests on, in one short word: if it is equal, what was agreed to is what will be done."""
+    """Return a short hash of what a confirmation of this plan covers."""
     basis: list[object] = [plan.cluster, plan.chosen.sha256, plan.targets, plan.bump]
     for node in survey.nodes:
         lasting = [(c.id, c.name) for c in node.containers if not made_by_unit(node, c)]
         basis.append((node.name, node.accessible, node.healthy, lasting))
-        basis.append([(keep.run, keep.original) for keep in node.open_keeps()])
+        basis.append([(run_dir.run, run_dir.original) for run_dir in node.open_keeps()])
     basis += [(type(step).__name__, step.node) for step in plan.steps]
     return hashlib.sha256(repr(basis).encode()).hexdigest()[:16]

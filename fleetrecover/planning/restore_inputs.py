@@ -1,4 +1,4 @@
-"""PURE: who the members of a restored cluster are: on which hosts, by which definitions, under which names and token."""
+"""The inputs and the plan of a restore, as values."""
 
 from __future__ import annotations
 
@@ -15,15 +15,16 @@ from fleetrecover.steps import SendSnapshot, Stage, Step
 
 KIND = RESTORE
 BUMP = 1_000_000_000
-"""So much the revision is raised, that no client has seen one that is higher: etcd's own advice."""
+"""How far the revision is raised, so that no client has seen a higher one. etcd's documentation suggests this value."""
 
 
 @dataclass(frozen=True)
 class ChosenSnapshot:
-    """The snapshot. `sha256` is of the plain file that is sent, `identity` of the database in it; sizes in bytes.
+    """The snapshot to restore. `sha256` is that of the uncompressed file and `identity` that of its database; `size` is
+    in bytes.
 
-    `members` are the members of the cluster that it was taken from, `cluster_version` is that cluster's ("3.5.0"), and `index`
-    the last of its log that the database has applied.
+    `members` and `cluster_version` ("3.5.0") describe the cluster that it was taken from. `index` is the last applied
+    entry.
     """
 
     name: str
@@ -40,11 +41,11 @@ class ChosenSnapshot:
 
 @dataclass(frozen=True)
 class RestoreInputs:
-    """All that a plan of a restore is a function of, beside the survey.
+    """Everything beside the survey that the plan of a restore depends on.
 
-    `states` and `tools` are by host; `neighbours` names the containers beside etcd that exist on each. `givers` says for a
-    host that lacks the image who gives it, and the image's id there. `like` is a container's spec given by the operator,
-    with its host's name. `other_cluster`: the operator knows that the snapshot is of another cluster.
+    `states`, `tools` and `neighbours` (the containers that depend on etcd) are by host. For a host that lacks the
+    image, `givers` has the host to copy it from and the image id there. `like` is the definition given with --like,
+    from the host `like_hostname`. `other_cluster` is --other-cluster.
     """
 
     chosen: ChosenSnapshot
@@ -63,7 +64,9 @@ class RestoreInputs:
 
 @dataclass(frozen=True)
 class RestorePlan:
-    """Everything that would be done. `targets` are the hosts that will be members; `bump` is 0 where no tool can."""
+    """Everything that a restore would do. `targets` are the future members; `bump` is 0 if a restore tool cannot raise
+    it.
+    """
 
     run: str
     cluster: str
@@ -80,21 +83,21 @@ class RestorePlan:
 
     @property
     def steps(self) -> tuple[Step, ...]:
-        """All steps but the closing ones."""
+        """All steps except the closing ones."""
         return tuple(step for part in self.stages for step in part.steps)
 
     def stage(self, name: str) -> Stage | None:
-        """The stage of that name."""
+        """Return the stage with that name, if the plan has one."""
         return next((part for part in self.stages if part.name == name), None)
 
     @property
     def needs_snapshot(self) -> bool:
-        """Whether the snapshot still has to be brought to a node."""
+        """Whether the snapshot still has to be uploaded to a node."""
         return any(isinstance(step, SendSnapshot) for step in self.steps)
 
 
 def is_of_another(survey: Survey, situation: RestoreInputs) -> bool:
-    """Whether nothing in the snapshot's membership is known here; False where one of the two is not known at all."""
+    """Return whether no member id or peer address in the snapshot is known here. False if the snapshot lists no members."""
     ids = {seat.id for seat in situation.seats}
     places = {host_of_url(url) for seat in situation.seats for url in seat.peer_urls}
     for node in survey.nodes:
@@ -109,7 +112,7 @@ def is_of_another(survey: Survey, situation: RestoreInputs) -> bool:
 
 
 def under_way(situation: RestoreInputs) -> bool:
-    """Whether a restore has begun to change nodes: from then on it is only ever finished, or undone."""
+    """Return whether a restore has begun to move data. From then on it can only be finished or undone."""
     run = situation.open_run
     return (
         run is not None

@@ -76,6 +76,7 @@ def initial_cluster(
         listed = tuple((str(name), tuple(str(url) for url in urls)) for name, urls in job.note["cluster"])
         hosts = [str(host) for host in job.note.get("hosts", [])]
         here = [node.name for node in targets]
+        # The staged data already lists all members, so fewer than a quorum of them could never elect a leader.
         if len(here) < quorum(len(hosts)):
             raise Refused(
                 f"run {ctx.run} restores on {', '.join(hosts)}; now it would be {', '.join(here)}",

@@ -62,8 +62,10 @@ def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> R
     members = {name for name, _ in cluster}
     specs = {node.name: member_definition(ctx, job, node) for node in targets}
     bump = revision_bump(ctx, job, targets)
-    prover = min(targets, key=lambda node: (node.name in job.inputs.givers, own_container(ctx.survey, node) is None))
-    stages = _stages(ctx, job, targets, specs, cluster, bump, prover)
+    trial_node = min(
+        targets, key=lambda node: (node.name in job.inputs.givers, own_container(ctx.survey, node) is None)
+    )
+    stages = _stages(ctx, job, targets, specs, cluster, bump, trial_node)
     closing = stage(
         "finish", "Close the run", [[FinishRun(*ctx.where(n))] for n in [*targets, *stopped_only(ctx, targets)]]
     )
@@ -75,7 +77,7 @@ def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> R
         token=job.token,
         bump=bump,
         targets=tuple(node.name for node in targets),
-        prover=prover.name,
+        prover=trial_node.name,
         stages=tuple(part for part in stages if part is not None),
         closing=closing,
         left_out=dict(ctx.left_out),
@@ -91,7 +93,7 @@ def _stages(
     specs: Mapping[str, tuple[Definition, tuple[str, ...]]],
     cluster: tuple[tuple[str, tuple[str, ...]], ...],
     bump: int,
-    prover: NodeFacts,
+    trial_node: NodeFacts,
 ) -> list[Stage | None]:
     """Return every stage but the closing one; None for one that is done.
 
@@ -111,7 +113,7 @@ def _stages(
             ],
             hosts,
         ),
-        None if moved or ready else _trial_stage(ctx, job, prover, specs[prover.name][0]),
+        None if moved or ready else _trial_stage(ctx, job, trial_node, specs[trial_node.name][0]),
         stage(
             "prepare",
             "Restore on every node, beside what is there; nothing is stopped yet",
@@ -123,8 +125,8 @@ def _stages(
         stage("start", "Start every node's etcd", [_start(ctx, job, n, *specs[n.name]) for n in targets]),
     ]
     if any(part is not None for part in stages[2:]) or not any(node.healthy for node in targets):
-        wait = AwaitQuorum(*ctx.where(prover), tuple(node.name for node in targets))
-        stages.append(stage("quorum", "Wait for a leader", [[wait]], [prover.name]))
+        wait = AwaitQuorum(*ctx.where(trial_node), tuple(node.name for node in targets))
+        stages.append(stage("quorum", "Wait for a leader", [[wait]], [trial_node.name]))
     stages = _with_units(ctx, stages, targets)
     again = [_start_dependents(ctx, job, node) for node in ctx.survey.nodes if node.accessible]
     return [*stages, stage("kubernetes", "Start again what lives by etcd", again)]
@@ -215,9 +217,9 @@ def _stage_data(
         if files:
             steps.append(CheckFiles(*ctx.where(node), files))
     owner = data_owner(spec, node, ctx.survey.nodes)
-    giver = job.inputs.givers.get(node.name)
-    if giver is not None:
-        steps.append(EnsureImage(*ctx.where(node), spec.image, giver[1], giver[0]))
+    image_source = job.inputs.givers.get(node.name)
+    if image_source is not None:
+        steps.append(EnsureImage(*ctx.where(node), spec.image, image_source[1], image_source[0]))
     tool, size = job.inputs.tools[node.name], job.inputs.chosen.size
     steps += [
         _send(ctx, job, node),
@@ -286,7 +288,7 @@ def _switch_data(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> list[Ste
         run_dir = node.keep(ctx.run)
         taken = set(run_dir.discarded) if run_dir else set()
         part = "original"
-        # a node that had no data has ours, where an earlier attempt was interrupted right after moving it in
+        # On a node that had no data, this is restored data from an interrupted attempt. It must not become the backup.
         if "original" in state.parts or (run_dir is not None and run_dir.no_data):
             number = 1
             while f"discarded-{number}" in taken:

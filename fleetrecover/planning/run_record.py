@@ -33,7 +33,7 @@ def needs_closing(ctx: PlanContext, node: NodeFacts, stages: Iterable[Stage | No
 
 def recovery_manifest(ctx: PlanContext, survivor: str | None) -> RunManifest:
     """Return the manifest that records this recovery on the nodes."""
-    # one that has moved nothing is whatever is to be done now: it has no survivor yet
+    # A run that has moved no data has no survivor yet, and takes the kind of the current remedy.
     was_reset = ctx.open_run is not None and ctx.open_run.pinned and ctx.open_run.kind == Remedy.RESET
     kind = Remedy.RESET if ctx.remedy is Remedy.RESET or was_reset else Remedy.REPAIR
     return replace(
@@ -63,7 +63,7 @@ def open_run(ctx: PlanContext, node: NodeFacts, survivor: str | None) -> list[St
     run_dir, manifest = ctx.run_dir(node), recovery_manifest(ctx, survivor)
     if run_dir is not None and run_dir.pin is not None:
         manifest = replace(manifest, meant=tuple(sorted({*run_dir.pin.meant, *manifest.meant})))
-    # what an earlier run left is removed, and cannot be put back: it is written down, so that undo says so
+    # Leftovers of earlier runs are removed for good. They are recorded so that `undo` can report them.
     left = {found.id for found in leftovers(node, ctx.run, resets=ctx.resets)}
     theirs = tuple(c.id for c in node.containers if c.role is None or c.id in left)
     if run_dir is not None and run_dir.containers and run_dir.pin is not None and not run_dir.undone:
@@ -72,7 +72,7 @@ def open_run(ctx: PlanContext, node: NodeFacts, survivor: str | None) -> list[St
             manifest.kind,
             manifest.method,
         )
-        # what it does, and what its words stood for, is looked up there later
+        # `undo` and a resumed run read these from the manifest, so it is rewritten when they change.
         grown = (run_dir.pin.names_only and not manifest.names_only) or not {*manifest.meant} <= {*run_dir.pin.meant}
         if not grown and (same or ctx.remedy is not Remedy.RESET):
             return []
@@ -87,9 +87,9 @@ def close_stale_runs(ctx: PlanContext, node: NodeFacts) -> list[Step]:
     paths, data = ctx.paths(node), ctx.data_dir(node)
     stale = [replace(paths, run=run_dir.run) for run_dir in node.keeps if run_dir.stale]
     current = standing_container(ctx.survey, node)
-    loose = current is not None and current.role is None and current.restart_policy != true_policy(node, current)
+    wrong_policy = current is not None and current.role is None and current.restart_policy != true_policy(node, current)
     steps: list[Step] = []
-    if stale and current is not None and loose:
+    if stale and current is not None and wrong_policy:
         steps.append(RestorePolicy(node.name, paths, data, ctx.instance_name(node), true_policy(node, current)))
     return [*steps, *(CloseEarlier(node.name, paths, data, earlier) for earlier in stale)]
 

@@ -1,4 +1,4 @@
-"""PURE: whether there is room for a copy, or for new data, and whether data lies in one piece; what is said where not."""
+"""Disk space for the survivor's working copy and for a new member's data."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from fleetrecover.steps import (
 )
 
 SPACE_MARGIN = 64 * 1024 * 1024
-"""What etcd takes beside its data when it starts: one WAL segment, 64 MB, allocated whole; without it, it hangs."""
+"""Bytes that etcd needs beside its data at start-up: it preallocates one WAL segment, and hangs if it cannot."""
 JOIN_MARGIN = 2 * 64 * 1024 * 1024
-"""What a new member takes beside its database: two WAL segments, which etcd allocates whole."""
+"""Bytes that a new member needs beside its database: two preallocated WAL segments."""
 
 
 def copy_size(ctx: PlanContext, node: NodeFacts) -> tuple[int, bool]:
@@ -39,7 +39,7 @@ def copy_size(ctx: PlanContext, node: NodeFacts) -> tuple[int, bool]:
     if (
         node.data is not None
         and node.data.can_reflink
-        # etcd rewrites the last segment, which is not shared any more then, and allocates the next
+        # etcd rewrites the last segment, which unshares it, and allocates the next one.
         and free + ours >= wal + again + 2 * SPACE_MARGIN
         and not (run_dir and run_dir.elsewhere)
     ):
@@ -104,13 +104,14 @@ def back_up_to_work_dir(
     """Return the step that backs the data up to --work-dir. Raises Refused if the directory is unsuitable."""
     size = node.data.size if node.data else 0
     if run_dir is not None and run_dir.elsewhere is not None:
-        # the run has chosen its place, and what is there may be whole already
+        # The run keeps the directory that it began with: the backup there may be complete already.
         work = posixpath.dirname(posixpath.dirname(run_dir.elsewhere))
         return KeepElsewhere(node.name, paths, data, work, size, quarantine_names(ctx, node))
     assert ctx.work_dir is not None
     where = f"--work-dir {ctx.work_dir.path} on {node.name}"
     if ctx.work_dir.problem:
         raise Refused(f"{where}: {ctx.work_dir.problem}", hint="name another one, that belongs to the login user alone")
+    # A backup inside the data directory would share the fate of the data that it protects.
     if ctx.work_dir.real == data or ctx.work_dir.real.startswith(f"{data}/"):
         raise Refused(f"{where} is inside of the data directory", hint="name one on another filesystem")
     free = node.data.free if node.data else 0

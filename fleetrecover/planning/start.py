@@ -21,9 +21,9 @@ def start_stages(ctx: PlanContext, names: tuple[str, ...]) -> list[Stage | None]
     votes = candidate(ctx.survey, first, term, names)
     wait = AwaitQuorum(*ctx.where(first), names, candidate=votes)
     others = [n for n in ctx.survey.nodes if n.name not in names and n.accessible and not ctx.is_dead(n)]
-    # one without what it has acknowledged would vote for whoever starts first, and not for the one that has the data
-    amiss, rest = [node for node in others if node.living], [node.name for node in others]
-    stopping, called = [[*open_run(ctx, node, None), *fence(ctx, node)] for node in amiss], [n.name for n in amiss]
+    # A running member that has lost acknowledged entries could elect a leader that lacks them, so it is stopped first.
+    running, rest = [node for node in others if node.living], [node.name for node in others]
+    stopping, called = [[*open_run(ctx, node, None), *fence(ctx, node)] for node in running], [n.name for n in running]
     they = "it" if len(called) == 1 else "they"
     if rest:
         are = "is" if len(rest) == 1 else "are"

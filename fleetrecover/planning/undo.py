@@ -1,9 +1,9 @@
-"""PURE: from the survey to the steps that put everything back as it was before a run; and what a run's `clean` removes.
+"""Plan `undo`: return every node to its state before a run.
 
-From any intermediate state, and from its own: what is back already needs no step. The order is what makes it safe: first
-every etcd that the run had touched is stopped, on all nodes; then data is put back; only then are containers started. So
-old data never runs beside the recovered cluster, with which it shares a cluster id. The member with the most data is started
-first; who has no data, or has forgotten some so that several of them could begin a quorum of their own, is not started.
+It works from any intermediate state, including that of an interrupted undo. The order makes it safe: stop every etcd
+that the run touched on all nodes, restore the data, and only then start instances. Old data therefore never runs beside
+the recovered cluster, whose cluster id it shares. The member with the most data starts first. Members that could form a
+quorum without it, having no data or too little, are not started.
 """
 
 from __future__ import annotations
@@ -52,16 +52,17 @@ from fleetrecover.steps import (
 
 @dataclass(frozen=True)
 class UndoPlan:
-    """What `undo` would do.
+    """Everything that `undo` would do.
 
-    `written_since`: revisions that clients have made since the run's reset or restore, which the cluster loses by it; None
-    where that cannot be known. `entries_since`: by how much the log has grown, in which leases, users and roles are that
-    have no revision; None where that cannot be known. `gains`: by how many revisions what is put back is ahead of what serves.
-    `agreed`: the undo was begun before, and the loss agreed to. `away` says why nodes of the run cannot be dealt with now;
-    `gone` names containers that are no more; `held_back` those that are not started, as (node, container): why.
-    `hides`: what it would leave behind, and `instead` what to do; both empty where nothing is.
-    `serves_on`: only names are put back, and no etcd is stopped for it. `serving`: a member serves now. `silent`: the hosts
-    that do not answer at all, where another one has a log to go on from without them.
+    - `written_since`: revisions written since the reset or restore, which the cluster loses; None if unknown.
+    - `entries_since`: log entries added since, which include leases, users and roles; None if unknown.
+    - `gains`: revisions by which the backup is ahead of the running cluster.
+    - `agreed`: an earlier attempt has begun, so the loss was already accepted.
+    - `away`: why a host cannot be handled now. `gone`: containers that no longer exist.
+    - `held_back`: why an instance is not started, by (host, instance).
+    - `serves_on`: only names are restored, and no etcd is stopped. `serving`: a member is healthy now.
+    - `silent`: the hosts that do not respond at all, if another host has a WAL to recover from.
+    - `hides`: the last copy of data that the undo would take out of use, and `instead` the alternative; empty if none.
     """
 
     run: str
@@ -85,7 +86,7 @@ class UndoPlan:
 
     @property
     def blind(self) -> bool:
-        """Whether it takes data out of which nobody knows what clients have written to it, and nobody has agreed to that."""
+        """Whether it discards an unknown number of writes, and that has not been accepted yet."""
         return self.written_since is None and bool(self.stages) and not self.agreed
 
     @property
@@ -95,49 +96,49 @@ class UndoPlan:
 
     @property
     def warnings(self) -> tuple[str, ...]:
-        """What the operator must know before saying yes."""
-        told = []
+        """What the operator must know before confirming."""
+        details = []
         what = "the restore" if self.kind == RESTORE else "the recovery"
         if self.written_since:
-            told.append(
+            details.append(
                 f"{_revisions(self.written_since)} {'was' if self.written_since == 1 else 'were'} written since {what}: the "
                 "cluster LOSES them by this; they stay on the disks of the nodes, in the run's directory, below withdrawn/"
             )
         elif self.written_since is None and self.stages:
-            told.append(
+            details.append(
                 "it cannot be told what clients have written since: whatever it is, the cluster loses it by this"
             )
         if self.entries_since and self.stages:
-            told.append(
+            details.append(
                 f"the log has grown by {self.entries_since} {'entry' if self.entries_since == 1 else 'entries'} since "
                 f"{what}: leases, users and roles among them, which have no revision, are lost by this, too"
             )
         if self.gains and self.stages:
-            told.append(
+            details.append(
                 f"what is put back is {_revisions(self.gains)} ahead of what serves: by this "
                 + ("it comes back" if self.gains == 1 else "they come back")
             )
         works = self.finished and self.serving
         if works and self.kind == RESTORE:
-            told.append(
+            details.append(
                 "the cluster works now; after this it is what it was before the restore, without quorum if it was so"
             )
         elif works and not self.serves_on:
-            told.append("the cluster works now, and will be without quorum again after this")
-        told += [f"{name} is left out: {why}" for name, why in self.away.items()]
-        told += [f"{node}: {name} is not started: {why}" for (node, name), why in self.held_back.items()]
-        return (*told, *self.losses)
+            details.append("the cluster works now, and will be without quorum again after this")
+        details += [f"{name} is left out: {why}" for name, why in self.away.items()]
+        details += [f"{node}: {name} is not started: {why}" for (node, name), why in self.held_back.items()]
+        return (*details, *self.losses)
 
     @property
     def losses(self) -> tuple[str, ...]:
-        """The containers that cannot be put back, in words."""
+        """A message for each container that cannot be restored."""
         return tuple(
             f"{text} is gone and cannot be put back; its inspect is in the run's containers.json" for text in self.gone
         )
 
 
 def _stages(survey: Survey, run: str, kind: str, todo: Sequence[NodeFacts], starting: StartOrder) -> list[Stage | None]:
-    """What is done on the nodes `todo`, in order; None for a part in which there is nothing to do."""
+    """Return the stages for the nodes in `todo`; None for a stage with nothing to do."""
     first, rest = _containers(survey, todo, run, starting)
     return [
         stage(
@@ -163,8 +164,8 @@ def _stages(survey: Survey, run: str, kind: str, todo: Sequence[NodeFacts], star
 
 
 def make_undo(survey: Survey, run: str, states: Mapping[str, RestoreState] | None = None) -> UndoPlan:
-    """Order the steps. `states` is what a restore has left on each node. Raises Refused where putting it back would do harm."""
-    kept = {node.name: keep for node in survey.nodes if (keep := node.keep(run)) is not None}
+    """Return the plan. `states` is what a restore has left on each node. Raises Refused if undoing the run would do harm."""
+    kept = {node.name: run_dir for node in survey.nodes if (run_dir := node.keep(run)) is not None}
     kind = kind_of(kept.values())
     refuse_younger(survey, run)
     refuse_repair(survey, run, kind)
@@ -174,14 +175,14 @@ def make_undo(survey: Survey, run: str, states: Mapping[str, RestoreState] | Non
     for node in todo:
         refuse_fleeting(survey, node, kept[node.name])
     away = {node.name: why_away(node) for node in survey.nodes if not node.accessible}
-    pinned = [keep.pin for keep in kept.values() if keep.pin]
-    survivor = next((pin.survivor for pin in pinned if pin.kind == kind), "")
+    pinned = [run_dir.pin for run_dir in kept.values() if run_dir.pin]
+    survivor = next((manifest.survivor for manifest in pinned if manifest.kind == kind), "")
     gone = [
         f"{node.name}: {noun_for(survey, node)} {name}"
         for node in todo
         for name in _gone(survey, node, kept[node.name])
     ]
-    # who runs on meanwhile is neither stopped nor started
+    # If the run only renamed instances, etcd keeps running and the start order does not matter.
     names = only_names(survey, run)
     starting = StartOrder() if names else who_starts(survey, run, todo)
     stages = _stages(survey, run, kind, todo, starting)
@@ -191,14 +192,14 @@ def make_undo(survey: Survey, run: str, states: Mapping[str, RestoreState] | Non
         cluster=survey.fleet.cluster,
         survivor=survivor,
         stages=tuple(part for part in stages if part is not None),
-        finished=any(keep.finished for keep in kept.values()),
+        finished=any(run_dir.finished for run_dir in kept.values()),
         written_since=change.revisions,
         away=away,
         gone=tuple(gone),
         kind=kind,
         entries_since=change.entries,
         gains=change.gains,
-        agreed=any(keep.undoing or keep.undone for keep in kept.values()),
+        agreed=any(run_dir.undoing or run_dir.undone for run_dir in kept.values()),
         held_back={(node.name, name): why for node in todo for name, why in _held_back(node, run, starting).items()},
         serves_on=names,
         serving=bool(survey.healthy),
@@ -208,10 +209,12 @@ def make_undo(survey: Survey, run: str, states: Mapping[str, RestoreState] | Non
 
 
 def where(node: NodeFacts, run: str) -> tuple[RunPaths, str]:
+    """Return the run's paths on a node, and its data directory."""
     return RunPaths.of(node.data, run), node.data.real if node.data else DEFAULT_DATA
 
 
 def why_away(node: NodeFacts) -> str:
+    """Return why no steps can run on a node."""
     problem = node.cli_problem if node.reachable else node.problem
     return problem.message if problem else "it cannot be reached"
 
@@ -220,11 +223,11 @@ def _revisions(count: int) -> str:
     return f"{count} revision" if count == 1 else f"{count} revisions"
 
 
-def _gone(survey: Survey, node: NodeFacts, keep: RunDir) -> list[str]:
-    """The containers that are no more; one that a unit makes anew is not lost."""
+def _gone(survey: Survey, node: NodeFacts, run_dir: RunDir) -> list[str]:
+    """Return the containers that no longer exist, except those that a unit recreates."""
     there = {container.id for container in node.containers}
     made = {about for unit, about in units_of(survey, node).values() if unit.to_run and remakes(unit, about)}
-    return [name for cid, name in keep.names.items() if cid not in there and name not in made]
+    return [name for cid, name in run_dir.names.items() if cid not in there and name not in made]
 
 
 def _units(survey: Survey, run: str) -> Units:
@@ -232,27 +235,27 @@ def _units(survey: Survey, run: str) -> Units:
 
 
 def _hold(survey: Survey, node: NodeFacts, run: str, starting: StartOrder) -> list[Step]:
-    """Before data is moved, the units that would start etcd on it are held, where the run does not hold them still."""
+    """Hold the units that could start etcd while its data is moved, unless the run still holds them."""
     return [*_units(survey, run).hold(node)] if _ends_units(node, run, starting) else []
 
 
 def _ends_units(node: NodeFacts, run: str, starting: StartOrder) -> bool:
-    """Whether the node's units are stopped: data is moved, or what runs there is not to, and they would start it again."""
-    keep, held = node.keep(run), _held_back(node, run, starting)
-    assert keep is not None
-    left = any(c.running and keep.names.get(c.id, c.given_name) in held for c in node.containers)
-    return moves(node, keep) or left
+    """Return whether the node's units must stop: its data is moved, or they would restart an instance that is held back."""
+    run_dir, held = node.keep(run), _held_back(node, run, starting)
+    assert run_dir is not None
+    left = any(c.running and run_dir.names.get(c.id, c.given_name) in held for c in node.containers)
+    return moves(node, run_dir) or left
 
 
 def _release(survey: Survey, run: str, todo: Sequence[NodeFacts], starting: StartOrder) -> list[Stage | None]:
-    """Give the units back, that of the member with the most data first; who is not to be started stays held.
+    """Release the units, starting with the member that has the most data. Those of a held-back member stay held.
 
-    One that runs all the while, since nothing was moved or held back there, is only let go.
+    A unit that kept running throughout is released without a restart.
     """
     units, stages = _units(survey, run), []
     for node in sorted(todo, key=lambda node: node.name != starting.first):
-        keep = node.keep(run)
-        moved = keep is not None and moves(node, keep)
+        run_dir = node.keep(run)
+        moved = run_dir is not None and moves(node, run_dir)
         ended = moved or bool(_held_back(node, run, starting))
         runs = not ended and any(unit.active for unit, _ in units_of(survey, node).values())
         if runs or node.name not in starting.not_these:
@@ -267,23 +270,23 @@ def _ours(node: NodeFacts, run: str) -> list[Container]:
 
 
 def _back(node: NodeFacts, container: Container, policy: str, *, runs: bool) -> bool:
-    """Whether a container is as it is to be, and may stay so while the data is moved."""
-    keep_name = next(keep.names[container.id] for keep in node.keeps if container.id in keep.names)
+    """Return whether a container already has its original name and the given policy and state."""
+    keep_name = next(run_dir.names[container.id] for run_dir in node.keeps if container.id in run_dir.names)
     return (container.name, container.restart_policy, container.running) == (keep_name, policy, runs)
 
 
 def _quiet(survey: Survey, node: NodeFacts, run: str, todo: Sequence[NodeFacts], kind: str) -> list[Step]:
-    """Before the data of a restore goes back, what lives by etcd is stopped: its watches must not see revisions go back."""
-    kept = [(each, keep) for each in todo if (keep := each.keep(run)) is not None]
+    """Stop etcd's clients before a restore is undone: their watches must not see the revision go backwards."""
+    kept = [(each, run_dir) for each in todo if (run_dir := each.keep(run)) is not None]
     if kind != RESTORE or not any(moves(*each) for each in kept):
         return []
     return [StopNeighbours(node.name, *where(node, run), (ROLLING, *survey.fleet.kubernetes.restart))]
 
 
 def _stop(survey: Survey, node: NodeFacts, run: str, starting: StartOrder) -> list[Step]:
-    """Stop what runs on data that is moved, what did not run before, and what is not to run afterwards."""
-    keep, held = node.keep(run), _held_back(node, run, starting)
-    assert keep is not None
+    """Stop instances whose data is moved, that did not run before, or that must not run afterwards."""
+    run_dir, held = node.keep(run), _held_back(node, run, starting)
+    assert run_dir is not None
     paths, data = where(node, run)
     steps: list[Step] = []
     ours = _ours(node, run)
@@ -293,69 +296,73 @@ def _stop(survey: Survey, node: NodeFacts, run: str, starting: StartOrder) -> li
         units = _units(survey, run)
         steps += units.stop(node, units.aside(node))
     targets = [
-        FenceTarget(c.id, c.name, _aside(keep, paths, c), c.state == "paused")
+        FenceTarget(c.id, c.name, _aside(run_dir, paths, c), c.state == "paused")
         for c in node.containers
-        if c.id in keep.names
-        and not c.vanishes  # its unit ends it
-        and (started(survey, node, keep, c) or (c.armed and (keep.names[c.id] in held or moves(node, keep))))
+        if c.id in run_dir.names
+        and not c.vanishes  # its unit stops it
+        and (started(survey, node, run_dir, c) or (c.armed and (run_dir.names[c.id] in held or moves(node, run_dir))))
     ]
-    targets += aside_targets(paths, node, _made_meanwhile(node, keep))
+    targets += aside_targets(paths, node, _made_meanwhile(node, run_dir))
     if targets:
         steps.append(Fence(node.name, paths, data, tuple(targets)))
     return steps
 
 
-def _newcomers(node: NodeFacts, keep: RunDir) -> list[Container]:
-    """What somebody else has made since the run began, and that stays when it is stopped.
+def _newcomers(node: NodeFacts, run_dir: RunDir) -> list[Container]:
+    """Return the containers that others have created since the run began, and that survive a stop.
 
-    What a unit makes anew at each start is none: it stands for the one that the run has seen, and ends with its unit.
+    A container that a unit recreates at every start does not count: it replaces the recorded one and stops with its
+    unit.
     """
     return [
         c
         for c in node.containers
-        if c.id not in keep.names and c.made_by != keep.run and not c.vanishes and not made_by_unit(node, c)
+        if c.id not in run_dir.names and c.made_by != run_dir.run and not c.vanishes and not made_by_unit(node, c)
     ]
 
 
-def _made_meanwhile(node: NodeFacts, keep: RunDir) -> list[Container]:
-    """The newcomers that stand where the node's own containers go, or run on the data."""
-    return [c for c in _newcomers(node, keep) if c.name in keep.names.values() or (c.armed and moves(node, keep))]
+def _made_meanwhile(node: NodeFacts, run_dir: RunDir) -> list[Container]:
+    """Return the new containers that hold an original container's name, or could run on data that is moved."""
+    return [
+        c for c in _newcomers(node, run_dir) if c.name in run_dir.names.values() or (c.armed and moves(node, run_dir))
+    ]
 
 
-def _stand_ins(node: NodeFacts, keep: RunDir) -> dict[str, Container]:
-    """What was made anew in the place of a container that is gone, by the id of that one: it is the node's own now.
+def _stand_ins(node: NodeFacts, run_dir: RunDir) -> dict[str, Container]:
+    """Return the replacement for each original container that is gone, by the original's id.
 
-    It resets nothing, and has the name; or else it is the youngest that had it until this run, or its undo, set it aside.
+    It has no --force-new-cluster, and either holds the name or is the latest to have held it before this run renamed
+    it.
     """
-    new = sorted((c for c in _newcomers(node, keep) if not c.forced), key=lambda c: c.created)
-    named = {c.given_name: c for c in new if set_aside_by(c.name) == keep.run}
+    new = sorted((c for c in _newcomers(node, run_dir) if not c.forced), key=lambda c: c.created)
+    named = {c.given_name: c for c in new if set_aside_by(c.name) == run_dir.run}
     named |= {c.name: c for c in new}
-    there, was = {c.id for c in node.containers}, {name: cid for cid, name in keep.names.items()}
+    there, was = {c.id for c in node.containers}, {name: cid for cid, name in run_dir.names.items()}
     return {cid: named[name] for name, cid in was.items() if cid not in there and name in named}
 
 
 def started(survey: Survey, node: NodeFacts, keep: RunDir, container: Container) -> bool:
-    """Whether it runs now and did not when the run began, and no unit that ran then has started it since."""
+    """Return whether a container runs now but did not before the run, unless a unit that was active then has started it."""
     names = (container.name, container.kept_name)
     by_unit = any(unit.to_run and about in names for unit, about in units_of(survey, node).values())
     return container.running and container.id not in keep.ran and not by_unit
 
 
-def _aside(keep: RunDir, paths: RunPaths, container: Container) -> str:
-    """A name under which nothing finds it while its data is moved."""
-    return container.name if container.kept_name else paths.kept_name(keep.names[container.id])
+def _aside(run_dir: RunDir, paths: RunPaths, container: Container) -> str:
+    """Return the backup name that a container has while its data is moved."""
+    return container.name if container.kept_name else paths.kept_name(run_dir.names[container.id])
 
 
 def _data(survey: Survey, node: NodeFacts, run: str) -> list[Step]:
-    keep = node.keep(run)
-    assert keep is not None
-    return [PutDataBack(node.name, *where(node, run), server_directory(survey, node))] if moves(node, keep) else []
+    run_dir = node.keep(run)
+    assert run_dir is not None
+    return [PutDataBack(node.name, *where(node, run), server_directory(survey, node))] if moves(node, run_dir) else []
 
 
 def _containers(
     survey: Survey, todo: Sequence[NodeFacts], run: str, starting: StartOrder
 ) -> tuple[list[list[Step]], list[list[Step]]]:
-    """The lanes of the containers: first who is not started, and the member with the most data; then the others."""
+    """Return two groups of lanes: the member with the most data and nodes that start nothing; then the others."""
     first: list[list[Step]] = []
     rest: list[list[Step]] = []
     for node in todo:
@@ -366,41 +373,43 @@ def _containers(
 
 
 def _put_back(survey: Survey, node: NodeFacts, run: str, starting: StartOrder) -> list[PutContainerBack]:
-    keep = node.keep(run)
-    assert keep is not None
+    run_dir = node.keep(run)
+    assert run_dir is not None
     paths, data = where(node, run)
-    moved, held = moves(node, keep), _held_back(node, run, starting)
-    # what a unit starts, or makes anew, is left to it: `_release` starts the unit
+    moved, held = moves(node, run_dir), _held_back(node, run, starting)
+    # An instance that a unit starts or recreates is left to that unit, which `_release` starts.
     by_unit = {about for unit, about in units_of(survey, node).values() if unit.to_run and not cannot_hold(node, unit)}
     by_unit -= held.keys()
     steps = []
     for c in node.containers:
-        if c.id not in keep.names:
+        if c.id not in run_dir.names:
             continue
-        name = keep.names[c.id]
-        ran = c.id in keep.ran and name not in held and name not in by_unit
-        policy = "no" if name in held else keep.policies.get(c.id, "no")
+        name = run_dir.names[c.id]
+        ran = c.id in run_dir.ran and name not in held and name not in by_unit
+        policy = "no" if name in held else run_dir.policies.get(c.id, "no")
         if moved or not _back(node, c, policy, runs=c.running if name in by_unit else ran):
             wait = ran and node.name == starting.first
             steps.append(PutContainerBack(node.name, paths, data, c.id, name, policy, ran, wait))
-    for old, c in _stand_ins(node, keep).items():
-        name = keep.names[old]
-        ran = old in keep.ran and name not in held
-        policy = "no" if name in held else keep.policies.get(old, "no")
+    for old, c in _stand_ins(node, run_dir).items():
+        name = run_dir.names[old]
+        ran = old in run_dir.ran and name not in held
+        policy = "no" if name in held else run_dir.policies.get(old, "no")
         wait = ran and node.name == starting.first
         steps.append(PutContainerBack(node.name, paths, data, c.id, name, policy, ran, wait))
     return steps
 
 
 def _held_back(node: NodeFacts, run: str, starting: StartOrder) -> dict[str, str]:
-    """The containers of the node that ran before the run and are not started, by the name they had, and why."""
-    keep, why = node.keep(run), starting.not_these.get(node.name)
+    """Return why each container that ran before the run is not started, by its original name."""
+    run_dir, why = node.keep(run), starting.not_these.get(node.name)
     if why is None:
         return {}
-    assert keep is not None
-    # one that was made anew under its name stands for one that is gone
-    there = {keep.names.get(c.id) for c in node.containers} | {keep.names[old] for old in _stand_ins(node, keep)}
-    return {name: why for cid, name in keep.names.items() if cid in keep.ran and name in there}
+    assert run_dir is not None
+    # A container recreated under the same name counts as the original.
+    there = {run_dir.names.get(c.id) for c in node.containers} | {
+        run_dir.names[old] for old in _stand_ins(node, run_dir)
+    }
+    return {name: why for cid, name in run_dir.names.items() if cid in run_dir.ran and name in there}
 
 
 def _neighbours(survey: Survey, node: NodeFacts, run: str) -> list[Step]:
@@ -408,31 +417,31 @@ def _neighbours(survey: Survey, node: NodeFacts, run: str) -> list[Step]:
 
 
 def remains(survey: Survey, run: str, held_back: Collection[tuple[str, str]] = ()) -> list[str]:
-    """What is not as it was before the run, by a fresh survey; empty when `undo` is complete on every node it can see.
+    """Return what still differs from the state before the run; empty if `undo` is complete on every reachable node.
 
-    The containers `held_back` have no restart policy, so that nothing starts them.
+    Containers in `held_back` are expected to have no restart policy, so that nothing starts them.
     """
     wrong: list[str] = []
     for node in survey.nodes:
-        keep = node.keep(run)
-        if keep is None or not node.accessible:
+        run_dir = node.keep(run)
+        if run_dir is None or not node.accessible:
             continue
         wrong += [f"{node.name}: {called(survey, node, c)} of the run is still there" for c in _ours(node, run)]
-        own = {c.id: c for c in node.containers if c.id in keep.names} | _stand_ins(node, keep)
+        own = {c.id: c for c in node.containers if c.id in run_dir.names} | _stand_ins(node, run_dir)
         for old, container in own.items():
-            name = keep.names[old]
-            was = (name, "no" if (node.name, name) in held_back else keep.policies.get(old, "no"))
+            name = run_dir.names[old]
+            was = (name, "no" if (node.name, name) in held_back else run_dir.policies.get(old, "no"))
             now = (container.name, container.restart_policy)
             if was != now:
                 wrong.append(
                     f"{node.name}: {called(survey, node, container)}, restart {now[1]}, was {was[0]}, restart {was[1]}"
                 )
-            elif started(survey, node, keep, replace(container, id=old)):
+            elif started(survey, node, run_dir, replace(container, id=old)):
                 wrong.append(f"{node.name}: {noun_for(survey, node)} {name} runs, and did not before the run")
-        if keep.original:
-            wrong.append(f"{node.name}: its original data still lies in {keep.path}")
-        if keep.parted:
+        if run_dir.original:
+            wrong.append(f"{node.name}: its original data still lies in {run_dir.path}")
+        if run_dir.parted:
             wrong.append(f"{node.name}: the WAL of its data still lies aside, of run {run}")
-        if keep.no_data and node.has_member and not keep.ran:
+        if run_dir.no_data and node.has_member and not run_dir.ran:
             wrong.append(f"{node.name}: it had no data, and has some now")
     return wrong

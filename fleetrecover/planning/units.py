@@ -1,11 +1,12 @@
-"""PURE: the systemd units that start a node's etcd: which they are, which of them can be held, and when that is done.
+"""Keep systemd units from starting etcd during a run.
 
-Such a unit would start etcd, or make its container anew, on the directory that we have just moved. So before anything is
-stopped it is held: a drop-in keeps it from starting, whoever asks. That stops nothing and is taken back without a trace,
-but from then on no container is made behind our back, so the fleet is looked at once more. Then the unit is stopped with
-its container, and when the cluster is whole given back: started where it ran, one node after another, since it may make the
-container anew. It does so by its own definition, which is right on the data that lies there then: an etcd that finds a WAL
-heeds no `--initial-…`.
+A unit could start etcd, or recreate its container, on a directory that has just been moved. So before anything is
+stopped, each unit is held: a drop-in makes every start fail. Holding stops nothing and leaves no trace once released.
+The hosts are then surveyed again, since no container can appear unnoticed any more, and the unit is stopped with its
+container.
+
+When the cluster is healthy, the units are released and started one node at a time, because a unit may recreate its
+container. Its unchanged definition is correct for the new data: etcd ignores `--initial-*` once it finds a WAL.
 """
 
 from __future__ import annotations
@@ -24,16 +25,16 @@ TOUCHING = (
     *(s.Preserve, s.Fence, s.KeepData, s.KeepElsewhere, s.Adopt, s.AdoptSeed, s.AdoptRestored),
     *(s.StartOriginal, s.StartRebuilt, s.StartNew, s.Join),
 )
-"""Steps in whose way a unit would be."""
+"""The steps that a running unit would interfere with."""
 HOLD, RELEASE = "hold", "units"
 """The names of the stages."""
 
 Where = Callable[[NodeFacts], tuple[RunPaths, str]]
-"""The run's paths on a node, and its data directory."""
+"""Returns the run's paths on a node, and its data directory."""
 
 
 def unheld(survey: Survey, node: NodeFacts, steps: Sequence[s.Step]) -> frozenset[str]:
-    """The units of a node that none of these steps holds, nor the run that they are of has held before."""
+    """Return the node's units that are held neither by these steps nor already by their run."""
     holding = {step.unit for step in steps if isinstance(step, s.HoldUnit) and step.node == node.name}
     runs = {step.paths.run for step in steps if step.node == node.name}
     free = (name for name, (unit, _) in units_of(survey, node).items() if unit.held_by not in runs)
@@ -41,7 +42,7 @@ def unheld(survey: Survey, node: NodeFacts, steps: Sequence[s.Step]) -> frozense
 
 
 class Units:
-    """What a plan must do about the units, stage by stage. `run` is the plan's, `where` its places on a node."""
+    """Plans the steps for systemd units in one run."""
 
     def __init__(self, survey: Survey, run: str, where: Where) -> None:
         self.survey = survey
@@ -57,10 +58,10 @@ class Units:
         release: bool,
         kept: frozenset[str] = frozenset(),
     ) -> list[s.Stage | None]:
-        """The stages with all that the units need: held before anything, stopped where a node is touched, given back last.
+        """Return the stages with units held first, stopped before a node is touched, and released last.
 
-        The nodes in `spared` are left alone unless a step touches them; those in `alone` are given back without waiting for
-        their etcd, since nobody has brought it in. Without `release` none is given back yet; those of `kept` never are.
+        Nodes in `spared` are not held unless a step touches them. Those in `alone` are not members, so their release
+        does not wait for etcd. Those in `kept` stay held, as do all unless `release` is set.
         """
         planned = [part for part in stages if part is not None]
         touched = {step.node for part in planned for step in part.steps if isinstance(step, TOUCHING)}
@@ -75,7 +76,7 @@ class Units:
         return [first, *stopping, last if release else None]
 
     def hold(self, node: NodeFacts) -> list[s.HoldUnit]:
-        """Hold what this run does not hold yet, and can."""
+        """Hold the node's units that can be held and that this run does not hold yet."""
         paths, data = self.where(node)
         return [
             s.HoldUnit(node.name, paths, data, name)
@@ -84,7 +85,7 @@ class Units:
         ]
 
     def release(self, node: NodeFacts, *, waits: bool, held: set[str] | frozenset[str] = frozenset()) -> list[s.Step]:
-        """Give back what is held, or will be where `held` names the node."""
+        """Release the units that are held. `held` names the nodes on which this plan will hold them."""
         paths, data = self.where(node)
         return [
             s.ReleaseUnit(node.name, paths, data, name, about, unit.to_run, remakes(unit, about), waits and unit.to_run)
@@ -93,9 +94,9 @@ class Units:
         ]
 
     def stop(self, node: NodeFacts, targets: Sequence[s.FenceTarget]) -> Iterator[s.StopUnit]:
-        """Stop the units that run, each with those of the containers that it is about.
+        """Stop the active units, each with its containers among `targets`.
 
-        A container that is destroyed when it stops keeps its name until then, and is stopped whether its unit runs or not.
+        A container started with --rm is not renamed, and is stopped even if its unit is inactive.
         """
         paths, data = self.where(node)
         names = {c.id: c.given_name for c in node.containers}
@@ -118,7 +119,7 @@ class Units:
                 done.add(step.node)
                 node = self.survey.node(step.node)
                 stopping = self.stop(node, step.targets if isinstance(step, s.Fence) else self.aside(node))
-                if isinstance(step, s.Preserve):  # while there is one to be like
+                if isinstance(step, s.Preserve):  # it copies the container, which the stop destroys
                     yield step
                     yield from stopping
                     continue
@@ -126,7 +127,7 @@ class Units:
             yield step
 
     def aside(self, node: NodeFacts) -> tuple[s.FenceTarget, ...]:
-        """All of the node's own containers that stay when they stop, each with a name under which nothing finds it."""
+        """Return fence targets for the node's own containers that survive a stop."""
         paths, _ = self.where(node)
         return aside_targets(paths, node, (c for c in node.theirs if not c.vanishes))
 
@@ -137,7 +138,7 @@ def units_of_plan(ctx: PlanContext) -> Units:
 
 
 def aside_targets(paths: RunPaths, node: NodeFacts, containers: Iterable[Container]) -> tuple[FenceTarget, ...]:
-    """These containers of a node with the names that they get: one that lies aside already keeps its own, no two are the same."""
+    """Return the containers with unique backup names. One that already has a backup name keeps it."""
     taken = {container.name for container in node.containers}
     targets: list[FenceTarget] = []
     for container in containers:

@@ -1,1 +1,1 @@
-"""The methods that recover from quorum loss. `registry` lists them and chooses one."""
+"""The methods that recover from quorum loss. `registry` lists them, and `selection` chooses one."""

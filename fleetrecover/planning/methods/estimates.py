@@ -10,20 +10,22 @@ from dataclasses import dataclass
 from fleetrecover.cluster.members import quorum
 
 NETWORK = 110_000_000
-"""Bytes a second between two machines. A reseed sends all copies through this one; after a reset etcd sends one at a time."""
+"""Bytes per second between two hosts. A reseed sends every copy through the bastion; after a reset etcd sends one at a
+time.
+"""
 DISK = 300_000_000
-"""Bytes a second of a copy on one disk: the survivor's, which both ways make."""
+"""Bytes per second for the copy on the survivor's disk, which both methods make."""
 RESEEDED = 4.0
-"""Seconds of a reseed beside the data."""
+"""Fixed seconds of a reseed."""
 RESET_SECONDS = 4.0
-"""Seconds until a survivor that was reset takes writes …"""
+"""Fixed seconds until a reset survivor accepts writes."""
 JOINED = 4.0
-"""… and of each one that joins it then."""
+"""Fixed seconds for each member that joins."""
 
 
 @dataclass(frozen=True)
 class TimeEstimate:
-    """Seconds from the first change until writes are taken, and until every host serves."""
+    """Seconds from the first change until writes are accepted, and until every member is healthy."""
 
     writable: float
     whole: float
@@ -31,9 +33,9 @@ class TimeEstimate:
 
 @dataclass(frozen=True)
 class TimeEstimates:
-    """The ways back for a database of so many bytes that so many hosts are to have; `log` is what lies beside it, bytes.
+    """Estimates for a database of `size` bytes with a WAL of `log` bytes, on `hosts` members.
 
-    A reseed gives everybody both; after a reset etcd sends who joins the database alone.
+    A reseed copies both to every member. After a reset, etcd sends only the database.
     """
 
     size: int
@@ -46,13 +48,13 @@ class TimeEstimates:
 
     @property
     def reset(self) -> TimeEstimate:
-        """The survivor alone, and the others join it, one after the other."""
+        """The survivor starts alone, and the others join one at a time."""
         begun, others = RESET_SECONDS + self._all / DISK, self.hosts - 1
         return TimeEstimate(begun, begun + others * JOINED + others * self.size / NETWORK)
 
     @property
     def reseed(self) -> TimeEstimate:
-        """All get the data, and start."""
+        """Every member gets the data, then all start."""
         whole = RESEEDED + self._all / DISK + (self.hosts - 1) * self._all / NETWORK
         return TimeEstimate(whole, whole)
 
@@ -64,12 +66,12 @@ class TimeEstimates:
 
     @property
     def large(self) -> bool:
-        """Whether a reseed makes writes wait for longer than it saves until all is whole."""
+        """Whether a reseed delays the first write by more than it saves until every member is healthy."""
         later, saved = self.reseed.writable - self.reset.writable, self.reset.whole - self.reseed.whole
         return later > saved
 
     def told(self) -> str:
-        """All of them, for the operator."""
+        """Return the estimates as a note for the operator."""
         reset, reseed = self.reset, self.reseed
         return (
             f"{self._all / 1e6:,.0f} MB, at 1 Gbit/s: a reset takes writes after about {reset.writable:.0f} s and is whole after "
@@ -79,4 +81,4 @@ class TimeEstimates:
 
 
 SMALL = TimeEstimates(0, 1)
-"""Where the size of the data is not known, or does not matter."""
+"""The estimates to use if the size of the data is unknown or irrelevant."""

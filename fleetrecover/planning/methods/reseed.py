@@ -1,17 +1,15 @@
-"""PURE: the stages of a reseed that remain, from what the nodes show.
+"""Recover by reseed: give every reachable member the survivor's data under its own member id.
 
-    fence all → move each one's data aside → make the new data beside it, on every host, and read it back; meanwhile boot a copy
-    in quarantine: the proof → put the new data in place, the survivor's first → start all → wait for a leader
+The order is: fence every node, back up its data, stage and read back the new data while a copy is verified in
+isolation, adopt the new data (the survivor first), start every member, and wait for a leader.
 
-Where a run was interrupted shows in what lies on the nodes:
+The survivor's data shows where an interrupted run has to resume:
+- If the survivor has not adopted its new data, no member has started. Staged data (`work/`) is reused only if it is
+  exactly what this plan would stage, and the verification is repeated.
+- If it has, the data was complete and verified. Every host that still has `work/` adopts it, and all are started.
+  Nothing is staged again, because a member that has started may have voted or acknowledged entries.
 
-- the survivor's new data is not in place: nothing has started. What was made (`work/`) is read and compared, and made anew
-  unless it is just what this plan would make; the proof is taken again;
-- it is in place: every host's data was whole then, and proven. Each one that still has its `work/` adopts it; all are started.
-  Nothing is ever made anew from there on, for a member that has started may have promised something.
-
-The survivor is first since its data in place is the mark of that step; until all have adopted theirs every container stays
-fenced, so that a power cut leaves nothing that starts by itself.
+Every instance stays fenced until all have adopted their data, so nothing starts by itself after a power cut.
 """
 
 from __future__ import annotations
@@ -64,14 +62,13 @@ from fleetrecover.steps import (
 )
 
 FIRST, REST, FOLLOW = "adopt-first", "adopt", "follow"
-"""The names of the stages in which new data comes in place: the survivor's, the others', and theirs who get it when a quorum
-serves."""
+"""The stages that adopt new data: on the survivor, on the others, and on those that follow once a quorum is available."""
 COMMON = frozenset({"", "host", "none", "bridge", "default"})
-"""Networks that every host has, and nobody made: a container on another one starts only while that is there."""
+"""Networks that exist on every host. A container on another network starts only while that network exists."""
 
 
 def refuse(refusals: Sequence[Refusal]) -> Refused:
-    """That it cannot be reseeded, and what to do instead."""
+    """Return the error for a cluster that cannot be reseeded."""
     return Refused(
         f"it cannot be reseeded: {told(refusals)}; nothing was changed",
         hint="mend that, or let the survivor be reset and the others join it: --method reset",
@@ -109,7 +106,7 @@ def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     seeding = [_seed_lane(ctx, target, reseed) for target in begin]
     first = [_adopt_target(ctx, target, reseed) for target in begin if target.host == ctx.survivor_node.name]
     rest = [_adopt_target(ctx, target, reseed) for target in begin if target.host != ctx.survivor_node.name]
-    # who comes in afterwards gives its data up now: until then it would be data that the cluster lacks
+    # Later joiners back up their data now too. Left in place, it would look like data that the cluster lacks.
     later = _later_joiners(ctx, reseed.hosts)
     aside = [ctx.survey.node(name) for name in (*reseed.hosts, *later)]
     planned = [
@@ -275,7 +272,7 @@ def _seed(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec) -> Step:
         label=data.label if data is not None and absent else "",
         quarantine=()
         if node is ctx.survivor_node
-        else existing_quarantines(ctx, node),  # what is booted there may be running
+        else existing_quarantines(ctx, node),  # the survivor's isolated copy may be running
     )
 
 

@@ -27,11 +27,11 @@ STARTS = (StartOriginal, StartNew)
 
 
 def check_reseed(fleet: Fleet, stages: Sequence[Stage]) -> None:
-    """Check the invariants. Raises FleetRecoverError: a fault of the program itself.
+    """Check the invariants of a reseed. Raises FleetRecoverError, which means a bug in the planner.
 
-    - every host's data is made, and the copy proven, before any is put in place, and the survivor's comes first;
-    - all data is in place before anything starts; or that of a quorum, and the others follow when it serves;
-    - the quarantine has neither the force flag nor a network.
+    - All data is staged, and the copy verified, before any of it is adopted.
+    - All data is adopted before any member starts; or that of a quorum is, and the others follow once it is available.
+    - The isolated container has neither --force-new-cluster nor a network.
     """
     order = [step for part in stages for step in part.steps]
     serves = next((at for at, step in enumerate(order) if isinstance(step, AwaitQuorum)), len(order))
@@ -40,7 +40,7 @@ def check_reseed(fleet: Fleet, stages: Sequence[Stage]) -> None:
 
 
 def _check_start(fleet: Fleet, order: Sequence[Step]) -> None:
-    """Of what is done until a quorum serves."""
+    """Check the steps up to the wait for a leader."""
     begun: set[type[Step]] = set()
     made: set[str] = set()
     seeded = _nodes(order, SeedData)
@@ -65,7 +65,7 @@ def _check_start(fleet: Fleet, order: Sequence[Step]) -> None:
 
 
 def _check_followers(before: Sequence[Step], after: Sequence[Step]) -> None:
-    """Of who gets its data when a quorum serves: it has not been started, and it starts with all of it."""
+    """Check that a quorum starts first, and that each remaining member starts only after adopting its data."""
     seeds = [step for step in before if isinstance(step, SeedData)]
     if seeds and len({step.seed.node_id for step in seeds} & seeds[0].voters) < quorum(len(seeds[0].voters)):
         raise FleetRecoverError("invariant broken: fewer than a quorum would be started")

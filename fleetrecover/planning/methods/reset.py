@@ -1,4 +1,12 @@
-"""PURE: the reset: all fenced, a copy of the survivor's data reset in quarantine and put in place, the others brought in."""
+"""Recover by reset: fence every node, run --force-new-cluster on a copy of the survivor's data, and add the others.
+
+Invariants:
+- --force-new-cluster is set only on a container without a network and without a restart policy;
+- a node's data is backed up before anything is written in its place, and the working copy is made from the backup. With
+  --work-dir, the backup is a verified copy and the data in place becomes the working copy;
+- members are added one at a time, after the survivor has started;
+- every node is either fenced or declared dead.
+"""
 
 from __future__ import annotations
 
@@ -68,7 +76,7 @@ def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     fence_lanes: list[list[Step]] = []
     for node in fencing_order(ctx):
         fences = [] if node.name == name and ctx.is_adopted(node) else fence(ctx, node)
-        # once it is fenced nothing is left to be spared
+        # The probe only helps while the survivor has not been stopped yet.
         probing = probe_reflink(ctx, node) if fences and node.name == name else []
         opening = [*close_stale_runs(ctx, node), *open_run(ctx, node, name)]
         fence_lanes.append(
@@ -172,6 +180,7 @@ def reset_steps(ctx: PlanContext, node: NodeFacts, run_dir: RunDir | None, paths
         steps.append(KeepData(node.name, paths, data, part=discard_name(ctx, node)))
     proven = run_dir is not None and run_dir.reset and run_dir.proof is not None
     if not proven:
+        # A copy that was booted but not verified may be half reset, so it is made again from the backup.
         if not (run_dir is not None and run_dir.work and not run_dir.booted):
             if not any(isinstance(step, KeepElsewhere) for step in steps):
                 need, reflink = copy_size(ctx, node)
@@ -179,7 +188,7 @@ def reset_steps(ctx: PlanContext, node: NodeFacts, run_dir: RunDir | None, paths
             last = node.log.last
             steps.append(RaiseCommit(node.name, paths, data, raise_commit(node.log), last.term, last.index))
         steps.append(_isolated_reset(ctx, node, node.log, spec, paths, data))
-    # an interruption right after the reset was proven leaves its container
+    # An interruption right after the verification leaves the isolated container behind.
     steps.append(Adopt(node.name, paths, data, quarantine_names(ctx, node)))
     return steps
 
@@ -195,7 +204,7 @@ def _isolated_reset(
         data=paths.at("booted"),
         wal=posixpath.join(paths.at("booted"), "member", "wal") if paths.wal else None,
         run=ctx.run,
-        # its .snap knows it alone: etcd lets such a member stand for election at once, and not after its whole timeout
+        # A member whose .snap file lists only itself campaigns at once, without waiting for an election timeout.
         extra={"snapshot-count": "1"},
     )
     revision = node.db.revision if node.db is not None else 0

@@ -39,12 +39,12 @@ def method_of(
     ways: TimeEstimates = SMALL,
     within: str = "",
 ) -> Method:
-    """The method of a plan that resets or reseeds. `run` is the one under way, if this plan goes on with it.
+    """Return the method for a cluster without quorum. `run` is the run that the plan resumes, if any.
 
-    `ways` is how long each takes; `within` the program of which the etcds are parts (`Runtime.within`), if any.
-
-    Once data was moved the method never changes. Raises Refused where another one is typed then, and where none will do.
+    `ways` has the time estimates. `within` names the distribution that embeds etcd (`Runtime.within`), if any. Raises
+    Refused if the requested method differs from that of a run that has moved data, or if no method applies.
     """
+    # Each method can resume only from its own intermediate states.
     if run is not None and run.pinned:
         if wish.method not in (AUTO, run.method):
             raise Refused(
@@ -70,9 +70,9 @@ def method_of(
     return Method(RESEED, "every member stays who it is, and nobody has to join; the runbook's way: --method reset")
 
 
-def _within(within: str, wish: RecoverOptions, reseeding: ReseedSpec | Sequence[Refusal]) -> Method:
-    """Servers that join by themselves alone would leave one that was reset without them, and it would wait for their votes."""
-    if wish.method != AUTO or wish.work_dir is not None:
+def _within(within: str, options: RecoverOptions, reseeding: ReseedSpec | Sequence[Refusal]) -> Method:
+    """Choose for k3s and RKE2. Their servers cannot be added from outside, so only a reseed works."""
+    if options.method != AUTO or options.work_dir is not None:
         raise Refused(
             f"{within}'s servers join by themselves alone, so a reset could bring none in; nothing was changed",
             hint="without --method and --work-dir each is given the data under its own member id",
