@@ -158,7 +158,7 @@ MOVED: dict[str, dict[str, str]] = {
         "diagnosis.rules.reachability": "mute_finding",
         "survivor.accounting": "accountable running unaccounted unasked",
     },
-    "decide.agreement": {"planning.fingerprint": "check_agreement"},
+    "decide.agreement": {"planning.agreement": "check_agreement"},
     "decide.alarms": {"diagnosis.advice": "alarm_advice"},
     "decide.aside": {"planning.units": "aside_targets"},
     "decide.away": {
@@ -175,7 +175,7 @@ MOVED: dict[str, dict[str, str]] = {
         "diagnosis.advice": "by_etcdctl on_host on_hosts put_back set_aside to_give_url to_restore to_stop"
     },
     "decide.candidates": {
-        "cluster.replica": "blank newborn writes_beyond",
+        "cluster.logs": "blank newborn writes_beyond",
         "survivor.candidates": (
             "Aside=Disqualified Candidate FORGETFUL LOG_LOST forgetful is_voter lived_on rank set_aside"
         ),
@@ -206,9 +206,13 @@ MOVED: dict[str, dict[str, str]] = {
         "survivor.evidence": "candidates_of may_be_electing",
         "survivor.startable": "startable",
     },
-    "decide.election": {"planning.election": "SHARED alone candidate electable"},
+    "decide.election": {
+        "planning.election": (
+            "SHARED=HOST_NETWORKS alone=sole_candidate candidate=election_candidate electable=most_up_to_date"
+        )
+    },
     "decide.electorates": {
-        "cluster.replica": "lacks",
+        "cluster.logs": "lacks",
         "survivor.electorates": (
             "Decided=Committed Electorates MOST_CHANGES YOUNG before_last_change decided electorates last_certain"
         ),
@@ -221,7 +225,10 @@ MOVED: dict[str, dict[str, str]] = {
     "decide.finding": {"diagnosis.finding": "Finding Severity ranked said_again"},
     "decide.host_names": {"cluster.run_ids": "as_called_here naming_of"},
     "decide.in_place": {"cluster.runs": "adopted evidence_moved moved_by"},
-    "decide.joining": {"_legacy.planners": "Joining", "planning.join": "LEARNERS chief_image"},
+    "decide.joining": {
+        "_legacy.planners": "Joining",
+        "planning.join": "LEARNERS=LEARNERS_SINCE chief_image=image_id_of",
+    },
     "decide.kept": {
         "cluster.lineage": "Ahead=BackupLead ahead_of_serving is_original kept_parts",
         "diagnosis.data_advice": "left_by_runs",
@@ -251,7 +258,7 @@ MOVED: dict[str, dict[str, str]] = {
     "decide.method": {
         "planning.methods.estimates": "SMALL",
         "planning.methods.registry": "METHODS",
-        "planning.methods.reseed_preflight": "told",
+        "planning.methods.reseed_preflight": "told=join_reasons",
         "planning.methods.selection": "method_of",
         "planning.plan": "Method",
     },
@@ -285,7 +292,7 @@ MOVED: dict[str, dict[str, str]] = {
         "planning.fingerprint": "fingerprint",
         "planning.guards": "check_plan",
         "planning.plan": "Plan",
-        "planning.planner": "made_like make_plan",
+        "planning.planner": "made_like=definition_like make_plan",
         "planning.space": "JOIN_MARGIN",
     },
     "decide.policies": {
@@ -304,23 +311,25 @@ MOVED: dict[str, dict[str, str]] = {
     "decide.reseed": {
         "cluster.versions": "version_of",
         "planning.methods.reseed_preflight": (
-            "FROM_DATABASE GROWTH HIGHEST_TERM Heir=SeedTarget Refusal Reseeding=ReseedSpec SPARE TRIED need "
-            "new_term reseeding size_of"
+            "FROM_DATABASE GROWTH=DB_GROWTH HIGHEST_TERM Heir=SeedTarget Refusal Reseeding=ReseedSpec "
+            "SPARE=WAL_SEGMENT TRIED=TESTED_VERSIONS need=seed_size new_term reseeding=specify_reseed "
+            "size_of=wal_bytes_used"
         ),
     },
     "decide.reseed_plan": {
         "_legacy.planners": "ReseedStages",
-        "planning.methods.reseed": "COMMON FIRST FOLLOW REST refuse",
+        "planning.methods.reseed": "COMMON=BUILTIN_NETWORKS FIRST FOLLOW REST refuse=reseed_error",
         "planning.methods.reseed_invariants": "check_reseed",
     },
     "decide.resetting": {"_legacy.planners": "Resetting"},
     "decide.restore": {
         "_legacy.planners": "RestoreMaker",
         "diagnosis.rules.runs": "restore_under_way",
-        "planning.restore": "check_accounted check_matches check_restore fingerprint make_restore_plan under_way",
+        "planning.restore": "check_restore fingerprint make_restore_plan under_way",
         "planning.restore_inputs": (
-            "BUMP Chosen=ChosenSnapshot KIND RestorePlan Situation=RestoreInputs is_of_another"
+            "BUMP Chosen=ChosenSnapshot KIND RestorePlan Situation=RestoreInputs is_of_another=is_from_other_cluster"
         ),
+        "planning.restore_preflight": "check_accounted check_matches",
         "steps": "AdoptRestored NoteRestore RestoreData SendSnapshot StartNew TrialBoot",
     },
     "decide.restored_members": {"_legacy.planners": "RestoredMembers"},
@@ -353,7 +362,9 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "decide.site": {"_legacy.planners": "Site"},
     "decide.situation": {
-        "planning.restore_inputs": ("BUMP Chosen=ChosenSnapshot KIND RestorePlan Situation=RestoreInputs is_of_another")
+        "planning.restore_inputs": (
+            "BUMP Chosen=ChosenSnapshot KIND RestorePlan Situation=RestoreInputs is_of_another=is_from_other_cluster"
+        )
     },
     "decide.startable": {
         "diagnosis.quorum_lost": "blocked_by_files waits_for_files",
@@ -373,7 +384,7 @@ MOVED: dict[str, dict[str, str]] = {
         "etcd.bbolt": "ALARMS",
     },
     "decide.survivor": {
-        "cluster.replica": "newborn",
+        "cluster.logs": "newborn",
         "survivor.candidates": "Aside=Disqualified Candidate is_voter rank",
         "survivor.choice": "CONDITION Choice NoChoice ProofKind certainly_unacknowledged choose_survivor",
         "survivor.electorates": "Electorates electorates",
@@ -385,7 +396,8 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "decide.times": {
         "planning.methods.estimates": (
-            "DISK JOINED NETWORK RESEEDED RESET=RESET_SECONDS Times=TimeEstimate Ways=TimeEstimates"
+            "DISK JOINED=JOIN_SECONDS NETWORK RESEEDED=RESEED_SECONDS RESET=RESET_SECONDS Times=TimeEstimate "
+            "Ways=TimeEstimates"
         )
     },
     "decide.undo": {
@@ -413,7 +425,7 @@ MOVED: dict[str, dict[str, str]] = {
         "diagnosis.rules.instances": (
             "OTHER_RUNTIME UNWRITABLE WAL_APART WHICH WRAPPED forbidden node_kinds unclear_finding"
         ),
-        "planning.guards": "refusal",
+        "planning.guards": "refusal=blocking_finding",
     },
     "decide.upgrade": {
         "cluster.versions": "running_version",

@@ -26,8 +26,9 @@ from fleetrecover.errors import CheckFailed, Degraded, FleetRecoverError, Held, 
 from fleetrecover.facts import RESEED, NodeFacts, Proof, Survey, settle
 from fleetrecover.flows.observe import RecoverEnvironment, concluded, look
 from fleetrecover.flows.session import Flow, NothingToDo, Observation, RunHandle, carry_out, hold_nodes
+from fleetrecover.planning.agreement import check_agreement
 from fleetrecover.planning.conclusion import LEFT_OUT, Conclusion, Excluded, by_hand, conclude, excluded, fewer
-from fleetrecover.planning.fingerprint import basis, check_agreement, differences, fingerprint, first_fingerprint
+from fleetrecover.planning.fingerprint import basis, differences, fingerprint, first_fingerprint
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.units import HOLD
 from fleetrecover.records.documents import diagnosis_document, plan_document, report_document
@@ -291,7 +292,7 @@ class _Run:
         revisions.
         """
         behind = self.seen is not None and 0 < judgement.revision < self.seen.revision
-        open_ends = bool(self.failures) or lost or bool(self.still_missing(plan))
+        open_ends = bool(self.failures) or lost or bool(plan.postponed)
         return open_ends and judgement.hash_equal is not False and not behind
 
     def finish(
@@ -317,7 +318,7 @@ class _Run:
             away |= {node.name: trouble.message for node in gone if (trouble := node.problem or node.cli_problem)}
         unfinished = self.unfinished(plan, judgement, bool(set(away) & set(hosts)))
         whole = self.means.clock()
-        closed = judgement.ok and not self.failures and not self.still_missing(plan)
+        closed = judgement.ok and not self.failures and not plan.postponed
         if closed and plan.closing is not None:
             applier.stage(noting(plan.closing, proof_of(seen, plan)))
             seen = as_closed(seen, plan.run)
@@ -359,9 +360,6 @@ class _Run:
                 break
             self.means.sleep(limits.VERIFY_PAUSE)
         return seen, judgement
-
-    def still_missing(self, plan: Plan) -> dict[str, str]:
-        return plan.postponed
 
 
 def as_diagnosed(survey: Survey, dead: frozenset[str]) -> Conclusion:

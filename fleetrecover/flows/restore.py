@@ -49,7 +49,8 @@ from fleetrecover.facts import Definition, NodeFacts, Proof, Survey
 from fleetrecover.flows.session import CHANGED, Flow, Observation, RunHandle, carry_out, new_run, unless_held
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning import restore as r
-from fleetrecover.planning.restore_inputs import ChosenSnapshot, RestoreInputs
+from fleetrecover.planning.restore_inputs import KIND, ChosenSnapshot, RestoreInputs, RestorePlan
+from fleetrecover.planning.restore_preflight import check_accounted
 from fleetrecover.planning.units import HOLD, TOUCHING
 from fleetrecover.records.documents import stages_document
 from fleetrecover.records.results import StepResult
@@ -76,7 +77,7 @@ class RestoreEnvironment:
     fleet: Fleet
     transport: Transport
     events: Events
-    confirm: Callable[[Survey, r.RestorePlan], None]
+    confirm: Callable[[Survey, RestorePlan], None]
     progress: Progress = silent
     sleep: Callable[[float], None] = time.sleep
     clock: Callable[[], float] = time.monotonic
@@ -100,7 +101,7 @@ class RestoreReport:
 
     run: str
     outcome: str
-    plan: r.RestorePlan
+    plan: RestorePlan
     trial: Proof | None
     judgement: Verification
     seconds_to_writable: float | None
@@ -116,28 +117,28 @@ def restore(means: RestoreEnvironment, wanted: RestoreOptions) -> RestoreReport:
 
 
 @dataclass(frozen=True)
-class _Restore(Flow[r.RestorePlan, RestoreReport]):
+class _Restore(Flow[RestorePlan, RestoreReport]):
     means: RestoreEnvironment
     looker: _Looker
     command = "snapshot restore"
 
-    def look(self, agreed: Observation[r.RestorePlan] | None) -> Observation[r.RestorePlan]:
+    def look(self, agreed: Observation[RestorePlan] | None) -> Observation[RestorePlan]:
         run, token = (agreed.run, agreed.plan.token) if agreed else ("", secrets.token_hex(8))
         survey, plan = self.looker.look(run, token)
         return Observation(survey, plan.run, plan)
 
-    def confirm(self, seen: Observation[r.RestorePlan]) -> None:
+    def confirm(self, seen: Observation[RestorePlan]) -> None:
         self.means.confirm(seen.survey, seen.plan)
 
-    def compare(self, agreed: Observation[r.RestorePlan], fresh: Observation[r.RestorePlan]) -> None:
+    def compare(self, agreed: Observation[RestorePlan], fresh: Observation[RestorePlan]) -> None:
         if r.fingerprint(fresh.survey, fresh.plan) != r.fingerprint(agreed.survey, agreed.plan):
             raise Refused(CHANGED, hint="run the same command again")
 
-    def begun(self, seen: Observation[r.RestorePlan]) -> Mapping[str, Any]:
+    def begun(self, seen: Observation[RestorePlan]) -> Mapping[str, Any]:
         plan = seen.plan
         return {
             "survivor": plan.chosen.name,
-            "remedy": r.KIND,
+            "remedy": KIND,
             "dead": sorted(plan.left_out),
             "sha256": plan.chosen.sha256,
             "revision": plan.chosen.revision,
@@ -146,7 +147,7 @@ class _Restore(Flow[r.RestorePlan, RestoreReport]):
             "plan": stages_document(seen.survey, [*plan.stages, *([plan.closing] if plan.closing else [])]),
         }
 
-    def work(self, seen: Observation[r.RestorePlan], grip: RunHandle) -> RestoreReport:
+    def work(self, seen: Observation[RestorePlan], grip: RunHandle) -> RestoreReport:
         return _Run(self.means, self.looker, grip).work(seen.survey, seen.plan)
 
     def ended(self, result: RestoreReport) -> Mapping[str, Any]:
@@ -192,16 +193,16 @@ class _Looker:
     known: dict[str, RestoreTool] = field(default_factory=dict)
     recorded: _Like | None = None
 
-    def look(self, run: str, token: str) -> tuple[Survey, r.RestorePlan]:
+    def look(self, run: str, token: str) -> tuple[Survey, RestorePlan]:
         survey = take_survey(self.means.fleet, self.means.transport)
         refuse_without_rights(survey.nodes)
         with unless_held(self.means, survey):
             return survey, self.plan(survey, run or new_run(survey), token)
 
-    def plan(self, survey: Survey, run: str, token: str) -> r.RestorePlan:
+    def plan(self, survey: Survey, run: str, token: str) -> RestorePlan:
         """Make the restore plan for a survey. Raises Refused, Undetermined."""
         under_way = find_open_run(survey)
-        mine = under_way if under_way is not None and under_way.kind == r.KIND else None
+        mine = under_way if under_way is not None and under_way.kind == KIND else None
         states = self.states(survey, mine.run) if mine else {}
         refuse_living_dead(survey, RecoverOptions(self.wanted.dead))
         told = self.wanted.dead | self.remembered(survey, states, mine.dead if mine else ())
@@ -221,7 +222,7 @@ class _Looker:
             other_cluster=self.wanted.other_cluster,
             **self.like(survey),
         )
-        r.check_accounted(survey, situation)
+        check_accounted(survey, situation)
         tools, givers = self.tools(survey, situation)
         situation = replace(situation, tools=tools, givers=givers)
         tool = f"fleetrecover {__version__}"
@@ -469,7 +470,7 @@ class _Run:
             refusals={**REFUSALS, **commands.REFUSALS},
         )
 
-    def work(self, survey: Survey, plan: r.RestorePlan) -> RestoreReport:
+    def work(self, survey: Survey, plan: RestorePlan) -> RestoreReport:
         begun = self.means.clock()
         held = plan.stage(HOLD)
         if held is not None:
@@ -496,7 +497,7 @@ class _Run:
             failures=dict(self.failures),
         )
 
-    def after_hold(self, applier: Driver, held: s.Stage, plan: r.RestorePlan) -> tuple[Survey, r.RestorePlan]:
+    def after_hold(self, applier: Driver, held: s.Stage, plan: RestorePlan) -> tuple[Survey, RestorePlan]:
         """Block the units and survey again. No unit can recreate a container from here on, so container ids are stable."""
         try:
             applier.stage(held)
@@ -511,7 +512,7 @@ class _Run:
             raise
         return survey, fresh
 
-    def apply(self, applier: Driver, plan: r.RestorePlan, held: s.Stage | None) -> None:
+    def apply(self, applier: Driver, plan: RestorePlan, held: s.Stage | None) -> None:
         """Run the stages. If one fails before anything was stopped, unblock the units that `held` blocked."""
         try:
             for stage in plan.stages:
@@ -523,7 +524,7 @@ class _Run:
                 let_go(applier, held)
             raise
 
-    def trial(self, survey: Survey, plan: r.RestorePlan) -> Proof | None:
+    def trial(self, survey: Survey, plan: RestorePlan) -> Proof | None:
         """Read the trial boot's proof from whichever node recorded it."""
         for node in survey.nodes:
             if not node.accessible:
@@ -537,7 +538,7 @@ class _Run:
                 return probes.parse_proof(json.dumps(state.trial))
         return None
 
-    def verify(self, plan: r.RestorePlan, trial: Proof | None) -> Verification:
+    def verify(self, plan: RestorePlan, trial: Proof | None) -> Verification:
         """Verify the cluster, and retry a few times while it is still settling."""
 
         def wanted(seen: Survey) -> Expectation:

@@ -14,7 +14,7 @@ from fleetrecover.diagnosis.advice import model_for
 from fleetrecover.errors import InputError, RemoteError
 from fleetrecover.facts import KEPT_INFIX, NodeFacts
 from fleetrecover.model import Fleet, Host, Transport
-from fleetrecover.planning.planner import made_like
+from fleetrecover.planning.planner import definition_like
 from fleetrecover.runtime import Defined, runtime_of, wanted_name
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader
@@ -70,7 +70,7 @@ def _like_another(fleet: Fleet, transport: Transport, host: Host, bare: _Bare) -
     model = model_for(survey, node)
     if model is None:
         raise bare
-    definition = made_like(survey, node, model)
+    definition = definition_like(survey, node, model)
     rt = runtime_of(fleet, host)
     command = rt.created(definition) or rt.pasted(definition)
     return RunConfig(host, wanted_name(fleet, host), "missing", command, rt.document(definition), model.name)

@@ -11,7 +11,7 @@ from fleetrecover.cluster.runs import kind_of
 from fleetrecover.diagnosis.data_advice import way_back
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Survey
-from fleetrecover.planning.undo import where, why_away
+from fleetrecover.planning.undo import where, why_unreachable
 from fleetrecover.steps import RemoveKept, RemoveRun, Stage, Step, stage
 
 
@@ -86,7 +86,7 @@ def to_remove(survey: Survey, run: str) -> CleanPlan:
     open_on = [node.name for node, keep in kept if not keep.closed]
     notes = [f"{name}: the run was not marked as finished there, as on the others" for name in open_on]
     notes += [
-        f"{node.name} cannot be looked at: {why_away(node)}; what it keeps stays there"
+        f"{node.name} cannot be looked at: {why_unreachable(node)}; what it keeps stays there"
         for node in survey.nodes
         if not node.accessible
     ]

@@ -12,17 +12,17 @@ from fleetrecover.etcd.log import Position
 from fleetrecover.etcd.messages import ANY_TERM
 from fleetrecover.facts import NodeFacts, Survey
 
-SHARED = ("", "host")
+HOST_NETWORKS = ("", "host")
 """Networks in which the host can see its etcd's connections."""
 
 
-def candidate(survey: Survey, node: NodeFacts, term: int, hosts: Collection[str]) -> ElectionCandidate | None:
+def election_candidate(survey: Survey, node: NodeFacts, term: int, hosts: Collection[str]) -> ElectionCandidate | None:
     """Return the node's member as a candidate that starts in `term` together with the other `hosts`.
 
     Return None if it has to wait for its own timeout: it has no peers, or its peer port or TLS files are not usable
     from the host.
     """
-    itself, log = alone(survey, node), node.log
+    itself, log = sole_candidate(survey, node), node.log
     if itself is None or log is None:
         return None
     known = seats_of(survey, log.configuration_at_end)
@@ -39,13 +39,13 @@ def candidate(survey: Survey, node: NodeFacts, term: int, hosts: Collection[str]
     return ElectionCandidate(url, mine.id, sender, log.cluster_id, term, votes, tuple(sorted(ports)), itself.files)
 
 
-def alone(survey: Survey, node: NodeFacts) -> ElectionCandidate | None:
+def sole_candidate(survey: Survey, node: NodeFacts) -> ElectionCandidate | None:
     """Return the node's member as the only voter, in any term; None if an election cannot be triggered.
 
     The URL comes from its definition, because the peer URL in its WAL may be another host's.
     """
     own, log = own_of(survey.fleet, node), node.log
-    if own is None or own.config is None or log is None or own.network not in SHARED:
+    if own is None or own.config is None or log is None or own.network not in HOST_NETWORKS:
         return None
     config = own.config
     named = (config.peer_cert_file, config.peer_key_file, config.peer_ca_file)
@@ -56,7 +56,7 @@ def alone(survey: Survey, node: NodeFacts) -> ElectionCandidate | None:
     return ElectionCandidate(url, log.node_id, log.node_id, log.cluster_id, ANY_TERM, 0, (_tls_port(url),), files)
 
 
-def electable(survey: Survey, hosts: Collection[str]) -> NodeFacts:
+def most_up_to_date(survey: Survey, hosts: Collection[str]) -> NodeFacts:
     """Return the host with the most up-to-date log. Raft allows every voter to vote for it."""
     return max(map(survey.node, hosts), key=lambda node: node.log.last if node.log is not None else Position(0, 0))
 

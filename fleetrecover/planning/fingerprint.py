@@ -1,4 +1,4 @@
-"""Check that the plan that is about to run is the plan that the operator confirmed.
+"""Fingerprint a plan, to tell whether it is still the one that the operator confirmed.
 
 The basis of a plan covers the remedy, method, survivor and dead hosts; each node's reachability, containers and open
 runs, and the end of its log if that matters; and the steps. It leaves out what changes by itself while there is quorum:
@@ -15,54 +15,8 @@ from collections.abc import Mapping
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.supervisors import made_by_unit
-from fleetrecover.errors import StoppedPartWay
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.planning.plan import Plan
-from fleetrecover.survivor.choice import Choice, ProofKind
-
-
-def check_agreement(agreed: Plan, choice: Choice | None, fresh: Plan | None, judged: Choice | None) -> Plan:
-    """Return the fresh plan if it has the confirmed survivor and method, no weaker proof, and nothing left to fence.
-
-    `agreed` and `choice` were confirmed; `fresh` and `judged` come from a survey of the stopped nodes, whose logs are
-    final. Raises StoppedPartWay otherwise: etcd is stopped, but no data has been moved.
-    """
-    undo = "`fleetrecover undo` to start them again"
-    if fresh is None or fresh.survivor != agreed.survivor:
-        other = (fresh.survivor if fresh else None) or "nobody"
-        raise StoppedPartWay(
-            f"with every etcd stopped, the logs say {other} should survive, not {agreed.survivor}; "
-            "the etcds are stopped, no data was moved",
-            hint=f"run the same command again to see and confirm the new plan, or {undo}",
-        )
-    if fresh.method is not None and agreed.method is not None and fresh.method.name != agreed.method.name:
-        raise StoppedPartWay(
-            f"with every etcd stopped, it would go by {fresh.method.name}, not by {agreed.method.name}; no data was moved",
-            hint=f"run the same command again to see and confirm the new plan, or {undo}",
-        )
-    was_proven = choice is not None and choice.proof is ProofKind.COMPLETE
-    if was_proven and judged is not None and judged.proof is not ProofKind.COMPLETE:
-        raise StoppedPartWay(
-            f"it was proven that {agreed.survivor} has every acknowledged write; with every etcd stopped it is not any more: "
-            f"{_why_not(judged)}; no data was moved",
-            hint=f"run the same command again to see and confirm what is known now, or {undo}",
-        )
-    again = fresh.stage("fence")
-    if again is not None:
-        nodes = ", ".join(sorted({step.node for step in again.steps}))
-        raise StoppedPartWay(
-            f"an etcd on {nodes} came back after it had been stopped; something else starts it; no data was moved",
-            hint="stop what starts it (Rancher, RKE, a kubelet, cron), then run the same command again",
-        )
-    return fresh
-
-
-def _why_not(choice: Choice) -> str:
-    """Return why a choice is not proven: too few logs, or the doubts that they raise."""
-    if choice.logs_read < choice.logs_needed or not choice.doubts:
-        return f"{choice.logs_read} of the {choice.logs_needed} logs that are needed are evidence"
-    return "; ".join(choice.doubts)
-
 
 Basis = Mapping[tuple[str, str], object]
 """Values by (node name, subject). The node name is empty for the cluster as a whole."""
@@ -110,19 +64,19 @@ def basis(survey: Survey, plan: Plan) -> Basis:
     """Return the facts and steps that a confirmation of this plan covers."""
     found: dict[tuple[str, str], object] = {
         ("", "the cluster"): plan.cluster,
-        ("", "the way"): _way(plan.remedy),
+        ("", "the way"): _remedy_key(plan.remedy),
         ("", "the survivor"): plan.survivor or "none",
         ("", "the method"): plan.method.name if plan.method is not None else "none",
         ("", "declared dead"): ", ".join(sorted(plan.dead)) or "none",
     }
     for node in survey.nodes:
         found |= {(node.name, what): value for what, value in _node(node, plan).items()}
-    for position, step in enumerate(step for step in plan.steps if not _idle(survey, step)):
+    for position, step in enumerate(step for step in plan.steps if not _needs_no_confirmation(survey, step)):
         found["", f"step {position + 1:3}"] = _step(step)
     return found
 
 
-def _way(remedy: Remedy) -> str:
+def _remedy_key(remedy: Remedy) -> str:
     """Treat FINISH as REPAIR: a member's momentary health can turn one into the other, and the steps tell them apart."""
     return Remedy.REPAIR.value if remedy is Remedy.FINISH else remedy.value
 
@@ -146,7 +100,7 @@ def _node(node: NodeFacts, plan: Plan) -> dict[str, str]:
     return found
 
 
-def _idle(survey: Survey, step: s.Step) -> bool:
+def _needs_no_confirmation(survey: Survey, step: s.Step) -> bool:
     """Return whether a step needs no confirmation: it writes a record, or starts an instance that is configured
     correctly.
 
@@ -202,7 +156,7 @@ def differences(before: Basis, after: Basis) -> tuple[str, ...]:
         whose, what = key
         was, now = before.get(key), after.get(key)
         if was != now and not what.startswith("step "):
-            found.append(f"{whose + ': ' if whose else ''}{what}: was {_said(was)}, is {_said(now)}")
+            found.append(f"{whose + ': ' if whose else ''}{what}: was {_display(was)}, is {_display(now)}")
     steps = [[value for (_, what), value in side.items() if what.startswith("step ")] for side in (before, after)]
     gone = [str(step) for step in steps[0] if step not in steps[1]]
     come = [str(step) for step in steps[1] if step not in steps[0]]
@@ -213,5 +167,5 @@ def differences(before: Basis, after: Basis) -> tuple[str, ...]:
     return tuple(found)
 
 
-def _said(value: object) -> str:
+def _display(value: object) -> str:
     return "nothing" if value is None else str(value)

@@ -41,7 +41,7 @@ def check_plan(fleet: Fleet, plan: Plan) -> None:
             runtime_of(fleet, step.node).check_no_force(step.spec)
 
 
-def refusal(survey: Survey, touched: Sequence[s.Step]) -> Finding | None:
+def blocking_finding(survey: Survey, touched: Sequence[s.Step]) -> Finding | None:
     """Return the first finding, in inventory order, that forbids these steps; None if there is none."""
     for node in survey.nodes:
         mine = [step for step in touched if step.node == node.name]

@@ -43,9 +43,9 @@ from fleetrecover.steps import (
 )
 from fleetrecover.util.text import version_numbers
 
-LEARNERS = (3, 4)
+LEARNERS_SINCE = (3, 4)
 """The first version with learners."""
-PROMOTES = (3, 4, 4)
+PROMOTION_SINCE = (3, 4, 4)
 """The first version that promotes a learner beside a single voter (etcd-io/etcd#11633)."""
 
 
@@ -99,7 +99,7 @@ def ensure_requirements(
 ) -> list[Step]:
     """Bring the image that a definition needs to the node, and check its files. `hint` is shown if one is missing."""
     paths, data = ctx.paths(node), ctx.data_dir(node)
-    image_id = chief_image(ctx.survey, contact) if spec.image == require_instance(ctx, contact).image else ""
+    image_id = image_id_of(ctx.survey, contact) if spec.image == require_instance(ctx, contact).image else ""
     steps: list[Step] = [EnsureImage(node.name, paths, data, spec.image, image_id, contact.name)]
     files = tuple(sorted(set(ctx.runtime(node).files(spec)) - created_paths(ctx, node)))
     if files:
@@ -146,7 +146,9 @@ def joins_as_learner(ctx: PlanContext, contact: NodeFacts) -> bool:
             "so it is not known how members must join"
         )
     running = [said, *(version_of(ctx.survey, node) for node in ctx.survey.nodes)]
-    return version >= LEARNERS and not any(LEARNERS <= version_numbers(each) < PROMOTES for each in running)
+    return version >= LEARNERS_SINCE and not any(
+        LEARNERS_SINCE <= version_numbers(each) < PROMOTION_SINCE for each in running
+    )
 
 
 def join_stage(
@@ -250,7 +252,7 @@ def hand_over_stage(ctx: PlanContext, joined: Sequence[tuple[NodeFacts, bool]], 
     return stage("settle", "Give every node its own etcd back", [steps])
 
 
-def chief_image(survey: Survey, chief: NodeFacts) -> str:
+def image_id_of(survey: Survey, chief: NodeFacts) -> str:
     """Return the id of the image that a node's own instance uses."""
     own = own_container(survey, chief)
     return own.image_id if own else ""

@@ -19,7 +19,7 @@ from fleetrecover.facts import Definition, NodeFacts, Survey, WorkDir
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.fencing import resume_rolling_snapshots
 from fleetrecover.planning.fingerprint import fingerprint
-from fleetrecover.planning.guards import check_plan, refusal
+from fleetrecover.planning.guards import blocking_finding, check_plan
 from fleetrecover.planning.join import joiner_definition
 from fleetrecover.planning.methods.registry import REGISTRY
 from fleetrecover.planning.methods.selection import choose_method
@@ -68,13 +68,13 @@ def make_plan(
     ctx = PlanContext.of(survey, diagnosis, wish, run=run, started=started, tool=tool, work_dir=work)
     plan = build_plan(ctx, diagnosis)
     check_plan(survey.fleet, plan)
-    blocker = refusal(survey, plan.steps)
+    blocker = blocking_finding(survey, plan.steps)
     if blocker is not None:
         raise Refused(f"{blocker.message}; nothing was changed", hint=blocker.advice or None)
     return plan
 
 
-def made_like(survey: Survey, node: NodeFacts, model: NodeFacts) -> Definition:
+def definition_like(survey: Survey, node: NodeFacts, model: NodeFacts) -> Definition:
     """Return a definition for a host without etcd, adapted from `model`'s. Raises Unsupported if that cannot be
     reproduced.
     """

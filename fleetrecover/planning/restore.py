@@ -16,20 +16,14 @@ from __future__ import annotations
 import hashlib
 from shlex import quote
 
-from fleetrecover.cluster.histories import beyond
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import can_undo
 from fleetrecover.cluster.supervisors import made_by_unit
-from fleetrecover.cluster.versions import is_supported
-from fleetrecover.diagnosis.rules.histories import beyond_finding
-from fleetrecover.diagnosis.rules.members import led_finding
-from fleetrecover.diagnosis.rules.reachability import away_finding, mute_finding
-from fleetrecover.diagnosis.rules.versions import BY_HAND, SUPPORTED
-from fleetrecover.errors import FleetRecoverError, Refused, Undetermined
+from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.facts import Survey
 from fleetrecover.model import Fleet
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.guards import refusal
+from fleetrecover.planning.guards import blocking_finding
 from fleetrecover.planning.restore_inputs import (
     BUMP,
     KIND,
@@ -37,22 +31,13 @@ from fleetrecover.planning.restore_inputs import (
     RestoreInputs,
     RestoreJob,
     RestorePlan,
-    is_of_another,
+    is_from_other_cluster,
     under_way,
 )
+from fleetrecover.planning.restore_preflight import check_accounted, check_matches
 from fleetrecover.planning.restore_stages import build_restore_plan
 from fleetrecover.runtime import runtime_of
-from fleetrecover.steps import (
-    Fence,
-    KeepData,
-    RestoreData,
-    SendSnapshot,
-    StartNew,
-    StartOriginal,
-    Step,
-)
-from fleetrecover.survivor.accounting import unaccounted, unasked
-from fleetrecover.util.text import version_numbers
+from fleetrecover.steps import Fence, KeepData, RestoreData, SendSnapshot, StartNew, StartOriginal, Step
 
 __all__ = [
     "BUMP",
@@ -62,80 +47,10 @@ __all__ = [
     "RestorePlan",
     "check_restore",
     "fingerprint",
-    "is_of_another",
+    "is_from_other_cluster",
     "make_restore_plan",
     "under_way",
 ]
-
-
-def check_accounted(survey: Survey, situation: RestoreInputs) -> None:
-    """Raise Undetermined if a voter may be serving elsewhere, and Refused if the cluster is available."""
-    if under_way(situation):
-        return
-    # A member that is not fenced could keep serving the old data beside the restored cluster.
-    away = unaccounted(survey, RecoverOptions(situation.dead), situation.seats)
-    hosts = {node.name for node in survey.nodes if not node.accessible} - situation.dead
-    missing = tuple(dict.fromkeys([*away, *sorted(hosts)]))
-    if missing:
-        verb = "is" if len(missing) == 1 else "are"
-        so = f"{', '.join(missing)} {verb} neither reachable nor declared dead, and may go on serving the old data"
-        again = f"snapshot restore {quote(situation.chosen.name)}"
-        found = away_finding(survey, missing, situation.seats, so, dead=situation.dead, command=again)
-        raise Undetermined(f"{found.message}; nothing was changed", hint=found.advice)
-    if situation.replace_living:
-        return
-    living = [node.name for node in survey.healthy]
-    better = beyond(survey)
-    if better:
-        raise Refused(
-            f"{beyond_finding(survey, better).message}; nothing was changed",
-            hint="`fleetrecover diagnose` says how to go on from it; to restore the snapshot instead of both: --replace-living",
-        )
-    if living:
-        raise Refused(
-            f"the cluster has quorum and serves ({', '.join(living)}); a restore throws away what was written since the "
-            "snapshot; nothing was changed",
-            hint="if that is what you want: --replace-living",
-        )
-    unresponsive = unasked(survey, situation.seats)
-    may_serve = mute_finding(survey, unresponsive) if unresponsive else led_finding(survey, situation.seats)
-    if may_serve is not None:
-        raise Undetermined(
-            f"{may_serve.message}; nothing was changed",
-            hint=f"{may_serve.advice}; to restore the snapshot whatever is there: --replace-living",
-        )
-
-
-def check_matches(survey: Survey, situation: RestoreInputs) -> None:
-    """Raise Refused for a snapshot that is from another cluster, or too new for an image.
-
-    A snapshot is from another cluster if it shares no member id and no peer address with this one. Names do not count,
-    since RKE uses the same ones everywhere. Two clusters with the same addresses cannot be told apart.
-    """
-    chosen = situation.chosen
-    if under_way(situation):
-        return
-    for name, tool in situation.tools.items():
-        if tool.version and not is_supported(tool.version):
-            raise Refused(f"{SUPPORTED}, but {name} has {tool.version}; nothing was changed", hint=BY_HAND)
-    too_old = {
-        name: tool.version
-        for name, tool in situation.tools.items()
-        if tool.version and version_numbers(tool.version, 2) < version_numbers(chosen.cluster_version, 2)
-    }
-    if too_old:
-        details = ", ".join(f"{name} has {version}" for name, version in too_old.items())
-        raise Refused(
-            f"{chosen.name} is of a cluster of version {chosen.cluster_version}, too new for the etcd images here: {details}; "
-            "etcd cannot go back to an older version; nothing was changed",
-            hint="choose a snapshot from before the upgrade, or put the newer image on the nodes",
-        )
-    if not situation.other_cluster and is_of_another(survey, situation):
-        theirs = ", ".join(f"{member.name or '?'} at {', '.join(member.peer_urls)}" for member in chosen.members)
-        raise Refused(
-            f"{chosen.name} is of another cluster: its members were {theirs}, none of which is known here; nothing was changed",
-            hint="if that is what you want (these hosts replace those): --other-cluster",
-        )
 
 
 def make_restore_plan(
@@ -176,7 +91,7 @@ def make_restore_plan(
     job = RestoreJob(situation, str(note["token"]) if note else token, note)
     plan = build_restore_plan(ctx, job, resumed=ours is not None)
     check_restore(survey.fleet, plan)
-    blocker = refusal(survey, [step for part in plan.stages for step in part.steps])
+    blocker = blocking_finding(survey, [step for part in plan.stages for step in part.steps])
     if blocker is not None:
         raise Refused(f"{blocker.message}; nothing was changed", hint=blocker.advice or None)
     return plan

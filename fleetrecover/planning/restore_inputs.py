@@ -96,7 +96,7 @@ class RestorePlan:
         return any(isinstance(step, SendSnapshot) for step in self.steps)
 
 
-def is_of_another(survey: Survey, situation: RestoreInputs) -> bool:
+def is_from_other_cluster(survey: Survey, situation: RestoreInputs) -> bool:
     """Return whether no member id or peer address in the snapshot is known here. False if the snapshot lists no members."""
     ids = {seat.id for seat in situation.seats}
     places = {host_of_url(url) for seat in situation.seats for url in seat.peer_urls}

@@ -13,7 +13,7 @@ from fleetrecover.facts import Definition, NodeFacts, Restored
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.instances import reproducible_definition
 from fleetrecover.planning.plan import LeftOutReason
-from fleetrecover.planning.restore_inputs import BUMP, RestoreJob, is_of_another
+from fleetrecover.planning.restore_inputs import BUMP, RestoreJob, is_from_other_cluster
 from fleetrecover.runtime import runtime_of
 
 
@@ -152,7 +152,7 @@ def add_notes(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts], b
     were = {member.name for member in job.inputs.chosen.members}
     if were and were != members:
         ctx.notes.append(f"when it was taken the members were {', '.join(sorted(were))}")
-    if is_of_another(ctx.survey, job.inputs):
+    if is_from_other_cluster(ctx.survey, job.inputs):
         ctx.notes.append("the snapshot is of ANOTHER CLUSTER; what is here is replaced by it")
     if job.inputs.chosen.auth:
         ctx.notes.append("authentication is on in this snapshot: checks that ask etcd need a user and may fail")

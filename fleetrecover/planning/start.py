@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.election import candidate, electable
+from fleetrecover.planning.election import election_candidate, most_up_to_date
 from fleetrecover.planning.fencing import fence
 from fleetrecover.planning.instances import start_own_instance
 from fleetrecover.planning.run_record import open_run
@@ -16,9 +16,9 @@ def start_stages(ctx: PlanContext, names: tuple[str, ...]) -> list[Stage | None]
     for name in names:
         node = ctx.survey.node(name)
         lanes.append([*open_run(ctx, node, None), *start_own_instance(ctx, node, waits_for="nothing")])
-    first = electable(ctx.survey, names)
+    first = most_up_to_date(ctx.survey, names)
     term = first.log.hard_state.term if first.log is not None else 0
-    votes = candidate(ctx.survey, first, term, names)
+    votes = election_candidate(ctx.survey, first, term, names)
     wait = AwaitQuorum(*ctx.where(first), names, candidate=votes)
     others = [n for n in ctx.survey.nodes if n.name not in names and n.accessible and not ctx.is_dead(n)]
     # A running member that has lost acknowledged entries could elect a leader that lacks them, so it is stopped first.

@@ -148,7 +148,7 @@ def _stages(survey: Survey, run: str, kind: str, todo: Sequence[NodeFacts], star
                 [
                     BeginUndo(n.name, *where(n, run)),
                     *_hold(survey, n, run, starting),
-                    *_quiet(survey, n, run, todo, kind),
+                    *_stop_clients(survey, n, run, todo, kind),
                     *_stop(survey, n, run, starting),
                 ]
                 for n in todo
@@ -174,7 +174,7 @@ def make_undo(survey: Survey, run: str, states: Mapping[str, RestoreState] | Non
         refuse_beside(survey, run, todo)
     for node in todo:
         refuse_fleeting(survey, node, kept[node.name])
-    away = {node.name: why_away(node) for node in survey.nodes if not node.accessible}
+    away = {node.name: why_unreachable(node) for node in survey.nodes if not node.accessible}
     pinned = [run_dir.pin for run_dir in kept.values() if run_dir.pin]
     survivor = next((manifest.survivor for manifest in pinned if manifest.kind == kind), "")
     gone = [
@@ -213,7 +213,7 @@ def where(node: NodeFacts, run: str) -> tuple[RunPaths, str]:
     return RunPaths.of(node.data, run), node.data.real if node.data else DEFAULT_DATA
 
 
-def why_away(node: NodeFacts) -> str:
+def why_unreachable(node: NodeFacts) -> str:
     """Return why no steps can run on a node."""
     problem = node.cli_problem if node.reachable else node.problem
     return problem.message if problem else "it cannot be reached"
@@ -236,10 +236,10 @@ def _units(survey: Survey, run: str) -> Units:
 
 def _hold(survey: Survey, node: NodeFacts, run: str, starting: StartOrder) -> list[Step]:
     """Hold the units that could start etcd while its data is moved, unless the run still holds them."""
-    return [*_units(survey, run).hold(node)] if _ends_units(node, run, starting) else []
+    return [*_units(survey, run).hold(node)] if _stops_units(node, run, starting) else []
 
 
-def _ends_units(node: NodeFacts, run: str, starting: StartOrder) -> bool:
+def _stops_units(node: NodeFacts, run: str, starting: StartOrder) -> bool:
     """Return whether the node's units must stop: its data is moved, or they would restart an instance that is held back."""
     run_dir, held = node.keep(run), _held_back(node, run, starting)
     assert run_dir is not None
@@ -269,13 +269,13 @@ def _ours(node: NodeFacts, run: str) -> list[Container]:
     return [c for c in node.containers if c.made_for is not None and c.made_by == run]
 
 
-def _back(node: NodeFacts, container: Container, policy: str, *, runs: bool) -> bool:
+def _is_restored(node: NodeFacts, container: Container, policy: str, *, runs: bool) -> bool:
     """Return whether a container already has its original name and the given policy and state."""
     keep_name = next(run_dir.names[container.id] for run_dir in node.keeps if container.id in run_dir.names)
     return (container.name, container.restart_policy, container.running) == (keep_name, policy, runs)
 
 
-def _quiet(survey: Survey, node: NodeFacts, run: str, todo: Sequence[NodeFacts], kind: str) -> list[Step]:
+def _stop_clients(survey: Survey, node: NodeFacts, run: str, todo: Sequence[NodeFacts], kind: str) -> list[Step]:
     """Stop etcd's clients before a restore is undone: their watches must not see the revision go backwards."""
     kept = [(each, run_dir) for each in todo if (run_dir := each.keep(run)) is not None]
     if kind != RESTORE or not any(moves(*each) for each in kept):
@@ -292,11 +292,11 @@ def _stop(survey: Survey, node: NodeFacts, run: str, starting: StartOrder) -> li
     ours = _ours(node, run)
     if ours:
         steps.append(RemoveOurs(node.name, paths, data, tuple(c.name for c in ours)))
-    if _ends_units(node, run, starting):
+    if _stops_units(node, run, starting):
         units = _units(survey, run)
         steps += units.stop(node, units.aside(node))
     targets = [
-        FenceTarget(c.id, c.name, _aside(run_dir, paths, c), c.state == "paused")
+        FenceTarget(c.id, c.name, _backup_name(run_dir, paths, c), c.state == "paused")
         for c in node.containers
         if c.id in run_dir.names
         and not c.vanishes  # its unit stops it
@@ -328,7 +328,7 @@ def _made_meanwhile(node: NodeFacts, run_dir: RunDir) -> list[Container]:
     ]
 
 
-def _stand_ins(node: NodeFacts, run_dir: RunDir) -> dict[str, Container]:
+def _replacements(node: NodeFacts, run_dir: RunDir) -> dict[str, Container]:
     """Return the replacement for each original container that is gone, by the original's id.
 
     It has no --force-new-cluster, and either holds the name or is the latest to have held it before this run renamed
@@ -348,7 +348,7 @@ def started(survey: Survey, node: NodeFacts, keep: RunDir, container: Container)
     return container.running and container.id not in keep.ran and not by_unit
 
 
-def _aside(run_dir: RunDir, paths: RunPaths, container: Container) -> str:
+def _backup_name(run_dir: RunDir, paths: RunPaths, container: Container) -> str:
     """Return the backup name that a container has while its data is moved."""
     return container.name if container.kept_name else paths.kept_name(run_dir.names[container.id])
 
@@ -387,10 +387,10 @@ def _put_back(survey: Survey, node: NodeFacts, run: str, starting: StartOrder) -
         name = run_dir.names[c.id]
         ran = c.id in run_dir.ran and name not in held and name not in by_unit
         policy = "no" if name in held else run_dir.policies.get(c.id, "no")
-        if moved or not _back(node, c, policy, runs=c.running if name in by_unit else ran):
+        if moved or not _is_restored(node, c, policy, runs=c.running if name in by_unit else ran):
             wait = ran and node.name == starting.first
             steps.append(PutContainerBack(node.name, paths, data, c.id, name, policy, ran, wait))
-    for old, c in _stand_ins(node, run_dir).items():
+    for old, c in _replacements(node, run_dir).items():
         name = run_dir.names[old]
         ran = old in run_dir.ran and name not in held
         policy = "no" if name in held else run_dir.policies.get(old, "no")
@@ -407,7 +407,7 @@ def _held_back(node: NodeFacts, run: str, starting: StartOrder) -> dict[str, str
     assert run_dir is not None
     # A container recreated under the same name counts as the original.
     there = {run_dir.names.get(c.id) for c in node.containers} | {
-        run_dir.names[old] for old in _stand_ins(node, run_dir)
+        run_dir.names[old] for old in _replacements(node, run_dir)
     }
     return {name: why for cid, name in run_dir.names.items() if cid in run_dir.ran and name in there}
 
@@ -427,7 +427,7 @@ def remains(survey: Survey, run: str, held_back: Collection[tuple[str, str]] = (
         if run_dir is None or not node.accessible:
             continue
         wrong += [f"{node.name}: {called(survey, node, c)} of the run is still there" for c in _ours(node, run)]
-        own = {c.id: c for c in node.containers if c.id in run_dir.names} | _stand_ins(node, run_dir)
+        own = {c.id: c for c in node.containers if c.id in run_dir.names} | _replacements(node, run_dir)
         for old, container in own.items():
             name = run_dir.names[old]
             was = (name, "no" if (node.name, name) in held_back else run_dir.policies.get(old, "no"))

@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.histories import given_up
+from fleetrecover.cluster.logs import writes_beyond
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.replica import writes_beyond
 from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.histories import beyond_finding

@@ -6,7 +6,7 @@ import pytest
 
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.facts import Server
-from fleetrecover.planning.methods.reseed_preflight import SPARE, ReseedSpec, need, reseeding
+from fleetrecover.planning.methods.reseed_preflight import WAL_SEGMENT, ReseedSpec, seed_size, specify_reseed
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import AdoptSeed
 from tests.planning.methods.test_reseed import ALL, container, data, fleet
@@ -23,7 +23,7 @@ def servers(authority="ours", token="settings"):
 
 
 def refusals(survey):
-    found = reseeding(survey, ALL, "n1")
+    found = specify_reseed(survey, ALL, "n1")
     return [] if isinstance(found, ReseedSpec) else [(each.host, each.code) for each in found]
 
 
@@ -44,7 +44,7 @@ def test_only_another_clusters_certificates_are_moved(authority, moved):
 
 
 def test_every_server_needs_room_for_two_copies():
-    copy = need(servers().node("n1"))
-    assert refusals(data(servers(), "n4", free=copy + SPARE)) == []
-    assert refusals(data(servers(), "n3", free=2 * copy + SPARE - 1)) == [("n3", "no-space")]
-    assert refusals(data(servers(), "n3", free=2 * copy + SPARE)) == []
+    copy = seed_size(servers().node("n1"))
+    assert refusals(data(servers(), "n4", free=copy + WAL_SEGMENT)) == []
+    assert refusals(data(servers(), "n3", free=2 * copy + WAL_SEGMENT - 1)) == [("n3", "no-space")]
+    assert refusals(data(servers(), "n3", free=2 * copy + WAL_SEGMENT)) == []

@@ -9,8 +9,8 @@ from typing import Self
 from fleetrecover import steps as s
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
-from fleetrecover.planning import restore as r
 from fleetrecover.planning import undo as u
+from fleetrecover.planning.restore_inputs import RestorePlan
 from tests.fakes.nodes import Effect, FakeFleet, Node, make_container, make_log
 from tests.fakes.undo import UndoFleet
 from tests.planning.test_restore import make
@@ -89,7 +89,7 @@ class RestoreFleet(UndoFleet):
             node.others.append(replace(made, id="new", name=step.name, labels=labels, state="exited"))
         self._start(node, "new")
 
-    def plan(self, dead: tuple[str, ...]) -> r.RestorePlan:
+    def plan(self, dead: tuple[str, ...]) -> RestorePlan:
         """The plan, as the same command makes it now."""
         there = dict.fromkeys(self.running, NEIGHBOURS)
         return make(self.survey(), states=self.states, neighbours=there, dead=dead, replace_living=True)

@@ -9,7 +9,7 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.errors import StoppedPartWay
 from fleetrecover.flows import restore as flow
-from fleetrecover.planning import restore as r
+from fleetrecover.planning.restore_inputs import RestorePlan
 from fleetrecover.planning.units import HOLD
 from tests.planning.test_restore_units import managed
 from tests.planning.test_units import REMAKES
@@ -35,19 +35,19 @@ class Recorder:
 
 
 class Looker:
-    def __init__(self, plan: r.RestorePlan) -> None:
+    def __init__(self, plan: RestorePlan) -> None:
         self.plan = plan
 
-    def look(self, run: str, token: str) -> tuple[Any, r.RestorePlan]:
+    def look(self, run: str, token: str) -> tuple[Any, RestorePlan]:
         assert (run, token) == (self.plan.run, self.plan.token)
         return "seen", self.plan
 
 
-def working(then: r.RestorePlan) -> Any:
+def working(then: RestorePlan) -> Any:
     return flow._Run(means=None, looker=Looker(then), grip=None)  # type: ignore[arg-type]
 
 
-def held_and_then() -> tuple[r.RestorePlan, s.Stage, r.RestorePlan]:
+def held_and_then() -> tuple[RestorePlan, s.Stage, RestorePlan]:
     """The plan, what it holds, and the plan once that is held."""
     fleet = managed(REMAKES)
     plan = fleet.plan(())

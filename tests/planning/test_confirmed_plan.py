@@ -8,7 +8,7 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.errors import StoppedPartWay
-from fleetrecover.planning.fingerprint import check_agreement
+from fleetrecover.planning.agreement import check_agreement
 from fleetrecover.planning.plan import Plan
 from fleetrecover.survivor.choice import Choice, ProofKind
 from tests.fakes.nodes import FakeFleet

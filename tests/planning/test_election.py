@@ -11,7 +11,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import RESEED, RESET, NodeFacts, Survey
-from fleetrecover.planning.election import alone, candidate, electable
+from fleetrecover.planning.election import election_candidate, most_up_to_date, sole_candidate
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import AwaitQuorum, StartOriginal
 from tests.fakes import logs
@@ -46,7 +46,7 @@ def peer_at(survey: Survey, url: str) -> Survey:
 
 def test_the_member_by_its_own_address_and_files() -> None:
     survey = secured(fleet(), "n1")
-    found = candidate(survey, survey.node("n1"), 77, ALL)
+    found = election_candidate(survey, survey.node("n1"), 77, ALL)
     assert found is not None
     assert (found.url, found.term, found.votes, found.ports) == ("https://10.0.0.1:2380", 77, 1, (2380,))
     assert found.sender != found.member_id
@@ -56,25 +56,25 @@ def test_the_member_by_its_own_address_and_files() -> None:
 @pytest.mark.parametrize("files", [{"key-file": ""}, {"trusted-ca-file": ""}, {"cert-file": "/nowhere/on/the/host"}])
 def test_without_its_files_it_waits(files: dict[str, str]) -> None:
     survey = secured(fleet(), "n1", **files)
-    assert candidate(survey, survey.node("n1"), 77, ALL) is None
+    assert election_candidate(survey, survey.node("n1"), 77, ALL) is None
 
 
 def test_without_others_it_waits() -> None:
     survey = secured(fleet(), "n1")
-    assert candidate(survey, survey.node("n1"), 77, ["n1"]) is None
+    assert election_candidate(survey, survey.node("n1"), 77, ["n1"]) is None
 
 
 @pytest.mark.parametrize("url", ["http://10.0.0.2:2380", "https://10.0.0.2", "https://10.0.0.2:port"])
 def test_peers_that_cannot_be_counted_are_waited_for(url: str) -> None:
     survey = peer_at(secured(fleet(), "n1"), url)
-    assert candidate(survey, survey.node("n1"), 77, ALL) is None
+    assert election_candidate(survey, survey.node("n1"), 77, ALL) is None
 
 
 def test_on_a_network_of_its_own_its_connections_are_not_seen() -> None:
     survey = secured(fleet(), "n1")
     [own] = survey.node("n1").containers
     survey = changed(survey, "n1", containers=(replace(own, network="bridge"),))
-    assert candidate(survey, survey.node("n1"), 77, ALL) is None
+    assert election_candidate(survey, survey.node("n1"), 77, ALL) is None
 
 
 def test_whose_log_ends_last_has_the_votes_of_all() -> None:
@@ -82,7 +82,7 @@ def test_whose_log_ends_last_has_the_votes_of_all() -> None:
     log = survey.node("n2").log
     assert log is not None
     survey = changed(survey, "n2", log=replace(log, last=replace(log.last, term=9, index=1)))
-    assert electable(survey, ALL).name == "n2"
+    assert most_up_to_date(survey, ALL).name == "n2"
 
 
 def test_a_reseed_calls_the_election_in_its_own_term() -> None:
@@ -118,13 +118,13 @@ def test_a_reseed_of_fewer_hosts_calls_it_too(dead: set[str], votes: int) -> Non
 @pytest.mark.parametrize(("started", "votes"), [(2, 1), (3, 2), (5, 2)])
 def test_it_waits_for_no_more_votes_than_it_needs_or_can_get(started: int, votes: int) -> None:
     survey = secured(fleet(5), "n1")
-    found = candidate(survey, survey.node("n1"), 77, [each.name for each in survey.nodes[:started]])
+    found = election_candidate(survey, survey.node("n1"), 77, [each.name for each in survey.nodes[:started]])
     assert found is not None and (found.votes, found.sender) == (votes, 2)
 
 
 def test_a_learner_does_not_stand() -> None:
     survey = changed(secured(fleet(), "n1"), "n1", log=logs.log(1, [(2, 20)], voters=(2, 3), learners=(1,)))
-    assert candidate(survey, survey.node("n1"), 77, ALL) is None
+    assert election_candidate(survey, survey.node("n1"), 77, ALL) is None
 
 
 def test_one_that_its_peers_know_without_tls_waits() -> None:
@@ -132,7 +132,7 @@ def test_one_that_its_peers_know_without_tls_waits() -> None:
     known = survey.node("n1").log
     assert known is not None
     survey = changed(survey, "n2", log=replace(known, node_id=2))
-    assert candidate(survey, survey.node("n2"), 77, ALL) is None
+    assert election_candidate(survey, survey.node("n2"), 77, ALL) is None
 
 
 def test_one_that_listens_without_tls_waits_whatever_files_it_names() -> None:
@@ -141,4 +141,4 @@ def test_one_that_listens_without_tls_waits_whatever_files_it_names() -> None:
     assert own.config is not None
     plain = replace(own, config=replace(own.config, advertise_peer_urls=("http://10.0.0.1:2380",)))
     survey = changed(survey, "n1", containers=(plain,))
-    assert alone(survey, survey.node("n1")) is None
+    assert sole_candidate(survey, survey.node("n1")) is None

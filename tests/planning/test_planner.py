@@ -26,7 +26,7 @@ from fleetrecover.planning.instances import fleet_restart_policy, require_defini
 from fleetrecover.planning.join import hand_over_stage, member_identity
 from fleetrecover.planning.methods.reset import holds_voter_data, reset_steps
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.planner import made_like
+from fleetrecover.planning.planner import definition_like
 from fleetrecover.planning.run_record import close_stale_runs, needs_closing, recovery_manifest
 from fleetrecover.planning.space import SPACE_MARGIN
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
@@ -533,7 +533,7 @@ def test_an_etcd_made_after_anothers_has_its_hosts_own_name_and_addresses() -> N
     seen = fleet.survey()
     node, model = seen.node("n2"), model_for(seen, seen.node("n2"))
     assert model is not None and model.name == "n1", "which has data"
-    config = Containers().config(made_like(seen, node, model))
+    config = Containers().config(definition_like(seen, node, model))
     assert (config.name, config.advertise_peer_urls) == ("etcd-n2", (f"https://{address(2)}:2380",))
 
 

@@ -20,7 +20,14 @@ from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import EtcdStatus, Problem, RunDir, RunManifest, Survey
 from fleetrecover.planning import restore as r
-from fleetrecover.planning.restore_inputs import ChosenSnapshot, RestoreInputs
+from fleetrecover.planning.restore_inputs import (
+    BUMP,
+    KIND,
+    ChosenSnapshot,
+    RestoreInputs,
+    RestorePlan,
+    is_from_other_cluster,
+)
 from fleetrecover.runtime.containers import Containers
 from tests.fakes import surveys
 from tests.fakes.logs import log
@@ -48,13 +55,13 @@ def situation(survey: Survey, **more: Any) -> RestoreInputs:
     )
 
 
-def make(survey: Survey, **more: Any) -> r.RestorePlan:
+def make(survey: Survey, **more: Any) -> RestorePlan:
     return r.make_restore_plan(
         survey, situation(survey, **more), run="r1", token="t1", started="2020-01-01T00:00:00Z", tool="test"
     )
 
 
-def kinds(plan: r.RestorePlan, node: str) -> list[str]:
+def kinds(plan: RestorePlan, node: str) -> list[str]:
     return [type(step).__name__ for step in plan.steps if step.node == node]
 
 
@@ -83,7 +90,7 @@ def test_everybody_gets_the_same_token_and_members() -> None:
 
 def test_the_revision_is_raised_only_where_every_tool_can() -> None:
     survey = FakeFleet.broken(2).survey()
-    assert make(survey, tools={"n1": NEW, "n2": NEW}).bump == r.BUMP
+    assert make(survey, tools={"n1": NEW, "n2": NEW}).bump == BUMP
     mixed = make(survey, tools={"n1": NEW, "n2": OLD})
     assert mixed.bump == 0
     assert any("cannot raise" in note for note in mixed.notes)
@@ -240,7 +247,7 @@ def test_a_reset_that_has_moved_nothing_is_in_nobodys_way() -> None:
 
 def test_a_restore_that_has_moved_data_is_finished_whoever_is_away() -> None:
     """And is one as soon as it has moved any."""
-    away = with_keep(FakeFleet.broken(3, dead=1).survey(), r.KIND, original=True)
+    away = with_keep(FakeFleet.broken(3, dead=1).survey(), KIND, original=True)
     plan = make(away, states={"n1": state("original"), "n2": state("restored")})
     assert (plan.resumed, plan.targets) == (True, ("n1", "n2"))
     with pytest.raises(Undetermined):
@@ -248,7 +255,7 @@ def test_a_restore_that_has_moved_data_is_finished_whoever_is_away() -> None:
 
 
 def test_a_host_that_the_run_had_not_reached_is_told_what_the_others_were() -> None:
-    survey = with_keep(FakeFleet.broken(2).survey(), r.KIND, original=False)
+    survey = with_keep(FakeFleet.broken(2).survey(), KIND, original=False)
     begun = state("restored")
     plan = make(survey, states={"n1": RestoreState(), "n2": begun})
     assert [(step.node, step.note) for step in plan.steps if isinstance(step, s.NoteRestore)] == [("n1", begun.note)]
@@ -261,14 +268,14 @@ def test_a_host_that_the_run_had_not_reached_is_told_what_the_others_were() -> N
 
 
 def test_recover_leaves_an_open_restore_alone() -> None:
-    survey = with_keep(FakeFleet.broken(2).survey(), r.KIND, original=True)
+    survey = with_keep(FakeFleet.broken(2).survey(), KIND, original=True)
     found = diagnose(survey, RecoverOptions())
     assert found.remedy.value == "blocked"
     assert any(finding.code == "restore-open" for finding in found.findings)
 
 
 def test_a_restore_that_reached_some_nodes_is_not_called_two_clusters() -> None:
-    survey = with_keep(FakeFleet.broken(2).survey(), r.KIND, original=True)
+    survey = with_keep(FakeFleet.broken(2).survey(), KIND, original=True)
     other = replace(survey.nodes[1], log=log(2, [(1, 3)], cluster=77))
     found = diagnose(replace(survey, nodes=(survey.nodes[0], other)), RecoverOptions())
     assert found.remedy.value == "blocked"
@@ -277,7 +284,7 @@ def test_a_restore_that_reached_some_nodes_is_not_called_two_clusters() -> None:
 
 
 def test_resumed_with_the_first_token_and_only_what_is_missing() -> None:
-    survey = with_keep(FakeFleet.broken(2).survey(), r.KIND, original=True)
+    survey = with_keep(FakeFleet.broken(2).survey(), KIND, original=True)
     states = {"n1": state("snapshot.db", "original", "adopted"), "n2": state("snapshot.db", "restored")}
     plan = make(survey, states=states)
     assert plan.resumed
@@ -290,7 +297,7 @@ def test_resumed_with_the_first_token_and_only_what_is_missing() -> None:
 
 
 def test_resumed_before_all_was_ready_sends_again() -> None:
-    survey = with_keep(FakeFleet.broken(2).survey(), r.KIND, original=False)
+    survey = with_keep(FakeFleet.broken(2).survey(), KIND, original=False)
     plan = make(survey, states={"n1": state("restored"), "n2": state()})
     assert plan.needs_snapshot
     assert "RestoreData" not in kinds(plan, "n1")
@@ -299,7 +306,7 @@ def test_resumed_before_all_was_ready_sends_again() -> None:
 
 
 def test_another_snapshot_cannot_slip_into_an_open_restore() -> None:
-    survey = with_keep(FakeFleet.broken(2).survey(), r.KIND, original=True)
+    survey = with_keep(FakeFleet.broken(2).survey(), KIND, original=True)
     states = {"n1": state("original"), "n2": state()}
     for name, hint in (("snap", ""), ("later", "finish it with `fleetrecover snapshot restore snap`, or ")):
         with pytest.raises(Refused, match="another snapshot") as told:
@@ -367,7 +374,7 @@ def test_a_restart_policy_stays_what_it_was(policy: str) -> None:
 
 
 THREE = FakeFleet.broken(3).survey()
-OPEN = with_keep(THREE, r.KIND, original=True)
+OPEN = with_keep(THREE, KIND, original=True)
 HALF = {"n1": state("original", "adopted"), "n2": state("restored")}
 """It has begun on two hosts, and the first has its new data in place."""
 
@@ -470,14 +477,14 @@ def test_a_learner_of_the_snapshot_is_not_noted_as_a_voter() -> None:
 
 def test_a_raised_revision_is_told_and_none_is_raised_half_way() -> None:
     tools = dict.fromkeys(("n1", "n2", "n3"), NEW)
-    assert any(note.startswith(f"the revision is raised by {r.BUMP} ") for note in make(THREE, tools=tools).notes)
+    assert any(note.startswith(f"the revision is raised by {BUMP} ") for note in make(THREE, tools=tools).notes)
     assert make(OPEN, states=HALF, tools=tools).bump == 0
 
 
 def test_a_snapshot_is_known_by_a_member_that_only_a_database_names() -> None:
     members = (Member(0x77, "x", ("https://192.0.2.1:2380",)),)
     survey = surveys.survey(surveys.node(1, db=replace(surveys.database(9), members=members)))
-    assert not r.is_of_another(survey, situation(survey, chosen=replace(CHOSEN, members=members)))
+    assert not is_from_other_cluster(survey, situation(survey, chosen=replace(CHOSEN, members=members)))
 
 
 def test_a_host_without_a_container_keeps_its_peer_address() -> None:

@@ -17,6 +17,7 @@ from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, EtcdStatus, Survey
 from fleetrecover.planning import restore as r
+from fleetrecover.planning.restore_inputs import KIND, is_from_other_cluster, under_way
 from fleetrecover.planning.space import SPACE_MARGIN
 from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet
@@ -27,7 +28,7 @@ from tests.planning.test_restore import CHOSEN, NEW, OLD, make, situation, state
 @cache
 def begun(nodes: int = 2) -> Survey:
     """All are down, and a restore has moved data."""
-    return with_keep(FakeFleet.broken(nodes).survey(), r.KIND, original=True)
+    return with_keep(FakeFleet.broken(nodes).survey(), KIND, original=True)
 
 
 def own(state: str = "exited", **more: Any) -> Container:
@@ -127,7 +128,7 @@ def test_what_was_agreed_to_is_another_restore_once_data_was_moved() -> None:
     plan = make(seen)
     assert r.fingerprint(seen, plan) == r.fingerprint(FakeFleet.broken(2).survey(), plan)
     assert len(r.fingerprint(seen, plan)) == 16
-    assert r.fingerprint(begun(), plan) != r.fingerprint(with_keep(seen, r.KIND, original=False), plan)
+    assert r.fingerprint(begun(), plan) != r.fingerprint(with_keep(seen, KIND, original=False), plan)
     [own] = seen.node("n2").containers
     for change in (
         {"containers": (replace(own, id="new"),)},
@@ -146,7 +147,7 @@ def test_a_snapshot_is_of_this_cluster_where_one_thing_of_its_members_is_known(k
     member = Member(7, "x", ("https://10.7.7.7:2380",))
     seen = surveys.survey(surveys.node(1, containers=()))
     [node] = seen.nodes
-    assert r.is_of_another(seen, replace(situation(seen, chosen=replace(CHOSEN, members=(member,)))))
+    assert is_from_other_cluster(seen, replace(situation(seen, chosen=replace(CHOSEN, members=(member,)))))
     host, seats = node.host, tuple[ClusterMember, ...]()
     match known:
         case "an id":
@@ -159,15 +160,17 @@ def test_a_snapshot_is_of_this_cluster_where_one_thing_of_its_members_is_known(k
             host = replace(host, etcd_address="10.7.7.7")
     there = (own(config=EtcdConfig.read(from_argv(OWN_URL))),) if known == "its container's" else ()
     here = replace(seen, nodes=(replace(node, host=host, containers=there),))
-    assert not r.is_of_another(here, replace(situation(here, chosen=replace(CHOSEN, members=(member,))), seats=seats))
+    assert not is_from_other_cluster(
+        here, replace(situation(here, chosen=replace(CHOSEN, members=(member,))), seats=seats)
+    )
 
 
 def test_a_restore_is_under_way_where_a_host_without_data_has_got_some() -> None:
     """Nothing was moved aside there; what was restored and is in place is enough."""
     for parts, moved in ((("restored",), False), (("adopted",), True), (("original",), True)):
-        assert r.under_way(situation(begun(), states={"n1": state(*parts)})) is moved
+        assert under_way(situation(begun(), states={"n1": state(*parts)})) is moved
     noted = state("original")
-    assert not r.under_way(situation(begun(), states={"n1": replace(noted, note=None)})), "nothing was restored yet"
+    assert not under_way(situation(begun(), states={"n1": replace(noted, note=None)})), "nothing was restored yet"
 
 
 def test_who_is_stopped_is_what_runs_or_would_and_what_has_the_name() -> None:

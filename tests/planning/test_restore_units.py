@@ -9,6 +9,7 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.errors import Refused
 from fleetrecover.planning import restore as r
+from fleetrecover.planning.restore_inputs import RestorePlan
 from fleetrecover.planning.units import HOLD, RELEASE, TOUCHING
 from tests.fakes.nodes import Unit
 from tests.fakes.restore import RestoreFleet, broken
@@ -24,11 +25,11 @@ def managed(unit: Unit, nodes: int = 3, wiped: int = 1, without: int = 0) -> Res
     return fleet
 
 
-def everything(plan: r.RestorePlan) -> list[s.Step]:
+def everything(plan: RestorePlan) -> list[s.Step]:
     return [*plan.steps, *(plan.closing.steps if plan.closing else ())]
 
 
-def kinds(plan: r.RestorePlan, node: str) -> list[type[s.Step]]:
+def kinds(plan: RestorePlan, node: str) -> list[type[s.Step]]:
     return [type(step) for step in plan.steps if step.node == node]
 
 

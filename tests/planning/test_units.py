@@ -17,7 +17,7 @@ from fleetrecover.errors import Refused
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, NodeFacts, RunDir, Survey
 from fleetrecover.planning import undo as u
 from fleetrecover.planning.fingerprint import basis, differences
-from fleetrecover.planning.guards import refusal
+from fleetrecover.planning.guards import blocking_finding
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.planning.undo_safety import StartOrder
@@ -280,12 +280,12 @@ def test_a_step_that_nothing_holds_a_unit_for_is_refused() -> None:
     base = first_plan(lost()).steps[0]
     where = (base.node, base.paths, base.data)
     fence, hold = s.Fence(*where, ()), s.HoldUnit(*where, "etcd.service")
-    told = refusal(survey, [fence])
+    told = blocking_finding(survey, [fence])
     assert told is not None
     assert (told.code, told.severity) == ("managed-by-unit", Severity.ERROR)
-    assert refusal(survey, [hold, fence]) is None
-    assert refusal(survey, [replace(hold, unit="other.service"), fence]) is not None
-    assert refusal(survey, [replace(hold, node="n2"), fence]) is not None
+    assert blocking_finding(survey, [hold, fence]) is None
+    assert blocking_finding(survey, [replace(hold, unit="other.service"), fence]) is not None
+    assert blocking_finding(survey, [replace(hold, node="n2"), fence]) is not None
     for run, free in ((base.paths.run, frozenset[str]()), ("r-other", frozenset({"etcd.service"}))):
         held = change(survey, 0, held_by=run)
         assert unheld(held, held.nodes[0], [fence]) == free

@@ -15,11 +15,11 @@ time.
 """
 DISK = 300_000_000
 """Bytes per second for the copy on the survivor's disk, which both methods make."""
-RESEEDED = 4.0
+RESEED_SECONDS = 4.0
 """Fixed seconds of a reseed."""
 RESET_SECONDS = 4.0
 """Fixed seconds until a reset survivor accepts writes."""
-JOINED = 4.0
+JOIN_SECONDS = 4.0
 """Fixed seconds for each member that joins."""
 
 
@@ -50,18 +50,18 @@ class TimeEstimates:
     def reset(self) -> TimeEstimate:
         """The survivor starts alone, and the others join one at a time."""
         begun, others = RESET_SECONDS + self._all / DISK, self.hosts - 1
-        return TimeEstimate(begun, begun + others * JOINED + others * self.size / NETWORK)
+        return TimeEstimate(begun, begun + others * JOIN_SECONDS + others * self.size / NETWORK)
 
     @property
     def reseed(self) -> TimeEstimate:
         """Every member gets the data, then all start."""
-        whole = RESEEDED + self._all / DISK + (self.hosts - 1) * self._all / NETWORK
+        whole = RESEED_SECONDS + self._all / DISK + (self.hosts - 1) * self._all / NETWORK
         return TimeEstimate(whole, whole)
 
     @property
     def quorum_first(self) -> TimeEstimate:
         """A reseed whose quorum starts before the others have the data."""
-        begun = RESEEDED + self._all / DISK + (quorum(self.hosts) - 1) * self._all / NETWORK
+        begun = RESEED_SECONDS + self._all / DISK + (quorum(self.hosts) - 1) * self._all / NETWORK
         return TimeEstimate(begun, self.reseed.whole)
 
     @property

@@ -25,7 +25,7 @@ from fleetrecover.errors import Refused
 from fleetrecover.facts import Definition, NodeFacts, Proof, Role
 from fleetrecover.model import Fleet
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.election import alone, candidate
+from fleetrecover.planning.election import election_candidate, sole_candidate
 from fleetrecover.planning.fencing import (
     existing_quarantines,
     fence,
@@ -43,7 +43,15 @@ from fleetrecover.planning.instances import (
 )
 from fleetrecover.planning.join import ensure_requirements
 from fleetrecover.planning.methods.reseed_invariants import check_reseed
-from fleetrecover.planning.methods.reseed_preflight import Refusal, ReseedSpec, SeedTarget, built, need, reseeding, told
+from fleetrecover.planning.methods.reseed_preflight import (
+    Refusal,
+    ReseedSpec,
+    SeedTarget,
+    derive_definition,
+    join_reasons,
+    seed_size,
+    specify_reseed,
+)
 from fleetrecover.planning.ownership import data_owner
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.run_record import close_stale_runs, discard_name, open_run
@@ -63,14 +71,14 @@ from fleetrecover.steps import (
 
 FIRST, REST, FOLLOW = "adopt-first", "adopt", "follow"
 """The stages that adopt new data: on the survivor, on the others, and on those that follow once a quorum is available."""
-COMMON = frozenset({"", "host", "none", "bridge", "default"})
+BUILTIN_NETWORKS = frozenset({"", "host", "none", "bridge", "default"})
 """Networks that exist on every host. A container on another network starts only while that network exists."""
 
 
-def refuse(refusals: Sequence[Refusal]) -> Refused:
+def reseed_error(refusals: Sequence[Refusal]) -> Refused:
     """Return the error for a cluster that cannot be reseeded."""
     return Refused(
-        f"it cannot be reseeded: {told(refusals)}; nothing was changed",
+        f"it cannot be reseeded: {join_reasons(refusals)}; nothing was changed",
         hint="mend that, or let the survivor be reset and the others join it: --method reset",
     )
 
@@ -87,9 +95,9 @@ def refusals(ctx: PlanContext) -> list[Refused]:
         )
     # Once the survivor has adopted its data, members may have voted: the reseed has to be finished.
     if not ctx.is_adopted(ctx.survivor_node):
-        reseed = reseeding(ctx.survey, ctx.options, ctx.survivor_node.name)
+        reseed = specify_reseed(ctx.survey, ctx.options, ctx.survivor_node.name)
         if not isinstance(reseed, ReseedSpec):
-            found.append(refuse(reseed))
+            found.append(reseed_error(reseed))
     return found
 
 
@@ -97,9 +105,9 @@ def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     """Return the remaining stages, and the hosts that join as new members once there is quorum."""
     if ctx.is_adopted(ctx.survivor_node):
         return resume_stages(ctx)
-    reseed = reseeding(ctx.survey, ctx.options, ctx.survivor_node.name)
+    reseed = specify_reseed(ctx.survey, ctx.options, ctx.survivor_node.name)
     if not isinstance(reseed, ReseedSpec):
-        raise refuse(reseed)
+        raise reseed_error(reseed)
     _note_risks(ctx)
     begin, wait = _waves(ctx, reseed)
     nodes, hosts = [ctx.survey.node(target.host) for target in begin], [target.host for target in begin]
@@ -237,7 +245,7 @@ def _prepare_stage(ctx: PlanContext, hosts: Sequence[str]) -> Stage | None:
 
 def _derived_definition(ctx: PlanContext, node: NodeFacts) -> tuple[Definition, tuple[str, ...]]:
     """Return a definition for a node that has none, and the values that were replaced in the survivor's."""
-    return built(
+    return derive_definition(
         ctx.survey,
         node,
         ctx.survivor_node,
@@ -266,7 +274,7 @@ def _seed(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec) -> Step:
         seed=reseed.seed(target),
         end=reseed.log.last,
         voters=reseed.voters,
-        need=need(ctx.survivor_node),
+        need=seed_size(ctx.survivor_node),
         owner=data_owner(own.spec if own else None, node, [ctx.survivor_node]),
         mode=data.mode if data is not None and absent else "",
         label=data.label if data is not None and absent else "",
@@ -311,7 +319,7 @@ def _boot_and_verify(ctx: PlanContext, reseed: ReseedSpec, *, itself: bool) -> t
         kept=paths,
         seed=reseed.alone,
         end=reseed.log.last,
-        need=need(survivor),
+        need=seed_size(survivor),
         quarantine=quarantine_names(ctx, survivor),
         itself=itself,
     )
@@ -348,9 +356,9 @@ def _start_stages(
     hosts = [node.name for node in nodes]
     lanes = [_ensure_started(ctx, node) if node.name in adopted else [_start_member(ctx, node)] for node in nodes]
     called = (
-        candidate(ctx.survey, ctx.survivor_node, term, hosts)
+        election_candidate(ctx.survey, ctx.survivor_node, term, hosts)
         if len(hosts) > 1
-        else alone(ctx.survey, ctx.survivor_node)
+        else sole_candidate(ctx.survey, ctx.survivor_node)
     )
     wait = AwaitQuorum(*ctx.where(ctx.survivor_node), nodes=tuple(hosts), else_reset=False, candidate=called)
     return [
@@ -383,7 +391,7 @@ def _start_member(ctx: PlanContext, node: NodeFacts, waits_for: str = "nothing")
         return _start_new(ctx, node, waits_for)
     own = require_instance(ctx, node)
     policy, replaces = true_policy(node, own), temporary_instance(ctx, node)
-    if own.network not in COMMON:
+    if own.network not in BUILTIN_NETWORKS:
         ctx.notes.append(f"{node.name}'s {called(ctx.survey, node, own)} starts on its network {own.network}")
     return StartOriginal(*ctx.where(node), own.id, ctx.instance_name(node), policy, replaces, waits_for)
 

@@ -43,11 +43,11 @@ HIGHEST_TERM = 1 << 62
 """The highest usable term. Raft has 64 bits, but etcd's JSON is read with 63."""
 FROM_DATABASE = (3, 6)
 """From this version on, etcd reads its membership from the database instead of the `.snap` file and the WAL."""
-TRIED = ((3, 2), (3, 3), (3, 4), (3, 5), (3, 6), (3, 7))
+TESTED_VERSIONS = ((3, 2), (3, 3), (3, 4), (3, 5), (3, 6), (3, 7))
 """The etcd versions on which reseeding has been tested."""
-SPARE = 64 * 1024 * 1024
+WAL_SEGMENT = 64 * 1024 * 1024
 """Bytes in a WAL segment. etcd preallocates one more at start-up."""
-GROWTH = 16 * 1024 * 1024
+DB_GROWTH = 16 * 1024 * 1024
 """Bytes by which bbolt grows its file, which may therefore be that much larger than the part in use."""
 
 
@@ -105,7 +105,7 @@ class ReseedSpec:
         return tuple(target.host for target in self.heirs)
 
 
-def reseeding(survey: Survey, wish: RecoverOptions, survivor: str) -> ReseedSpec | tuple[Refusal, ...]:
+def specify_reseed(survey: Survey, wish: RecoverOptions, survivor: str) -> ReseedSpec | tuple[Refusal, ...]:
     """Return the reseed from that survivor, or every reason against it. `wish.dead` must be resolved to hosts and ids."""
     source = survey.node(survivor)
     if source.log is None:
@@ -115,7 +115,7 @@ def reseeding(survey: Survey, wish: RecoverOptions, survivor: str) -> ReseedSpec
     targets = tuple(
         SeedTarget(member.host, member)
         for member in members
-        if member.host is not None and _at_hand(survey, wish, member)
+        if member.host is not None and _is_available(survey, wish, member)
     )
     kept = {target.member.id for target in targets}
     removed = tuple(member for member in members if member.id not in kept)
@@ -128,7 +128,7 @@ def reseeding(survey: Survey, wish: RecoverOptions, survivor: str) -> ReseedSpec
     return refused or found
 
 
-def _at_hand(survey: Survey, options: RecoverOptions, member: ClusterMember) -> bool:
+def _is_available(survey: Survey, options: RecoverOptions, member: ClusterMember) -> bool:
     return member.host is not None and survey.node(member.host).accessible and not member.among(options.dead)
 
 
@@ -158,10 +158,10 @@ def _fleet(survey: Survey, found: ReseedSpec) -> Iterator[Refusal]:
     for one in wrong:
         text = f"{one.host} has the data of a member whose peer URL is that of {', '.join(one.named)}"
         yield Refusal(one.host, "wrong-host", text)
-    yield from _twice(survey)
+    yield from _duplicate_members(survey)
 
 
-def _twice(survey: Survey) -> Iterator[Refusal]:
+def _duplicate_members(survey: Survey) -> Iterator[Refusal]:
     """Refuse two hosts with one member's data: both would run as that member."""
     ids = Counter(node.log.node_id for node in survey.nodes if node.accessible and node.log is not None)
     for node in survey.nodes:
@@ -175,7 +175,7 @@ def _versions(survey: Survey, found: ReseedSpec) -> Iterator[Refusal]:
     # a host without a definition will run the survivor's image
     said = {host: version_of(survey, survey.node(host if host in images else found.survivor)) for host in found.hosts}
     minors = {version_numbers(version, 2) for version in said.values()}
-    if len(set(images.values())) != 1 and not _go_together(minors):
+    if len(set(images.values())) != 1 and not _are_compatible(minors):
         details = ", ".join(f"{host} {version or 'not known'}" for host, version in said.items())
         text = f"the hosts' etcds are not surely of one version, or of two that follow each other: {details}"
         yield Refusal(None, "versions-differ", text)
@@ -183,14 +183,14 @@ def _versions(survey: Survey, found: ReseedSpec) -> Iterator[Refusal]:
     stored = survivor.db.cluster_version if survivor.db is not None else ""
     version = said.get(found.survivor) or stored or found.log.configuration_at_end.cluster_version
     newest = max(version_numbers(version, 2), *minors)
-    if newest not in TRIED:
-        tried = ", ".join(f"{major}.{minor}" for major, minor in TRIED)
+    if newest not in TESTED_VERSIONS:
+        tried = ", ".join(f"{major}.{minor}" for major, minor in TESTED_VERSIONS)
         yield Refusal(None, "version-untried", f"reseeding was tried on etcd {tried}; this is {version or 'not known'}")
     elif newest >= FROM_DATABASE:
         yield from _stores(survivor, found.log)
 
 
-def _go_together(minors: Collection[tuple[int, ...]]) -> bool:
+def _are_compatible(minors: Collection[tuple[int, ...]]) -> bool:
     """Return whether the versions can share a cluster during an upgrade: all known, and at most one minor version
     apart.
 
@@ -290,7 +290,7 @@ def _definition(survey: Survey, node: NodeFacts, member: ClusterMember, survivor
     if own.spec is None or own.config is None or own.config.opaque:
         text = f"{node.name}: {called(survey, node, own)} cannot be reproduced: {own.spec_problem or 'its command is not known'}"
         yield Refusal(node.name, "opaque", text)
-    elif not _places(own.peer_urls) & _places(member.peer_urls):
+    elif not _endpoints(own.peer_urls) & _endpoints(member.peer_urls):
         text = (
             f"{node.name}: {own.name} gives itself {', '.join(own.peer_urls)}, its member {', '.join(member.peer_urls)}"
         )
@@ -300,7 +300,7 @@ def _definition(survey: Survey, node: NodeFacts, member: ClusterMember, survivor
         yield Refusal(node.name, "files", f"{node.name}: {fault.path} {fault.what}")
 
 
-def built(
+def derive_definition(
     survey: Survey, node: NodeFacts, survivor: NodeFacts, model: Definition
 ) -> tuple[Definition, tuple[str, ...]]:
     """Return a definition derived from the survivor's `model` for a member that has none, and the values that were
@@ -331,31 +331,31 @@ def _cannot_build(survey: Survey, node: NodeFacts, member: ClusterMember, surviv
     if left := [c.name for c in node.containers if c.role is not Role.QUARANTINE]:
         return f"an unfinished run left {left[0]} there"
     try:
-        spec, _ = built(survey, node, survivor, model.spec)
+        spec, _ = derive_definition(survey, node, survivor, model.spec)
     except FleetRecoverError as error:
         return f"{survivor.name}'s cannot be adapted: {error.message}"
     config = rt.config(spec)
-    if not _places(config.advertise_peer_urls) & _places(member.peer_urls):
+    if not _endpoints(config.advertise_peer_urls) & _endpoints(member.peer_urls):
         return f"a copy of {survivor.name}'s would not advertise its peer URL {', '.join(member.peer_urls)}"
     if node.data is not None and rt.on_host(spec, config.data_dir) not in (node.data.path, node.data.real):
         return f"a copy of {survivor.name}'s would not use its data directory {node.data.path}"
     return ""
 
 
-def _places(urls: Sequence[str]) -> set[tuple[str, int]]:
+def _endpoints(urls: Sequence[str]) -> set[tuple[str, int]]:
     return {(host_of_url(url), port_of_url(url)) for url in urls}
 
 
-def size_of(log: Log) -> int:
+def wal_bytes_used(log: Log) -> int:
     """Return roughly how many bytes of a WAL are in use. Every segment but the last is full."""
-    return (len(log.segments) - 1) * SPARE + log.tail.offset
+    return (len(log.segments) - 1) * WAL_SEGMENT + log.tail.offset
 
 
-def need(chief: NodeFacts) -> int:
+def seed_size(chief: NodeFacts) -> int:
     """Return an upper bound in bytes for a copy of the survivor's data. Moving that data does not change it."""
     database = chief.db.size if chief.db is not None else 0
     segments = len(chief.log.segments) if chief.log is not None else 0
-    return database + GROWTH + segments * SPARE
+    return database + DB_GROWTH + segments * WAL_SEGMENT
 
 
 def _space(survey: Survey, node: NodeFacts, survivor: NodeFacts) -> Iterator[Refusal]:
@@ -363,15 +363,15 @@ def _space(survey: Survey, node: NodeFacts, survivor: NodeFacts) -> Iterator[Ref
     start-up.
     """
     assert node.data is not None
-    wanted = need(survivor) * (2 if node is survivor or server_of(survey, node) else 1) + SPARE
+    wanted = seed_size(survivor) * (2 if node is survivor or server_of(survey, node) else 1) + WAL_SEGMENT
     run_dirs = [run_dir for run_dir in node.open_keeps() if run_dir.pin is not None and run_dir.pin.method == RESEED]
     # Data from an earlier attempt is either reused or deleted, so its space counts as free.
-    made = sum((run_dir.partial or run_dir.work) + run_dir.booted for run_dir in run_dirs) * need(survivor)
+    made = sum((run_dir.partial or run_dir.work) + run_dir.booted for run_dir in run_dirs) * seed_size(survivor)
     if node.data.free + made < wanted:
         short = f"{node.name}: {wanted / 1e6:,.0f} MB are needed beside its data, only {node.data.free / 1e6:,.0f} MB are free"
         yield Refusal(node.name, "no-space", short)
 
 
-def told(refusals: Sequence[Refusal]) -> str:
+def join_reasons(refusals: Sequence[Refusal]) -> str:
     """Join the distinct reasons into one sentence."""
     return "; ".join(dict.fromkeys(each.reason for each in refusals))

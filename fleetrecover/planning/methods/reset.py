@@ -159,7 +159,7 @@ def _survivor_lane(ctx: PlanContext, node: NodeFacts, *, alone: bool = True) -> 
         steps += reset_steps(ctx, node, run_dir, paths, data)
     if not alone:
         return steps + start_own_instance(ctx, node, waits_for="nothing")
-    return steps + start_own_instance(ctx, node, called=election.alone(ctx.survey, node))
+    return steps + start_own_instance(ctx, node, called=election.sole_candidate(ctx.survey, node))
 
 
 def reset_steps(ctx: PlanContext, node: NodeFacts, run_dir: RunDir | None, paths: RunPaths, data: str) -> list[Step]:

@@ -11,18 +11,24 @@ from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, RESET
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.methods.estimates import SMALL, TimeEstimates
-from fleetrecover.planning.methods.reseed_preflight import Refusal, ReseedSpec, reseeding, size_of, told
+from fleetrecover.planning.methods.reseed_preflight import (
+    Refusal,
+    ReseedSpec,
+    join_reasons,
+    specify_reseed,
+    wal_bytes_used,
+)
 from fleetrecover.planning.plan import Method
 
 
 def choose_method(ctx: PlanContext, *, survivor_is_fixed: bool) -> Method:
     """Return the method for recovering from `ctx.survivor`. Notes the time estimates if they may affect the choice."""
     survivor = ctx.survivor_node
-    reseed = reseeding(ctx.survey, ctx.options, survivor.name)
+    reseed = specify_reseed(ctx.survey, ctx.options, survivor.name)
     estimates = TimeEstimates(
         size=survivor.db.size if survivor.db is not None else 0,
         hosts=len(reseed.heirs) if isinstance(reseed, ReseedSpec) else 1,
-        log=size_of(survivor.log) if survivor.log else 0,
+        log=wal_bytes_used(survivor.log) if survivor.log else 0,
     )
     own = own_container(ctx.survey, survivor)
     embedded_in = ctx.runtime(survivor).within(own.spec) if own is not None and own.spec is not None else ""
@@ -54,7 +60,7 @@ def method_of(
             )
         return Method(run.method, f"run {run.run} goes by it")
     if within and wish.method != RESEED:
-        return _within(within, wish, reseeding)
+        return _for_distribution(within, wish, reseeding)
     if wish.method != AUTO:
         return Method(wish.method, "asked for with --method")
     if run is not None and run.method == RESEED and isinstance(reseeding, ReseedSpec):
@@ -62,7 +68,7 @@ def method_of(
     if wish.work_dir is not None:
         return Method(RESET, "--work-dir is its own")
     if not isinstance(reseeding, ReseedSpec):
-        return Method(RESET, f"the way of the runbook; it cannot be reseeded: {told(reseeding)}")
+        return Method(RESET, f"the way of the runbook; it cannot be reseeded: {join_reasons(reseeding)}")
     if wish.writable_first:
         return Method(RESEED, "a quorum starts first, as asked for with --writable-first")
     if ways.large:
@@ -70,7 +76,7 @@ def method_of(
     return Method(RESEED, "every member stays who it is, and nobody has to join; the runbook's way: --method reset")
 
 
-def _within(within: str, options: RecoverOptions, reseeding: ReseedSpec | Sequence[Refusal]) -> Method:
+def _for_distribution(within: str, options: RecoverOptions, reseeding: ReseedSpec | Sequence[Refusal]) -> Method:
     """Choose for k3s and RKE2. Their servers cannot be added from outside, so only a reseed works."""
     if options.method != AUTO or options.work_dir is not None:
         raise Refused(
@@ -79,8 +85,8 @@ def _within(within: str, options: RecoverOptions, reseeding: ReseedSpec | Sequen
         )
     if not isinstance(reseeding, ReseedSpec):
         raise Refused(
-            f"{within}'s servers cannot be reseeded, and nothing else can be done for them here: {told(reseeding)}; nothing was "
-            "changed",
+            f"{within}'s servers cannot be reseeded, and nothing else can be done for them here: "
+            f"{join_reasons(reseeding)}; nothing was changed",
             hint=f"mend that, then run the same command again; or go {within}'s own way, which keeps less: `{within} server "
             "--cluster-reset`",
         )

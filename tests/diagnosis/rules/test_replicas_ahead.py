@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.histories import histories
+from fleetrecover.cluster.logs import writes_beyond
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.replica import writes_beyond
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.diagnosis.data_advice import restored
 from fleetrecover.diagnosis.diagnose import diagnose

@@ -17,7 +17,7 @@ from fleetrecover.docker.argv import from_argv
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, NodeFacts, Problem, Role, Supervisor, SupervisorKind
-from fleetrecover.planning.guards import refusal
+from fleetrecover.planning.guards import blocking_finding
 from fleetrecover.planning.planner import make_plan
 from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet
@@ -87,7 +87,7 @@ def test_it_is_told_and_refused(case: str, step: str) -> None:
     [told] = [each for each in node_kinds(survey(one)) if each.code == code]
     assert told.severity is Severity.ERROR
     assert told.advice
-    why = refusal(survey(one), [TOUCHING[step]])
+    why = blocking_finding(survey(one), [TOUCHING[step]])
     assert why is not None
     assert why.code == code
 
@@ -96,7 +96,7 @@ def test_it_is_told_and_refused(case: str, step: str) -> None:
 def test_another_node_may_be_touched_and_a_record_be_made(case: str) -> None:
     _, one = CASES[case]
     record = s.FinishRun(*BASE)
-    assert refusal(survey(one, node(2)), [replace(FENCE, node="etcd2"), record]) is None
+    assert blocking_finding(survey(one, node(2)), [replace(FENCE, node="etcd2"), record]) is None
 
 
 @pytest.mark.parametrize("case", [case for case in CASES if case != "an etcd of the host alone"])
@@ -105,13 +105,13 @@ def test_who_serves_is_told_of_for_information(case: str) -> None:
     serving = replace(one, status=status(1, healthy=True, leader=1))
     [told] = [each for each in node_kinds(survey(serving)) if each.code == code]
     assert told.severity is Severity.INFO or code == "etcd-unit"
-    assert refusal(survey(serving), [FENCE]) is not None, "and is not fenced all the same"
+    assert blocking_finding(survey(serving), [FENCE]) is not None, "and is not fenced all the same"
 
 
 def test_a_plain_container_is_nobodys() -> None:
-    assert refusal(survey(node(1)), list(TOUCHING.values())) is None
+    assert blocking_finding(survey(node(1)), list(TOUCHING.values())) is None
     assert [each.code for each in node_kinds(survey(node(1)))] == []
-    assert refusal(survey(in_runtime("podman")), list(TOUCHING.values())) is None
+    assert blocking_finding(survey(in_runtime("podman")), list(TOUCHING.values())) is None
 
 
 def test_what_podman_runs_for_us_beside_crio_is_no_other_runtime() -> None:
@@ -136,7 +136,7 @@ def test_where_nothing_may_be_written_not_even_a_record_is_made() -> None:
     one = node(1)
     assert one.data is not None
     shut = replace(one, data=replace(one.data, unwritable="/var/lib/", who="op (uid 1000)"))
-    why = refusal(survey(shut), [s.FinishRun(*BASE)])
+    why = blocking_finding(survey(shut), [s.FinishRun(*BASE)])
     assert why is not None
     assert (why.code, "op (uid 1000)" in why.message, "sudo" in why.advice) == ("unwritable", True, True)
 
@@ -189,4 +189,4 @@ def test_voters_are_counted_without_learners() -> None:
 def test_an_etcd_of_the_host_that_only_starts_at_boot_is_warned_of_and_refuses_nothing() -> None:
     seen = survey(node(1, starters=(replace(UNIT, active=False),)))
     assert [(each.code, each.severity) for each in node_kinds(seen)] == [("etcd-unit", Severity.WARNING)]
-    assert refusal(seen, [FENCE]) is None
+    assert blocking_finding(seen, [FENCE]) is None

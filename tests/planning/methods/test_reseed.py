@@ -36,13 +36,13 @@ from fleetrecover.planning.guards import check_plan
 from fleetrecover.planning.methods.reseed_invariants import check_reseed
 from fleetrecover.planning.methods.reseed_preflight import (
     HIGHEST_TERM,
-    SPARE,
+    WAL_SEGMENT,
     Refusal,
     ReseedSpec,
-    need,
     new_term,
-    reseeding,
-    size_of,
+    seed_size,
+    specify_reseed,
+    wal_bytes_used,
 )
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
@@ -182,7 +182,7 @@ REFUSED: dict[str, tuple[str | None, Callable[[Survey], Survey]]] = {
 @pytest.mark.parametrize("code", REFUSED)
 def test_what_is_not_known_to_be_safe_is_refused(code: str) -> None:
     host, spoil = REFUSED[code]
-    found = reseeding(spoil(fleet()), ALL, "n1")
+    found = specify_reseed(spoil(fleet()), ALL, "n1")
     assert not isinstance(found, ReseedSpec), code
     assert (host, code) in [(each.host, each.code) for each in found], found
     assert all(each.reason for each in found)
@@ -191,14 +191,14 @@ def test_what_is_not_known_to_be_safe_is_refused(code: str) -> None:
 def test_a_disk_that_was_emptied_and_begun_anew_under_an_id_of_before_is_no_other_members() -> None:
     """A definition is older than the member that a reset has made of its host, and so is the id that etcd works out by it."""
     anew = changed(log(fleet(), "n2", node_id=77, writes=0), "n2", db=None)
-    assert isinstance(reseeding(anew, ALL, "n1"), ReseedSpec)
+    assert isinstance(specify_reseed(anew, ALL, "n1"), ReseedSpec)
 
 
 def test_what_the_database_has_of_the_members_counts_from_3_6_on() -> None:
     for version, good in [("3.5.16", True), ("3.6.14", False), ("3.7.1", False)]:
-        found = reseeding(of_version(disagreeing(fleet()), version), ALL, "n1")
+        found = specify_reseed(of_version(disagreeing(fleet()), version), ALL, "n1")
         assert isinstance(found, ReseedSpec) is good, version
-    assert isinstance(reseeding(of_version(fleet(), "3.7.1"), ALL, "n1"), ReseedSpec)
+    assert isinstance(specify_reseed(of_version(fleet(), "3.7.1"), ALL, "n1"), ReseedSpec)
 
 
 @pytest.mark.parametrize(
@@ -216,13 +216,13 @@ def test_a_rolling_upgrade_that_is_half_done_is_reseeded(images: tuple[str, ...]
     survey = fleet()
     for name, image in zip(("n1", "n2", "n3"), images, strict=True):
         survey = container(survey, name, image=f"etcd:v{image}", image_id=f"sha256:{image}")
-    found = reseeding(survey, ALL, "n1")
+    found = specify_reseed(survey, ALL, "n1")
     assert isinstance(found, ReseedSpec) is good, found
 
 
 def test_one_that_starts_from_the_database_is_enough_for_what_counts_there() -> None:
     survey = container(of_version(disagreeing(fleet()), "3.5.30"), "n3", image="etcd:v3.6.14", image_id="sha256:new")
-    found = reseeding(survey, ALL, "n1")
+    found = specify_reseed(survey, ALL, "n1")
     assert not isinstance(found, ReseedSpec)
     assert [(each.code, each.reason) for each in found] == [
         ("stores-differ", "n1's database and its log disagree about etcd-n2, and its etcd starts with the former")
@@ -232,35 +232,35 @@ def test_one_that_starts_from_the_database_is_enough_for_what_counts_there() -> 
 def test_what_an_attempt_has_made_counts_as_free() -> None:
     """A rerun throws it away, or uses it: space that was enough is enough again."""
     survey = fleet(3, 1)
-    enough = need(survey.node("n1")) + SPARE
+    enough = seed_size(survey.node("n1")) + WAL_SEGMENT
     tight = data(survey, "n3", free=enough)
-    assert isinstance(reseeding(tight, ALL, "n1"), ReseedSpec)
-    after = data(survey, "n3", free=enough - need(survey.node("n1")))
-    assert not isinstance(reseeding(after, ALL, "n1"), ReseedSpec)
+    assert isinstance(specify_reseed(tight, ALL, "n1"), ReseedSpec)
+    after = data(survey, "n3", free=enough - seed_size(survey.node("n1")))
+    assert not isinstance(specify_reseed(after, ALL, "n1"), ReseedSpec)
     pin = RunManifest("r1", "fake", "n1", "2026-01-01T00:00:00Z", "reset", method=RESEED)
     half = changed(after, "n3", keeps=(RunDir("r1", "/k/r1", pin, original=True, work=True, bytes=10**9),))
-    assert isinstance(reseeding(half, ALL, "n1"), ReseedSpec)
+    assert isinstance(specify_reseed(half, ALL, "n1"), ReseedSpec)
 
 
 def test_the_survivor_needs_room_for_two_copies() -> None:
     """One of them is booted for a moment."""
     survey = fleet()
-    enough = 2 * need(survey.node("n1")) + SPARE
+    enough = 2 * seed_size(survey.node("n1")) + WAL_SEGMENT
     for free, good in ((enough, True), (enough - 1, False)):
-        assert isinstance(reseeding(data(survey, "n1", free=free), ALL, "n1"), ReseedSpec) is good
+        assert isinstance(specify_reseed(data(survey, "n1", free=free), ALL, "n1"), ReseedSpec) is good
 
 
 def test_a_container_that_goes_when_it_stops_is_in_the_way_only_where_it_would_be_stopped() -> None:
     spec = replace(container_spec(fleet().node("n3").containers[0].spec), auto_remove=True)
     for policy, good in (("always", False), ("no", True)):
         seen = container(fleet(), "n3", spec=spec, state="exited", restart_policy=policy)
-        assert isinstance(reseeding(seen, ALL, "n1"), ReseedSpec) is good
+        assert isinstance(specify_reseed(seen, ALL, "n1"), ReseedSpec) is good
 
 
 def test_only_what_a_reseed_has_made_there_counts_as_free() -> None:
     survey = fleet(3, 1)
     wanted, pin = (
-        need(survey.node("n1")),
+        seed_size(survey.node("n1")),
         RunManifest("r1", "fake", "n1", "2026-01-01T00:00:00Z", "reset", method=RESEED),
     )
     for method, parts, copies in (
@@ -270,27 +270,27 @@ def test_only_what_a_reseed_has_made_there_counts_as_free() -> None:
         ("reset", {"work": True, "booted": True}, 0),
     ):
         keep = RunDir("r1", "/k/r1", replace(pin, method=method), bytes=10**9, **parts)  # type: ignore[arg-type]
-        enough = wanted + SPARE - copies * wanted
+        enough = wanted + WAL_SEGMENT - copies * wanted
         for free, good in ((enough, True), (enough - 1, False)):
             there = changed(data(survey, "n3", free=free), "n3", keeps=(keep,))
-            assert isinstance(reseeding(there, ALL, "n1"), ReseedSpec) is good
+            assert isinstance(specify_reseed(there, ALL, "n1"), ReseedSpec) is good
 
 
 def test_how_much_a_copy_needs_and_how_much_of_a_log_is_in_use() -> None:
     chief = fleet().node("n1")
     assert chief.log is not None and chief.db is not None
-    assert need(chief) == chief.db.size + (16 << 20) + SPARE
-    assert need(replace(chief, db=None)) == (16 << 20) + SPARE
-    assert need(replace(chief, log=None)) == chief.db.size + (16 << 20)
+    assert seed_size(chief) == chief.db.size + (16 << 20) + WAL_SEGMENT
+    assert seed_size(replace(chief, db=None)) == (16 << 20) + WAL_SEGMENT
+    assert seed_size(replace(chief, log=None)) == chief.db.size + (16 << 20)
     end = replace(chief.log.tail, offset=1000)
-    for segments, size in ((("0-0.wal",), 1000), (("0-0.wal", "1-9.wal", "2-99.wal"), 2 * SPARE + 1000)):
-        assert size_of(replace(chief.log, segments=segments, tail=end)) == size
+    for segments, size in ((("0-0.wal",), 1000), (("0-0.wal", "1-9.wal", "2-99.wal"), 2 * WAL_SEGMENT + 1000)):
+        assert wal_bytes_used(replace(chief.log, segments=segments, tail=end)) == size
 
 
 def test_a_copy_needs_room_for_each_segment() -> None:
     """Written by etcd, each is as large as it may become."""
     one, two = (log(fleet(), "n1", segments=("0-0.wal", "1-9.wal")[:count]).node("n1") for count in (1, 2))
-    assert need(two) - need(one) == SPARE
+    assert seed_size(two) - seed_size(one) == WAL_SEGMENT
 
 
 def test_a_host_without_a_data_directory_gets_one_like_the_survivors() -> None:
@@ -315,13 +315,13 @@ def test_what_is_just_enough_is_reseeded() -> None:
     seen = log(fleet(), "n1", segments=tuple(f"{n:016x}-0000000000000000.wal" for n in range(8)))
     db = seen.node("n1").db
     assert db is not None
-    assert isinstance(reseeding(changed(seen, "n1", received=(db.consistent_index,)), ALL, "n1"), ReseedSpec)
+    assert isinstance(specify_reseed(changed(seen, "n1", received=(db.consistent_index,)), ALL, "n1"), ReseedSpec)
 
 
 def test_the_highest_term_that_leaves_room_is_taken() -> None:
     for more, good in ((0, True), (1, False)):
         known = log(fleet(), "n2", hard_state=HardState(HIGHEST_TERM - MARGIN + more, 0, 5))
-        assert isinstance(reseeding(known, ALL, "n1"), ReseedSpec) is good
+        assert isinstance(specify_reseed(known, ALL, "n1"), ReseedSpec) is good
 
 
 def test_an_etcd_that_does_not_say_its_version_is_of_its_images() -> None:
@@ -346,7 +346,7 @@ def test_a_version_that_nobody_says_is_that_of_the_data() -> None:
         seen = log(seen, "n1", configuration_at_end=replace(own.configuration_at_end, cluster_version=logged))
         for node in seen.nodes:
             seen = container(seen, node.name, image="etcd", image_id="sha256:same")
-        refused = reseeding(seen, ALL, "n1")
+        refused = specify_reseed(seen, ALL, "n1")
         assert not isinstance(refused, ReseedSpec)
         assert [each.reason.rpartition("this is ")[2] for each in refused if each.code == "version-untried"] == [
             version
@@ -358,22 +358,22 @@ def test_a_host_whose_engine_is_silent_is_not_judged_by_its_data() -> None:
     away = {"cli_version": None}
     for spoil in (lambda s, n: log(s, n, cluster_id=7), lambda s, n: log(s, n, node_id=2)):
         seen = spoil(fleet(4, 1), "n3")  # type: ignore[no-untyped-call]
-        assert not isinstance(reseeding(seen, ALL, "n1"), ReseedSpec)
-        refused = reseeding(changed(seen, "n3", **away), ALL, "n1")
+        assert not isinstance(specify_reseed(seen, ALL, "n1"), ReseedSpec)
+        refused = specify_reseed(changed(seen, "n3", **away), ALL, "n1")
         assert isinstance(refused, ReseedSpec), refused
     both = log(log(fleet(4, 0), "n3", node_id=2), "n4", node_id=2)
-    refused = reseeding(changed(both, "n4", **away), ALL, "n1")
+    refused = specify_reseed(changed(both, "n4", **away), ALL, "n1")
     assert not isinstance(refused, ReseedSpec)
     assert [each.host for each in refused if each.code == "same-member"] == ["n2", "n3"]
     anew = changed(log(fleet(), "n2", cluster_id=7, node_id=77, writes=0), "n2", db=None)
-    assert isinstance(reseeding(anew, ALL, "n1"), ReseedSpec)
+    assert isinstance(specify_reseed(anew, ALL, "n1"), ReseedSpec)
 
 
 def test_a_command_that_is_no_etcds_own_is_refused() -> None:
     own = fleet().node("n3").containers[0].config
     assert own is not None
     for config in (None, replace(own, opaque="run.sh")):
-        refused = reseeding(container(fleet(), "n3", config=config, spec_problem="run.sh"), ALL, "n1")
+        refused = specify_reseed(container(fleet(), "n3", config=config, spec_problem="run.sh"), ALL, "n1")
         assert not isinstance(refused, ReseedSpec)
         assert ("n3", "opaque") in [(each.host, each.code) for each in refused]
 
@@ -385,7 +385,7 @@ def test_a_member_without_a_name_is_told_by_its_id() -> None:
     nameless = tuple(replace(member, name="") for member in own.configuration_at_end.members)
     seen = database(seen, members=tuple(replace(member, name="") for member in stored.members))
     seen = log(seen, "n1", configuration_at_end=replace(own.configuration_at_end, members=nameless))
-    refused = reseeding(seen, ALL, "n1")
+    refused = specify_reseed(seen, ALL, "n1")
     assert not isinstance(refused, ReseedSpec)
     assert "disagree about 2," in refused[0].reason
 
@@ -407,14 +407,14 @@ def test_two_hosts_whose_disks_were_exchanged() -> None:
     made = FakeFleet.broken(3, 0)
     made.databases = True
     made.swap_data("n2", "n3")
-    found = reseeding(made.survey(), ALL, "n1")
+    found = specify_reseed(made.survey(), ALL, "n1")
     assert not isinstance(found, ReseedSpec)
     assert {("n2", "wrong-host"), ("n3", "wrong-host")} <= {(each.host, each.code) for each in found}
 
 
 def test_files_that_etcd_needs_and_that_are_missing() -> None:
     bad = Certificate("/c.pem", "", "", "", False, (), None, None, faults=(FileFault("/c.pem", "is not there"),))
-    found = reseeding(changed(fleet(), "n2", certificates=(bad,)), ALL, "n1")
+    found = specify_reseed(changed(fleet(), "n2", certificates=(bad,)), ALL, "n1")
     assert found == (Refusal("n2", "files", "n2: /c.pem is not there"),)
 
 
@@ -422,7 +422,7 @@ def test_nothing_is_refused_of_a_plain_fleet() -> None:
     for nodes, wiped, dead in [(1, 0, 0), (2, 1, 0), (3, 2, 0), (3, 1, 1), (5, 2, 1), (5, 4, 0)]:
         survey = fleet(nodes, wiped, dead)
         gone = frozenset(node.name for node in survey.nodes if not node.accessible)
-        found = reseeding(survey, RecoverOptions(gone, method=RESEED), "n1")
+        found = specify_reseed(survey, RecoverOptions(gone, method=RESEED), "n1")
         assert isinstance(found, ReseedSpec), found
         assert {heir.host: heir.member.id for heir in found.heirs} == {f"n{n}": n for n in range(1, nodes - dead + 1)}
         assert {seat.id for seat in found.removed} == set(range(nodes - dead + 1, nodes + 1))
@@ -441,7 +441,7 @@ def test_a_member_that_the_tail_has_removed_is_no_heir() -> None:
     found = survey.node("n1").log
     assert found is not None
     left = log(survey, "n1", configuration_at_end=voters_only(found, 1, 2))
-    seeding = reseeding(left, ALL, "n1")
+    seeding = specify_reseed(left, ALL, "n1")
     assert isinstance(seeding, ReseedSpec)
     assert (seeding.hosts, seeding.removed) == (("n1", "n2"), ())
 
@@ -450,10 +450,10 @@ def test_who_is_not_at_hand_or_said_to_be_dead_is_removed() -> None:
     """One that cannot be looked at is no heir, whatever was typed; nor is one that can, and is given up."""
     away = changed(fleet(3, 0), "n3", cli_version=None)
     for seen, wish in ((away, ALL), (fleet(3, 0), RecoverOptions(frozenset({"n3"}), method=RESEED))):
-        found = reseeding(seen, wish, "n1")
+        found = specify_reseed(seen, wish, "n1")
         assert isinstance(found, ReseedSpec)
         assert (found.hosts, [seat.id for seat in found.removed]) == (("n1", "n2"), [3])
-        assert isinstance(reseeding(log(seen, "n3", node_id=2), wish, "n1"), ReseedSpec) is (seen is away)
+        assert isinstance(specify_reseed(log(seen, "n3", node_id=2), wish, "n1"), ReseedSpec) is (seen is away)
 
 
 def test_the_new_term_is_far_above_every_known_one() -> None:
@@ -689,7 +689,7 @@ def test_a_log_like_the_survivors_is_told_apart_from_a_shorter_one() -> None:
 
 
 def test_one_image_is_one_version_whatever_its_tags_say() -> None:
-    assert isinstance(reseeding(container(fleet(3, 2), "n2", image="etcd:latest"), ALL, "n1"), ReseedSpec)
+    assert isinstance(specify_reseed(container(fleet(3, 2), "n2", image="etcd:latest"), ALL, "n1"), ReseedSpec)
 
 
 def test_how_long_each_way_takes_is_told_only_while_there_is_a_choice() -> None:

@@ -20,7 +20,7 @@ from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.join import joins_as_learner
 from fleetrecover.planning.methods.estimates import TimeEstimates
 from fleetrecover.planning.methods.reseed import has_seeded_data, resume_stages
-from fleetrecover.planning.methods.reseed_preflight import Refusal, reseeding
+from fleetrecover.planning.methods.reseed_preflight import Refusal, specify_reseed
 from fleetrecover.planning.methods.selection import method_of
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
 from fleetrecover.steps import AddMember, AdoptSeed, Fence, Join, SeedData, StartOriginal
@@ -189,7 +189,7 @@ def test_a_run_that_has_begun_as_a_reseed_goes_on_as_a_reset_where_it_must() -> 
 
 
 def test_once_data_was_moved_the_method_never_changes() -> None:
-    found = reseeding(broken(3, 2, 0, "3.4.23")[0].survey(), RecoverOptions(), "n1")
+    found = specify_reseed(broken(3, 2, 0, "3.4.23")[0].survey(), RecoverOptions(), "n1")
     large = TimeEstimates(10**10, 3)
     for pinned in (False, True):
         begun = ActiveRun("r1", "n1", "reset", pinned, ("n1",), "2026-01-01T00:00:00Z", (), method="reset")
@@ -221,7 +221,7 @@ def test_nobody_joins_an_etcd_of_unknown_version() -> None:
 def test_auto_leaves_large_data_to_etcd() -> None:
     """A reseed would send all of it through this machine before anything serves; the log, too, which no reset sends."""
     fleet, wish = broken(3, 2, 0, "3.4.23")
-    found = reseeding(fleet.survey(), wish, "n1")
+    found = specify_reseed(fleet.survey(), wish, "n1")
     small, large = TimeEstimates(400_000_000, 3), TimeEstimates(500_000_000, 3)
     assert [method_of(RecoverOptions(), None, found, ways).name for ways in (small, large)] == ["reseed", "reset"]
     short, long = (TimeEstimates(100_000_000, 3, log) for log in (100_000_000, 300_000_000))
@@ -350,7 +350,7 @@ def test_what_is_pinned() -> None:
 def test_servers_that_join_by_themselves_alone_are_only_reseeded() -> None:
     """One that was reset would wait for the votes of others which never come: k3s does not start as a learner."""
     fleet, wish = broken(3, 2, 0, "3.4.23")
-    found = reseeding(fleet.survey(), wish, "n1")
+    found = specify_reseed(fleet.survey(), wish, "n1")
     assert method_of(RecoverOptions(), None, found, TimeEstimates(700_000_000, 3), "k3s").name == "reseed"
     assert method_of(RecoverOptions(method="reseed"), None, found, within="k3s").why == "asked for with --method"
     for wish in (RecoverOptions(method="reset"), RecoverOptions(work_dir="/mnt")):
