@@ -175,9 +175,10 @@ MOVED: dict[str, dict[str, str]] = {
         "diagnosis.advice": "by_etcdctl on_host on_hosts put_back set_aside to_give_url to_restore to_stop"
     },
     "decide.candidates": {
-        "cluster.logs": "blank newborn writes_beyond",
+        "cluster.logs": "blank=has_no_writes newborn=is_bootstrap_only writes_beyond=has_extra_writes",
         "survivor.candidates": (
-            "Aside=Disqualified Candidate FORGETFUL LOG_LOST forgetful is_voter lived_on rank set_aside"
+            "Aside=Disqualified Candidate FORGETFUL=LAST_RESORT_CODES LOG_LOST forgetful=voters_with_data_loss "
+            "is_voter lived_on=removed_with_writes rank set_aside=disqualify"
         ),
     },
     "decide.certificates": {
@@ -194,7 +195,7 @@ MOVED: dict[str, dict[str, str]] = {
         "diagnosis.rules.reachability": "check_wish entries refuse_living_dead",
     },
     "decide.diagnosis": {
-        "cluster.histories": "MOVING",
+        "cluster.histories": "MOVING=FOLLOWER_SLACK",
         "cluster.members": "live_seats",
         "cluster.options": "Remedy Wish=RecoverOptions",
         "cluster.runs": "OpenRun=ActiveRun close_stale find_open_run",
@@ -212,9 +213,10 @@ MOVED: dict[str, dict[str, str]] = {
         )
     },
     "decide.electorates": {
-        "cluster.logs": "lacks",
+        "cluster.logs": "lacks=lacks_entry",
         "survivor.electorates": (
-            "Decided=Committed Electorates MOST_CHANGES YOUNG before_last_change decided electorates last_certain"
+            "Decided=Committed Electorates MOST_CHANGES=MAX_CHANGES YOUNG=MAX_UNAPPLIED before_last_change "
+            "decided=combined_commit electorates last_certain"
         ),
     },
     "decide.emptied": {"diagnosis.rules.histories": "EMPTY LESS emptied"},
@@ -224,7 +226,7 @@ MOVED: dict[str, dict[str, str]] = {
     "decide.feasible": {"planning.conclusion": "LEFT_OUT REFUSED feasible left_out refused sober"},
     "decide.finding": {"diagnosis.finding": "Finding Severity ranked said_again"},
     "decide.host_names": {"cluster.run_ids": "as_called_here naming_of"},
-    "decide.in_place": {"cluster.runs": "adopted evidence_moved moved_by"},
+    "decide.in_place": {"cluster.runs": "adopted evidence_moved=backup_is_evidence moved_by"},
     "decide.joining": {
         "_legacy.planners": "Joining",
         "planning.join": "LEARNERS=LEARNERS_SINCE chief_image=image_id_of",
@@ -241,7 +243,7 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "decide.leftovers": {"cluster.instances": "TRIAL leftovers"},
     "decide.loss": {
-        "survivor.loss": "MIN_SPAN entries_per_second last_entry last_sign may_miss",
+        "survivor.loss": "MIN_SPAN entries_per_second last_entry last_sign=last_seen may_miss",
         "util.timestamps": "iso seconds",
     },
     "decide.managers": {
@@ -275,7 +277,9 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "decide.partings": {
         "cluster.lineage": (
-            "Parting=ForkPoint begun_anew_since forgotten had_more had_no_more is_reset last_written_term partings"
+            "Parting=ForkPoint begun_anew_since=rebootstrapped_since forgotten=unrecorded_resets "
+            "had_more=reset_that_lost_writes had_no_more=reset_kept_all_writes is_reset last_written_term "
+            "partings"
         )
     },
     "decide.placement": {
@@ -303,7 +307,10 @@ MOVED: dict[str, dict[str, str]] = {
     "decide.quorum_stands": {"cluster.members": "live_seats", "diagnosis.quorum_held": "with_quorum"},
     "decide.recovering": {"_legacy.planners": "Recovering"},
     "decide.regrown": {
-        "cluster.runs": "Regrown=PostResetMembership adopted heirs inherited regrown replaced undone_and_lost",
+        "cluster.runs": (
+            "Regrown=PostResetMembership adopted heirs inherited=seeds_outlive_survivor regrown replaced "
+            "undone_and_lost"
+        ),
         "diagnosis.data_advice": "undo_without without_survivor",
     },
     "decide.renamed": {"cluster.instances": "in_place renamed"},
@@ -333,7 +340,7 @@ MOVED: dict[str, dict[str, str]] = {
         "steps": "AdoptRestored NoteRestore RestoreData SendSnapshot StartNew TrialBoot",
     },
     "decide.restored_members": {"_legacy.planners": "RestoredMembers"},
-    "decide.restores": {"cluster.lineage": "Reach beyond_served raised restores"},
+    "decide.restores": {"cluster.lineage": "Reach=Position beyond_served raised restores"},
     "decide.resume": {"diagnosis.quorum_lost": "resume"},
     "decide.returned": {"cluster.members": "Returned=ReturnedMember armed old_quorum returned_members split"},
     "decide.richer": {
@@ -342,7 +349,7 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "decide.rights": {"diagnosis.advice": "ROOT engine_advice lacking refuse refuse_without_rights to_add what_to_add"},
     "decide.room": {"_legacy.planners": "Room", "planning.space": "JOIN_MARGIN SPACE_MARGIN"},
-    "decide.run_names": {"cluster.run_ids": "ENOUGH LAST NEAREST match_run nearest"},
+    "decide.run_names": {"cluster.run_ids": "ENOUGH=MIN_SUFFIX LAST NEAREST match_run nearest"},
     "decide.same_machine": {"diagnosis.rules.histories": "Sign same_machine"},
     "decide.seen": {
         "cluster.histories": "Seen=SeenRevision best_at_rest given_up",
@@ -350,7 +357,8 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "decide.sides": {
         "cluster.histories": (
-            "MOVING Side=History ahead as_they_serve best_side beyond by_cluster empty_and_apart given_up_for histories"
+            "MOVING=FOLLOWER_SLACK Side=History ahead as_they_serve best_side beyond by_cluster empty_and_apart "
+            "given_up_for histories"
         ),
         "cluster.replica": (
             "begun_anew=rebootstrapped cluster_of contradict exclude=diverged never_written=is_empty revision_of "
@@ -384,7 +392,7 @@ MOVED: dict[str, dict[str, str]] = {
         "etcd.bbolt": "ALARMS",
     },
     "decide.survivor": {
-        "cluster.logs": "newborn",
+        "cluster.logs": "newborn=is_bootstrap_only",
         "survivor.candidates": "Aside=Disqualified Candidate is_voter rank",
         "survivor.choice": "CONDITION Choice NoChoice ProofKind certainly_unacknowledged choose_survivor",
         "survivor.electorates": "Electorates electorates",

@@ -61,11 +61,11 @@ def _faults(found: CertificateBytes) -> tuple[FileFault, ...]:
     """Return the faults of the files themselves. Files that the login user may not read are skipped."""
     wanted = "holds no certificate in PEM", "holds no private key in PEM", "holds no certificate in PEM"
     paths = found.files.cert, found.files.key, found.files.ca
-    told = [
+    faults = [
         (path, foreign if state == "foreign" else _FAULTS.get(state))
         for path, state, foreign in zip(paths, found.states, wanted, strict=True)
     ]
-    return tuple(FileFault(path, what) for path, what in told if path and what is not None)
+    return tuple(FileFault(path, what) for path, what in faults if path and what is not None)
 
 
 def _unread(found: CertificateBytes, problem: str, faults: tuple[FileFault, ...]) -> Certificate:

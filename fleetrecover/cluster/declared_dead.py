@@ -33,27 +33,27 @@ def resolved(survey: Survey, wish: RecoverOptions) -> RecoverOptions:
     words = wish.dead - hosts - {member for _, member in wish.meant}
     if not words:
         return wish
-    known = tuple(_known(survey))
-    found = {word: _one(survey, word, known) for word in words}
+    known = tuple(_known_members(survey))
+    found = {word: _resolve_one(survey, word, known) for word in words}
     members = {(word, to) for word, to in found.items() if to is not None}
     dead = frozenset(found.get(word) or word for word in wish.dead)
     spelt = frozenset((word, to) for word, to in found.items() if to is not None)
     return replace(wish, dead=dead, meant=wish.meant | members, spelt=wish.spelt | spelt)
 
 
-def _one(survey: Survey, word: str, known: Iterable[ClusterMember]) -> str | None:
+def _resolve_one(survey: Survey, word: str, known: Iterable[ClusterMember]) -> str | None:
     """Return the host or member id that an argument stands for; None if it is unknown."""
-    under_way = dict(_meant(survey, over=False))
+    under_way = dict(_recorded_meanings(survey, over=False))
     if word in under_way:
         return under_way[word]
     by_name = _named(survey, word) if word else None  # a member that never started has an empty name
-    seat = by_name or next((seat for seat in known if seat.id == _id(word)), None)
-    if seat is None or (seat.host is not None and answers(survey.node(seat.host))):
-        past = dict(_meant(survey, over=True)).get(word)
-        if past and (seat is None or _id(past) != seat.id):  # else its disk has come back
+    member = by_name or next((member for member in known if member.id == _id(word)), None)
+    if member is None or (member.host is not None and answers(survey.node(member.host))):
+        past = dict(_recorded_meanings(survey, over=True)).get(word)
+        if past and (member is None or _id(past) != member.id):  # else its disk has come back
             return past
-        return None if seat is None else seat.host
-    return seat.host or hex_id(seat.id)
+        return None if member is None else member.host
+    return member.host or hex_id(member.id)
 
 
 def _named(survey: Survey, name: str) -> ClusterMember | None:
@@ -61,10 +61,10 @@ def _named(survey: Survey, name: str) -> ClusterMember | None:
 
     Two can share a name when a member's disk was copied to another host.
     """
-    for row in _rosters(survey):
-        found = [seat for seat in row if seat.name == name]
+    for row in _memberships(survey):
+        found = [member for member in row if member.name == name]
         if found:
-            return min(found, key=lambda seat: seat.host is not None and answers(survey.node(seat.host)))
+            return min(found, key=lambda member: member.host is not None and answers(survey.node(member.host)))
     return None
 
 
@@ -73,19 +73,19 @@ def word_for(survey: Survey, seat: ClusterMember) -> str:
     if seat.host is not None:
         return seat.host
     hosts = {node.name for node in survey.nodes}
-    named = {(other.id, other.host) for other in _known(survey) if other.name == seat.name}
+    named = {(other.id, other.host) for other in _known_members(survey) if other.name == seat.name}
     alone = all(member == seat.id or host is None for member, host in named)
     meant = _named(survey, seat.name)
     mine = meant is None or meant.id == seat.id
     return seat.name if seat.name and seat.name not in hosts and alone and mine else hex_id(seat.id)
 
 
-def _meant(survey: Survey, *, over: bool) -> Iterator[tuple[str, str]]:
+def _recorded_meanings(survey: Survey, *, over: bool) -> Iterator[tuple[str, str]]:
     """Yield what arguments meant when runs started: finished runs if `over`, else open ones. Undone runs are skipped."""
     for node in survey.nodes:
-        for keep in sorted(node.keeps, key=lambda keep: keep.run):
-            if keep.pin is not None and not keep.undone and keep.finished == over:
-                yield from keep.pin.meant
+        for run_dir in sorted(node.keeps, key=lambda run_dir: run_dir.run):
+            if run_dir.pin is not None and not run_dir.undone and run_dir.finished == over:
+                yield from run_dir.pin.meant
 
 
 def _id(word: str) -> int | None:
@@ -95,19 +95,19 @@ def _id(word: str) -> int | None:
         return None
 
 
-def _known(survey: Survey) -> Iterator[ClusterMember]:
+def _known_members(survey: Survey) -> Iterator[ClusterMember]:
     """Yield every member that any node knows."""
-    return (seat for row in _rosters(survey) for seat in row)
+    return (member for row in _memberships(survey) for member in row)
 
 
-def _rosters(survey: Survey) -> Iterator[tuple[ClusterMember, ...]]:
+def _memberships(survey: Survey) -> Iterator[tuple[ClusterMember, ...]]:
     """Yield every known membership, most trusted first: member lists, then logs from the furthest one down."""
     # A rebootstrapped cluster reuses the old member names, possibly for other hosts.
-    anew = rebootstrapped(survey)
+    bootstrapped = rebootstrapped(survey)
     for node in sorted(survey.nodes, key=lambda node: not node.healthy):
         if node.members:
             yield seats_of_list(survey, node.members)
-    logs = [node.log for node in survey.nodes if node.log is not None and node.name not in anew]
+    logs = [node.log for node in survey.nodes if node.log is not None and node.name not in bootstrapped]
     for log in sorted(logs, key=lambda log: (log.last, log.commit), reverse=True):
         yield seats_of(survey, log.configuration_at_end)
         yield seats_of(survey, log.configuration)

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 
-from fleetrecover.cluster.lineage import had_more, had_no_more
+from fleetrecover.cluster.lineage import reset_kept_all_writes, reset_that_lost_writes
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.replica import (
     By,
@@ -54,7 +54,7 @@ def greatest_seen(nodes: list[NodeFacts]) -> SeenRevision | None:
     return SeenRevision(*best) if best is not None else None
 
 
-MOVING = 5000
+FOLLOWER_SLACK = 5000
 """Entries or revisions by which a follower may be ahead of what its cluster reported a moment earlier."""
 
 _COMMITTED_DATA = By.COMMIT | By.REVISION
@@ -100,8 +100,8 @@ class History:
     @property
     def commit(self) -> int:
         """The highest commit index among them."""
-        decided = [node.log.commit for node in self.nodes if node.log]
-        return max([*decided, *(node.status.commit for node in self.nodes if node.status)], default=0)
+        commits = [node.log.commit for node in self.nodes if node.log]
+        return max([*commits, *(node.status.commit for node in self.nodes if node.status)], default=0)
 
     @property
     def made(self) -> float | None:
@@ -165,7 +165,7 @@ def beyond(survey: Survey, spare: Collection[str] = ()) -> tuple[NodeFacts, ...]
         if (not node.healthy or lies_aside(node))
         and node.name not in spare
         and Replica.of(node).cluster_id in {*clusters, None}
-        and not had_no_more(survey, node)
+        and not reset_kept_all_writes(survey, node)
         and _has_more(survey, node, live)
     )
 
@@ -194,7 +194,7 @@ def _has_more(survey: Survey, node: NodeFacts, live: Sequence[NodeFacts]) -> boo
     # A follower is probed after the cluster and may have advanced in between. A backup cannot have, and an empty cluster
     # has not: writes beside it are older than it is.
     predates_cluster = serving.empty and not Replica.of(node).is_empty
-    slack = MOVING if _follows(node, live) and not lies_aside(node) and not predates_cluster else 0
+    slack = FOLLOWER_SLACK if _follows(node, live) and not lies_aside(node) and not predates_cluster else 0
     if compare(Replica.on_disk(node), serving.replica, by=_COMMITTED_DATA, slack=slack).ahead:
         return True
     # A second survey allows no slack: the cluster must by now have what the node had committed during the first.
@@ -202,7 +202,7 @@ def _has_more(survey: Survey, node: NodeFacts, live: Sequence[NodeFacts]) -> boo
     if compare(Replica.at(index=commit, revision=revision), serving.replica, by=_COMMITTED_DATA).ahead:
         return True
     member_ids = frozenset(member.id for each in live for member in each.members or ())
-    if member_ids and had_more(survey, node, member_ids) is not None:
+    if member_ids and reset_that_lost_writes(survey, node, member_ids) is not None:
         return True
     return any(have_diverged(node, other) for other in live)
 
@@ -227,8 +227,8 @@ def _follows(node: NodeFacts, live: Sequence[NodeFacts]) -> bool:
     """Return whether a node runs as a member of the serving cluster, in its current term."""
     runs = bool(node.up)
     terms = {each.status.raft_term for each in live if each.status}
-    seated = {member.id for each in live for member in each.members or ()}
-    return runs and node.log is not None and node.log.last.term in terms and node.log.node_id in seated
+    member_ids = {member.id for each in live for member in each.members or ()}
+    return runs and node.log is not None and node.log.last.term in terms and node.log.node_id in member_ids
 
 
 def by_cluster(survey: Survey, clusters: Iterable[Iterable[str]]) -> tuple[History, ...]:
@@ -242,7 +242,7 @@ def histories(survey: Survey) -> tuple[History, ...]:
     for node in survey.nodes:
         if node.log is None:
             continue
-        home = next((group for group in groups if all(_fit(node, other) for other in group)), None)
+        home = next((group for group in groups if all(_same_history(node, other) for other in group)), None)
         if home is None:
             groups.append([node])
         else:
@@ -250,7 +250,7 @@ def histories(survey: Survey) -> tuple[History, ...]:
     return tuple(History(tuple(group)) for group in groups)
 
 
-def _fit(one: NodeFacts, other: NodeFacts) -> bool:
+def _same_history(one: NodeFacts, other: NodeFacts) -> bool:
     return Replica.of(one).is_empty == Replica.of(other).is_empty and not have_diverged(one, other)
 
 
@@ -270,10 +270,10 @@ def given_up_for(survey: Survey, survivor: str | None) -> frozenset[str]:
 
 def best_side(sides: Sequence[History]) -> History | None:
     """Return the furthest history, by revision if all are known, else by commit index; None if the best two are level."""
-    told = all(side.revision is not None for side in sides)
+    all_known = all(history.revision is not None for history in sides)
 
-    def rank(side: History) -> tuple[bool, int, int, int]:
-        return (not side.empty, (side.revision or 0) if told else 0, side.commit, side.index)
+    def rank(history: History) -> tuple[bool, int, int, int]:
+        return (not history.empty, (history.revision or 0) if all_known else 0, history.commit, history.index)
 
     order = sorted(sides, key=rank, reverse=True)
     level = len(order) > 1 and rank(order[0]) == rank(order[1])

@@ -121,9 +121,9 @@ def _name_to_give(survey: Survey, node: NodeFacts) -> str:
     """
     ours = next((c.name for c in node.containers if c.role in (Role.JOINING, Role.MEMBER)), None)
     wanted, by_unit = wanted_name(survey.fleet, node), runtime.named_by_unit(survey.fleet, node.host)
-    said = ours or (wanted if by_unit else node.host.container)
-    if said:
-        return said
+    configured = ours or (wanted if by_unit else node.host.container)
+    if configured:
+        return configured
     alike = [each for each in survey.nodes if not runtime.named_by_unit(survey.fleet, each.host)]
     others = [(each, found) for each in alike if (found := own_container(survey, each)) is not None]
     names = {_name_of(survey.fleet, each, found) for each, found in others}
@@ -138,9 +138,9 @@ def _member_name(survey: Survey, node: NodeFacts) -> str:
     """Return the host's member name according to any log; empty if none has it."""
     mine = own_id(node)
     for each in survey.nodes:
-        for seat in seats_of(survey, each.log.configuration_at_end) if each.log is not None else ():
-            if seat.name and (seat.host == node.name or seat.id == mine):
-                return seat.name
+        for member in seats_of(survey, each.log.configuration_at_end) if each.log is not None else ():
+            if member.name and (member.host == node.name or member.id == mine):
+                return member.name
     return ""
 
 
@@ -151,19 +151,24 @@ def true_policy(node: NodeFacts, container: Container) -> str:
     when an open run started. Otherwise the current policy is the operator's choice, except for the "no" that an undo
     leaves on members that it does not start.
     """
-    under_way = {keep.run for keep in node.keeps if keep.stale or not keep.closed}
-    aside = {container.run} | {set_aside_by(k.names.get(container.id, "")) for k in node.keeps if k.run in under_way}
+    open_runs = {run_dir.run for run_dir in node.keeps if run_dir.stale or not run_dir.closed}
+    set_aside_runs = {container.run} | {
+        set_aside_by(k.names.get(container.id, "")) for k in node.keeps if k.run in open_runs
+    }
     # A policy recorded while another run had set the container aside is that run's "no", not the operator's.
-    told = [
-        keep
-        for keep in sorted(node.keeps, key=lambda k: k.run)
-        if keep.policies.get(container.id) and set_aside_by(keep.names.get(container.id, "")) in (None, "", keep.run)
+    records = [
+        run_dir
+        for run_dir in sorted(node.keeps, key=lambda k: k.run)
+        if run_dir.policies.get(container.id)
+        and set_aside_by(run_dir.names.get(container.id, "")) in (None, "", run_dir.run)
     ]
-    taken = next((number for number, keep in enumerate(told) if keep.run in under_way | aside), len(told))
-    policy = told[taken].policies[container.id] if taken < len(told) else container.restart_policy
-    if container.run and not told and policy == "no":
+    taken = next(
+        (number for number, run_dir in enumerate(records) if run_dir.run in open_runs | set_aside_runs), len(records)
+    )
+    policy = records[taken].policies[container.id] if taken < len(records) else container.restart_policy
+    if container.run and not records and policy == "no":
         return "always"  # recreated during the run, which set it aside without recording its policy
-    before = told[:taken]
+    before = records[:taken]
     while policy == "no" and before and before[-1].undone:
         policy = before.pop().policies[container.id]
     return policy

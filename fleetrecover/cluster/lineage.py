@@ -86,7 +86,7 @@ def _shared_history(survey: Survey, run: str, data: KeptData) -> Replica | Compa
     serving = survey.serving
     forks = partings(survey, serving[0].cluster_id)
     # Data that an undo took out has the writes of the reset's survivor and then its own, so it forks at that reset.
-    own = next((fork for fork in forks if fork.run == run), None) if _taken_out(data) else None
+    own = next((fork for fork in forks if fork.run == run), None) if _removed_by_undo(data) else None
     term = data.term if own is None else own.ended or data.term
     if reason := _why_incomparable(survey, run, data, own, term):
         return Comparison(Order.UNKNOWN, reason=reason)
@@ -95,7 +95,7 @@ def _shared_history(survey: Survey, run: str, data: KeptData) -> Replica | Compa
     for fork in forks:
         # A member that came back after a reseed is still in a term from before it.
         missed_reseed = 0 < (term or 0) < fork.term
-        after_backup = fork.run > run or missed_reseed or (fork.run == run and not _followed(data))
+        after_backup = fork.run > run or missed_reseed or (fork.run == run and not _left_by_join(data))
         if fork is own or (fork.stands and after_backup):
             if fork.lacks(term):
                 reason = f"run {fork.run} went on from another member, without which this had gone on"
@@ -110,14 +110,14 @@ def _shared_history(survey: Survey, run: str, data: KeptData) -> Replica | Compa
 def _why_incomparable(survey: Survey, run: str, data: KeptData, own: ForkPoint | None, term: int | None) -> str | None:
     """Return why the recorded fork points do not describe how a backup relates to the serving cluster; None if they do."""
     # Data from an unfinished join already follows this run's reset, so that reset does not separate it from the cluster.
-    unrecorded = [name for name in forgotten(survey) if name > run or (name == run and not _followed(data))]
-    if _taken_out(data) and own is None and run_of(survey, run).planned_reset:
+    unrecorded = [name for name in unrecorded_resets(survey) if name > run or (name == run and not _left_by_join(data))]
+    if _removed_by_undo(data) and own is None and run_of(survey, run).planned_reset:
         unrecorded.append(run)
     if unrecorded:
         return f"from what run {min(unrecorded)} went on is not known any more"
     if own is None and _overwritten(survey, data):
         return "what serves has something else where its last write stands"
-    since = begun_anew_since(survey)
+    since = rebootstrapped_since(survey)
     if since is not None or (term or 0) > max(status.raft_term for status in survey.serving):
         return f"what serves has begun anew since run {since or run}, under the same ids"
     return None
@@ -135,12 +135,12 @@ def _overwritten(survey: Survey, data: KeptData) -> bool:
     return any(term not in (None, data.term) for term in terms)
 
 
-def _followed(data: KeptData) -> bool:
+def _left_by_join(data: KeptData) -> bool:
     """Return whether the backup was left by an unfinished join of the run."""
     return posixpath.basename(data.part).startswith("discarded")
 
 
-def _taken_out(data: KeptData) -> bool:
+def _removed_by_undo(data: KeptData) -> bool:
     """Return whether the run had put the data in place and an undo took it out."""
     return posixpath.basename(data.part).startswith("withdrawn")
 
@@ -148,10 +148,10 @@ def _taken_out(data: KeptData) -> bool:
 def kept_parts(survey: Survey, run: str) -> list[tuple[NodeFacts, KeptData]]:
     """Return all backups of a run with their nodes. A directory that was not inspected counts as one unknown backup."""
     found: list[tuple[NodeFacts, KeptData]] = []
-    for node, keep in run_of(survey, run).dirs:
-        if keep.kept is None and (keep.original or keep.discarded or keep.withdrawn or keep.work):
-            found.append((node, KeptData(keep.path)))
-        found += [(node, data) for data in keep.kept or ()]
+    for node, run_dir in run_of(survey, run).dirs:
+        if run_dir.kept is None and (run_dir.original or run_dir.discarded or run_dir.withdrawn or run_dir.work):
+            found.append((node, KeptData(run_dir.path)))
+        found += [(node, data) for data in run_dir.kept or ()]
     return found
 
 
@@ -201,7 +201,7 @@ def partings(survey: Survey, cluster: int | None) -> tuple[ForkPoint, ...]:
     return tuple(found[run] for run in sorted(found))
 
 
-def forgotten(survey: Survey) -> frozenset[str]:
+def unrecorded_resets(survey: Survey) -> frozenset[str]:
     """Return the finished resets whose fork point is unknown, because the survivor's record is gone."""
     return frozenset(
         run.id
@@ -221,34 +221,34 @@ def _reset_dirs(run: Run) -> list[RunDir]:
     return [run_dir for _, run_dir in run.dirs if run_dir.pin is not None and run_dir.pin.kind == RESET]
 
 
-def had_more(survey: Survey, node: NodeFacts, seated: frozenset[int]) -> ForkPoint | None:
+def reset_that_lost_writes(survey: Survey, node: NodeFacts, seated: frozenset[int]) -> ForkPoint | None:
     """Return the reset that lost writes which this former member has, if any. `seated` are the ids of the current members."""
     if node.log is None or node.db is None or node.log.node_id in seated:
         return None
-    fork = _without(survey, node)
+    fork = _first_missed_reset(survey, node)
     return fork if fork is not None and not fork.compare(node).contained else None
 
 
-def had_no_more(survey: Survey, node: NodeFacts) -> bool:
+def reset_kept_all_writes(survey: Survey, node: NodeFacts) -> bool:
     """Return whether a reset that this member missed kept all of its client writes."""
     log, db = node.log, node.db
     # The database's revision speaks for the log only if it has applied the last write.
     if log is None or db is None or log.last_write is None or log.last_write > db.consistent_index:
         return False
-    first, term = _without(survey, node), last_written_term(log)
+    first, term = _first_missed_reset(survey, node), last_written_term(log)
     if first is None or not first.ended or first.ended - term >= MARGIN:  # it had already forked at an earlier reseed
         return False
     return first.compare(node).contained
 
 
-def _without(survey: Survey, node: NodeFacts) -> ForkPoint | None:
+def _first_missed_reset(survey: Survey, node: NodeFacts) -> ForkPoint | None:
     """Return the first reset that this member missed. Later resets say nothing about its data.
 
     A node that took part has the run's directory. One that joined afterwards has a younger WAL, or a log that records
     the reset.
     """
     assert node.log is not None
-    last = max((keep.run for keep in node.keeps), default="")
+    last = max((run_dir.run for run_dir in node.keeps), default="")
     made = None if node.made is None else node.made - (node.clock_offset or 0.0)
     for each in partings(survey, node.log.cluster_id):
         after = (made is not None and each.began is not None and made >= each.began) or bool(node.log.expelled)
@@ -262,7 +262,7 @@ def last_written_term(log: Log) -> int:
     return (log.term_at(log.last_write) if log.last_write else None) or log.last.term
 
 
-def begun_anew_since(survey: Survey) -> str | None:
+def rebootstrapped_since(survey: Survey) -> str | None:
     """Return the run from whose reset the serving cluster cannot descend, because terms and revisions never decrease.
 
     The cluster id does not show this: RKE restores snapshots under the old ids, and so does a bootstrap on a wiped
@@ -270,8 +270,8 @@ def begun_anew_since(survey: Survey) -> str | None:
     """
     if not survey.serving:
         return None
-    term = max(said.raft_term for said in survey.serving)
-    revision = max(said.revision for said in survey.serving)
+    term = max(status.raft_term for status in survey.serving)
+    revision = max(status.revision for status in survey.serving)
     standing = [each for each in partings(survey, survey.serving[0].cluster_id) if each.stands]
     for each in standing:
         # A later reseed raises the term again. Its survivor's last term shows what the term was before, unless both
@@ -283,22 +283,22 @@ def begun_anew_since(survey: Survey) -> str | None:
     return None
 
 
-Reach = tuple[int, int]
+Position = tuple[int, int]
 """A revision and the index of the last write, or a lead in both."""
 
 
 def restores(survey: Survey, *, standing: bool = True) -> Iterator[Restored]:
     """Yield the records of restores; with `standing`, only of those that finished and were not undone."""
     for node in survey.nodes:
-        for keep in node.keeps:
-            stands = keep.finished and not (keep.undone or keep.undoing)
-            if keep.pin is not None and keep.pin.restored is not None and (stands or not standing):
-                yield keep.pin.restored
+        for run_dir in node.keeps:
+            stands = run_dir.finished and not (run_dir.undone or run_dir.undoing)
+            if run_dir.pin is not None and run_dir.pin.restored is not None and (stands or not standing):
+                yield run_dir.pin.restored
 
 
 def raised(survey: Survey) -> int:
     """Return by how much a restore has bumped the serving cluster's revisions."""
-    clusters = {said.cluster_id for said in survey.serving}
+    clusters = {status.cluster_id for status in survey.serving}
     return next((each.raised for each in restores(survey) if each.cluster in clusters), 0)
 
 
@@ -307,7 +307,7 @@ def compare_across_restores(survey: Survey, data: KeptData) -> Comparison:
     backup = Replica.at(index=data.written or 0, revision=data.revision or 0)
     if not backup.has_revisions and not data.written:
         return Comparison(Order.BEHIND)
-    by, carried, voters = By.REVISION | By.COMMIT, _served_of(survey), data.voters
+    by, carried, voters = By.REVISION | By.COMMIT, _inherited_by_serving(survey), data.voters
     origin = next((each for each in restores(survey, standing=False) if each.cluster == data.cluster_id), None)
     if voters not in carried and origin is not None:
         # The backup's cluster came from a restore. Its log starts with one entry per member, and anything later is its own.
@@ -321,21 +321,21 @@ def compare_across_restores(survey: Survey, data: KeptData) -> Comparison:
     return compare(backup, Replica.at(index=index, revision=revision), by=by)
 
 
-def beyond_served(survey: Survey, data: KeptData) -> Reach | None:
+def beyond_served(survey: Survey, data: KeptData) -> Position | None:
     """Return the lead that `compare_across_restores` finds, in revisions and entries; None if it is unknown."""
     found = compare_across_restores(survey, data)
     return None if found.order is Order.UNKNOWN else (found.revisions, found.entries)
 
 
-def _served_of(survey: Survey) -> dict[frozenset[int], Reach]:
+def _inherited_by_serving(survey: Survey) -> dict[frozenset[int], Position]:
     """Return how much of each ancestor cluster the serving one contains, keyed by the ancestor's voters."""
-    said = max(survey.serving, key=lambda each: each.revision, default=None)
-    if said is None:
+    status = max(survey.serving, key=lambda each: each.revision, default=None)
+    if status is None:
         return {}
     listed = next((node.members for node in survey.healthy if node.members is not None), None) or ()
-    found = {frozenset(each.id for each in listed if not each.is_learner): (said.revision, said.commit)}
+    found = {frozenset(each.id for each in listed if not each.is_learner): (status.revision, status.commit)}
     notes = list(restores(survey))
-    note = next((each for each in notes if each.cluster == said.cluster_id), None)
+    note = next((each for each in notes if each.cluster == status.cluster_id), None)
     while note is not None and (voters := frozenset(note.voters)) not in found:
         found[voters] = (note.revision, note.index)
         note = next((each for each in notes if frozenset(each.members) == voters), None)
@@ -356,63 +356,63 @@ class UndoChange:
 
 def change_by(survey: Survey, run: str, kind: str, todo: Sequence[NodeFacts]) -> UndoChange:
     """Return what the undo of a reset or repair loses and regains. `todo` are the nodes that it acts on."""
-    moving = [node for node in todo if (keep := node.keep(run)) is not None and moves(node, keep)]
+    moving = [node for node in todo if (run_dir := node.keep(run)) is not None and moves(node, run_dir)]
     if not moving:
         return UndoChange(0)
-    after = _best_after(survey, run, moving)
+    after = _highest_after_undo(survey, run, moving)
     if kind == "reset":
-        return _since_the_proof(survey, run, moving, after)
+        return _written_since_reset(survey, run, moving, after)
     stays = [node for node in survey.healthy if node not in moving]
     if not stays and not any(node.data is None or node.data.has_member for node in moving):
         return UndoChange(0)  # the run backed the data up and put nothing in its place
-    now = _in_place(stays or moving)
+    now = _highest_in_place(stays or moving)
     if stays:
-        return UndoChange(0, 0, _more(after, now))
+        return UndoChange(0, 0, _gain(after, now))
     lost = None if now is None or after is None else max(0, now - after)
-    return UndoChange(lost, None, _more(after, now))
+    return UndoChange(lost, None, _gain(after, now))
 
 
-def _since_the_proof(survey: Survey, run: str, moving: Sequence[NodeFacts], after: int | None) -> UndoChange:
+def _written_since_reset(survey: Survey, run: str, moving: Sequence[NodeFacts], after: int | None) -> UndoChange:
     """Return what was written since the reset was verified; 0 if the survivor never became available."""
-    name = next((pin.survivor for pin in run_of(survey, run).manifests if pin.kind == "reset"), "")
-    chief = survey.at_hand(name)
-    keep = chief.keep(run) if chief is not None else None
-    if chief is None or keep is None:
+    name = next((manifest.survivor for manifest in run_of(survey, run).manifests if manifest.kind == "reset"), "")
+    survivor = survey.at_hand(name)
+    run_dir = survivor.keep(run) if survivor is not None else None
+    if survivor is None or run_dir is None:
         return UndoChange(None)
-    if keep.proof is None:
+    if run_dir.proof is None:
         # An undo moves the proof away once the copy is out. Other nodes may still have what was written to that copy.
-        return UndoChange(None if keep.undoing or keep.undone else 0)
-    if any(said.cluster_id != keep.proof.cluster_id for said in survey.serving) or begun_anew_since(survey):
+        return UndoChange(None if run_dir.undoing or run_dir.undone else 0)
+    if any(status.cluster_id != run_dir.proof.cluster_id for status in survey.serving) or rebootstrapped_since(survey):
         return UndoChange(None)  # a restore has started another cluster since
-    members = _recovered(survey, chief, run)
+    members = _recovered(survey, survivor, run)
     if not members:
-        others = [node for node in moving if node is not chief and node.has_member]
-        in_place = chief.has_member and adopted(chief, run)
+        others = [node for node in moving if node is not survivor and node.has_member]
+        in_place = survivor.has_member and adopted(survivor, run)
         return UndoChange(None if in_place or (others and _joined_by(others, run)) else 0)
-    now = _in_place(members)
-    original = next((data for data in keep.kept or () if is_original(data)), None)
+    now = _highest_in_place(members)
+    original = next((data for data in run_dir.kept or () if is_original(data)), None)
     ends = [n.serves.commit if n.serves else n.log.last.index if n.log else 0 for n in members]
     entries = max(0, max(ends) - original.index) if original is not None and original.index is not None else None
-    return UndoChange(None if now is None else max(0, now - keep.proof.revision), entries, _more(after, now))
+    return UndoChange(None if now is None else max(0, now - run_dir.proof.revision), entries, _gain(after, now))
 
 
 def _joined_by(nodes: Iterable[NodeFacts], run: str) -> bool:
     """Return whether the run has replaced the data of any of these nodes."""
-    return any(keep.original or keep.no_data for node in nodes if (keep := node.keep(run)) is not None)
+    return any(run_dir.original or run_dir.no_data for node in nodes if (run_dir := node.keep(run)) is not None)
 
 
-def _recovered(survey: Survey, chief: NodeFacts, run: str) -> list[NodeFacts]:
+def _recovered(survey: Survey, survivor: NodeFacts, run: str) -> list[NodeFacts]:
     """Return the members of the reset cluster: the healthy ones, else those in the survivor's log."""
     live = list(survey.healthy)
     if live:
         return live
-    if not adopted(chief, run) or chief.log is None:
+    if not adopted(survivor, run) or survivor.log is None:
         return []
-    ids = {member.id for member in chief.log.configuration_at_end.members} | {chief.log.node_id}
+    ids = {member.id for member in survivor.log.configuration_at_end.members} | {survivor.log.node_id}
     return [node for node in survey.nodes if node.has_member and node.log is not None and node.log.node_id in ids]
 
 
-def _in_place(nodes: Iterable[NodeFacts]) -> int | None:
+def _highest_in_place(nodes: Iterable[NodeFacts]) -> int | None:
     """Return the highest revision in service or in place on these nodes; None if one of them cannot be read."""
     found: list[int] = []
     for node in nodes:
@@ -427,14 +427,14 @@ def _in_place(nodes: Iterable[NodeFacts]) -> int | None:
     return max(found, default=None)
 
 
-def _best_after(survey: Survey, run: str, moving: Sequence[NodeFacts]) -> int | None:
+def _highest_after_undo(survey: Survey, run: str, moving: Sequence[NodeFacts]) -> int | None:
     """Return the highest revision on any disk after the undo; None if none is known."""
     found: list[int] = []
     for node in survey.nodes:
-        keep = node.keep(run)
+        run_dir = node.keep(run)
         if node in moving:
             found += [
-                d.revision for d in (keep.kept or () if keep else ()) if is_original(d) and d.revision is not None
+                d.revision for d in (run_dir.kept or () if run_dir else ()) if is_original(d) and d.revision is not None
             ]
         elif node.serves is not None:
             found.append(node.serves.revision)
@@ -443,5 +443,5 @@ def _best_after(survey: Survey, run: str, moving: Sequence[NodeFacts]) -> int | 
     return max(found, default=None)
 
 
-def _more(after: int | None, now: int | None) -> int:
+def _gain(after: int | None, now: int | None) -> int:
     return max(0, after - now) if after is not None and now is not None else 0

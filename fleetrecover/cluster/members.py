@@ -30,15 +30,15 @@ def followers(survey: Survey) -> tuple[NodeFacts, ...]:
 
 def leading(survey: Survey) -> frozenset[int]:
     """Return the ids that healthy members report as their leader. These are alive, even if declared dead."""
-    return frozenset(said.leader_id for said in survey.serving) - {0}
+    return frozenset(status.leader_id for status in survey.serving) - {0}
 
 
 def has_just_gone(survey: Survey) -> bool:
     """Return whether healthy members still report a leader whose etcd has stopped, as they do until the next election."""
-    resting = {
+    stopped = {
         node.log.node_id for node in survey.nodes if node.log is not None and node.accessible and not node.living
     }
-    return any(said.leader_id in resting for said in survey.serving)
+    return any(status.leader_id in stopped for status in survey.serving)
 
 
 def election_timeout(survey: Survey) -> float:
@@ -109,8 +109,14 @@ class ClusterMember:
 
 def following(node: NodeFacts, seat: ClusterMember) -> bool:
     """Return whether the node runs as this learner and has a leader. A learner answers no linearizable read."""
-    said = node.status
-    return seat.learner and said is not None and said.is_learner and said.member_id == seat.id and said.leader_id != 0
+    status = node.status
+    return (
+        seat.learner
+        and status is not None
+        and status.is_learner
+        and status.member_id == seat.id
+        and status.leader_id != 0
+    )
 
 
 @lru_cache(maxsize=4096)
@@ -169,7 +175,7 @@ def seats(survey: Survey, members: tuple[Member, ...], learners: frozenset[int])
     """Find each member's host: by the id in its data, else by its peer address, else by its etcd name."""
     asked = ("seats", members, learners)
     if asked not in survey.answers:
-        survey.answers[asked] = _seats(survey, members, learners)
+        survey.answers[asked] = _match_hosts(survey, members, learners)
     return cast("tuple[ClusterMember, ...]", survey.answers[asked])
 
 
@@ -183,9 +189,9 @@ def member_name(seats: Iterable[ClusterMember], node: NodeFacts, old: str, hostn
     """Return a host's member name: the existing one, else `old` with `hostname` replaced by its own, else the host's
     name.
     """
-    for seat in seats:
-        if seat.host == node.name and seat.name:
-            return seat.name
+    for member in seats:
+        if member.host == node.name and member.name:
+            return member.name
     if hostname and node.hostname and hostname in old:
         return old.replace(hostname, node.hostname)
     return node.name
@@ -199,8 +205,8 @@ def peer_address(survey: Survey, seats: Iterable[ClusterMember], node: NodeFacts
     if node.host.etcd_address:
         return node.host.etcd_address
     others = {address for each in survey.nodes if each.name != node.name for address in addresses_of(each)}
-    for seat in seats:
-        named = host_of_url(seat.peer_urls[0]) if seat.host == node.name and seat.peer_urls else ""
+    for member in seats:
+        named = host_of_url(member.peer_urls[0]) if member.host == node.name and member.peer_urls else ""
         if named and named not in others:
             return named
     return node.host.address
@@ -208,15 +214,17 @@ def peer_address(survey: Survey, seats: Iterable[ClusterMember], node: NodeFacts
 
 def voting(seats: Iterable[ClusterMember]) -> list[ClusterMember]:
     """Return the members that are not learners."""
-    return [seat for seat in seats if not seat.learner]
+    return [member for member in seats if not member.learner]
 
 
-def _seats(survey: Survey, members: tuple[Member, ...], learners: frozenset[int]) -> tuple[ClusterMember, ...]:
+def _match_hosts(survey: Survey, members: tuple[Member, ...], learners: frozenset[int]) -> tuple[ClusterMember, ...]:
     # If two hosts have the same member id, the one whose etcd runs is that member.
     running_last = sorted(survey.nodes, key=lambda node: node.status is not None)
     held = {own: node for node in running_last if (own := own_id(node)) is not None}
     addresses = [(node, addresses_of(node)) for node in survey.nodes]
-    by_id = {m.id: held[m.id] for m in members if m.id in held and not _away(survey, m, held[m.id], addresses)}
+    by_id = {
+        m.id: held[m.id] for m in members if m.id in held and not _may_run_elsewhere(survey, m, held[m.id], addresses)
+    }
     taken: dict[str, int] = {}
     found: list[ClusterMember] = []
     for member in sorted(members, key=lambda m: m.id not in by_id):
@@ -238,7 +246,7 @@ def _seats(survey: Survey, members: tuple[Member, ...], learners: frozenset[int]
     return tuple(sorted(found, key=lambda seat: (order.get(seat.host or "", len(order)), seat.id)))
 
 
-def _away(
+def _may_run_elsewhere(
     survey: Survey, member: Member, holder: NodeFacts, addresses: Sequence[tuple[NodeFacts, frozenset[str]]]
 ) -> bool:
     """Return whether a member may be running on the unreachable host at its peer URL, while `holder` has only a copy.
@@ -270,7 +278,7 @@ def homes_of(survey: Survey, configuration: Configuration) -> frozenset[str]:
         home = _by_address(addresses, member) or _by_name(survey, member)
         if home is not None:
             found.add(home.name)
-        elif any(own_id(node) == member.id and _elsewhere(node, member) for node in survey.nodes):
+        elif any(own_id(node) == member.id and _advertises_other_address(node, member) for node in survey.nodes):
             found |= {node.name for node in survey.nodes if not node.accessible}
     return frozenset(found)
 
@@ -281,7 +289,7 @@ def _by_address(addresses: Sequence[tuple[NodeFacts, frozenset[str]]], member: M
     return matching[0] if len(matching) == 1 else None
 
 
-def _elsewhere(node: NodeFacts, member: Member) -> bool:
+def _advertises_other_address(node: NodeFacts, member: Member) -> bool:
     """Return whether the host's containers advertise another peer address than the member's."""
     mine = {host_of_url(url) for container in node.containers for url in container.peer_urls}
     return bool(mine and member.peer_urls) and not mine & {host_of_url(url) for url in member.peer_urls}
@@ -294,7 +302,7 @@ def _by_name(survey: Survey, member: Member) -> NodeFacts | None:
         node
         for node in survey.nodes
         if (node.name == member.name or any(c.etcd_name == member.name for c in node.containers))
-        and not _elsewhere(node, member)
+        and not _advertises_other_address(node, member)
     ]
     return matching[0] if len(matching) == 1 else None
 
@@ -315,7 +323,7 @@ class ReturnedMember:
 
 def returned_members(survey: Survey, members: frozenset[int], dead: frozenset[str]) -> tuple[ReturnedMember, ...]:
     """Return the hosts that have this cluster's data under an id that is not in its member list."""
-    clusters = {said.cluster_id for said in survey.serving}
+    clusters = {status.cluster_id for status in survey.serving}
     found = []
     for node in survey.nodes:
         log = node.log
@@ -348,7 +356,7 @@ def split(survey: Survey) -> tuple[tuple[str, ...], ...]:
         if node.healthy and node.members is not None:
             groups.setdefault(frozenset(member.id for member in node.members), []).append(node.name)
     disjoint = {
-        ids: names for ids, names in groups.items() if any(said.member_id not in ids for said in survey.serving)
+        ids: names for ids, names in groups.items() if any(status.member_id not in ids for status in survey.serving)
     }
     return tuple(tuple(names) for names in groups.values()) if len(groups) > 1 and disjoint else ()
 

@@ -49,21 +49,21 @@ def misplaced(
     `sure` is set, unhealthy.
     """
     found = []
-    for seat in seats:
-        if seat.host is None or not seat.peer_urls:
+    for member in seats:
+        if member.host is None or not member.peer_urls:
             continue
-        node = survey.node(seat.host)
-        if own_id(node) != seat.id:
+        node = survey.node(member.host)
+        if own_id(node) != member.id:
             continue
-        named = {host_of_url(url) for url in seat.peer_urls} - {""}
+        named = {host_of_url(url) for url in member.peer_urls} - {""}
         wanted = wanted_urls(survey, node)
         others = [other.name for other in survey.nodes if other.name != node.name and named & addresses_of(other)]
         moved = bool(wanted) and (
-            node.name in sole or (not sure and not node.healthy and not {*wanted} & {*seat.peer_urls})
+            node.name in sole or (not sure and not node.healthy and not {*wanted} & {*member.peer_urls})
         )
         elsewhere = not named & addresses_of(node) and (bool(others) or moved)
-        if elsewhere or on_a_detour(seat.peer_urls):
-            found.append(MisplacedMember(seat, node.name, tuple(others) or tuple(sorted(named)), wanted))
+        if elsewhere or on_a_detour(member.peer_urls):
+            found.append(MisplacedMember(member, node.name, tuple(others) or tuple(sorted(named)), wanted))
     return tuple(found)
 
 
@@ -74,14 +74,14 @@ def displaced(
     # A disk that could not be read may hold the member's data.
     if not all(node.name in dead or _disk_known(node) for node in survey.nodes):
         return ()
-    ids = {seat.id for seat in seats}
+    ids = {member.id for member in seats}
 
-    def taken(seat: ClusterMember) -> bool:
-        named = {host_of_url(url) for url in seat.peer_urls} - {""}
+    def taken(member: ClusterMember) -> bool:
+        named = {host_of_url(url) for url in member.peer_urls} - {""}
         there = [node for node in survey.nodes if named & addresses_of(node)]
-        return bool(there) and all(node.healthy and own_id(node) in ids - {seat.id} for node in there)
+        return bool(there) and all(node.healthy and own_id(node) in ids - {member.id} for node in there)
 
-    return tuple(seat for seat in seats if seat.host is None and not seat.among(dead) and taken(seat))
+    return tuple(member for member in seats if member.host is None and not member.among(dead) and taken(member))
 
 
 def _disk_known(node: NodeFacts) -> bool:
@@ -125,7 +125,7 @@ def changes(
     quorum, because each affects a member that was already unreachable at its URL. Members in `removed` are gone before
     the first change.
     """
-    now = {seat.id: set(seat.peer_urls) for seat in seats if seat.id not in removed}
+    now = {member.id: set(member.peer_urls) for member in seats if member.id not in removed}
     todo = [each for each in wrong if each.wanted and each.seat.id in now]
     made: list[PeerUrlChange] = []
     blocked: list[tuple[MisplacedMember, ClusterMember]] = []

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from enum import Enum, Flag, auto
 
-from fleetrecover.cluster.logs import blank, lacks, newborn, writes_beyond  # noqa: F401
+from fleetrecover.cluster.logs import has_no_writes
 from fleetrecover.etcd.log import Log, compare_logs
 from fleetrecover.facts import EtcdStatus, KeptData, NodeFacts, Survey
 
@@ -261,7 +261,7 @@ def _leads(a: Replica, b: Replica, by: By) -> Iterator[tuple[By, int | None]]:
     """Yield the lead of `a` over `b` for each selected position; None if either side's is missing."""
     revision = b.revision
     if By.DATABASE in by:
-        if b.log is not None and blank(b.log):
+        if b.log is not None and has_no_writes(b.log):
             by, revision = by | By.REVISION, max(revision or 0, EMPTY_REVISION)
         else:
             by |= By.APPLIED

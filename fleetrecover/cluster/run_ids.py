@@ -18,8 +18,8 @@ _Names = Mapping[tuple[str, str, str], str]
 
 def naming_of(fleet: Fleet) -> str:
     """Return a fingerprint of the inventory's host names and addresses."""
-    said = "\n".join(sorted(f"{host.name}={host.address}" for host in fleet.hosts))
-    return blake2b(said.encode(), digest_size=6).hexdigest()
+    hosts = "\n".join(sorted(f"{host.name}={host.address}" for host in fleet.hosts))
+    return blake2b(hosts.encode(), digest_size=6).hexdigest()
 
 
 def as_called_here(survey: Survey) -> Survey:
@@ -29,44 +29,51 @@ def as_called_here(survey: Survey) -> Survey:
     its recorded name.
     """
     mine = naming_of(survey.fleet)
-    others = [(node, keep.run, keep.pin) for node in survey.nodes for keep in node.keeps if keep.pin]
-    now = {(run, pin.naming, pin.host): node.name for node, run, pin in others if pin.naming != mine}
+    others = [(node, run_dir.run, run_dir.pin) for node in survey.nodes for run_dir in node.keeps if run_dir.pin]
+    now = {
+        (run, manifest.naming, manifest.host): node.name for node, run, manifest in others if manifest.naming != mine
+    }
     now |= _survivors(survey)
     if all(was == name for (*_, was), name in now.items() if was):
         return survey
     taken = {(run, naming, name) for (run, naming, was), name in now.items() if was != name} - now.keys()
     # An unreachable host may have been recorded under a name that now belongs to another host.
     now |= {(run, naming, name): f"{name} of run {run}" for run, naming, name in taken}
-    nodes = [replace(node, keeps=tuple(_called(node, keep, now) for keep in node.keeps)) for node in survey.nodes]
+    nodes = [
+        replace(node, keeps=tuple(_translate_names(node, run_dir, now) for run_dir in node.keeps))
+        for node in survey.nodes
+    ]
     return replace(survey, nodes=tuple(nodes))
 
 
 def _survivors(survey: Survey) -> dict[tuple[str, str, str], str]:
     """Identify the survivors of runs by older releases, which record no host name: the survivor has the reset's proof."""
     return {
-        (keep.run, keep.pin.naming, keep.pin.survivor): node.name
+        (run_dir.run, run_dir.pin.naming, run_dir.pin.survivor): node.name
         for node in survey.nodes
-        for keep in node.keeps
-        if keep.pin is not None and not keep.pin.host and keep.proof is not None
+        for run_dir in node.keeps
+        if run_dir.pin is not None and not run_dir.pin.host and run_dir.proof is not None
     }
 
 
-def _called(node: NodeFacts, keep: RunDir, now: _Names) -> RunDir:
-    if keep.pin is None:
-        return keep
-    pin = keep.pin
+def _translate_names(node: NodeFacts, run_dir: RunDir, now: _Names) -> RunDir:
+    if run_dir.pin is None:
+        return run_dir
+    manifest = run_dir.pin
 
     def here(was: str) -> str:
-        return now.get((keep.run, pin.naming, was), was) if was else was
+        return now.get((run_dir.run, manifest.naming, was), was) if was else was
 
-    meant = tuple((word, here(member)) for word, member in pin.meant)
-    dead = tuple(here(word) for word in pin.dead)
-    return replace(keep, pin=replace(pin, host=node.name, survivor=here(pin.survivor), dead=dead, meant=meant))
+    meant = tuple((word, here(member)) for word, member in manifest.meant)
+    dead = tuple(here(word) for word in manifest.dead)
+    return replace(
+        run_dir, pin=replace(manifest, host=node.name, survivor=here(manifest.survivor), dead=dead, meant=meant)
+    )
 
 
 LAST = "--last"
 """Stands for the latest eligible run."""
-ENOUGH = 4
+MIN_SUFFIX = 4
 """The minimum length of a suffix that names a run."""
 NEAREST = 5
 
@@ -89,7 +96,7 @@ def match_run(wanted: str, runs: Collection[str], *, where: str) -> str:
         return known[-1]
     found = [run for run in known if run == wanted]
     found = found or [run for run in known if run.startswith(wanted)]
-    if len(wanted) >= ENOUGH:
+    if len(wanted) >= MIN_SUFFIX:
         found = found or [run for run in known if run.endswith(wanted)]
     if len(found) == 1:
         return found[0]

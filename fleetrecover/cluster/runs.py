@@ -19,18 +19,18 @@ from fleetrecover.facts import RESEED, RESET, RESTORE, NodeFacts, RunDir, RunMan
 
 def adopted(node: NodeFacts, run: str) -> bool:
     """Return whether the survivor's data directory holds the copy that the run has reset and verified."""
-    keep = node.keep(run)
+    run_dir = node.keep(run)
     # The proof alone is not enough: an undo by an older release restores the original, with its dead members, and
     # leaves the proof behind.
-    if keep is None or keep.proof is None or not keep.original or not node.has_member:
+    if run_dir is None or run_dir.proof is None or not run_dir.original or not node.has_member:
         return False
     log = node.log
-    return not keep.copying and (
-        log is None or (log.node_id, log.cluster_id) == (keep.proof.member_id, keep.proof.cluster_id)
+    return not run_dir.copying and (
+        log is None or (log.node_id, log.cluster_id) == (run_dir.proof.member_id, run_dir.proof.cluster_id)
     )
 
 
-def evidence_moved(node: NodeFacts, keep: RunDir) -> bool:
+def backup_is_evidence(node: NodeFacts, keep: RunDir) -> bool:
     """Return whether a node's evidence is the open run's `original/` backup instead of its data directory.
 
     On the survivor that holds until the verified copy is in place, whatever else was put there meanwhile. On any other
@@ -46,7 +46,11 @@ def evidence_moved(node: NodeFacts, keep: RunDir) -> bool:
 
 def moved_by(node: NodeFacts) -> RunDir | None:
     """Return the directory of the latest open run whose backup is the node's evidence; None if the data is in place."""
-    return max((keep for keep in node.keeps if evidence_moved(node, keep)), key=lambda keep: keep.run, default=None)
+    return max(
+        (run_dir for run_dir in node.keeps if backup_is_evidence(node, run_dir)),
+        key=lambda run_dir: run_dir.run,
+        default=None,
+    )
 
 
 class RunState(Enum):
@@ -245,31 +249,37 @@ def close_stale(survey: Survey, wish: RecoverOptions) -> Survey:
     over = {run.id for run in runs_of(survey) if run.is_over}
     run, wish = find_open_run(survey), resolved(survey, wish)
     if run is not None and run.pinned and run.kind == Remedy.RESET:
-        chief = survey.at_hand(run.survivor)
-        grown = regrown(survey, wish.dead, run.run, run.survivor) if chief is not None else None
-        left = (grown is not None and grown.lost) or inherited(survey, wish.dead, run)
+        survivor = survey.at_hand(run.survivor)
+        membership = regrown(survey, wish.dead, run.run, run.survivor) if survivor is not None else None
+        left = (membership is not None and membership.lost) or seeds_outlive_survivor(survey, wish.dead, run)
         if left and not survey.healthy:  # with a quorum, the run is finished normally
             over.add(run.run)
         # A reset supersedes earlier repairs, which a node that was unreachable still shows as open.
-        over |= {pin.run for pin in _open_pins(survey) if pin.kind == Remedy.REPAIR and pin.run < run.run}
-    return replace(survey, nodes=tuple(_closed(node, over) for node in survey.nodes))
+        over |= {
+            manifest.run
+            for manifest in _open_manifests(survey)
+            if manifest.kind == Remedy.REPAIR and manifest.run < run.run
+        }
+    return replace(survey, nodes=tuple(_mark_finished(node, over) for node in survey.nodes))
 
 
-def _open_pins(survey: Survey) -> Iterator[RunManifest]:
-    return (keep.pin for node in survey.nodes for keep in node.open_keeps() if keep.pin is not None)
+def _open_manifests(survey: Survey) -> Iterator[RunManifest]:
+    return (run_dir.pin for node in survey.nodes for run_dir in node.open_keeps() if run_dir.pin is not None)
 
 
 def superseded(survey: Survey, run: str) -> Survey:
     """Return the survey with a run marked as finished, because another run replaces it."""
-    return replace(survey, nodes=tuple(_closed(node, {run}) for node in survey.nodes))
+    return replace(survey, nodes=tuple(_mark_finished(node, {run}) for node in survey.nodes))
 
 
-def _closed(node: NodeFacts, over: Collection[str]) -> NodeFacts:
-    if not any(keep.run in over for keep in node.open_keeps()):
+def _mark_finished(node: NodeFacts, over: Collection[str]) -> NodeFacts:
+    if not any(run_dir.run in over for run_dir in node.open_keeps()):
         return node
-    stale = {keep.run for keep in node.open_keeps() if keep.run in over and not keep.undoing}
-    keeps = tuple(replace(keep, finished=True, stale=True) if keep.run in stale else keep for keep in node.keeps)
-    return replace(node, keeps=keeps, containers=settle(node.containers, keeps))
+    stale = {run_dir.run for run_dir in node.open_keeps() if run_dir.run in over and not run_dir.undoing}
+    run_dirs = tuple(
+        replace(run_dir, finished=True, stale=True) if run_dir.run in stale else run_dir for run_dir in node.keeps
+    )
+    return replace(node, keeps=run_dirs, containers=settle(node.containers, run_dirs))
 
 
 @dataclass(frozen=True)
@@ -298,10 +308,10 @@ class PostResetMembership:
         return not self.enough and not self.away
 
 
-def _withdrawn(survey: Survey, seat: ClusterMember, run: str) -> bool:
+def _withdrawn(survey: Survey, member: ClusterMember, run: str) -> bool:
     """Return whether an undo of the run has removed this voter's data, so that it is gone although its host is reachable."""
-    keep = survey.node(seat.host).keep(run) if seat.host is not None else None
-    return keep is not None and keep.undone
+    run_dir = survey.node(member.host).keep(run) if member.host is not None else None
+    return run_dir is not None and run_dir.undone
 
 
 def regrown(survey: Survey, dead: frozenset[str], run: str, survivor: str) -> PostResetMembership | None:
@@ -314,19 +324,21 @@ def regrown(survey: Survey, dead: frozenset[str], run: str, survivor: str) -> Po
     if not adopted(chief, run) or chief.healthy or chief.log is None:
         return None
     known = voting(seats_of(survey, chief.log.configuration_at_end))
-    if all(seat.id == chief.log.node_id for seat in known):
+    if all(member.id == chief.log.node_id for member in known):
         return None
     wanted = [
-        seat
-        for seat in known
-        if seat.id != chief.log.node_id and not seat.among(dead) and not _withdrawn(survey, seat, run)
+        member
+        for member in known
+        if member.id != chief.log.node_id and not member.among(dead) and not _withdrawn(survey, member, run)
     ]
-    keep = chief.keep(run)
-    given = keep is not None and keep.pin is not None and keep.pin.method == RESEED
-    hosts = {seat.host: seat for seat in wanted if seat.host is not None and survey.node(seat.host).accessible}
+    run_dir = chief.keep(run)
+    reseeded = run_dir is not None and run_dir.pin is not None and run_dir.pin.method == RESEED
+    hosts = {
+        member.host: member for member in wanted if member.host is not None and survey.node(member.host).accessible
+    }
     # A seeded member that has lost its data has forgotten what it acknowledged, so it must not vote again.
-    at_hand = {host: seat for host, seat in hosts.items() if not given or _has_data(survey.node(host), run)}
-    return PostResetMembership(len(known), at_hand, tuple(seat for seat in wanted if seat.host not in hosts))
+    reachable = {host: member for host, member in hosts.items() if not reseeded or _has_data(survey.node(host), run)}
+    return PostResetMembership(len(known), reachable, tuple(member for member in wanted if member.host not in hosts))
 
 
 def _has_data(node: NodeFacts, run: str) -> bool:
@@ -335,53 +347,63 @@ def _has_data(node: NodeFacts, run: str) -> bool:
 
 def heirs(survey: Survey, run: str) -> tuple[NodeFacts, ...]:
     """Return the accessible nodes that have a complete copy of a reseed's data, staged or in place."""
-    return tuple(node for node in survey.nodes if node.accessible and (ready(node, run) or _in_place(node, run)))
+    return tuple(node for node in survey.nodes if node.accessible and (ready(node, run) or _seed_in_place(node, run)))
 
 
 def ready(node: NodeFacts, run: str) -> bool:
     """Return whether an open reseed has staged its data on the node, and no member data is in place."""
-    keep = node.keep(run)
-    return keep is not None and not keep.closed and keep.work and not node.has_member
+    run_dir = node.keep(run)
+    return run_dir is not None and not run_dir.closed and run_dir.work and not node.has_member
 
 
-def _in_place(node: NodeFacts, run: str) -> bool:
+def _seed_in_place(node: NodeFacts, run: str) -> bool:
     """Return whether the node's data directory holds this run's seed. Only a reseed raises the term as high as MARGIN."""
-    keep, log = node.keep(run), node.log
-    moved = keep is not None and not keep.closed and (keep.original or keep.no_data) and not keep.copying
+    run_dir, log = node.keep(run), node.log
+    moved = run_dir is not None and not run_dir.closed and (run_dir.original or run_dir.no_data) and not run_dir.copying
     return moved and node.has_member and log is not None and log.hard_state.term >= MARGIN
 
 
 def replaced(survey: Survey, run: ActiveRun) -> bool:
     """Return whether the survivor's machine or disk was replaced, so that the run has no data there any more."""
-    chief = survey.at_hand(run.survivor)
-    if chief is None or chief.data is None:
+    survivor = survey.at_hand(run.survivor)
+    if survivor is None or survivor.data is None:
         return False
-    keep = chief.keep(run.run)
-    if keep is None:
+    run_dir = survivor.keep(run.run)
+    if run_dir is None:
         return True
-    given = [node for node in heirs(survey, run.run) if node is not chief]
-    if keep.undone or keep.copying or keep.parted:
+    seeded = [node for node in heirs(survey, run.run) if node is not survivor]
+    if run_dir.undone or run_dir.copying or run_dir.parted:
         return False
-    if keep.original:  # the seed that replaced the original is gone, and other nodes run on it
-        return keep.proof is not None and not chief.has_member and any(_in_place(node, run.run) for node in given)
-    return not chief.has_member or bool(given)
+    if run_dir.original:  # the seed that replaced the original is gone, and other nodes run on it
+        return (
+            run_dir.proof is not None
+            and not survivor.has_member
+            and any(_seed_in_place(node, run.run) for node in seeded)
+        )
+    return not survivor.has_member or bool(seeded)
 
 
 def undone_and_lost(survey: Survey, run: ActiveRun) -> bool:
     """Return whether a partial undo restored the survivor's data, and that data has since been lost."""
-    chief = survey.at_hand(run.survivor)
-    keep = chief.keep(run.run) if chief is not None else None
-    return chief is not None and keep is not None and keep.undone and not keep.original and not chief.has_member
+    survivor = survey.at_hand(run.survivor)
+    run_dir = survivor.keep(run.run) if survivor is not None else None
+    return (
+        survivor is not None
+        and run_dir is not None
+        and run_dir.undone
+        and not run_dir.original
+        and not survivor.has_member
+    )
 
 
-def inherited(survey: Survey, dead: frozenset[str], run: ActiveRun) -> bool:
+def seeds_outlive_survivor(survey: Survey, dead: frozenset[str], run: ActiveRun) -> bool:
     """Return whether a reseed's survivor is gone, and every node that was seeded has the seed in place.
 
     The run is then over, and those nodes are ordinary members: they may form a quorum, or one may be the next survivor.
     """
     gone = run.survivor in dead or replaced(survey, run)
-    given = heirs(survey, run.run) if run.method == RESEED and gone else ()
-    return bool(given) and all(_in_place(node, run.run) for node in given)
+    seeded = heirs(survey, run.run) if run.method == RESEED and gone else ()
+    return bool(seeded) and all(_seed_in_place(node, run.run) for node in seeded)
 
 
 def lies_aside(node: NodeFacts) -> bool:
@@ -397,11 +419,11 @@ def goes_on_with(node: NodeFacts) -> RunDir | None:
     in_place = node.has_member
     return next(
         (
-            keep
-            for keep in node.keeps
-            if keep.pin is not None
-            and (keep.stale or not keep.closed)
-            and ((keep.original and not in_place) or (moved(keep) and keep.pin.survivor == node.name))
+            run_dir
+            for run_dir in node.keeps
+            if run_dir.pin is not None
+            and (run_dir.stale or not run_dir.closed)
+            and ((run_dir.original and not in_place) or (moved(run_dir) and run_dir.pin.survivor == node.name))
         ),
         None,
     )
@@ -426,9 +448,9 @@ def find_run(survey: Survey, wanted: str) -> str:
     Raises InputError if there is no single match, and Undetermined if no node is reachable.
     """
     if not any(node.reachable for node in survey.nodes):
-        told = "; ".join(node.problem.message for node in survey.nodes if node.problem)
+        problems = "; ".join(node.problem.message for node in survey.nodes if node.problem)
         raise Undetermined(
-            f"no node can be reached: {told}; nothing was changed", hint="`fleetrecover diagnose` says more"
+            f"no node can be reached: {problems}; nothing was changed", hint="`fleetrecover diagnose` says more"
         )
     runs = [run for run in runs_of(survey) if wanted != LAST or (run.manifests and not run.undone_anywhere)]
     return match_run(wanted, {run.id for run in runs}, where=NODES)
@@ -447,15 +469,20 @@ def kind_of(keeps: Iterable[RunDir]) -> str:
 
     A planned reset counts as a repair if the quorum returned before it had moved any data.
     """
-    there = [(keep.pin.kind, keep) for keep in keeps if keep.pin]
+    there = [(run_dir.pin.kind, run_dir) for run_dir in keeps if run_dir.pin]
     kinds = {kind for kind, _ in there}
-    if Remedy.REPAIR in kinds and not any(kind == Remedy.RESET and _has_reset(keep) for kind, keep in there):
+    if Remedy.REPAIR in kinds and not any(kind == Remedy.RESET and _has_reset(run_dir) for kind, run_dir in there):
         kinds -= {Remedy.RESET.value}
     return next((kind for kind in (RESTORE, Remedy.RESET.value) if kind in kinds), next(iter(sorted(kinds)), ""))
 
 
-def _has_reset(keep: RunDir) -> bool:
-    return keep.moved or keep.undone or keep.undoing or bool(keep.withdrawn or keep.discarded or keep.reset_at)
+def _has_reset(run_dir: RunDir) -> bool:
+    return (
+        run_dir.moved
+        or run_dir.undone
+        or run_dir.undoing
+        or bool(run_dir.withdrawn or run_dir.discarded or run_dir.reset_at)
+    )
 
 
 def only_names(survey: Survey, run: str) -> bool:

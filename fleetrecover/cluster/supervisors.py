@@ -46,9 +46,13 @@ def own_units(node: NodeFacts) -> Iterator[Supervisor]:
     """Yield the units that run etcd directly on the host, unless the node's runtime is systemd itself."""
     if any(container.id.partition("+")[0].endswith(".service") for container in node.containers):
         return
-    for starter in node.starters:
-        if starter.kind is SupervisorKind.UNIT and (starter.active or starter.enabled) and starts_a_program(starter):
-            yield starter
+    for supervisor in node.starters:
+        if (
+            supervisor.kind is SupervisorKind.UNIT
+            and (supervisor.active or supervisor.enabled)
+            and starts_a_program(supervisor)
+        ):
+            yield supervisor
 
 
 def held_by_others(node: NodeFacts) -> tuple[tuple[Container, Manager], ...]:
@@ -66,10 +70,10 @@ def names_of(survey: Survey, node: NodeFacts) -> tuple[str, ...]:
 def units_of(survey: Survey, node: NodeFacts) -> dict[str, tuple[Supervisor, str]]:
     """Return the units that start the node's etcd, by unit name, each with the name of its container."""
     found: dict[str, tuple[Supervisor, str]] = {}
-    for starter in node.starters:
-        about = next((name for name in names_of(survey, node) if lines_about(starter, name)), None)
-        if starter.kind is SupervisorKind.UNIT and about is not None:
-            found.setdefault(starter.name, (starter, about))
+    for supervisor in node.starters:
+        about = next((name for name in names_of(survey, node) if lines_about(supervisor, name)), None)
+        if supervisor.kind is SupervisorKind.UNIT and about is not None:
+            found.setdefault(supervisor.name, (supervisor, about))
     return found
 
 

@@ -23,9 +23,9 @@ def running_version(survey: Survey) -> tuple[int, ...]:
     """Return the oldest responding etcd's version, such as (3, 5, 16), else the databases', such as (3, 5); () if
     unknown.
     """
-    told = [node.status.version for node in survey.nodes if node.status is not None]
-    told = told or [node.db.cluster_version.removesuffix(".0") for node in survey.nodes if node.db is not None]
-    numbers = [version_numbers(each) for each in told]
+    versions = [node.status.version for node in survey.nodes if node.status is not None]
+    versions = versions or [node.db.cluster_version.removesuffix(".0") for node in survey.nodes if node.db is not None]
+    numbers = [version_numbers(each) for each in versions]
     return min((each for each in numbers if each), default=())
 
 
@@ -33,14 +33,14 @@ OLDEST = (3, 2)
 """The oldest supported minor version."""
 NEWEST = (3, 7)
 """The newest supported minor version. A later etcd may store its data in a way that the readers misinterpret."""
-_GONE = (
+_REMOVED_FLAGS = (
     ((3, 6), re.compile(r"enable-v2|experimental-enable-v2v3|proxy(-.*)?")),
     ((3, 7), re.compile(r"experimental-.*")),
 )
 """Removed flags by version, according to `etcd --help` of 3.5.30, 3.6.14 and 3.7.1."""
 GATES = "feature-gates"
 GATES_SINCE = (3, 6)
-_YOUNG_GATES = {"FastLeaseKeepAlive": (3, 7), "PriorityRequest": (3, 7)}
+_GATES_SINCE = {"FastLeaseKeepAlive": (3, 7), "PriorityRequest": (3, 7)}
 """The version that introduced each feature gate. An unknown gate makes etcd exit, even in an environment variable."""
 
 
@@ -58,8 +58,8 @@ def survivor_version(chief: NodeFacts) -> tuple[int, ...]:
 
 def data_version(survey: Survey) -> tuple[int, ...]:
     """Return the newest minor version that wrote any database, such as (3, 6); () if unknown."""
-    told = [node.db.version for node in survey.nodes if node.db is not None]
-    return max((version_numbers(each, 2) for each in told), default=())
+    versions = [node.db.version for node in survey.nodes if node.db is not None]
+    return max((version_numbers(each, 2) for each in versions), default=())
 
 
 def wrong_tags(survey: Survey) -> frozenset[str]:
@@ -73,10 +73,10 @@ def wrong_tags(survey: Survey) -> frozenset[str]:
         own = own_container(survey, node)
         if own is None:
             continue
-        said, made = image_version(own), seconds(own.created)
+        tagged, made = image_version(own), seconds(own.created)
         mine = version_numbers(node.db.version, 2) if node.db is not None else ()
         ran = made is not None and any(sign.mtime > made for sign in node.signs)
-        if said and (said < OLDEST or (ran and said < mine)):
+        if tagged and (tagged < OLDEST or (ran and tagged < mine)):
             wrong.add(own.image)
     return frozenset(wrong)
 
@@ -92,9 +92,9 @@ def unknown_flags(container: Container, version: tuple[int, ...]) -> tuple[str, 
     config = container.config
     if config is None or container.spec is None or config.opaque or not version:
         return ()
-    gone = [n for n in config.flags if any(version >= since and flag.fullmatch(n) for since, flag in _GONE)]
+    gone = [n for n in config.flags if any(version >= since and flag.fullmatch(n) for since, flag in _REMOVED_FLAGS)]
     if version < GATES_SINCE:
         return (*gone, *(name for name in config.flags if name == GATES))
     given = [each.partition("=")[0].strip() for each in config.given.get(GATES, "").split(",")]
-    young = [gate for gate in given if version < _YOUNG_GATES.get(gate, ())]
-    return (*gone, *(f"{GATES}={gate}" for gate in young))
+    too_new = [gate for gate in given if version < _GATES_SINCE.get(gate, ())]
+    return (*gone, *(f"{GATES}={gate}" for gate in too_new))

@@ -19,33 +19,37 @@ def unaccounted(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMem
     Voters at the commit index count as well as those at the end of the log, because an uncommitted removal may never
     take effect. If no configuration is known, every inventory host counts as a voter.
     """
-    away: list[str] = []
+    missing: list[str] = []
     names = {node.name: node for node in survey.nodes}
     voters = voting(accountable(survey, wish, known))
-    first = {seat.label: seat.id for seat in reversed(voters)}  # two may have one name
-    for seat in voters:
-        if seat.among(wish.dead):
+    first = {member.label: member.id for member in reversed(voters)}  # two may have one name
+    for member in voters:
+        if member.among(wish.dead):
             continue
-        if seat.host is None or not names[seat.host].accessible:
+        if member.host is None or not names[member.host].accessible:
             # A reachable host may have the same name, so the id is used if the label is ambiguous.
-            clear = first[seat.label] == seat.id and survey.at_hand(seat.label) is None
-            away.append(seat.label if clear else seat.by_id)
+            clear = first[member.label] == member.id and survey.at_hand(member.label) is None
+            missing.append(member.label if clear else member.by_id)
     unseen = [node for node in survey.nodes if not node.accessible and node.name not in wish.dead]
     if voters:
         # A host that is up but refuses the login may be serving on its own, whatever the best log says. So may a former
         # member that was reset by hand.
-        once = _once_members(survey) if unseen and not _others_removed(survey) else names.keys()
-        unseen = [n for n in unseen if n.name in once or (n.problem is not None and n.problem.kind in ANSWERED)]
-    away += [node.name for node in unseen if node.name not in away]
-    return tuple(away)
+        former_members = _former_voters(survey) if unseen and not _others_removed(survey) else names.keys()
+        unseen = [
+            n for n in unseen if n.name in former_members or (n.problem is not None and n.problem.kind in ANSWERED)
+        ]
+    missing += [node.name for node in unseen if node.name not in missing]
+    return tuple(missing)
 
 
-def _once_members(survey: Survey) -> frozenset[str]:
+def _former_voters(survey: Survey) -> frozenset[str]:
     """Return the hosts that any readable log lists as voters, by disk and by address, even if they were removed later."""
     logs = [node.log for node in survey.nodes if node.log is not None]
-    told = [each for log in logs for each in (log.configuration, log.configuration_at_end)]
-    seated = {seat.host for each in told for seat in voting(seats_of(survey, each)) if seat.host is not None}
-    return frozenset(seated).union(*(homes_of(survey, each) for each in told))
+    configurations = [each for log in logs for each in (log.configuration, log.configuration_at_end)]
+    hosts = {
+        member.host for each in configurations for member in voting(seats_of(survey, each)) if member.host is not None
+    }
+    return frozenset(hosts).union(*(homes_of(survey, each) for each in configurations))
 
 
 def _others_removed(survey: Survey) -> bool:
@@ -73,32 +77,32 @@ def _others_removed(survey: Survey) -> bool:
 def _known_by_address(survey: Survey) -> bool:
     """Return whether the inventory uses the members' peer addresses. Nothing else identifies an unreachable host."""
     own = {node.name: {host_of_url(url) for c in node.containers for url in c.peer_urls} for node in survey.nodes}
-    told = [node.host for node in survey.nodes if own[node.name]]
-    return not told or any({host.address, host.etcd_address} & own[host.name] for host in told)
+    advertising = [node.host for node in survey.nodes if own[node.name]]
+    return not advertising or any({host.address, host.etcd_address} & own[host.name] for host in advertising)
 
 
 def accountable(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMember]) -> tuple[ClusterMember, ...]:
     """Return the members at the end of the best log, plus those that exist only at its commit index."""
     # A rebootstrapped cluster is not evidence, so its voters need not be accounted for.
-    anew = rebootstrapped(survey)
-    best = next((each for each in rank(candidates_of(survey, wish)) if each.host not in anew), None)
+    bootstrapped = rebootstrapped(survey)
+    best = next((each for each in rank(candidates_of(survey, wish)) if each.host not in bootstrapped), None)
     if best is None:
         return tuple(known)
-    ids = {seat.id for seat in known}
-    return (*known, *(seat for seat in seats_of(survey, best.log.configuration) if seat.id not in ids))
+    ids = {member.id for member in known}
+    return (*known, *(member for member in seats_of(survey, best.log.configuration) if member.id not in ids))
 
 
 def running(survey: Survey, known: Sequence[ClusterMember]) -> tuple[str, ...]:
     """Return the hosts of voters whose etcd runs, unless it runs as another member or without data."""
     found = []
-    for seat in known:
-        if seat.host is None or seat.learner:
+    for member in known:
+        if member.host is None or member.learner:
             continue
-        node = survey.node(seat.host)
-        other = node.log is not None and node.log.node_id != seat.id
-        anew = node.data is not None and not node.data.has_member
-        if not (other or anew) and node.up:
-            found.append(seat.host)
+        node = survey.node(member.host)
+        other = node.log is not None and node.log.node_id != member.id
+        wiped = node.data is not None and not node.data.has_member
+        if not (other or wiped) and node.up:
+            found.append(member.host)
     return tuple(found)
 
 
@@ -108,13 +112,13 @@ def unasked(survey: Survey, known: Sequence[ClusterMember]) -> tuple[str, ...]:
     A healthy cluster with a broken `etcdctl` must never be mistaken for one that has lost its quorum.
     """
     voters = voting(known)
-    mute = [
-        seat.host
-        for seat in voters
-        if seat.host is not None
-        and (node := survey.node(seat.host)).status is None
+    unqueried = [
+        member.host
+        for member in voters
+        if member.host is not None
+        and (node := survey.node(member.host)).status is None
         and node.status_problem is not None
         and node.log is not None
         and node.up
     ]
-    return tuple(mute) if len(mute) >= quorum(len(voters)) else ()
+    return tuple(unqueried) if len(unqueried) >= quorum(len(voters)) else ()

@@ -21,11 +21,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from fleetrecover.cluster.logs import blank, newborn
+from fleetrecover.cluster.logs import has_no_writes, is_bootstrap_only
 from fleetrecover.cluster.members import quorum
 from fleetrecover.etcd.log import Log, compare_logs
 from fleetrecover.etcd.seed import MARGIN
-from fleetrecover.survivor.electorates import YOUNG, Committed, Electorates, before_last_change, last_certain
+from fleetrecover.survivor.electorates import MAX_UNAPPLIED, Committed, Electorates, before_last_change, last_certain
 
 LOG_LOST = "wal-lost-data"
 """The code for a disk whose database is ahead of its log."""
@@ -68,7 +68,7 @@ class Candidate:
         """Whether there is no sign of a client write in the log, or in the database if a snapshot hides the first
         entries.
         """
-        return blank(self.log) or (self.log.writes == 0 and self.revision == 1)
+        return has_no_writes(self.log) or (self.log.writes == 0 and self.revision == 1)
 
 
 @dataclass(frozen=True)
@@ -80,7 +80,7 @@ class Disqualified:
     reason: str
 
 
-FORGETFUL = frozenset({"rolled-back", "newborn", "unproven", "grafted"})
+LAST_RESORT_CODES = frozenset({"rolled-back", "newborn", "unproven", "grafted"})
 """The codes of logs that prove nothing, but may still be chosen if there is no better one."""
 
 
@@ -98,14 +98,14 @@ def is_voter(candidate: Candidate) -> bool:
     return candidate.log.node_id in candidate.log.configuration_at_end.voters
 
 
-def set_aside(ranked: Sequence[Candidate], possible: Electorates) -> list[Disqualified]:
+def disqualify(ranked: Sequence[Candidate], possible: Electorates) -> list[Disqualified]:
     """Disqualify the logs of non-voters, logs that have lost data, and older copies of another log; best first."""
     everyone = frozenset[int]().union(*possible)
     gone = frozenset[int]().union(*(each.log.configuration.removed for each in ranked))
     found: list[Disqualified] = []
     seen: dict[int, str] = {}
     for candidate in ranked:
-        why = _aside(candidate, everyone, gone)
+        why = _disqualify_one(candidate, everyone, gone)
         if why is None and (other := seen.setdefault(candidate.log.node_id, candidate.host)) != candidate.host:
             member = f"member {candidate.log.node_id:x}"
             reason = f"{candidate.host}'s data is that of {member}, like {other}'s: one disk is a copy of the other's"
@@ -115,7 +115,7 @@ def set_aside(ranked: Sequence[Candidate], possible: Electorates) -> list[Disqua
     return found
 
 
-def _aside(candidate: Candidate, everyone: frozenset[int], gone: frozenset[int]) -> Disqualified | None:
+def _disqualify_one(candidate: Candidate, everyone: frozenset[int], gone: frozenset[int]) -> Disqualified | None:
     host, own = candidate.host, candidate.log.node_id
     if not candidate.usable:
         return Disqualified(host, candidate.code, candidate.note or f"{host}'s log has lost data")
@@ -130,7 +130,9 @@ def _aside(candidate: Candidate, everyone: frozenset[int], gone: frozenset[int])
     )
 
 
-def forgetful(voting: Sequence[Candidate], everybody: Sequence[Candidate], known: Committed) -> list[Disqualified]:
+def voters_with_data_loss(
+    voting: Sequence[Candidate], everybody: Sequence[Candidate], known: Committed
+) -> list[Disqualified]:
     """Disqualify the voters whose logs have lost data according to any other log.
 
     `voting` are the voters' logs. `everybody` are all readable logs, including those of learners and removed members.
@@ -140,7 +142,7 @@ def forgetful(voting: Sequence[Candidate], everybody: Sequence[Candidate], known
         *_grafted(voting),
         *_before_a_reseed(voting, everybody),
         *_forgotten_votes(voting, everybody),
-        *_newborns(voting, everybody),
+        *_bootstrap_only(voting, everybody),
         *_forgotten_entry(voting, everybody, known),
         *_forgotten_term(voting, everybody),
         *_unconnected(voting, everybody),
@@ -162,10 +164,10 @@ def _grafted(voting: Sequence[Candidate]) -> list[Disqualified]:
     ]
 
 
-def _forgotten_votes(voting: Sequence[Candidate], everybody: Sequence[Candidate]) -> list[Disqualified]:
+def _forgotten_votes(voting: Sequence[Candidate], all_logs: Sequence[Candidate]) -> list[Disqualified]:
     by_id = {candidate.log.node_id: candidate for candidate in voting}
     found = []
-    for candidate in everybody:
+    for candidate in all_logs:
         state = candidate.log.hard_state
         other = by_id.get(state.vote)
         if other is None or other.log.node_id == candidate.log.node_id or other.log.hard_state.term >= state.term:
@@ -178,9 +180,9 @@ def _forgotten_votes(voting: Sequence[Candidate], everybody: Sequence[Candidate]
     return found
 
 
-def _before_a_reseed(voting: Sequence[Candidate], everybody: Sequence[Candidate]) -> list[Disqualified]:
+def _before_a_reseed(voting: Sequence[Candidate], all_logs: Sequence[Candidate]) -> list[Disqualified]:
     """Disqualify the logs that lack a reseed's term. Every member had that term on disk before any of them started."""
-    newest = max(each.log.last.term for each in everybody)
+    newest = max(each.log.last.term for each in all_logs)
     return [
         Disqualified(
             each.host,
@@ -189,16 +191,16 @@ def _before_a_reseed(voting: Sequence[Candidate], everybody: Sequence[Candidate]
             f"{each.log.hard_state.term}",
         )
         for each in voting
-        if newest - each.log.hard_state.term >= MARGIN and not newborn(each.log)
+        if newest - each.log.hard_state.term >= MARGIN and not is_bootstrap_only(each.log)
     ]
 
 
-def _newborns(voting: Sequence[Candidate], everybody: Sequence[Candidate]) -> list[Disqualified]:
-    furthest = max(everybody, key=lambda candidate: candidate.log.last.index)
+def _bootstrap_only(voting: Sequence[Candidate], all_logs: Sequence[Candidate]) -> list[Disqualified]:
+    furthest = max(all_logs, key=lambda candidate: candidate.log.last.index)
     end = furthest.log.last.index
     found = []
     for candidate in voting:
-        if newborn(candidate.log) and candidate.log.last.index < end:
+        if is_bootstrap_only(candidate.log) and candidate.log.last.index < end:
             what = "nothing but the membership that a cluster begins with" if candidate.log.last.index else "no entry"
             reason = (
                 f"{candidate.host}'s log holds {what}, and {furthest.host}'s goes on to entry {end}: it was cut off ever "
@@ -208,16 +210,16 @@ def _newborns(voting: Sequence[Candidate], everybody: Sequence[Candidate]) -> li
     return found
 
 
-def _unconnected(voting: Sequence[Candidate], everybody: Sequence[Candidate]) -> list[Disqualified]:
+def _unconnected(voting: Sequence[Candidate], all_logs: Sequence[Candidate]) -> list[Disqualified]:
     """Disqualify the logs that start at the cluster's first entry and have no chain of overlaps to the furthest log.
 
     A member that was cut off early looks the same. A log that starts with a snapshot is exempt, because it was present
     later.
     """
-    furthest, *others = rank(everybody)
+    furthest, *others = rank(all_logs)
     connected = [furthest]
     for known in connected:  # grows
-        connected += [each for each in others if each not in connected and _meet(each.log, known.log)]
+        connected += [each for each in others if each not in connected and _overlap(each.log, known.log)]
     return [
         Disqualified(
             each.host,
@@ -231,18 +233,18 @@ def _unconnected(voting: Sequence[Candidate], everybody: Sequence[Candidate]) ->
     ]
 
 
-def lived_on(chosen: Candidate, everybody: Sequence[Candidate], possible: Electorates) -> tuple[str, ...]:
+def removed_with_writes(chosen: Candidate, everybody: Sequence[Candidate], possible: Electorates) -> tuple[str, ...]:
     """Return the hosts of removed members that may have committed writes since their removal; best first.
 
     They may have been wiped and bootstrapped again under their old ids. One such log is enough, because a leader's
     snapshot may since have overwritten the rest of its quorum. A log without client writes has nothing to lose.
     """
-    seated = frozenset[int]().union(*possible)
-    parted = (each for each in everybody if each.log.node_id not in seated and each.log.from_the_beginning)
-    return tuple(each.host for each in parted if not each.blank and not _meet(each.log, chosen.log))
+    member_ids = frozenset[int]().union(*possible)
+    removed = (each for each in everybody if each.log.node_id not in member_ids and each.log.from_the_beginning)
+    return tuple(each.host for each in removed if not each.blank and not _overlap(each.log, chosen.log))
 
 
-def _meet(one: Log, other: Log) -> bool:
+def _overlap(one: Log, other: Log) -> bool:
     """Return whether two logs agree on at least one position."""
     agreed = compare_logs(one, other)
     if agreed.last >= agreed.first:
@@ -252,41 +254,41 @@ def _meet(one: Log, other: Log) -> bool:
 
 
 def _forgotten_entry(
-    voting: Sequence[Candidate], everybody: Sequence[Candidate], known: Committed
+    voting: Sequence[Candidate], all_logs: Sequence[Candidate], known: Committed
 ) -> list[Disqualified]:
     """Disqualify the voters that lack the last committed entry, if too many do for a quorum to have had it."""
     group = [candidate for candidate in voting if not known.held_by(candidate.log)]
     if not _too_many(group, known.electorates):
         return []
-    by = next(candidate.host for candidate in everybody if candidate.log is known.by)
+    by = next(candidate.host for candidate in all_logs if candidate.log is known.by)
     # A leader overestimates a follower whose log mixes two histories, so fewer than a quorum may have had the entry.
     sure = not known.unknown and not known.by.grafted
-    return _accuse(group, f"entry {known.index}, which {by} knows to be decided", sure=sure)
+    return _disqualify_group(group, f"entry {known.index}, which {by} knows to be decided", sure=sure)
 
 
-def _forgotten_term(voting: Sequence[Candidate], everybody: Sequence[Candidate]) -> list[Disqualified]:
+def _forgotten_term(voting: Sequence[Candidate], all_logs: Sequence[Candidate]) -> list[Disqualified]:
     """Disqualify the voters that do not know the latest leader's term, if too many do not for a quorum to have elected
     it.
 
     The electorate is the voters at the start of that term, or those before the preceding change.
     """
-    newest = max(candidate.log.last.term for candidate in everybody)
+    newest = max(candidate.log.last.term for candidate in all_logs)
     group = [c for c in voting if c.log.hard_state.term < newest and c.log.last.term < newest]
-    leaders = [c.log for c in everybody if c.log.terms and c.log.terms[-1].term == newest]
+    leaders = [c.log for c in all_logs if c.log.terms and c.log.terms[-1].term == newest]
     log = min(leaders, key=lambda log: log.changes_known_from, default=None)
     if log is None:
         return []
     began = max(log.terms[-1].first, log.changes_known_from)
     last = last_certain(log, began - 1)
     known_from = log.changes_known_from
-    sure = known_from <= last + 1 or began - known_from > YOUNG
+    sure = known_from <= last + 1 or began - known_from > MAX_UNAPPLIED
     asked = (log.voters_at(began - 1), *before_last_change(log, began - 1))
     if not _too_many(group, asked):
         return []
-    return _accuse(group, f"term {newest}, in which there was a leader", sure=sure)
+    return _disqualify_group(group, f"term {newest}, in which there was a leader", sure=sure)
 
 
-def _accuse(group: Sequence[Candidate], what: str, *, sure: bool) -> list[Disqualified]:
+def _disqualify_group(group: Sequence[Candidate], what: str, *, sure: bool) -> list[Disqualified]:
     hosts = ", ".join(candidate.host for candidate in group)
     verb = "does" if len(group) == 1 else "do"
     reason = f"{hosts} {verb} not know {what}; a quorum had it on disk, so at least one of them has forgotten what it "

@@ -31,20 +31,20 @@ from enum import StrEnum
 from functools import cached_property
 from itertools import combinations
 
-from fleetrecover.cluster.logs import lacks, newborn, writes_beyond
+from fleetrecover.cluster.logs import has_extra_writes, is_bootstrap_only, lacks_entry
 from fleetrecover.cluster.members import logs_needed, quorum
 from fleetrecover.etcd.log import compare_logs
 from fleetrecover.survivor.candidates import (
-    FORGETFUL,
+    LAST_RESORT_CODES,
     Candidate,
     Disqualified,
-    forgetful,
+    disqualify,
     is_voter,
-    lived_on,
     rank,
-    set_aside,
+    removed_with_writes,
+    voters_with_data_loss,
 )
-from fleetrecover.survivor.electorates import Committed, Electorates, decided, electorates
+from fleetrecover.survivor.electorates import Committed, Electorates, combined_commit, electorates
 from fleetrecover.util.text import counted
 
 __all__ = [
@@ -58,8 +58,8 @@ __all__ = [
     "certainly_unacknowledged",
     "choose_survivor",
     "electorates",
+    "is_bootstrap_only",
     "is_voter",
-    "newborn",
     "rank",
 ]
 
@@ -122,22 +122,22 @@ def choose_survivor(
     fork = _fork(ranked)
     if fork:
         return NoChoice(fork, contradiction=True)
-    known = decided([candidate.log for candidate in ranked])
+    known = combined_commit([candidate.log for candidate in ranked])
     # The furthest log knows memberships that the others do not, even if its own member no longer votes.
     possible = (*known.electorates, *electorates(ranked[0].log))
-    aside = set_aside(ranked, possible)
+    aside = disqualify(ranked, possible)
     out = {why.host for why in aside}
     voting = [candidate for candidate in ranked if candidate.host not in out]
-    lapses = forgetful(voting, ranked, known)
-    aside += lapses
-    forgot = {lapse.host for lapse in lapses}
-    evidence = [replace(each, honest=False) if each.host in forgot else each for each in voting]
+    data_lost = voters_with_data_loss(voting, ranked, known)
+    aside += data_lost
+    lost_data_hosts = {lapse.host for lapse in data_lost}
+    evidence = [replace(each, honest=False) if each.host in lost_data_hosts else each for each in voting]
     eligible = [candidate for candidate in evidence if is_voter(candidate)]
     # A log that has lost data or lacks a committed entry is the last resort. The sort is stable, so ranks are kept.
-    eligible.sort(key=lambda each: (each.host in forgot, lacks(each.log, known.by, known.index)))
+    eligible.sort(key=lambda each: (each.host in lost_data_hosts, lacks_entry(each.log, known.by, known.index)))
     best = next(iter(eligible), None)
     if best is None:
-        return NoChoice(_nobody(aside, ranked), aside=tuple(aside))
+        return NoChoice(_no_voter_reason(aside, ranked), aside=tuple(aside))
     chosen = best
     if override is not None:
         named = next((each for each in eligible if each.host == override), None)
@@ -146,9 +146,9 @@ def choose_survivor(
         chosen = named
     # A membership that is possible by the chosen log counts, even if a longer log has moved past it.
     possible = tuple(dict.fromkeys((*possible, *electorates(chosen.log))))
-    told = _explain(_Case(chosen, best, evidence, ranked, possible, known, tuple(aside)), names)
+    choice = _explain(_ProofInputs(chosen, best, evidence, ranked, possible, known, tuple(aside)), names)
     # Naming the best eligible member is an override too, if an ineligible disk has more data.
-    return replace(told, overridden=told.overridden or (override is not None and bool(told.beyond)))
+    return replace(choice, overridden=choice.overridden or (override is not None and bool(choice.beyond)))
 
 
 def _fork(ranked: Sequence[Candidate]) -> str:
@@ -162,7 +162,7 @@ def _fork(ranked: Sequence[Candidate]) -> str:
     return ""
 
 
-def _nobody(aside: Sequence[Disqualified], ranked: Sequence[Candidate]) -> str:
+def _no_voter_reason(aside: Sequence[Disqualified], ranked: Sequence[Candidate]) -> str:
     if aside:
         return "no readable log belongs to a voter: " + "; ".join(found.reason for found in aside)
     return "no readable log belongs to a voter: " + ", ".join(candidate.host for candidate in ranked)
@@ -170,7 +170,7 @@ def _nobody(aside: Sequence[Disqualified], ranked: Sequence[Candidate]) -> str:
 
 def _not_eligible(host: str, aside: Sequence[Disqualified], ranked: Sequence[Candidate]) -> str:
     for found in aside:
-        if found.host == host and found.code not in FORGETFUL:
+        if found.host == host and found.code not in LAST_RESORT_CODES:
             return f"{host} cannot survive: {found.reason}"
     if any(candidate.host == host for candidate in ranked):
         return f"{host} is not a voter of its own configuration: the reset would leave no voter at all"
@@ -178,7 +178,7 @@ def _not_eligible(host: str, aside: Sequence[Disqualified], ranked: Sequence[Can
 
 
 @dataclass(frozen=True)
-class _Case:
+class _ProofInputs:
     """The inputs of the proof. `everybody` are all logs and `evidence` the voters' logs, best first."""
 
     chosen: Candidate
@@ -204,7 +204,7 @@ class _Case:
         """Whether the chosen log provably holds every acknowledged write."""
         sound = not self.chosen.blank and not self.known.unknown and not self.cut
         one_life = not self.two_lives and not self.lived_on and not self.strangers
-        return self.enough and sound and one_life and not _decided_beyond(self.chosen, self.everybody)
+        return self.enough and sound and one_life and not _committed_elsewhere(self.chosen, self.everybody)
 
     @property
     def two_lives(self) -> tuple[str, ...]:
@@ -214,7 +214,7 @@ class _Case:
     @cached_property
     def lived_on(self) -> tuple[str, ...]:
         """The hosts of removed members that may have committed writes among themselves."""
-        return lived_on(self.chosen, self.everybody, self.possible)
+        return removed_with_writes(self.chosen, self.everybody, self.possible)
 
     @property
     def strangers(self) -> tuple[str, ...]:
@@ -244,7 +244,7 @@ class _Case:
         return log.expelled.union(*(each.log.expelled & log.configuration_at_end.removed for each in self.everybody))
 
 
-def _explain(case: _Case, names: Mapping[int, str]) -> Choice:
+def _explain(case: _ProofInputs, names: Mapping[int, str]) -> Choice:
     chosen, evidence, possible = case.chosen, case.evidence, case.possible
     # Report the electorate that is hardest to satisfy.
     hardest = max(possible, key=lambda voters: (logs_needed(len(voters)) - len(case.proving & voters), len(voters)))
@@ -267,11 +267,11 @@ def _explain(case: _Case, names: Mapping[int, str]) -> Choice:
         loses=_loses(chosen, case.best, case.complete),
         doubts=tuple(_doubts(case)),
         aside=case.aside,
-        beyond=_beyond(chosen, case.everybody, evidence),
+        beyond=_hosts_ahead(chosen, case.everybody, evidence),
     )
 
 
-def _doubts(case: _Case) -> list[str]:
+def _doubts(case: _ProofInputs) -> list[str]:
     """Describe what weakens the proof."""
     doubts = [candidate.note for candidate in case.evidence if candidate.note]
     if len(case.possible) > 1 and not case.enough:
@@ -299,44 +299,48 @@ def _doubts(case: _Case) -> list[str]:
             "not known from it"
         )
     if case.chosen.blank:
-        what = "more than the members with which a cluster begins" if newborn(case.chosen.log) else "a client's write"
+        what = (
+            "more than the members with which a cluster begins"
+            if is_bootstrap_only(case.chosen.log)
+            else "a client's write"
+        )
         doubts.append(f"{case.chosen.host}'s log does not hold {what}: the cluster has just begun, or was emptied")
-    for candidate in _decided_beyond(case.chosen, case.everybody):
+    for candidate in _committed_elsewhere(case.chosen, case.everybody):
         log, chosen = candidate.log, case.chosen
         if chosen.log.last.index < log.commit:
             what = f"{chosen.host}'s log ends at {chosen.log.last.index}"
         else:
             what = f"{chosen.host}'s log holds another one there"
         doubts.append(f"{candidate.host} knows entry {log.commit} to be decided, and {what}")
-    return doubts + _further(case.chosen, case.evidence)
+    return doubts + _describe_ineligible(case.chosen, case.evidence)
 
 
-def _decided_beyond(chosen: Candidate, everybody: Sequence[Candidate]) -> list[Candidate]:
+def _committed_elsewhere(chosen: Candidate, all_logs: Sequence[Candidate]) -> list[Candidate]:
     """Return the candidates, voters or not, that know of a committed entry which the chosen log lacks."""
-    return [each for each in everybody if lacks(chosen.log, each.log, each.log.commit)]
+    return [each for each in all_logs if lacks_entry(chosen.log, each.log, each.log.commit)]
 
 
-def _beyond(chosen: Candidate, everybody: Sequence[Candidate], evidence: Sequence[Candidate]) -> tuple[str, ...]:
+def _hosts_ahead(chosen: Candidate, all_logs: Sequence[Candidate], evidence: Sequence[Candidate]) -> tuple[str, ...]:
     """Return the hosts that have committed entries or client writes which the chosen log lacks; best first."""
-    found = {each.host for each in _decided_beyond(chosen, everybody)}
+    found = {each.host for each in _committed_elsewhere(chosen, all_logs)}
     # A voter whose own removal is uncommitted still counts, because a quorum may have relied on its log.
-    found |= {each.host for each in _unable(chosen, evidence) if writes_beyond(each.log, chosen.log)}
+    found |= {each.host for each in _ineligible_ahead(chosen, evidence) if has_extra_writes(each.log, chosen.log)}
     if chosen.blank:
-        found |= {each.host for each in everybody if not each.blank}
-    return tuple(each.host for each in everybody if each.host in found)
+        found |= {each.host for each in all_logs if not each.blank}
+    return tuple(each.host for each in all_logs if each.host in found)
 
 
-def _unable(chosen: Candidate, evidence: Sequence[Candidate]) -> list[Candidate]:
+def _ineligible_ahead(chosen: Candidate, evidence: Sequence[Candidate]) -> list[Candidate]:
     """Return the members that cannot survive although their logs go further."""
     return [each for each in evidence if each.end > chosen.end and not is_voter(each)]
 
 
-def _further(chosen: Candidate, evidence: Sequence[Candidate]) -> list[str]:
-    """Describe the members that `_unable` returns."""
+def _describe_ineligible(chosen: Candidate, evidence: Sequence[Candidate]) -> list[str]:
+    """Describe the members that `_ineligible_ahead` returns."""
     return [
         f"{candidate.host}'s log goes on to term {candidate.rank[0]}, index {candidate.rank[1]}, but by its own log it is "
         "no voter"
-        for candidate in _unable(chosen, evidence)
+        for candidate in _ineligible_ahead(chosen, evidence)
     ]
 
 

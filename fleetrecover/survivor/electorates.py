@@ -9,7 +9,7 @@ entry that the chosen log lacks. Everything committed before x is in the chosen 
 - the voters after a change that the chosen log holds above the commit index.
 
 No other set is possible. If a snapshot hides k, the earlier voters are taken from any other log that holds the entry.
-If none does, and the readable entries reach back less than `YOUNG`, the electorate is unknown.
+If none does, and the readable entries reach back less than `MAX_UNAPPLIED`, the electorate is unknown.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from fleetrecover.cluster.logs import lacks
+from fleetrecover.cluster.logs import lacks_entry
 from fleetrecover.etcd.log import Log, compare_logs
 
-YOUNG = 5000
+MAX_UNAPPLIED = 5000
 """Entries. etcd refuses proposals once this many committed entries are unapplied, so an older change has been applied."""
-MOST_CHANGES = 100
+MAX_CHANGES = 100
 """The most uncommitted or uncertain membership changes that are followed. etcd has only one pending at a time."""
 
 Electorates = tuple[frozenset[int], ...]
@@ -43,7 +43,7 @@ class Committed:
 
     def held_by(self, log: Log) -> bool:
         """Return whether a log holds the last entry that is known to be committed."""
-        return not lacks(log, self.by, self.index)
+        return not lacks_entry(log, self.by, self.index)
 
 
 def electorates(log: Log) -> Electorates:
@@ -54,7 +54,7 @@ def electorates(log: Log) -> Electorates:
     """
     voters = log.configuration.voters
     found = [voters, *before_last_change(log, log.commit)]
-    for change in log.conf_changes_above_commit[:MOST_CHANGES]:
+    for change in log.conf_changes_above_commit[:MAX_CHANGES]:
         if change.rejected:
             continue
         if change.action == "remove":
@@ -76,14 +76,14 @@ def before_last_change(log: Log, index: int, after: int = 0) -> Electorates:
     if not log.voter_changes and log.voters_before is not None:
         return (log.voters_before,)
     found: list[frozenset[int]] = []
-    for change in reversed(log.changes_between(after, index)[-MOST_CHANGES:]):
+    for change in reversed(log.changes_between(after, index)[-MAX_CHANGES:]):
         found.append(log.voters_at(change.index) ^ {change.member_id})
         if change.certain:
             break
     return tuple(found)
 
 
-def decided(logs: Sequence[Log]) -> Committed:
+def combined_commit(logs: Sequence[Log]) -> Committed:
     """Combine what the logs know about the commit index, and about the voters that committed the next entries.
 
     There must be at least one log, and all must belong to one history (`compare_logs`).
@@ -97,9 +97,9 @@ def decided(logs: Sequence[Log]) -> Committed:
     if reach <= last + 1:
         for log, upto in known:
             found += before_last_change(log, upto, max(0, last - 1))
-    unknown = _unknown(top, reach) if reach > last + 1 and index - reach + 1 < YOUNG else ""
-    if any(len(log.conf_changes_above_commit) > MOST_CHANGES for log in logs):
-        unknown = f"a log holds more than {MOST_CHANGES} changes of membership above its commit"
+    unknown = _unknown(top, reach) if reach > last + 1 and index - reach + 1 < MAX_UNAPPLIED else ""
+    if any(len(log.conf_changes_above_commit) > MAX_CHANGES for log in logs):
+        unknown = f"a log holds more than {MAX_CHANGES} changes of membership above its commit"
     return Committed(top, index, tuple(dict.fromkeys(each for each in found if each)), unknown)
 
 

@@ -25,7 +25,7 @@ def choose(
     anew: Mapping[str, str],
 ) -> Choice | NoChoice:
     """Choose the survivor and estimate the possible loss. `anew` maps rebootstrapped hosts to the reason."""
-    choice = choose_survivor(candidates, {seat.id: seat.label for seat in known}, wish.survivor)
+    choice = choose_survivor(candidates, {member.id: member.label for member in known}, wish.survivor)
     out = tuple(Disqualified(host, "newborn", reason) for host, reason in anew.items())
     choice = replace(choice, aside=(*choice.aside, *out))
     if isinstance(choice, NoChoice):
@@ -59,25 +59,32 @@ def _resets_before(survey: Survey, chosen: str) -> list[tuple[str, str]]:
     A reset counts as undone only if its survivor shows that. An undo without the survivor cannot know what was written
     there.
     """
-    kept = [(node, keep, keep.pin) for run in runs_of(survey) for node, keep in run.dirs if keep.pin is not None]
-    back = {pin.run for node, keep, pin in kept if keep.undone and pin.survivor == node.name}
+    kept = [
+        (node, run_dir, run_dir.pin) for run in runs_of(survey) for node, run_dir in run.dirs if run_dir.pin is not None
+    ]
+    undone = {manifest.run for node, run_dir, manifest in kept if run_dir.undone and manifest.survivor == node.name}
     return sorted(
         {
-            (pin.run, pin.survivor)
-            for _, keep, pin in kept
-            if pin.kind == Remedy.RESET
-            and not (keep.undone and pin.run in back)
-            and (keep.closed or pin.survivor != chosen)
+            (manifest.run, manifest.survivor)
+            for _, run_dir, manifest in kept
+            if manifest.kind == Remedy.RESET
+            and not (run_dir.undone and manifest.run in undone)
+            and (run_dir.closed or manifest.survivor != chosen)
         }
     )
 
 
 def _came_in_after(node: NodeFacts, run: str, survivor: str) -> bool:
     """Return whether the node joined the reset cluster: in that run, another reset of that survivor, or a later repair."""
-    pins = [(keep, keep.pin) for keep in node.keeps if keep.pin is not None and (keep.original or keep.no_data)]
+    manifests = [
+        (run_dir, run_dir.pin)
+        for run_dir in node.keeps
+        if run_dir.pin is not None and (run_dir.original or run_dir.no_data)
+    ]
     return node.has_member and any(
-        (pin.kind == Remedy.RESET and pin.survivor == survivor) or (pin.kind == Remedy.REPAIR and keep.run > run)
-        for keep, pin in pins
+        (manifest.kind == Remedy.RESET and manifest.survivor == survivor)
+        or (manifest.kind == Remedy.REPAIR and run_dir.run > run)
+        for run_dir, manifest in manifests
     )
 
 
@@ -131,5 +138,5 @@ def may_be_electing(survey: Survey) -> bool:
     aside = {found.host for found in choice.aside}
     voters = voting(known)
     sound = {candidate.host for candidate in candidates if candidate.usable} - aside
-    ready = [seat for seat in voters if seat.host in sound and survey.node(seat.host).up]
+    ready = [member for member in voters if member.host in sound and survey.node(member.host).up]
     return len(ready) >= quorum(len(voters)) and isinstance(choice, Choice)

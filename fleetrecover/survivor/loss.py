@@ -27,27 +27,31 @@ def may_miss(choice: Choice, survey: Survey, known: Sequence[ClusterMember]) -> 
     survivor = survey.node(choice.survivor)
     ended = last_entry(survivor)
     rate = entries_per_second(survivor)
-    hosts = {seat.label: seat.host for seat in known}
-    signs = {label: _sign_of(survey, hosts.get(label)) for label in choice.missing}
-    told = [_one(label, sign, choice.survivor, ended, rate) for label, sign in signs.items() if sign is not None]
+    hosts = {member.label: member.host for member in known}
+    signs = {label: _last_seen_on(survey, hosts.get(label)) for label in choice.missing}
+    sentences = [
+        _describe_member(label, sign, choice.survivor, ended, rate) for label, sign in signs.items() if sign is not None
+    ]
     unknown = [label for label, sign in signs.items() if sign is None]
-    told += [_unknown(unknown, choice.survivor, ended, rate)] if unknown else []
+    sentences += [_unknown(unknown, choice.survivor, ended, rate)] if unknown else []
     needed = quorum(choice.voters)
     if len(choice.missing) >= needed:
         who = f"{needed} of {', '.join(choice.missing)}"
         who = " and ".join(choice.missing) if len(choice.missing) == needed == 2 else who
-        told.append(f"only what {who} acknowledged together, without the members whose logs were read, can be missing")
+        sentences.append(
+            f"only what {who} acknowledged together, without the members whose logs were read, can be missing"
+        )
     if survivor.log is not None and survivor.log.hard_state.term > survivor.log.last.term:
-        vain = survivor.log.hard_state.term - survivor.log.last.term
-        told.append(
-            f"{choice.survivor} was without quorum for a while: after its last write it took part in {counted(vain, 'election')} "
+        failed = survivor.log.hard_state.term - survivor.log.last.term
+        sentences.append(
+            f"{choice.survivor} was without quorum for a while: after its last write it took part in {counted(failed, 'election')} "
             "that nobody won, so that write may be older than its files say"
         )
-    return tuple(told)
+    return tuple(sentences)
 
 
-def _sign_of(survey: Survey, host: str | None) -> tuple[float, str] | None:
-    return last_sign(survey, survey.node(host)) if host is not None else None
+def _last_seen_on(survey: Survey, host: str | None) -> tuple[float, str] | None:
+    return last_seen(survey, survey.node(host)) if host is not None else None
 
 
 def _unknown(labels: Sequence[str], survivor: str, ended: float | None, rate: float | None) -> str:
@@ -63,7 +67,9 @@ def _unknown(labels: Sequence[str], survivor: str, ended: float | None, rate: fl
     )
 
 
-def _one(label: str, sign: tuple[float, str], survivor: str, ended: float | None, rate: float | None) -> str:
+def _describe_member(
+    label: str, sign: tuple[float, str], survivor: str, ended: float | None, rate: float | None
+) -> str:
     moment, what = sign
     if ended is None:
         return f"{label} may hold more: its last sign of life was {iso(moment)} ({what})"
@@ -88,14 +94,14 @@ def last_entry(node: NodeFacts) -> float | None:
     return min(found) - (node.clock_offset or 0.0) if found else None
 
 
-def last_sign(survey: Survey, node: NodeFacts) -> tuple[float, str] | None:
+def last_seen(survey: Survey, node: NodeFacts) -> tuple[float, str] | None:
     """Return when the node's etcd was last known to be alive, and the evidence for that."""
     offset = node.clock_offset or 0.0
     found: list[tuple[float, str]] = []
     read = node.data is not None and not node.data.forbidden
-    emptied = read and not any(parse_name(sign.name) for sign in node.signs)
+    wiped = read and not any(parse_name(sign.name) for sign in node.signs)
     for container in _own(survey, node):
-        if container.running and emptied:
+        if container.running and wiped:
             return None  # it is crash-looping on a wiped disk, so its timestamps say nothing about the old member
         if container.running:
             found.append((seconds(survey.taken_at) or 0.0, f"its {noun_for(survey, node)} runs"))
@@ -133,5 +139,5 @@ def entries_per_second(node: NodeFacts) -> float | None:
         return None
     begin, index = min(points)
     span = end + (node.clock_offset or 0.0) - begin
-    grown = node.log.last.index - index
-    return grown / span if span >= MIN_SPAN and grown > 0 else None
+    membership = node.log.last.index - index
+    return membership / span if span >= MIN_SPAN and membership > 0 else None

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.instances import own_container
-from fleetrecover.cluster.logs import lacks
+from fleetrecover.cluster.logs import lacks_entry
 from fleetrecover.cluster.members import ClusterMember, quorum, voting
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import Replica
@@ -28,18 +28,18 @@ def startable(
     rest form a quorum, only those that could hold an election by their own configurations are returned.
     """
     ready: dict[int, tuple[str, Log]] = {}
-    for seat in known:
-        if seat.learner or seat.host is None or seat.host in aside or seat.among(wish.dead):
+    for member in known:
+        if member.learner or member.host is None or member.host in aside or member.among(wish.dead):
             continue
-        node = survey.node(seat.host)
+        node = survey.node(member.host)
         found, log = own_container(survey, node), node.log
         if not node.accessible or found is None or found.forced or (files and files_missing(node)):
             continue
-        if not node.has_member or log is None or log.node_id != seat.id:
+        if not node.has_member or log is None or log.node_id != member.id:
             continue
         replica = Replica.on_disk(node)
         if replica.db_fault is None and not replica.applied_past_log:
-            ready[seat.id] = (seat.host, log)
+            ready[member.id] = (member.host, log)
     ready = _able_to_follow(survey, ready)
     voters = voting(known)
     if len(ready) >= quorum(len(voters)):
@@ -55,7 +55,7 @@ def _able_to_follow(survey: Survey, ready: dict[int, tuple[str, Log]]) -> dict[i
     return {
         member_id: (host, log)
         for member_id, (host, log) in ready.items()
-        if (db := survey.node(host).db) is None or not lacks(best, log, db.consistent_index)
+        if (db := survey.node(host).db) is None or not lacks_entry(best, log, db.consistent_index)
     }
 
 

@@ -8,12 +8,12 @@ from typing import Any
 import pytest
 
 from fleetrecover.cluster.lineage import (
-    begun_anew_since,
-    forgotten,
-    had_more,
-    had_no_more,
     last_written_term,
     partings,
+    rebootstrapped_since,
+    reset_kept_all_writes,
+    reset_that_lost_writes,
+    unrecorded_resets,
 )
 from fleetrecover.cluster.runs import run_of
 from fleetrecover.etcd.log import Log
@@ -47,7 +47,7 @@ def beside(there: NodeFacts, *keeps: RunDir) -> Survey:
 
 
 def more(there: NodeFacts, *keeps: RunDir, seated: frozenset[int] = SEATED) -> str | None:
-    found = had_more(beside(there, *keeps), there, seated)
+    found = reset_that_lost_writes(beside(there, *keeps), there, seated)
     return found.run if found else None
 
 
@@ -92,7 +92,7 @@ def test_data_of_which_no_term_is_known_is_not_said_to_have_gone_on_alone() -> N
     ],
 )
 def test_from_what_a_run_went_on_may_be_forgotten(mine: tuple[RunDir, ...], others: RunDir, unknown: set[str]) -> None:
-    assert forgotten(survey(node(1, keeps=mine), node(2, keeps=(others,)))) == unknown
+    assert unrecorded_resets(survey(node(1, keeps=mine), node(2, keeps=(others,)))) == unknown
 
 
 def test_who_was_away_and_had_more() -> None:
@@ -170,7 +170,7 @@ def test_a_reset_whose_term_was_not_noted_parts_as_well() -> None:
     ],
 )
 def test_who_was_away_and_surely_had_no_more(there: NodeFacts, keep: RunDir, none: bool) -> None:
-    assert had_no_more(beside(there, keep), there) is none
+    assert reset_kept_all_writes(beside(there, keep), there) is none
 
 
 def test_the_term_of_the_last_write_is_that_of_its_entry() -> None:
@@ -200,7 +200,7 @@ def test_what_serves_cannot_come_from_a_run_that_had_more(
     keep: RunDir, said: list[tuple[int, int]], run: str | None
 ) -> None:
     nodes = [replace(serving(*each), host=replace(serving(*each).host, name=f"n{at}")) for at, each in enumerate(said)]
-    assert begun_anew_since(survey(*nodes, node(2, keeps=(keep,)))) == run
+    assert rebootstrapped_since(survey(*nodes, node(2, keeps=(keep,)))) == run
 
 
 @pytest.mark.parametrize(
@@ -216,8 +216,8 @@ def test_what_serves_cannot_come_from_a_run_that_had_more(
 )
 def test_a_later_reset_does_not_hide_that_the_term_had_fallen(second: RunDir, run: str | None) -> None:
     """A snapshot was restored by hand between two reseeds, and the second has raised the term above the first's again."""
-    assert begun_anew_since(survey(serving(3 * MARGIN, 21), node(2, keeps=(kept(FIRST), second)))) == run
+    assert rebootstrapped_since(survey(serving(3 * MARGIN, 21), node(2, keeps=(kept(FIRST), second)))) == run
 
 
 def test_where_nothing_serves_nothing_has_begun_anew() -> None:
-    assert begun_anew_since(beside(away())) is None
+    assert rebootstrapped_since(beside(away())) is None

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from fleetrecover.cluster.histories import (
-    MOVING,
+    FOLLOWER_SLACK,
     History,
     ahead,
     best_side,
@@ -102,7 +102,7 @@ def test_one_that_follows_may_have_moved_on_while_we_looked() -> None:
     full = serves(1, log=written(1, 17))
     assert beyond(survey(full, node(3, written(3, 40)))) == ()
     assert [n.name for n in beyond(survey(full, node(3, written(3, 40), containers=DOWN)))] == ["etcd3"]
-    assert [n.name for n in beyond(survey(full, node(3, written(3, 20 + MOVING))))] == ["etcd3"]
+    assert [n.name for n in beyond(survey(full, node(3, written(3, 20 + FOLLOWER_SLACK))))] == ["etcd3"]
     assert [n.name for n in beyond(survey(full, node(3, written(3, 4), db=database(11), containers=DOWN)))] == ["etcd3"]
 
 

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from fleetrecover.cluster.lineage import BackupLead, ahead_of_serving
-from fleetrecover.cluster.runs import adopted, evidence_moved
+from fleetrecover.cluster.runs import adopted, backup_is_evidence
 from fleetrecover.diagnosis.data_advice import left_by_runs
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import KeptData, NodeFacts, RunDir
@@ -297,7 +297,7 @@ PLACED = node(1, log(1, [(4, 30)]))
 def test_the_evidence_is_what_a_run_has_moved_until_new_data_is_there(
     there: NodeFacts, keep: RunDir, moved: bool
 ) -> None:
-    assert evidence_moved(there, keep) is moved
+    assert backup_is_evidence(there, keep) is moved
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.runs import ActiveRun, heirs, inherited, regrown, replaced, undone_and_lost
+from fleetrecover.cluster.runs import ActiveRun, heirs, regrown, replaced, seeds_outlive_survivor, undone_and_lost
 from fleetrecover.diagnosis.data_advice import without_survivor
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.etcd.seed import MARGIN
@@ -186,11 +186,13 @@ def test_what_an_undo_had_put_back_and_is_gone_since() -> None:
 def test_a_survivor_lives_on_where_all_that_it_gave_is_in_place() -> None:
     here = survey(node(1), adopted(2), adopted(3))
     half = survey(node(1), adopted(2), ready(3))
-    assert inherited(here, frozenset(), RESEEDS) and not inherited(half, frozenset(), RESEEDS)
-    assert not inherited(here, frozenset(), replace(RESEEDS, method=RESET)), "a reset gives nobody its data"
-    assert not inherited(survey(node(1), node(2)), DEAD, RESEEDS)
+    assert seeds_outlive_survivor(here, frozenset(), RESEEDS) and not seeds_outlive_survivor(half, frozenset(), RESEEDS)
+    assert not seeds_outlive_survivor(here, frozenset(), replace(RESEEDS, method=RESET)), (
+        "a reset gives nobody its data"
+    )
+    assert not seeds_outlive_survivor(survey(node(1), node(2)), DEAD, RESEEDS)
     there = survey(chief(method=RESEED), adopted(2), adopted(3))
-    assert inherited(there, DEAD, RESEEDS) and not inherited(there, frozenset(), RESEEDS)
+    assert seeds_outlive_survivor(there, DEAD, RESEEDS) and not seeds_outlive_survivor(there, frozenset(), RESEEDS)
 
 
 AWAY = replace(node(1), reachable=False, cli_version=None)

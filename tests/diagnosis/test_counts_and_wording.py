@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.histories import given_up
-from fleetrecover.cluster.logs import writes_beyond
+from fleetrecover.cluster.logs import has_extra_writes
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -45,7 +45,7 @@ def test_so_many_voters_make_a_quorum() -> None:
 def test_a_change_that_both_have_does_not_make_up_for_a_write_that_one_lacks() -> None:
     change = ConfChange(15, 2, "remove", 9)
     longer: Log = replace(log(1, [(2, 16)], commit=14, above=(change,)), above_commit={"conf-change": 1, "put": 1})
-    assert writes_beyond(longer, log(2, [(2, 15)], commit=14))
+    assert has_extra_writes(longer, log(2, [(2, 15)], commit=14))
 
 
 def test_what_the_first_mute_one_said_is_told() -> None:

@@ -25,7 +25,7 @@ from itertools import combinations
 from typing import Any
 
 from fleetrecover.cluster.members import logs_needed, quorum
-from fleetrecover.survivor.candidates import FORGETFUL, Candidate
+from fleetrecover.survivor.candidates import LAST_RESORT_CODES, Candidate
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
 from tests.simulation.old_rule import old_choice
 from tests.simulation.raft import EXPEL, TAMPERS, WRITE, Ack, Cluster, Node, log_of, members_of, writes_on
@@ -153,7 +153,7 @@ class Subset:
     def judge_accused(self, choice: Choice) -> None:
         if not any(found.code == "rolled-back" for found in choice.aside):
             return
-        accused = {found.host for found in choice.aside if found.code in FORGETFUL}
+        accused = {found.host for found in choice.aside if found.code in LAST_RESORT_CODES}
         if any(node.forgot for node in self.disks if f"etcd{node.id}" in accused):
             self.count.forgetful += 1
         elif "reset" in self.cluster.tampered:

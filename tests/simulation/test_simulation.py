@@ -105,27 +105,29 @@ def lost(monkeypatch: pytest.MonkeyPatch, histories: int = 1500) -> bool:
 def test_the_model_finds_the_fault_of_fewer_electorates(
     weaker: Callable[[Log], Electorates], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    whole = electorates.decided
+    whole = electorates.combined_commit
     monkeypatch.setattr(choice, "electorates", weaker)
-    monkeypatch.setattr(choice, "decided", lambda logs: replace(whole(logs), electorates=weaker(whole(logs).by)))
+    monkeypatch.setattr(
+        choice, "combined_commit", lambda logs: replace(whole(logs), electorates=weaker(whole(logs).by))
+    )
     assert lost(monkeypatch)
 
 
 def test_the_model_finds_the_fault_of_believing_a_snapshot(monkeypatch: pytest.MonkeyPatch) -> None:
     """Nobody knows who voted before, and it is called complete all the same."""
-    whole = electorates.decided
+    whole = electorates.combined_commit
 
     def sure(logs: list[Log]) -> Committed:
         return replace(whole(logs), unknown="")
 
-    monkeypatch.setattr(choice, "decided", sure)
+    monkeypatch.setattr(choice, "combined_commit", sure)
     assert lost(monkeypatch, 6000)
 
 
 def test_the_model_finds_the_fault_of_believing_bare_disks(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(candidates, "newborn", lambda log: False)
-    monkeypatch.setattr(raft_logs, "newborn", lambda log: False)
-    monkeypatch.setattr(choice, "newborn", lambda log: False)
+    monkeypatch.setattr(candidates, "is_bootstrap_only", lambda log: False)
+    monkeypatch.setattr(raft_logs, "is_bootstrap_only", lambda log: False)
+    monkeypatch.setattr(choice, "is_bootstrap_only", lambda log: False)
     assert lost(monkeypatch)
 
 

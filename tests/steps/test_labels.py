@@ -8,7 +8,7 @@ import pytest
 
 from fleetrecover import limits
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.run_ids import ENOUGH, LAST, match_run, nearest
+from fleetrecover.cluster.run_ids import LAST, MIN_SUFFIX, match_run, nearest
 from fleetrecover.cluster.runs import closed_runs, find_run
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import InputError, Undetermined
@@ -103,7 +103,7 @@ def test_the_whole_id_wins_and_last_is_the_youngest() -> None:
 
 @pytest.mark.parametrize("wanted", ["ab", "r2026", "3ab"])
 def test_too_little_names_nothing(wanted: str) -> None:
-    assert len(wanted) < ENOUGH or wanted.startswith("r")
+    assert len(wanted) < MIN_SUFFIX or wanted.startswith("r")
     with pytest.raises(InputError) as caught:
         match_run(wanted, RUNS, where=WHERE)
     assert caught.value.hint is not None and caught.value.hint.count("r20260102") <= 5

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from fleetrecover.cluster.runs import evidence_moved
+from fleetrecover.cluster.runs import backup_is_evidence
 from fleetrecover.errors import RemoteError
 from fleetrecover.facts import RESET, RESTORE, NodeFacts, RunDir, RunManifest
 from fleetrecover.survey.collect import REREADS, just_started, read_again, read_early
@@ -135,7 +135,7 @@ def test_restored_data_in_place_is_what_is_read_on_the_host_that_gave_the_snapsh
 
     def moved(name: str, kind: str) -> bool:
         pin = RunManifest("r1", "prod", "etcd1", "2026-12-18", kind)
-        return evidence_moved(node(int(name[-1]), log(1, [(1, 3)])), RunDir("r1", "/d/r1", pin, original=True))
+        return backup_is_evidence(node(int(name[-1]), log(1, [(1, 3)])), RunDir("r1", "/d/r1", pin, original=True))
 
     assert [moved("etcd1", RESTORE), moved("etcd2", RESTORE)] == [False, False]
     assert [moved("etcd1", RESET), moved("etcd2", RESET)] == [True, False], "a reset's copy is proven first"

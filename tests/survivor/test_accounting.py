@@ -22,7 +22,7 @@ from tests.fakes.surveys import container, database, node, status, survey
 
 def test_a_learner_was_never_one_who_could_serve_by_itself() -> None:
     there = survey(node(1, log(1, [(2, 20)], voters=(1, 2), learners=(3,))), node(2), off(3))
-    assert accounting._once_members(there) == {"etcd1", "etcd2"}
+    assert accounting._former_voters(there) == {"etcd1", "etcd2"}
 
 
 @pytest.mark.parametrize("address", ["10.0.0.3", "node3.example.com"])
@@ -31,7 +31,7 @@ def test_a_disk_on_another_host_tells_not_that_its_own_host_runs_nothing(address
     holder = node(2, log(3, [(2, 20)]), containers=(make_container(2, 3),))
     silent = replace(off(3), host=Host("third", address))
     spare = replace(off(4), host=Host("spare", "10.0.0.4"))
-    found = accounting._once_members(survey(node(1, log(1, [(2, 20)])), holder, silent, spare))
+    found = accounting._former_voters(survey(node(1, log(1, [(2, 20)])), holder, silent, spare))
     assert ("third" in found, "spare" in found) == (True, address != "10.0.0.3")
 
 

@@ -6,12 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.logs import lacks, writes_beyond
+from fleetrecover.cluster.logs import has_extra_writes, lacks_entry
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange, VoterChange
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
-from fleetrecover.survivor.electorates import _agreed, _reach, before_last_change, decided, electorates
+from fleetrecover.survivor.electorates import _agreed, _reach, before_last_change, combined_commit, electorates
 from tests.fakes.logs import FIVE, candidate, log
 
 FOUR = (1, 2, 3, 4)
@@ -135,7 +135,7 @@ def ending(above: dict[str, int]) -> Log:
 )
 def test_writes_beyond(above: dict[str, int], end: int, beyond: bool) -> None:
     other = log(2, [(3, 13), *([(4, end - 13)] if end > 13 else [])], commit=13)
-    assert writes_beyond(ending(above), other) is beyond
+    assert has_extra_writes(ending(above), other) is beyond
 
 
 def test_a_change_and_a_leaders_first_entry_are_no_writes_though_there_are_some_before() -> None:
@@ -144,7 +144,7 @@ def test_a_change_and_a_leaders_first_entry_are_no_writes_though_there_are_some_
     for count, beyond in ((2, False), (3, True)):
         longer = log(3, [(3, 14), (4, count)], commit=13, above=[ConfChange(14 + count, 4, "remove", 9)])
         assert (
-            writes_beyond(replace(longer, above_commit={"put": count - 1, "empty": 1, "conf-change": 1}), other)
+            has_extra_writes(replace(longer, above_commit={"put": count - 1, "empty": 1, "conf-change": 1}), other)
             is beyond
         )
 
@@ -251,7 +251,7 @@ def test_entries_that_a_quorum_can_have_held_are_counted_up_to_where_the_logs_di
 
 def test_an_entry_that_nobody_has_read_is_not_lacking() -> None:
     top = log(1, [(5, 10)], first=101, snapshot=(5, 100))
-    assert not lacks(log(2, [(2, 200)]), top, 50)
+    assert not lacks_entry(log(2, [(2, 200)]), top, 50)
 
 
 def test_who_voted_before_a_snapshot_counts_where_it_is_known() -> None:
@@ -267,7 +267,7 @@ def test_who_voted_before_a_snapshot_counts_where_it_is_known() -> None:
 
 def test_one_whose_voters_nobody_knows_is_no_electorate() -> None:
     assert electorates(log(1, [(2, 9)], voters=())) == ()
-    assert decided([log(1, [(2, 9)], voters=())]).electorates == ()
+    assert combined_commit([log(1, [(2, 9)], voters=())]).electorates == ()
 
 
 def test_what_two_logs_agree_on_ends_with_what_is_decided() -> None:
@@ -286,7 +286,7 @@ def changed(number: int, runs: tuple[int, int], changes: list[VoterChange], **mo
 def test_only_the_last_decided_change_tells_who_voted_before() -> None:
     """Whoever only has the one before it adds nothing."""
     nine, ten = VoterChange(9, 8, joined=False), VoterChange(10, 7, joined=False)
-    found = decided([changed(1, (2, 30), [nine, ten]), changed(2, (2, 9), [nine])])
+    found = combined_commit([changed(1, (2, 30), [nine, ten]), changed(2, (2, 9), [nine])])
     assert set(found.electorates) == {frozenset({1, 2, 3}), frozenset({1, 2, 3, 7})}
     assert found.unknown == ""
 
@@ -295,7 +295,7 @@ def test_only_the_last_decided_change_tells_who_voted_before() -> None:
 def test_one_entry_that_nobody_has_read_may_have_been_a_change(snapshot: int, known: bool) -> None:
     early = changed(2, (2, 10), [VoterChange(10, 7, joined=False)])
     late = log(1, [(2, 30)], first=snapshot + 1, snapshot=(2, snapshot))
-    found = decided([late, early])
+    found = combined_commit([late, early])
     assert (found.unknown == "") is known
     assert (frozenset({1, 2, 3, 7}) in found.electorates) is known
     if not known:
@@ -305,7 +305,7 @@ def test_one_entry_that_nobody_has_read_may_have_been_a_change(snapshot: int, kn
 def test_what_was_read_behind_a_snapshot_is_told_by_its_entry() -> None:
     assert (
         "who voted before entry 4001"
-        in decided([log(1, [(2, 2000)], first=4001, snapshot=(2, 5000), commit=6000)]).unknown
+        in combined_commit([log(1, [(2, 2000)], first=4001, snapshot=(2, 5000), commit=6000)]).unknown
     )
 
 

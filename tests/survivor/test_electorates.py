@@ -6,14 +6,14 @@ from collections.abc import Sequence
 
 import pytest
 
-from fleetrecover.cluster.logs import lacks
+from fleetrecover.cluster.logs import lacks_entry
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange, VoterChange
 from fleetrecover.etcd.wal import read_log
 from fleetrecover.survivor import electorates as module
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, ProofKind, choose_survivor
-from fleetrecover.survivor.electorates import Committed, before_last_change, decided, electorates
+from fleetrecover.survivor.electorates import Committed, before_last_change, combined_commit, electorates
 from tests.etcd.writers import WalWriter, add, cluster, conf_change, snap
 from tests.fakes.logs import candidate, log
 
@@ -74,14 +74,14 @@ def test_a_doubtful_removal_counts_beside_the_change_before_it() -> None:
 
 def test_doubtful_changes_are_followed_up_to_a_bound() -> None:
     many = [VoterChange(n, 1000 + n, joined=False, certain=False) for n in range(1, 500)]
-    assert len(before_last_change(log(1, [(2, 600)], changes=many), 600)) == module.MOST_CHANGES
+    assert len(before_last_change(log(1, [(2, 600)], changes=many), 600)) == module.MAX_CHANGES
 
 
 def test_more_undecided_changes_than_etcd_ever_has_prove_nothing() -> None:
-    above = [ConfChange(n, 2, "update", 3) for n in range(10, 10 + module.MOST_CHANGES + 1)]
+    above = [ConfChange(n, 2, "update", 3) for n in range(10, 10 + module.MAX_CHANGES + 1)]
     many = log(1, [(2, 200)], commit=9, above=above)
-    assert "more than 100 changes" in decided([many]).unknown
-    assert decided([log(1, [(2, 200)], commit=9, above=above[:-1])]).unknown == ""
+    assert "more than 100 changes" in combined_commit([many]).unknown
+    assert combined_commit([log(1, [(2, 200)], commit=9, above=above[:-1])]).unknown == ""
     assert chosen(many, log(2, [(2, 150)])).proof is ProofKind.BEST
 
 
@@ -101,7 +101,7 @@ def added(snapshot: bool = True) -> tuple[Log, Log]:
 def test_what_one_log_hides_behind_its_snapshot_another_one_tells() -> None:
     one, four = added()
     assert (four.changes_known_from, one.changes_known_from) == (5001, 4001)
-    found = decided([one, four])
+    found = combined_commit([one, four])
     assert (found.index, found.by, found.unknown) == (5000, four, "")
     assert set(found.electorates) == sets((1, 2, 3, 4), (1, 2, 3))
     for order in ((one, four), (four, one)):
@@ -111,62 +111,62 @@ def test_what_one_log_hides_behind_its_snapshot_another_one_tells() -> None:
 def test_where_nobody_can_know_it_is_best_available_and_says_why() -> None:
     _, four = added()
     two = log(2, [(2, 3)], first=4998, snapshot=(2, 4997), voters=(1, 2, 3))
-    assert "who voted before the snapshot at 5000" in decided([four]).unknown
+    assert "who voted before the snapshot at 5000" in combined_commit([four]).unknown
     others = [log(n, [], snapshot=(2, 5000), voters=(1, 2, 3, 4)) for n in (1, 2, 3)]
     choice = chosen(four, *others)
     assert (choice.proof, choice.logs_read, choice.missing) == (ProofKind.BEST, 4, ())
     assert any("no log that was read tells who voted before" in doubt for doubt in choice.doubts)
     assert choice.unacknowledged == 0
     # an entry right before the snapshot tells of three entries, which are not enough
-    assert "who voted before" in decided([four, two]).unknown
+    assert "who voted before" in combined_commit([four, two]).unknown
 
 
-@pytest.mark.parametrize(("entries", "known"), [(module.YOUNG - 1, False), (module.YOUNG, True)])
+@pytest.mark.parametrize(("entries", "known"), [(module.MAX_UNAPPLIED - 1, False), (module.MAX_UNAPPLIED, True)])
 def test_old_changes_need_not_be_known(entries: int, known: bool) -> None:
     logs = [log(n, [(2, entries)], first=9001, snapshot=(2, 9000)) for n in (1, 2)]
     assert (chosen(*logs).proof is ProofKind.COMPLETE) is known
-    assert (decided(logs).unknown == "") is known
+    assert (combined_commit(logs).unknown == "") is known
 
 
 def test_from_the_first_entry_on_everything_is_known() -> None:
-    assert decided([log(1, [(2, 20)])]).unknown == ""
-    assert decided([log(1, [(2, 20)], snapshot=(2, 18))]).unknown == ""
-    assert decided([log(1, [(2, 19)], snapshot=(2, 18), first=2)]).unknown != ""
+    assert combined_commit([log(1, [(2, 20)])]).unknown == ""
+    assert combined_commit([log(1, [(2, 20)], snapshot=(2, 18))]).unknown == ""
+    assert combined_commit([log(1, [(2, 19)], snapshot=(2, 18), first=2)]).unknown != ""
 
 
 def test_a_change_is_enough_to_know_all_after_it() -> None:
     change = VoterChange(15, 3, joined=True)
     known = log(1, [(2, 20)], first=15, snapshot=(2, 18), changes=[change])
-    assert set(decided([known]).electorates) == sets((1, 2, 3), (1, 2))
-    assert decided([known]).unknown == ""
+    assert set(combined_commit([known]).electorates) == sets((1, 2, 3), (1, 2))
+    assert combined_commit([known]).unknown == ""
     doubtful = log(1, [(2, 20)], first=15, snapshot=(2, 18), changes=[VoterChange(15, 3, joined=True, certain=False)])
-    assert decided([doubtful]).unknown != ""
+    assert combined_commit([doubtful]).unknown != ""
 
 
 def test_spans_must_meet() -> None:
     """etcd2's entries end where etcd1's begin, or one before: a change may hide in the gap."""
     one = log(1, [(2, 10)], first=31, snapshot=(2, 30))
-    assert decided([one, log(2, [(2, 30)])]).unknown == ""
-    assert decided([one, log(2, [(2, 29)])]).unknown != ""
+    assert combined_commit([one, log(2, [(2, 30)])]).unknown == ""
+    assert combined_commit([one, log(2, [(2, 29)])]).unknown != ""
 
 
 def test_entries_that_were_never_decided_tell_nothing() -> None:
     """etcd2 goes on to 40, but in another term: what it says of 31 to 40 is not what was decided there."""
     one = log(1, [(3, 10)], first=41, snapshot=(3, 40), voters=(1, 2, 3))
     other = log(2, [(2, 40)], commit=30, term=3, changes=[VoterChange(35, 3, joined=True)], voters=(1, 2))
-    assert decided([one, other]).unknown != ""
-    assert set(decided([one, other]).electorates) == sets((1, 2, 3))
+    assert combined_commit([one, other]).unknown != ""
+    assert set(combined_commit([one, other]).electorates) == sets((1, 2, 3))
 
 
 def test_undecided_entries_that_another_log_knows_to_be_decided_do() -> None:
     change = VoterChange(35, 4, joined=True)
     top = log(1, [(2, 10)], first=41, snapshot=(2, 40), voters=(1, 2, 3, 4))
     behind = log(2, [(2, 40), (3, 2)], commit=30, changes=[change])
-    found = decided([top, behind])
+    found = combined_commit([top, behind])
     assert set(found.electorates) == sets((1, 2, 3, 4), (1, 2, 3))
     overlapping = log(1, [(2, 12)], first=39, snapshot=(2, 30), voters=(1, 2, 3, 4), changes=())
     short = log(2, [(2, 38), (2, 2), (4, 9)], commit=30, changes=[change])
-    assert set(decided([overlapping, short]).electorates) == sets((1, 2, 3, 4), (1, 2, 3))
+    assert set(combined_commit([overlapping, short]).electorates) == sets((1, 2, 3, 4), (1, 2, 3))
 
 
 # --- what is known to be decided ---
@@ -223,8 +223,8 @@ def test_where_an_electorate_is_hidden_no_entry_is_certainly_unacknowledged() ->
 
 def test_lacking() -> None:
     top = log(1, [(2, 10), (3, 10)])
-    assert not lacks(log(2, [(2, 10), (3, 5)]), top, 15)
-    assert lacks(log(2, [(2, 10), (3, 4)]), top, 15)
-    assert lacks(log(2, [(2, 20)]), top, 15)
-    assert not lacks(log(2, [(3, 5)], first=17, snapshot=(3, 16)), top, 15)
+    assert not lacks_entry(log(2, [(2, 10), (3, 5)]), top, 15)
+    assert lacks_entry(log(2, [(2, 10), (3, 4)]), top, 15)
+    assert lacks_entry(log(2, [(2, 20)]), top, 15)
+    assert not lacks_entry(log(2, [(3, 5)], first=17, snapshot=(3, 16)), top, 15)
     assert Committed(top, 15, ()).held_by(top)

@@ -22,7 +22,7 @@ from fleetrecover.facts import Certificate, LastWrite, PeerPort
 from fleetrecover.model import Result
 from fleetrecover.survivor.choice import ProofKind
 from fleetrecover.survivor.evidence import may_be_electing
-from fleetrecover.survivor.loss import last_sign
+from fleetrecover.survivor.loss import last_seen
 from fleetrecover.util.timestamps import seconds
 from tests.fakes.logs import FIVE, log
 from tests.fakes.surveys import container, members, node, status, survey
@@ -267,5 +267,5 @@ def test_the_last_sign_is_told_in_our_time_not_in_the_hosts() -> None:
     """A clock that is ten minutes ahead makes nobody live ten minutes longer."""
     ended = container("exited", finished_at="2026-01-02T11:30:00Z")
     seen = node(1, containers=(ended,), clock_offset=600.0, signs=(LastWrite("db", 1),))
-    moment, what = last_sign(survey(seen), seen) or (0.0, "")
+    moment, what = last_seen(survey(seen), seen) or (0.0, "")
     assert (moment, what) == (seconds("2026-01-02T11:20:00Z"), "its container ended")

@@ -10,7 +10,7 @@ import pytest
 from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.facts import LastWrite, NodeFacts
 from fleetrecover.survivor.choice import Choice, ProofKind
-from fleetrecover.survivor.loss import entries_per_second, last_entry, last_sign, may_miss
+from fleetrecover.survivor.loss import entries_per_second, last_entry, last_seen, may_miss
 from fleetrecover.util.timestamps import seconds
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, survey
@@ -159,14 +159,14 @@ def test_the_last_entry_is_as_old_as_the_older_of_log_and_database() -> None:
 
 def test_a_container_that_runs_lives_now_unless_its_disk_is_empty() -> None:
     runs = node(2, signs=(LastWrite(WAL, NOON - 9), LastWrite("db", NOON - 9)))
-    assert last_sign(survey(runs), runs) == (NOON, "its container runs")
+    assert last_seen(survey(runs), runs) == (NOON, "its container runs")
     emptied = node(2, signs=(LastWrite("db", NOON - 9),))
-    assert last_sign(survey(emptied), emptied) is None
+    assert last_seen(survey(emptied), emptied) is None
     unread = node(2, signs=(LastWrite("db", NOON - 9),), data=None)
-    assert last_sign(survey(unread), unread) == (NOON, "its container runs")
+    assert last_seen(survey(unread), unread) == (NOON, "its container runs")
     assert emptied.data is not None
     closed = replace(emptied, data=replace(emptied.data, forbidden="/var/lib/etcd/member"))
-    assert last_sign(survey(closed), closed) == (NOON, "its container runs")
+    assert last_seen(survey(closed), closed) == (NOON, "its container runs")
 
 
 def test_the_last_sign_is_the_youngest_by_our_clock() -> None:
@@ -174,7 +174,7 @@ def test_the_last_sign_is_the_youngest_by_our_clock() -> None:
     for behind, what in ((9, "its file db was written"), (11, "its container ended")):
         for offset in (0.0, 5.0):
             seen = node(2, signs=(LastWrite("db", NOON - behind),), containers=(stopped,), clock_offset=offset)
-            assert last_sign(survey(seen), seen) == (NOON - min(behind, 10) - offset, what)
+            assert last_seen(survey(seen), seen) == (NOON - min(behind, 10) - offset, what)
 
 
 def test_the_year_one_of_a_container_that_never_ended_is_no_moment() -> None:

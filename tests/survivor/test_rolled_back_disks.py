@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.logs import newborn
+from fleetrecover.cluster.logs import is_bootstrap_only
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import VoterChange
 from fleetrecover.etcd.wal import read_log
@@ -49,7 +49,7 @@ def hashed(found: Log) -> Log:
 def test_nor_is_one_that_was_restored_from_a_snapshot_file_under_its_old_id() -> None:
     writer = cluster(3, node_id=2).snapshot(1, 3)
     restored = read_log(writer.done(), [snap(1, 3)])
-    assert newborn(restored)
+    assert is_bootstrap_only(restored)
     assert aside(log(1, [(1, 3), (2, 20)], salt=0), hashed(restored)) == {"etcd2": "newborn"}
 
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.histories import histories
-from fleetrecover.cluster.logs import writes_beyond
+from fleetrecover.cluster.logs import has_extra_writes
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.diagnosis.data_advice import restored
@@ -110,8 +110,10 @@ def test_where_only_the_removal_and_the_leaders_first_entry_are_beyond_nothing_i
 
 def test_a_log_that_has_another_entry_at_the_end_lacks_what_is_above_the_commit() -> None:
     other = log(2, [(3, 13), (2, 1)], commit=13)
-    assert writes_beyond(leaving({"empty": 1, "conf-change": 1}), other)
-    assert not writes_beyond(replace(leaving({"empty": 1, "conf-change": 1}), above_commit={"conf-change": 3}), other)
+    assert has_extra_writes(leaving({"empty": 1, "conf-change": 1}), other)
+    assert not has_extra_writes(
+        replace(leaving({"empty": 1, "conf-change": 1}), above_commit={"conf-change": 3}), other
+    )
 
 
 def test_what_is_in_no_database_is_not_said_to_be_restored_from_one() -> None:
