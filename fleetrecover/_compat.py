@@ -165,8 +165,9 @@ MOVED: dict[str, dict[str, str]] = {
         "diagnosis.rules.reachability": "Again away_finding cause keeps_others_out missed outside silent_survivor"
     },
     "decide.barriers": {
+        "_legacy.findings": "AUTH AUTO_REMOVE HALF_UNDONE OTHER_NAME",
         "diagnosis.diagnose": "barriers",
-        "diagnosis.finding": "AUTH AUTO_REMOVE HALF_UNDONE OTHER_NAME forbidding",
+        "diagnosis.finding": "forbidding",
         "diagnosis.rules.instances": "auto_remove",
         "diagnosis.rules.runs": "RunNamed half_undone",
     },
@@ -224,7 +225,7 @@ MOVED: dict[str, dict[str, str]] = {
     "decide.excluded": {"planning.conclusion": "Excluded excluded"},
     "decide.explain": {},
     "decide.feasible": {"planning.conclusion": "LEFT_OUT REFUSED feasible left_out refused sober"},
-    "decide.finding": {"diagnosis.finding": "Finding Severity ranked said_again"},
+    "decide.finding": {"_legacy.findings": "said_again", "diagnosis.finding": "Finding Severity ranked"},
     "decide.host_names": {"cluster.run_ids": "as_called_here naming_of"},
     "decide.in_place": {"cluster.runs": "adopted evidence_moved=backup_is_evidence moved_by"},
     "decide.joining": {
@@ -443,10 +444,10 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "decide.verdict": {"diagnosis.verification": "Check=CheckResult Expectation Hashes Judgement=Verification judge"},
     "decide.versions": {
+        "_legacy.findings": "DOWNGRADE FLAG IMAGE JOINER",
         "cluster.versions": (
             "GATES GATES_SINCE OLDEST data_version image_version survivor_version unknown_flags wrong_tags"
         ),
-        "diagnosis.finding": "DOWNGRADE FLAG IMAGE JOINER",
         "diagnosis.rules.versions": "begun_from version_barriers",
     },
     "decide.words": {

@@ -1,4 +1,5 @@
-"""PURE: what would stop a recovery, seen on a healthy day: one file for each thing, and the table `ALL`.
+"""`fleetrecover check`: find on a healthy day what would stop a recovery.
 
-A new check is one file with a function from what was observed to findings, and a row in `table.py`.
+A finding of `diagnose` appears in the row that its type names in `check`. A new row is an entry in `table.py`, and a
+file if it has rules of its own.
 """

@@ -1,11 +1,11 @@
-"""PURE: what every check is given, and what a check is."""
+"""The input of every check, and the definition of a check."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
-from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.finding import Finding, Severity, codes_of
 from fleetrecover.facts import Survey
 from fleetrecover.planning.conclusion import Conclusion
 
@@ -14,9 +14,9 @@ _ORDER = (Severity.INFO, Severity.WARNING, Severity.ERROR)
 
 @dataclass(frozen=True)
 class SnapshotSeen:
-    """The newest snapshot of a node that can be restored. `taken` in seconds since the epoch; `whole`: its checksum held.
+    """A node's newest snapshot. `taken` is in seconds since the epoch, and `whole` means that its checksum is OK.
 
-    `late` says what is wrong with a schedule of ours there ("" where nothing is, or there is none).
+    `late` says what is wrong with the node's snapshot schedule, or is "" if nothing is or there is no schedule.
     """
 
     node: str
@@ -28,10 +28,10 @@ class SnapshotSeen:
 
 @dataclass(frozen=True)
 class Observed:
-    """A look at a healthy day: the survey, the one judgement of it, and what only `check` asks for besides.
+    """The survey, its conclusion, and the facts that only `check` collects.
 
-    `images`: for each host the ids of the images that etcd runs from anywhere in the fleet, None for one that the host lacks.
-    `snapshots`: of each host that could be asked; `snapshots_problem`: why they could not be looked at, else "".
+    `images` maps each host to the ID that it has for each etcd image in the fleet, or to None if it lacks the image.
+    `snapshots` covers the hosts that could be queried. `snapshots_problem` says why none could be listed, or is "".
     """
 
     survey: Survey
@@ -42,13 +42,13 @@ class Observed:
 
     @property
     def findings(self) -> tuple[Finding, ...]:
-        """What `diagnose` has found."""
+        """The findings of `diagnose`."""
         return self.conclusion.diagnosis.findings
 
 
 @dataclass(frozen=True)
 class Check:
-    """One thing that a recovery stands on. `codes`: of diagnose's findings, those that are told here."""
+    """One row of `fleetrecover check`. `codes` are the finding codes that belong to it."""
 
     name: str
     title: str
@@ -57,7 +57,10 @@ class Check:
 
 
 def told(observed: Observed, codes: Iterable[str], least: Severity = Severity.INFO) -> Iterator[Finding]:
-    """Diagnose's own findings of these codes. `least`: what is no matter while it serves may stop a recovery all the same."""
+    """Yield the diagnosis's findings with these codes, raised to severity `least`.
+
+    A note about an available cluster may be enough to stop a recovery later.
+    """
     wanted = frozenset(codes)
     for found in observed.findings:
         if found.code in wanted:
@@ -65,5 +68,6 @@ def told(observed: Observed, codes: Iterable[str], least: Severity = Severity.IN
 
 
 def of_codes(name: str, title: str, *codes: str, least: Severity = Severity.INFO) -> Check:
-    """A check that diagnose has made already."""
-    return Check(name, title, lambda observed: told(observed, codes, least), frozenset(codes))
+    """Return a check that only shows findings of `diagnose`: those with these codes, or else those declared for `name`."""
+    shown = frozenset(codes) or codes_of(name)
+    return Check(name, title, lambda observed: told(observed, shown, least), shown)

@@ -1,18 +1,19 @@
-"""PURE: the verdict itself, and every finding of diagnose that is told by no other check: none is lost."""
+"""The row for the verdict itself, and for every finding that no other row shows."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
 from fleetrecover.checks.base import Check, Observed
-from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.result import Verdict
 
 CODE = "verdict"
+NOT_HEALTHY = FindingType(CODE, Severity.ERROR, "{verdict}: {why}")
 
 
 def rest(others: Collection[Check]) -> Check:
-    """The check of the cluster itself, beside these."""
+    """Return the check that shows what `others` do not."""
     claimed = frozenset(code for check in others for code in check.codes)
 
     def find(observed: Observed) -> Iterable[Finding]:
@@ -21,8 +22,8 @@ def rest(others: Collection[Check]) -> Check:
         bad = any(each.severity is not Severity.INFO for each in observed.findings)
         if diagnosis.verdict is not Verdict.HEALTHY and not bad:
             found.append(
-                Finding(
-                    Severity.ERROR, None, CODE, f"{diagnosis.verdict.value}: {diagnosis.why}", observed.conclusion.next
+                NOT_HEALTHY.on(
+                    None, verdict=diagnosis.verdict.value, why=diagnosis.why, advice=observed.conclusion.next
                 )
             )
         return found

@@ -1,4 +1,4 @@
-"""PURE: whether each host's container engine answers and has an etcd container that could be made again as it is."""
+"""Check that each host's runtime responds and has an etcd instance that we could recreate exactly."""
 
 from __future__ import annotations
 
@@ -6,36 +6,28 @@ from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, Observed, told
 from fleetrecover.cluster.instances import called, noun_for, own_container
-from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, codes_of
 
-CODES = frozenset(
-    {
-        "no-engine",
-        "no-container",
-        "wrapped",
-        "which-container",
-        "in-container",
-        "other-runtime",
-        "wal-apart",
-        "auto-remove",
-    }
+NOT_REPRODUCIBLE = FindingType(
+    "container-unread",
+    Severity.WARNING,
+    "{node}: {instance} has a setting that could not be reproduced: {problem}",
+    "make the {noun} without it; until then its node is left out where it would have to be made anew",
+    check="engine",
 )
+
+CODES = codes_of("engine")
 
 
 def find(observed: Observed) -> Iterator[Finding]:
-    """What diagnose says of the engine, and settings of etcd's container that no recovery could reproduce."""
+    """Yield the diagnosis's findings about the runtime, and instance settings that a recovery could not reproduce."""
     yield from told(observed, CODES, least=Severity.WARNING)
-    for node in observed.survey.nodes:
-        own = own_container(observed.survey, node) if node.accessible else None
+    survey = observed.survey
+    for node in survey.nodes:
+        own = own_container(survey, node) if node.accessible else None
         if own is not None and own.spec is None:
-            yield Finding(
-                Severity.WARNING,
-                node.name,
-                "container-unread",
-                f"{node.name}: {called(observed.survey, node, own)} has a setting that could not be reproduced: "
-                f"{own.spec_problem}",
-                f"make the {noun_for(observed.survey, node)} without it; until then its node is left out where it "
-                "would have to be made anew",
+            yield NOT_REPRODUCIBLE.on(
+                node.name, instance=called(survey, node, own), problem=own.spec_problem, noun=noun_for(survey, node)
             )
 
 

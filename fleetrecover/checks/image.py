@@ -1,4 +1,4 @@
-"""PURE: whether every host has the image that its etcd would be made from again."""
+"""Check that every host has the image from which its etcd would be recreated."""
 
 from __future__ import annotations
 
@@ -6,25 +6,44 @@ from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, Observed
 from fleetrecover.cluster.instances import own_container
-from fleetrecover.diagnosis.advice import on_host
-from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, codes_of
+from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.runtime import runtime_of
 
-CODES = frozenset({"image-missing", "image-differs"})
+IMAGE_MISSING = FindingType(
+    "image-missing",
+    Severity.ERROR,
+    "{node} does not have the image {image}, from which its etcd would be made again",
+    "`{pull}`",
+    check="image",
+)
+
+IMAGE_ON_OTHER_HOST = IMAGE_MISSING.variant(
+    IMAGE_MISSING.message,
+    "`{pull}`; a recovery brings it from {donor}, which takes time then",
+    severity=Severity.WARNING,
+)
+
+IMAGE_DIFFERS = FindingType(
+    "image-differs",
+    Severity.INFO,
+    "the image {image} is not the same everywhere: {versions}",
+    "pull it anew on all hosts, or name it by its digest",
+    check="image",
+)
+
+CODES = codes_of("image")
 
 
 def wanted_images(observed: Observed) -> tuple[str, ...]:
-    """The images that the hosts' own etcd containers name, once each."""
+    """Return the distinct images of the hosts' etcd containers."""
     survey = observed.survey
     own = (own_container(survey, node) for node in survey.nodes)
     return tuple(dict.fromkeys(each.image for each in own if each is not None and each.image))
 
 
 def find(observed: Observed) -> Iterator[Finding]:
-    """An error where nobody has it, a warning where its own host lacks it.
-
-    Where one name means two images there is a note: a recovery takes what has the name.
-    """
+    """Yield an error for an image that no host has, a warning if another host has it, and a note if its IDs differ."""
     for node in observed.survey.nodes:
         own = own_container(observed.survey, node)
         has = observed.images.get(node.name)
@@ -32,11 +51,11 @@ def find(observed: Observed) -> Iterator[Finding]:
             continue
         donors = [name for name, images in observed.images.items() if images.get(own.image)]
         fleet = observed.survey.fleet
-        advice = f"`{on_host(fleet, node.host, runtime_of(fleet, node.host).hand.get_image(own.image))}`"
-        what = f"{node.name} does not have the image {own.image}, from which its etcd would be made again"
+        pull = OnHost(fleet, node.host, runtime_of(fleet, node.host).hand.get_image(own.image))
         if donors:
-            advice += f"; a recovery brings it from {donors[0]}, which takes time then"
-        yield Finding(Severity.WARNING if donors else Severity.ERROR, node.name, "image-missing", what, advice)
+            yield IMAGE_ON_OTHER_HOST.on(node.name, image=own.image, pull=pull, donor=donors[0])
+        else:
+            yield IMAGE_MISSING.on(node.name, image=own.image, pull=pull)
     yield from _differing(observed)
 
 
@@ -48,13 +67,7 @@ def _differing(observed: Observed) -> Iterator[Finding]:
                 hosts.setdefault(found, []).append(name)
         if len(hosts) > 1:
             sides = " and ".join(f"{identifier[:19]} on {', '.join(names)}" for identifier, names in hosts.items())
-            yield Finding(
-                Severity.INFO,
-                None,
-                "image-differs",
-                f"the image {image} is not the same everywhere: {sides}",
-                "pull it anew on all hosts, or name it by its digest",
-            )
+            yield IMAGE_DIFFERS.on(None, image=image, versions=sides)
 
 
 CHECK = Check("image", "etcd's image on all hosts", find, CODES)

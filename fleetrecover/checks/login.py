@@ -1,4 +1,4 @@
-"""PURE: whether each host lets us in, and lets us do what a recovery does: SSH, its host key, sudo, reading and writing data."""
+"""Check that each host lets us log in and do what a recovery does: SSH, host key, sudo, reading and writing the data."""
 
 from __future__ import annotations
 
@@ -6,31 +6,33 @@ from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, Observed, told
 from fleetrecover.diagnosis.advice import lacking, to_add
-from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, codes_of
+from fleetrecover.diagnosis.rules.instances import DATA_UNWRITABLE
 
-CODES = frozenset(
-    {
-        *("remote", "unreachable", "host-key", "login", "sudo", "command", "unknown", "too-much", "answer"),
-        *("forbidden", "unwritable", "same-machine"),
-    }
+LACKS_PERMISSION = DATA_UNWRITABLE.variant("{node}: {problem}", severity=Severity.WARNING)
+
+ROOT_THROUGH_RUNTIME = FindingType(
+    "through-engine",
+    Severity.INFO,
+    "{node}: the login user is root through `{cli} run` there: as long as its engine answers",
+    check="login",
 )
+
+CODES = codes_of("login")
 
 
 def find(observed: Observed) -> Iterator[Finding]:
-    """What diagnose says, and where the login user could not do the writes of a recovery."""
+    """Yield the diagnosis's findings about access, and the hosts where the login user could not write what a recovery does."""
     found = list(told(observed, CODES, least=Severity.WARNING))
     yield from found
     known = {each.node for each in found}
     for node in observed.survey.nodes:
-        why = lacking(node.data) if node.reachable else ""
-        if why and node.name not in known:
-            yield Finding(Severity.WARNING, node.name, "unwritable", f"{node.name}: {why}", to_add(node))
+        problem = lacking(node.data) if node.reachable else ""
+        if problem and node.name not in known:
+            yield LACKS_PERMISSION.on(node.name, problem=problem, advice=to_add(node))
     for node in observed.survey.nodes:
         if node.through:
-            said = (
-                f"{node.name}: the login user is root through `{node.through} run` there: as long as its engine answers"
-            )
-            yield Finding(Severity.INFO, node.name, "through-engine", said)
+            yield ROOT_THROUGH_RUNTIME.on(node.name, cli=node.through)
 
 
 CHECK = Check("login", "login, sudo and rights", find, CODES)

@@ -1,52 +1,75 @@
-"""PURE: whether there is a snapshot to fall back on: young, and whole by its checksum."""
+"""Check that there is a recent snapshot with a valid checksum to fall back on."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, Observed
-from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, codes_of
 from fleetrecover.util.timestamps import seconds
 
 OLDEST = 25 * 3600.0
-"""Older than so many seconds is too old: RKE's default takes one every 12 h, a nightly one is a day old at most."""
+"""The greatest acceptable age in seconds. RKE takes a snapshot every 12 h by default, and a nightly job every 24 h."""
 ADVICE = "`fleetrecover snapshot save` takes one now, `fleetrecover snapshot schedule --every 12h --keep 6` takes them regularly"
-CODES = frozenset({"no-snapshot", "snapshot-old", "snapshot-unproven", "snapshot-late", "snapshots-unread"})
+SCHEDULE_LATE = FindingType(
+    "snapshot-late",
+    Severity.WARNING,
+    "{node}: the schedule: {problem}",
+    "see `fleetrecover snapshot status`",
+    check="snapshots",
+)
+
+SNAPSHOTS_UNREADABLE = FindingType(
+    "snapshots-unread",
+    Severity.WARNING,
+    "the snapshots could not be looked at: {problem}",
+    "see `fleetrecover snapshot list`",
+    check="snapshots",
+)
+
+NO_SNAPSHOT = FindingType(
+    "no-snapshot", Severity.WARNING, "no host has a snapshot in {directory}", ADVICE, check="snapshots"
+)
+
+NO_VALID_SNAPSHOT = FindingType(
+    "snapshot-unproven",
+    Severity.WARNING,
+    "no newest snapshot is whole by its checksum: {names}",
+    ADVICE,
+    check="snapshots",
+)
+
+SNAPSHOT_OLD = FindingType(
+    "snapshot-old",
+    Severity.WARNING,
+    "the newest snapshot that is whole, {name} on {host}, is {hours:,.0f} h old",
+    ADVICE,
+    check="snapshots",
+)
+
+CODES = codes_of("snapshots")
 
 
 def find(observed: Observed) -> Iterator[Finding]:
-    """A warning for each: none at all, none whole, too old, a schedule that is late."""
+    """Yield a warning for each late schedule, and one if the snapshots are missing, damaged or too old."""
     for seen in observed.snapshots:
         if seen.late:
-            yield _warn(
-                seen.node,
-                "snapshot-late",
-                f"{seen.node}: the schedule: {seen.late}",
-                "see `fleetrecover snapshot status`",
-            )
+            yield SCHEDULE_LATE.on(seen.node, problem=seen.late)
     if observed.snapshots_problem:
-        why = f"the snapshots could not be looked at: {observed.snapshots_problem}"
-        yield _warn(None, "snapshots-unread", why, "see `fleetrecover snapshot list`")
+        yield SNAPSHOTS_UNREADABLE.on(None, problem=observed.snapshots_problem)
         return
     files = [seen for seen in observed.snapshots if seen.taken is not None]
     if not files:
-        directory = observed.survey.fleet.etcd.snapshots
-        yield _warn(None, "no-snapshot", f"no host has a snapshot in {directory}", ADVICE)
+        yield NO_SNAPSHOT.on(None, directory=observed.survey.fleet.etcd.snapshots)
         return
-    whole = [seen for seen in files if seen.whole]
-    if not whole:
-        names = ", ".join(sorted({f"{seen.name} on {seen.node}" for seen in files}))
-        yield _warn(None, "snapshot-unproven", f"no newest snapshot is whole by its checksum: {names}", ADVICE)
+    valid = [seen for seen in files if seen.whole]
+    if not valid:
+        yield NO_VALID_SNAPSHOT.on(None, names=", ".join(sorted({f"{seen.name} on {seen.node}" for seen in files})))
         return
-    newest = max(whole, key=lambda seen: seen.taken or 0.0)
+    newest = max(valid, key=lambda seen: seen.taken or 0.0)
     age = (seconds(observed.survey.taken_at) or 0.0) - (newest.taken or 0.0)
     if age > OLDEST:
-        message = f"the newest snapshot that is whole, {newest.name} on {newest.node}, is {age / 3600:,.0f} h old"
-        yield _warn(None, "snapshot-old", message, ADVICE)
-
-
-def _warn(node: str | None, code: str, message: str, advice: str) -> Finding:
-    return Finding(Severity.WARNING, node, code, message, advice)
+        yield SNAPSHOT_OLD.on(None, name=newest.name, host=newest.node, hours=age / 3600)
 
 
 CHECK = Check("snapshots", "a snapshot to fall back on", find, CODES)

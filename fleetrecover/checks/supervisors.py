@@ -1,4 +1,4 @@
-"""PURE: who else starts etcd: a unit, the kubelet, swarm. No matter while it serves; it stops a recovery."""
+"""Check what else starts etcd: a unit, the kubelet, Swarm. It is harmless while etcd is healthy, but stops a recovery."""
 
 from __future__ import annotations
 
@@ -7,24 +7,25 @@ from dataclasses import replace
 
 from fleetrecover.checks.base import Check, Observed, told
 from fleetrecover.cluster.supervisors import cannot_hold, held_by_others
-from fleetrecover.diagnosis.finding import Finding, Severity
-from fleetrecover.diagnosis.rules.supervisors import UNIT_HELD
-from fleetrecover.runtime import MANAGERS
+from fleetrecover.diagnosis.finding import Finding, Severity, codes_of
+from fleetrecover.diagnosis.rules.instances import SUPERVISORS_UNKNOWN
+from fleetrecover.diagnosis.rules.supervisors import MANAGED_BY
 
-BY = frozenset(f"managed-by-{code}" for code in MANAGERS)
-CODES = BY | {"etcd-unit", "managers-unknown", UNIT_HELD}
+BY = frozenset(managed.code for managed in MANAGED_BY.values())
+
+CODES = codes_of("managers")
 
 
 def find(observed: Observed) -> Iterator[Finding]:
-    """What diagnose says of them; a warning where a manager could not be kept from starting etcd while we work."""
+    """Yield the diagnosis's findings about supervisors. One that we could not keep from starting etcd becomes a warning."""
     stuck = {
-        (node.name, f"managed-by-{manager.code}")
+        (node.name, MANAGED_BY[manager.code].code)
         for node in observed.survey.nodes
         for _, manager in held_by_others(node)
         if manager.starter is None or cannot_hold(node, manager.starter)
     }
     for found in told(observed, CODES):
-        stops = found.code == "managers-unknown" or (found.node, found.code) in stuck
+        stops = found.code == SUPERVISORS_UNKNOWN.code or (found.node, found.code) in stuck
         stops = stops and found.severity is Severity.INFO
         yield replace(found, severity=Severity.WARNING) if stops else found
 

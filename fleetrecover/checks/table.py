@@ -1,4 +1,4 @@
-"""PURE: all checks, in the order in which they are told; and what comes of them."""
+"""The rows of `fleetrecover check` in order, and their results."""
 
 from __future__ import annotations
 
@@ -10,47 +10,23 @@ from fleetrecover.checks.without import Without
 from fleetrecover.diagnosis.finding import Finding, Severity, ranked
 from fleetrecover.diagnosis.result import Verdict
 
-# Etcd's alarms, and its authentication, which a recovery cannot do with.
+ALARMS = of_codes("alarms", "alarms and authentication")
 
 
-ALARMS = of_codes("alarms", "alarms and authentication", "alarm", "auth-enabled")
+AUTOSTART = of_codes("autostart", "restart policies and second containers")
 
 
-# Whether etcd comes back after a reboot, and nothing else does on its data: restart policies and second containers.
+CERTIFICATES = of_codes("certificates", "certificates and their files")
 
 
-AUTOSTART = of_codes(
-    *("autostart", "restart policies and second containers"),
-    *("no-restart-policy", "second-container", "renamed-container", "force-flag", "crash-loop", "leftover-container"),
-)
+CLOCK = of_codes("clock", "clocks")
 
 
-# Certificates: soon to expire, of another key or CA, for other names; files that are missing or empty.
+PORTS = of_codes("ports", "peer ports between the hosts")
 
 
-CERTIFICATES = of_codes(
-    *("certificates", "certificates and their files"),
-    *("certificate-file", "certificate-key", "certificate-ca", "certificate-names"),
-    *("certificate-expired", "certificate-expires", "certificate-unread", "certificate-hidden"),
-)
+SPACE = of_codes("space", "space for a copy of the data")
 
-
-# Whether the hosts' clocks agree with this machine's: certificates and leases depend on them.
-
-
-CLOCK = of_codes("clock", "clocks", "clock")
-
-
-# Whether each host reaches the others' peer ports.
-
-
-PORTS = of_codes("ports", "peer ports between the hosts", "peer-port")
-
-
-# Whether each host has space for a copy of its data, as a survivor's is made; and data that no copy can be made of.
-
-
-SPACE = of_codes("space", "space for a copy of the data", "space")
 
 _OF_HOSTS = (
     login.CHECK,
@@ -74,7 +50,7 @@ SOMETHING_WRONG = Verdict.DEGRADED.exit_code
 
 @dataclass(frozen=True)
 class Checked:
-    """One check and what it found, worst first. `unseen`: the hosts of which it says nothing; `blind`: that these are all."""
+    """A check and its findings, worst first. `unseen` are the hosts that it could not check; `blind` means all of them."""
 
     check: Check
     findings: tuple[Finding, ...]
@@ -83,12 +59,12 @@ class Checked:
 
     @property
     def bad(self) -> bool:
-        """Whether anything that it found is more than a note."""
+        """Whether it found a warning or an error."""
         return any(found.severity is not Severity.INFO for found in self.findings)
 
     @property
     def ok(self) -> bool:
-        """Whether it has looked somewhere, and nothing that it found is more than a note."""
+        """Whether it checked at least one host and found no warning or error."""
         return not self.blind and not self.bad
 
     @property
@@ -99,7 +75,7 @@ class Checked:
 
 @dataclass(frozen=True)
 class CheckReport:
-    """All of them. `without` answers `--without`; None where that was not asked."""
+    """The results of all checks. `without` is the answer to `--without`, or None without that option."""
 
     observed: Observed
     checked: tuple[Checked, ...]
@@ -122,7 +98,7 @@ class CheckReport:
 
     @property
     def exit_code(self) -> int:
-        """Diagnose's code; 10 where the cluster is healthy and something else is wrong."""
+        """The exit code of `diagnose`, or 10 if the cluster is healthy but a check failed."""
         if self.verdict is not Verdict.HEALTHY:
             return self.verdict.exit_code
         refused = self.without is not None and not self.without.allowed
@@ -130,12 +106,12 @@ class CheckReport:
 
 
 def check_all(observed: Observed, without: Without | None = None) -> CheckReport:
-    """Make every check."""
+    """Run every check."""
     nodes = observed.survey.nodes
     away = tuple(node.name for node in nodes if not node.accessible)
     checked = tuple(
         Checked(check, ranked(check.find(observed)))
-        if check in (CLUSTER, login.CHECK)  # they are about hosts that are away, too
+        if check in (CLUSTER, login.CHECK)  # these two cover unreachable hosts as well
         else Checked(check, ranked(check.find(observed)), away, len(away) == len(nodes))
         for check in ALL
     )

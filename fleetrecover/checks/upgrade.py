@@ -1,4 +1,4 @@
-"""PURE: whether the next minor version of etcd would start: on the data, and with the flags, of today."""
+"""Check that the next minor version of etcd would start with today's data and flags."""
 
 from __future__ import annotations
 
@@ -7,16 +7,24 @@ from collections.abc import Iterator
 from fleetrecover.checks.base import Check, Observed, told
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.versions import running_version, unknown_flags
-from fleetrecover.diagnosis.finding import Finding, Severity
-from fleetrecover.diagnosis.rules.versions import KINDS, V2_ENTRIES, V2_KEYS
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, codes_of
 from fleetrecover.util.text import version_text
 
-CODES = frozenset({*(kind.code for kind in KINDS), V2_KEYS, V2_ENTRIES})
-FLAGS = "flags-go"
+FLAGS_REMOVED = FindingType(
+    "flags-go",
+    Severity.INFO,
+    "etcd {following} does not know {flags}, with which {hosts} start{one:s|} it",
+    "before the upgrade: take what is gone out of the command (--experimental-X became --X or --feature-gates=X=true)",
+    check="upgrade",
+)
+
+CODES = codes_of("upgrade")
+
+FLAGS = FLAGS_REMOVED.code
 
 
 def find(observed: Observed) -> Iterator[Finding]:
-    """What `diagnose` has found in the data; and a note of flags that the next version ends on."""
+    """Yield the diagnosis's findings about the data, and a note on flags that the next version rejects."""
     yield from told(observed, CODES)
     survey = observed.survey
     version = running_version(survey)[:2]
@@ -31,13 +39,12 @@ def find(observed: Observed) -> Iterator[Finding]:
         if gone:
             hosts.setdefault(tuple(gone), []).append(node.name)
     for flags, names in hosts.items():
-        yield Finding(
-            Severity.INFO,
+        yield FLAGS_REMOVED.on(
             None,
-            FLAGS,
-            f"etcd {version_text(following)} does not know {', '.join(f'--{flag}' for flag in flags)}, with which "
-            f"{', '.join(names)} start{'s' if len(names) == 1 else ''} it",
-            "before the upgrade: take what is gone out of the command (--experimental-X became --X or --feature-gates=X=true)",
+            following=version_text(following),
+            flags=", ".join(f"--{flag}" for flag in flags),
+            hosts=", ".join(names),
+            one=len(names) == 1,
         )
 
 

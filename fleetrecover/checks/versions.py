@@ -1,30 +1,32 @@
-"""PURE: whether all members run one version of etcd: a rolling upgrade that was left half done."""
+"""Check that all members run the same version of etcd, to catch an unfinished rolling upgrade."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, Observed
-from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, codes_of
 
-CODES = frozenset({"versions-differ"})
+VERSIONS_DIFFER = FindingType(
+    "versions-differ",
+    Severity.WARNING,
+    "the members run different versions of etcd: {versions}",
+    "end the upgrade: an older etcd may refuse what a newer one has written",
+    check="versions",
+)
+
+CODES = codes_of("versions")
 
 
 def find(observed: Observed) -> Iterator[Finding]:
-    """A warning where they differ, with who runs what."""
+    """Yield a warning that lists the hosts of each version, if there is more than one."""
     hosts: dict[str, list[str]] = {}
     for node in observed.survey.nodes:
         if node.status is not None and node.status.version:
             hosts.setdefault(node.status.version, []).append(node.name)
     if len(hosts) > 1:
-        told = "; ".join(f"{version} on {', '.join(names)}" for version, names in sorted(hosts.items()))
-        yield Finding(
-            Severity.WARNING,
-            None,
-            "versions-differ",
-            f"the members run different versions of etcd: {told}",
-            "end the upgrade: an older etcd may refuse what a newer one has written",
-        )
+        versions = "; ".join(f"{version} on {', '.join(names)}" for version, names in sorted(hosts.items()))
+        yield VERSIONS_DIFFER.on(None, versions=versions)
 
 
 CHECK = Check("versions", "one version of etcd", find, CODES)

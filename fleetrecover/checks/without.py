@@ -1,4 +1,4 @@
-"""PURE: may this host be taken down? What quorum is left without it, and whether a recovery would be possible then."""
+"""`check --without HOST`: whether the quorum survives taking a host down, and whether a recovery would still be possible."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from fleetrecover.util.text import counted
 
 @dataclass(frozen=True)
 class Without:
-    """The answer for one host. `left`: healthy voters without it; `spare`: how many of these may then fail besides.
+    """The answer for one host. `left` counts the other healthy voters, and `spare` how many of them may also fail.
 
-    `logs`: readable, sound logs of other voters; `recoverable`: one of them at least; `provable`: as many as prove that no
-    acknowledged write is lost (`logs_needed`), should the host not come back.
+    `logs` counts the readable WALs of the other voters. `logs_needed` of them prove that no acknowledged write is lost
+    if the host never comes back.
     """
 
     host: str
@@ -31,17 +31,17 @@ class Without:
 
     @property
     def recoverable(self) -> bool:
-        """Whether there would be a log to recover from, were the others' quorum lost, too."""
+        """Whether there would be a WAL to recover from if the other members lost their quorum."""
         return self.logs > 0
 
     @property
     def provable(self) -> bool:
-        """Whether the others' logs would prove that nothing was lost."""
+        """Whether the other members' WALs would prove that nothing was lost."""
         return self.logs >= self.logs_needed
 
     @property
     def sentence(self) -> str:
-        """The answer for a person."""
+        """The answer in words."""
         if not self.allowed:
             return f"{self.host} must not be taken down now: {'; '.join(self.reasons)}."
         spare = "none of them may fail meanwhile" if not self.spare else f"{self.spare} of them may fail meanwhile"
@@ -52,14 +52,14 @@ class Without:
 
 
 def without(survey: Survey, conclusion: Conclusion, host: str) -> Without:
-    """Judge it. Raises InputError for a name that is no host of the inventory."""
+    """Decide whether a host may be taken down. Raises InputError if it is not in the inventory."""
     names = [node.name for node in survey.nodes]
     if host not in names:
         raise InputError(f"--without {host}: there is no such host in the inventory", hint=f"hosts: {', '.join(names)}")
     voters = conclusion.diagnosis.voters
     others = [seat for seat in voters if seat.host != host]
     healthy = [seat for seat in others if seat.host is not None and survey.node(seat.host).healthy]
-    logs = [seat for seat in others if seat.host is not None and _sound(survey.node(seat.host), seat)]
+    logs = [seat for seat in others if seat.host is not None and _has_own_wal(survey.node(seat.host), seat)]
     enough = quorum(len(voters)) if voters else 0
     reasons = _reasons(survey, host, voters, healthy)
     return Without(
@@ -75,14 +75,14 @@ def without(survey: Survey, conclusion: Conclusion, host: str) -> Without:
     )
 
 
-def _sound(node: NodeFacts, seat: ClusterMember) -> bool:
+def _has_own_wal(node: NodeFacts, seat: ClusterMember) -> bool:
     return node.accessible and node.log is not None and node.log.node_id == seat.id
 
 
 def _reasons(
     survey: Survey, host: str, voters: tuple[ClusterMember, ...], healthy: list[ClusterMember]
 ) -> tuple[str, ...]:
-    """Why it must not be; none where it may."""
+    """Return the reasons against taking the host down, or () if there are none."""
     if not voters or not survey.healthy:
         return ("the cluster has no quorum now",)
     enough = quorum(len(voters))

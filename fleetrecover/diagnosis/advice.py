@@ -1,4 +1,4 @@
-"""PURE: a host whose etcd container is gone, or is called otherwise: what to do about it."""
+"""Advice that several rules share: missing containers, alarms, commands to run on a host, and permissions."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from fleetrecover.cluster.runs import moved_by
 from fleetrecover.cluster.supervisors import makers_of, own_units
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.shell import join, quote
-from fleetrecover.diagnosis.suggestions import OnHost
+from fleetrecover.diagnosis.suggestions import OnHost, Rerun, suggest
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import DataDir, NodeFacts, Supervisor, Survey
@@ -20,17 +20,19 @@ from fleetrecover.runtime import kind_of, named_by_unit, runtime_of
 
 
 def no_container(survey: Survey, node: NodeFacts, *, needed: bool = True) -> str:
-    """What to do where a node's etcd container was removed. `needed`: nothing goes on before there is one."""
+    """Return the advice for a node without an etcd container. `needed` means that the recovery waits for one."""
     name = wanted_name(survey.fleet, node)
     key = "unit" if named_by_unit(survey.fleet, node.host) else "container"
     advice = f"if it has another name there, say so in the inventory: [etcd] {key} (now {name!r})"
     unit = next(makers_of(node, name), None)
-    if unit is not None:  # a quadlet's is there only while it runs
+    if unit is not None:  # a quadlet's container exists only while its unit runs
         start = f"systemctl start {quote(unit.name)}"
         return f"the unit {unit.name} makes it: `{on_host(survey.fleet, node.host, start)}`"
     model = model_for(survey, node)
     if model is not None and not needed:
-        return f"{advice}; if it was removed, `fleetrecover recover` makes one like {model.name}'s"
+        return suggest(
+            "{rename}; if it was removed, `{recover}` makes one like {host}'s", rename=advice, host=model.name
+        )
     if model is None:
         return (
             advice
@@ -45,21 +47,18 @@ def no_container(survey: Survey, node: NodeFacts, *, needed: bool = True) -> str
 
 
 def model_for(survey: Survey, node: NodeFacts) -> NodeFacts | None:
-    """The host after whose etcd that of a host without one can be made: rather one of its runtime, then one with data."""
+    """Return the node whose etcd is the template for a missing one: preferably of the same runtime, then one with data."""
     able = [other for other in survey.nodes if other is not node and own_container(survey, other) is not None]
     alike = [other for other in able if kind_of(survey.fleet, other.host) == kind_of(survey.fleet, node.host)]
     return min(alike or able, key=lambda other: other.data is not None and not other.data.has_member, default=None)
 
 
-# What to do about etcd's alarms.
-
-
 _LONG = "--command-timeout=10m"
-"""etcdctl itself gives up after 5 s; a large database takes longer to be written anew."""
+"""etcdctl times out after 5 s by default, which is too short to defragment a large database."""
 
 
 def alarm_advice(survey: Survey, node: NodeFacts, kinds: Iterable[str]) -> str:
-    """What to type against alarms of these kinds ("NOSPACE", "CORRUPT"), by way of a node whose etcd runs."""
+    """Return the commands that clear alarms of these kinds ("NOSPACE", "CORRUPT"), run through a node's etcd."""
     return "; ".join(_against(survey, node, kind) for kind in dict.fromkeys(kinds))
 
 
@@ -74,20 +73,17 @@ def _against(survey: Survey, node: NodeFacts, kind: str) -> str:
     return f"`{by_etcdctl(survey, node, 'alarm list')}`"
 
 
-# What an operator is told to type, on the bastion: to set data aside by hand, and to run anything on a host.
-
-
 def on_host(fleet: Fleet, host: Host, command: str) -> str:
     """Return the `ssh` line that runs a command as root on a host. See `OnHost`."""
     return str(OnHost(fleet, host, command))
 
 
 _ANY = "0.0.0.0"
-"""Stands for any host's address in a line."""
+"""The placeholder for a host's address while lines are compared."""
 
 
 def on_hosts(fleet: Fleet, commands: Iterable[tuple[Host, str]]) -> list[str]:
-    """Commands as they are typed on the bastion: one line for all hosts that are told the same in the same way.
+    """Return `ssh` lines, with one loop for all hosts that get the same command with the same login.
 
     >>> stop = [(Host(f"etcd{n}", f"10.0.0.{n}"), "systemctl stop etcd") for n in (1, 2)]
     >>> on_hosts(Fleet("prod", ()), stop)
@@ -105,7 +101,7 @@ def on_hosts(fleet: Fleet, commands: Iterable[tuple[Host, str]]) -> list[str]:
 
 
 def by_etcdctl(survey: Survey, node: NodeFacts, *told: str) -> str:
-    """The line that has the etcd of a node do one thing after another by its etcdctl. Without the line, where none is there."""
+    """Return the line that runs etcdctl commands in a node's etcd instance, or plain etcdctl if it has none."""
     own = own_container(survey, node)
     if own is None:
         return " && ".join(f"etcdctl {words}" for words in told)
@@ -114,14 +110,14 @@ def by_etcdctl(survey: Survey, node: NodeFacts, *told: str) -> str:
 
 
 def to_give_url(survey: Survey, node: NodeFacts, member: int, urls: Iterable[str], of: Host) -> str:
-    """What gives a member the peer URLs of a host, made of others of that cluster; typed by way of `node`."""
+    """Return the advice that points a member's peer URLs at host `of`, run through `node`."""
     given = ",".join(url.replace(host_of_url(url), of.address) for url in urls)
     line = by_etcdctl(survey, node, f"member update {hex_id(member)} --peer-urls={given}")
     return f"`{line}`, if that is where the others reach it"
 
 
 def to_stop(survey: Survey, node: NodeFacts, *, for_good: bool = False) -> str:
-    """The line that stops the etcd of a node; `for_good`: what runs it is not to start it again after a reboot either."""
+    """Return the line that stops a node's etcd. With `for_good` it also stays stopped after a reboot."""
     hand = runtime_of(survey.fleet, node.host).hand
     running = next((c.name for c in node.up), None)
     name = running or own_name(survey, node)
@@ -130,26 +126,26 @@ def to_stop(survey: Survey, node: NodeFacts, *, for_good: bool = False) -> str:
 
 
 def to_restore(survey: Survey, node: NodeFacts, *options: str, where: str = "") -> str:
-    """What restores a member's own database, with these options of `snapshot restore` where that does it.
+    """Return the advice that restores a member's own database as a snapshot, with these options of `snapshot restore`.
 
-    `where`: the directory of its `member`, if that is not where its etcd looks for it.
+    `where` is the directory that contains `member`, if that is not the data directory.
     """
     first = "" if where else put_back(node)
     path = f"{where or (node.data.real if node.data is not None else DEFAULT_DATA)}/member/snap/db"
     own = own_container(survey, node)
     other = runtime_of(survey.fleet, node.host).restored_by_hand(own.spec if own is not None else None, path)
-    line = other or f"`{join(('fleetrecover', 'snapshot', 'restore', *options, f'{node.name}:{path}'))}`"
-    return f"{first}{line}"
+    restore = Rerun(("snapshot", "restore", *options, f"{node.name}:{path}"))
+    return first + (other or suggest("`{restore}`", restore=restore))
 
 
 def put_back(node: NodeFacts) -> str:
-    """What comes first where an open run has set a node's data aside: nothing but that run goes on until it is closed."""
+    """Return the undo that must come first if an open run has moved the node's data to its backup, or ""."""
     keep = moved_by(node)
     return f"`fleetrecover undo {keep.run}`, which has set it aside; then " if keep is not None else ""
 
 
 def set_aside(data: DataDir | None, suffix: str) -> str:
-    """The command that gives a member's data another name; its WAL, too, where that has a directory of its own.
+    """Return the command that renames a member's data, and its WAL directory if that is separate.
 
     >>> set_aside(None, "copy")
     'mv /var/lib/etcd/member /var/lib/etcd/member.copy'
@@ -161,19 +157,14 @@ def set_aside(data: DataDir | None, suffix: str) -> str:
     return " && ".join(moves)
 
 
-# What the login user may not read or write on a node: said before anything else, with what to add.
-#
-# "Not allowed to look" is neither "not there" nor "broken". What runs have kept cannot be seen either, so that nothing is
-# undone, removed, restored or saved, and nothing is called missing, by a login that may not look.
-
-
 ROOT = "(uid 0)"
 
 
 def what_to_add(who: str, name: str = "", engine: str = "") -> str:
-    """What gives a login, as `who` names it ("op (uid 1000)"), the rights.
+    """Return the advice that gives a login the permissions it needs. `who` is as in "op (uid 1000)".
 
-    `name` is the node's; `engine`: what keeps the login from being root through the container engine, where that was tried.
+    `name` is the node. `engine` says why the login could not become root through the container runtime, if that was
+    tried.
     """
     user = who.partition(" ")[0] or "USER"
     there = f" on {name}" if name else " on the node"
@@ -185,13 +176,13 @@ def what_to_add(who: str, name: str = "", engine: str = "") -> str:
 
 
 def to_add(node: NodeFacts) -> str:
-    """What gives the login of a node the rights there."""
+    """Return the advice that gives a node's login the permissions it needs."""
     data = node.data
     return what_to_add(data.who, node.name, data.no_engine) if data is not None else what_to_add("", node.name)
 
 
 def lacking(data: DataDir | None, *, write: bool = True) -> str:
-    """What a login that is not root may not do with a node's data or what runs keep there; empty where it may do all."""
+    """Return what a non-root login may not do with a node's data or backups, or "" if it may do everything."""
     if data is None or not data.who or data.who.endswith(ROOT):
         return ""
     if data.forbidden:
@@ -204,7 +195,11 @@ def lacking(data: DataDir | None, *, write: bool = True) -> str:
 def refuse_without_rights(
     nodes: Iterable[NodeFacts], undone: str = "nothing was changed", *, write: bool = True
 ) -> None:
-    """Raise Refused where a login may not look (or `write`), naming every such node, its user and its directory."""
+    """Raise Refused if a login may not read (or `write`) a node's data, naming each node, user and directory.
+
+    Such a login cannot see our backups either. It must not undo, remove, restore or save anything, or report anything
+    as missing.
+    """
     told = {
         node.name: (node.data.who, why, node.data.no_engine)
         for node in nodes
@@ -214,8 +209,9 @@ def refuse_without_rights(
 
 
 def refuse(told: Mapping[str, tuple[str, str, str]], undone: str = "nothing was changed") -> None:
-    """Raise Refused where any node is named; `told`: by the node's name who logs in there, what he may not do, and what
-    keeps him from being root through the container engine.
+    """Raise Refused unless `told` is empty.
+
+    It maps each node to its login user, what that user may not do, and why the container runtime does not make it root.
     """
     if told:
         who, _, engine = next(iter(told.values()))
@@ -224,7 +220,7 @@ def refuse(told: Mapping[str, tuple[str, str, str]], undone: str = "nothing was 
 
 
 def engine_advice(survey: Survey, node: NodeFacts) -> str:
-    """What to do where the host lets us in and its container engine does not answer."""
+    """Return the advice for a reachable host whose container runtime does not respond."""
     unit = next((each for each in own_units(node) if each.active), None)
     if unit is not None and kind_of(survey.fleet, node.host) != "systemd":
         return f"{node.name}: its etcd is no container but the unit {unit.name}: {by_unit(node, unit)}"
@@ -234,5 +230,5 @@ def engine_advice(survey: Survey, node: NodeFacts) -> str:
 
 
 def by_unit(node: NodeFacts, starter: Supervisor) -> str:
-    """What to write in the inventory for a host whose etcd a unit runs."""
+    """Return the inventory settings for a host whose etcd is run by a systemd unit."""
     return f'runtime = "systemd", unit = "{starter.name}" in the [[hosts]] table of {node.name} in hosts.toml'

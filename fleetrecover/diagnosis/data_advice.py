@@ -13,29 +13,39 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.runs import ActiveRun, adopted, goes_on_with, heirs, moved, ready, replaced, undone_and_lost
 from fleetrecover.commands.shell import join
 from fleetrecover.diagnosis.advice import no_container, on_host, on_hosts, put_back, set_aside, to_restore
+from fleetrecover.diagnosis.suggestions import Rerun, recover_from, suggest
 from fleetrecover.facts import RESEED, NodeFacts, Survey
+from fleetrecover.language.message import joined
 from fleetrecover.runtime import runtime_of
 
 
 def left_by_runs(survey: Survey, wanted: Collection[str] | None = None) -> str:
-    """What brings back the data that a closed run keeps, one of the `wanted` if they are given; empty where none keeps any.
-
-    The youngest first.
-    """
+    """Return the advice that brings back the backup of the latest closed run, among `wanted` if given, or ""."""
     closed = {keep.run for node in survey.nodes for keep in node.keeps if keep.closed}
     for run in sorted(closed if wanted is None else closed & {*wanted}, reverse=True):
         there = [(node, keep) for node in survey.nodes if node.accessible and (keep := node.keep(run)) is not None]
         names = ", ".join(node.name for node, keep in there if keep.original)
         if names:
-            # whatever came after it on the same nodes is undone before
+            # Later runs on the same nodes have to be undone first.
             since = {keep.run for node, _ in there for keep in node.keeps if keep.run > run and not keep.undone}
             first = "".join(f"`fleetrecover undo {younger}`, then " for younger in sorted(since, reverse=True))
-            return f"{first}`fleetrecover undo {run}` puts the data back that it keeps of {names}; then `fleetrecover recover`"
+            return suggest(
+                "{first}`fleetrecover undo {run}` puts the data back that it keeps of {names}; then `{recover}`",
+                first=first,
+                run=run,
+                names=names,
+            )
         for node, keep in there:
             part = next(iter([*sorted(keep.withdrawn, reverse=True), *(["work"] if keep.work else [])]), None)
             if part is not None:
                 restored = to_restore(survey, node, where=posixpath.join(keep.path, part))
-                return f"data that run {run} had put in place lies in {part} on {node.name}: {restored}"
+                return suggest(
+                    "data that run {run} had put in place lies in {part} on {node}: {restore}",
+                    run=run,
+                    part=part,
+                    node=node.name,
+                    restore=restored,
+                )
     return ""
 
 
@@ -48,11 +58,14 @@ def way_back(survey: Survey, run: str, found: BackupLead) -> str:
 
 
 def without_survivor(survey: Survey, dead: frozenset[str], run: ActiveRun) -> str:
-    """What to do where a run has moved data, and its survivor is away: an undo would leave behind what others were given."""
+    """Return the advice for a run that has moved data and lost its survivor.
+
+    If other nodes already have the survivor's data, an undo would discard it, so the advice continues from there.
+    """
     given, undone = heirs(survey, run.run) if run.method == RESEED else (), undone_and_lost(survey, run)
     gone = undone or replaced(survey, run)
     if undone and not given:
-        return f"`fleetrecover undo {run.run}` ends its undo on the others; then `fleetrecover recover`"
+        return suggest("`fleetrecover undo {run}` ends its undo on the others; then `{recover}`", run=run.run)
     if not given and (gone or any(node.name == run.survivor and not node.accessible for node in survey.nodes)):
         undo = undo_without(run.run, run.survivor)
         return undo if gone else f"bring {run.survivor} back; or, if it is gone for good: {undo}"
@@ -65,11 +78,11 @@ def without_survivor(survey: Survey, dead: frozenset[str], run: ActiveRun) -> st
             f"{quote(run.survivor)}` goes on from its data, which {names} {'has' if len(given) == 1 else 'have'}, too"
         )
     moves = ", ".join(_put_in_place(survey, node, run.run) for node in given if ready(node, run.run))
-    return f"its data lies ready beside that of {names}: {moves}; then `fleetrecover recover`"
+    return suggest("its data lies ready beside that of {names}: {moves}; then `{recover}`", names=names, moves=moves)
 
 
 def undo_without(run: str, survivor: str) -> str:
-    """What takes a run back whose survivor cannot be asked, and what that costs."""
+    """Return the advice that undoes a run whose survivor is unreachable, and says what is lost."""
     return (
         f"`fleetrecover undo {run} --accept-loss unknown` goes back to what the others had, and what {survivor} had "
         "beyond that is lost"
@@ -87,71 +100,94 @@ def _put_in_place(survey: Survey, node: NodeFacts, run: str) -> str:
 
 
 def restored(survey: Survey, node: NodeFacts) -> str:
-    """How data that cannot survive is brought back all the same: from its database, as from a snapshot."""
-    return f"{node.name}'s data can only be restored, from its database: {to_restore(survey, node)}"
+    """Return the advice that restores a node's database as a snapshot, since the node cannot be the survivor."""
+    return suggest(
+        "{node}'s data can only be restored, from its database: {restore}",
+        node=node.name,
+        restore=to_restore(survey, node),
+    )
 
 
 def go_on_serving(survey: Survey, serving: History, sides: Sequence[History]) -> str:
-    """What leads on beside a cluster that serves: a word keeps it, and gives the others up; theirs takes moving it away."""
+    """Return the choice between keeping the available cluster with `--survivor`, and moving its data away."""
     first = min(node.name for node in serving.nodes if node.healthy)
-    keeps = f"to go on from {serving.names}: `fleetrecover recover --survivor {first}`"
+    keeps = suggest("to go on from {names}: `{recover}`", names=serving.names, recover=recover_from(first))
     leaves = {
         side.names: _leaves(survey, [each for each in sides if each is not side])
         for side in sides
         if side is not serving
     }
     back = "; ".join(f"to go on from {names}: {lines}" for names, lines in leaves.items())
-    return f"decide which stays; the other is kept aside: {keeps}; {back}, then `fleetrecover recover`"
+    return suggest(
+        "decide which stays; the other is kept aside: {stay}; {switch}, then `{recover}`", stay=keeps, switch=back
+    )
 
 
 def way_out(survey: Survey, sides: Sequence[History]) -> str:
-    """What to type. An empty side is only stopped; of sides with data one is moved away by hand, and nothing is deleted."""
+    """Return the advice for conflicting histories. An empty side is only stopped; data is renamed, never deleted."""
     full = [side for side in sides if not side.empty]
     empty = [side for side in sides if side.empty]
     if len(full) == 1:
         what = _each(survey, empty, "")
-        return f"stop the empty side, {what}; {_then(survey, full[0])}"
+        return suggest("stop the empty side, {stop}; {then}", stop=what, then=_then(survey, full[0]))
     return go_on_from(survey, sides, sides)
 
 
 def go_on_from(survey: Survey, sides: Sequence[History], able: Sequence[History]) -> str:
-    """What leads on from each of the sides that are `able`, the one that is ahead first: on all others the data is moved away."""
+    """Return the steps to continue from each side in `able`, the one that is ahead first. The other sides are moved away."""
     keeps = [keep for side in sides for node in side.nodes if (keep := goes_on_with(node)) is not None]
-    chiefs = {keep.pin.survivor: keep.run for keep in keeps if keep.pin is not None and keep.pin.kind != Remedy.REPAIR}
-    silent = next((node.name for node in survey.nodes if node.name in chiefs and not node.accessible), None)
-    if silent is not None:  # nobody knows what it has, so a plain undo would be refused
-        return (
-            f"bring {silent} back: the run that is open goes on from its data; then `fleetrecover recover`; or, if it is gone "
-            f"for good: {undo_without(chiefs[silent], silent)}"
+    survivors = {
+        keep.pin.survivor: keep.run for keep in keeps if keep.pin is not None and keep.pin.kind != Remedy.REPAIR
+    }
+    silent = next((node.name for node in survey.nodes if node.name in survivors and not node.accessible), None)
+    if silent is not None:  # its data is unknown, so a plain undo would be refused
+        return suggest(
+            "bring {survivor} back: the run that is open goes on from its data; then `{recover}`; or, if it is gone for good: "
+            "{undo}",
+            survivor=silent,
+            undo=undo_without(survivors[silent], silent),
         )
     best = best_side(sides) if len(able) > 1 else None
     ways = []
     for side in sorted(able, key=lambda side: side is not best):
         leaves = from_database(survey, side) or _leaves(survey, [other for other in sides if other is not side])
         ways.append(
-            f"to go on from {side.names}{' (ahead)' if side is best else ''}: {leaves}{_first_made(survey, side)}"
+            suggest(
+                "to go on from {names}{ahead: (ahead)|}: {steps}",
+                names=side.names,
+                ahead=side is best,
+                steps=leaves + _first_made(survey, side),
+            )
         )
-    decide = "decide which stays; the other is kept aside: " if len(ways) > 1 else ""
-    return f"{decide}{'; '.join(ways)}; then `fleetrecover recover`"
+    return suggest(
+        "{several:decide which stays; the other is kept aside: |}{ways}; then `{recover}`",
+        several=len(ways) > 1,
+        ways=joined("; ", ways),
+    )
 
 
 def _first_made(survey: Survey, side: History) -> str:
-    """What else is to be done where nobody of a side has an etcd container to go on with; empty where one has."""
+    """Return the extra step for a side without any etcd container, or ""."""
     if not side.nodes or any(own_container(survey, node) is not None for node in side.nodes):
         return ""
     first = side.richest
-    return f"; {first.name} has no etcd {noun_for(survey, first)}: {no_container(survey, first)}"
+    return suggest(
+        "; {node} has no etcd {noun}: {create}",
+        node=first.name,
+        noun=noun_for(survey, first),
+        create=no_container(survey, first),
+    )
 
 
 def from_database(survey: Survey, side: History) -> str | None:
-    """What brings a side back whose logs cannot be read: nobody can be reset there. None where one can be read."""
+    """Return the advice that restores a side without a readable WAL, which cannot be reset. None if it has one."""
     if any(node.log is not None for node in side.nodes):
         return None
     return to_restore(survey, side.richest, "--replace-living")
 
 
 def _leaves(survey: Survey, others: Sequence[History]) -> str:
-    """What is to be typed so that these sides are out of the way."""
+    """Return the commands that take these sides out of the way."""
     for keep in (goes_on_with(node) for side in others for node in side.nodes):
         if keep is not None and keep.pin is not None and keep.pin.kind != Remedy.REPAIR and not keep.stale:
             return f"`fleetrecover undo {keep.run}`, which goes on from the other, and look again"
@@ -159,31 +195,32 @@ def _leaves(survey: Survey, others: Sequence[History]) -> str:
 
 
 def _then(survey: Survey, full: History) -> str:
-    """What comes after the empty side was stopped: what is said of the side with data must be what is done."""
+    """Return the step after the empty side was stopped. It must match what `recover` will do with the remaining data."""
     pinned = next((keep for n in survey.nodes for keep in n.open_keeps() if keep.pin and moved(keep)), None)
     names = {node.name for node in full.nodes}
     first = ""
     if pinned is not None and pinned.pin is not None and pinned.pin.survivor not in {*names, ""}:
         first = f"`fleetrecover undo {pinned.run}`, which goes on from {pinned.pin.survivor}, takes that back; "
     if any(node.log is not None and node.log.node_id in node.log.configuration_at_end.voters for node in full.nodes):
-        return f"{first}then `fleetrecover recover` goes on from the data of {full.names}"
-    return (
-        f"{first}then `fleetrecover recover` tells how the data of {full.names} is restored, since no member's reset can "
-        "go on from it"
+        return suggest("{first}then `{recover}` goes on from the data of {names}", first=first, names=full.names)
+    return suggest(
+        "{first}then `{recover}` tells how the data of {names} is restored, since no member's reset can go on from it",
+        first=first,
+        names=full.names,
     )
 
 
 def _each(survey: Survey, sides: Iterable[History], suffix: str) -> str:
-    """The command for each host, as it is typed on the bastion."""
+    """Return the `ssh` lines that apply `move_away` to every host of these sides."""
     told = [(node.host, move_away(survey, node, suffix)) for side in sides for node in side.nodes]
     return ", ".join(f"`{line}`" for line in on_hosts(survey.fleet, told))
 
 
 def move_away(survey: Survey, node: NodeFacts, suffix: str) -> str:
-    """The command that stops a node's etcd, if it runs, and gives its data another name; without a suffix it only stops it.
+    """Return the command that stops a node's etcd if it runs and renames its data. Without a suffix it only stops etcd.
 
-    Data that a repair keeps gets that name where it lies: the undo of one puts nothing back that a vote has removed.
-    But the data of a survivor whose reset copy is in place is that copy.
+    Data in a repair's backup is renamed there, because undoing a repair does not bring a removed member back. If a
+    survivor's reset copy is in place, that copy is its data.
     """
     running = next((c.name for c in node.living), None)
     hand = runtime_of(survey.fleet, node.host).hand
@@ -196,26 +233,29 @@ def move_away(survey: Survey, node: NodeFacts, suffix: str) -> str:
 
 
 KEEP = "everything"
-"""The name that is proposed for the snapshot."""
+"""The suggested name of the snapshot."""
 
 
 def everybody_from_it(*, serves: bool) -> str:
-    """The two commands: `snapshot save` takes it from the member that has most."""
-    replace = " --replace-living" if serves else ""
-    return (
-        f"`fleetrecover snapshot save {KEEP}`, then `fleetrecover snapshot restore {KEEP}{replace}`: all members then begin with "
-        "that database"
+    """Return the advice that saves a snapshot from the member with the newest data and restores it on all."""
+    restore = Rerun(("snapshot", "restore", KEEP))
+    return suggest(
+        "`fleetrecover snapshot save {name}`, then `{restore}`: all members then begin with that database",
+        name=KEEP,
+        restore=f"{restore} --replace-living" if serves else restore,
     )
 
 
 def made_anew(survey: Survey, node: NodeFacts) -> str:
-    """What has etcd make a damaged database anew, from a log that is whole since its beginning; empty where it is not."""
+    """Return the advice that lets etcd rebuild a damaged database from a WAL that starts at index 1, or ""."""
     problem, log = node.db_problem, node.log
     if log is None or log.snapshot.index or problem is None or problem.kind != "corrupt" or node.data is None:
         return ""
     file = quote(f"{node.data.real}/member/snap/db")
     move = on_host(survey.fleet, node.host, " ".join(("mv", file, f"{file}.damaged")))
-    return (
-        f"{node.name}'s log is whole, and etcd makes its database anew once the damaged one is away: {put_back(node)}"
-        f"`{move}`, then `fleetrecover recover`"
+    return suggest(
+        "{node}'s log is whole, and etcd makes its database anew once the damaged one is away: {undo}`{move}`, then `{recover}`",
+        node=node.name,
+        undo=put_back(node),
+        move=move,
     )

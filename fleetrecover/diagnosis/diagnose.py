@@ -1,9 +1,10 @@
-"""PURE: the judgement of a survey: one verdict, the findings behind it, and the remedy that would be safe.
+"""Diagnose a survey: one verdict, the findings behind it, and the remedy that is safe.
 
-The order of the questions matters. Whether each entry of the inventory is a machine of its own comes before all counting.
-Whether quorum stands is asked next, of running members only, and whether what serves is the best there is; then whether
-anybody names a leader, and whether every voter is accounted for, before any survivor is considered; and a run that has
-already moved data settles the survivor.
+`RULES` only add findings. The checks that block a recovery are ordered code, here and in `quorum_held` and
+`quorum_lost`, because their order is the safety argument. Each inventory entry must be a separate machine before
+anything is counted. Next comes whether running members have a quorum, and whether they have the newest data. No
+survivor is considered before we know that no member reports a leader and that every voter is accounted for. A run that
+has already moved data fixes the survivor.
 """
 
 from __future__ import annotations
@@ -17,66 +18,71 @@ from fleetrecover.cluster.histories import by_cluster, given_up_for
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import cluster_of, rebootstrapped
 from fleetrecover.cluster.runs import can_undo, find_open_run
-from fleetrecover.diagnosis.finding import OTHER_NAME, Finding, Severity, said_again
+from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.quorum_held import with_quorum
 from fleetrecover.diagnosis.quorum_lost import without_quorum
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
+from fleetrecover.diagnosis.rules import hosts, instances, runs, versions
 from fleetrecover.diagnosis.rules.histories import same_machine, two_clusters
-from fleetrecover.diagnosis.rules.hosts import surroundings
 from fleetrecover.diagnosis.rules.instances import (
     auto_remove,
     forbidden,
-    leftover_findings,
     node_findings,
-    node_kinds,
     unclear_finding,
 )
 from fleetrecover.diagnosis.rules.members import authentication
-from fleetrecover.diagnosis.rules.runs import RunNamed, half_undone, restore_open, stale_findings
-from fleetrecover.diagnosis.rules.versions import upgrade_findings, version_barriers
+from fleetrecover.diagnosis.rules.runs import RunNamed, half_undone, restore_open
+from fleetrecover.diagnosis.rules.versions import version_barriers
+from fleetrecover.diagnosis.suggestions import with_dead
 from fleetrecover.facts import Survey
 
 
 def diagnose(survey: Survey, wish: RecoverOptions) -> Diagnosis:
-    """Judge the survey. Raises InputError where the wish names somebody who is not there."""
+    """Diagnose the survey. Raises InputError if the options name an unknown host or member."""
     wish = resolved(survey, wish)
     found = _judge(survey, wish)
-    dead = _options(replace(wish, survivor=None))
-    findings = tuple(said_again(each, dead) for each in found.findings)
-    cause = said_again(found.cause, dead) if found.cause is not None else None
+    # Every suggested command repeats `--dead`, so that the operator is not asked for it again.
+    dead = _dead_arguments(wish)
+    findings = tuple(_declaring(each, dead) for each in found.findings)
+    cause = _declaring(found.cause, dead) if found.cause is not None else None
     return replace(found, findings=findings, cause=cause, options=_options(wish))
 
 
+def _dead_arguments(wish: RecoverOptions) -> tuple[str, ...]:
+    """Return the arguments of `--dead` as the operator spelled them, one for each host."""
+    spelling = {name: word for word, name in sorted(wish.spelt, reverse=True)}
+    return tuple(sorted(spelling.get(name, name) for name in wish.dead))
+
+
 def _options(wish: RecoverOptions) -> str:
-    """What is typed again with every command that is to do what was judged: in the words that it was said in."""
-    spelt = {to: word for word, to in sorted(wish.spelt, reverse=True)}
-    words = [f" --dead {quote(word)}" for word in sorted(spelt.get(word, word) for word in wish.dead)]
-    return "".join([*words, *([f" --survivor {quote(wish.survivor)}"] if wish.survivor else [])])
+    """Return the options that a command needs to act on this diagnosis."""
+    dead = "".join(f" --dead {quote(word)}" for word in _dead_arguments(wish))
+    return dead + (f" --survivor {quote(wish.survivor)}" if wish.survivor else "")
+
+
+def _declaring(finding: Finding, dead: tuple[str, ...]) -> Finding:
+    return replace(finding, advice=with_dead(finding.advice, dead)) if dead else finding
 
 
 def _judge(survey: Survey, wish: RecoverOptions) -> Diagnosis:
     run = find_open_run(survey)
-    found = [
-        *node_findings(survey, wish),
-        *surroundings(survey),
-        *stale_findings(survey),
-        *leftover_findings(survey, run.run if run is not None else None),
-        *barriers(survey, run),
-        *node_kinds(survey),
-        *upgrade_findings(survey),
-    ]
+    found = [*node_findings(survey, wish), *(finding for rule in RULES for finding in rule(survey))]
+    # A machine that is listed twice would be counted twice towards every quorum below.
     twice = same_machine(survey)
     if twice:
         return blocked(twice[0], (), None, [*found, *twice], run)
+    # In the middle of an undo, the data in place is partly old and partly new.
     half = half_undone(survey)
     if half is not None and not survey.healthy:
         return replace(blocked(half, (), None, found, run), verdict=Verdict.QUORUM_LOST)
-    blind = _not_seen(survey, wish)
-    if blind is not None:
-        return blocked(blind, (), None, found, run)
+    # A WAL that we could not look at must not be mistaken for a lost one.
+    unseen = _not_seen(survey, wish)
+    if unseen is not None:
+        return blocked(unseen, (), None, found, run)
+    # The logs of different clusters cannot be compared.
     clusters = cluster_ids(survey, wish)
     if len(clusters) > 1:
-        # a restore that was interrupted leaves the old identity on some nodes and the new one on others
+        # An interrupted restore leaves the old cluster ID on some nodes and the new one on others.
         mixed = two_clusters(survey, by_cluster(survey, clusters.values()))
         return restore_open(run, (), found) or blocked(mixed, (), None, found, run)
     if survey.healthy:
@@ -85,7 +91,7 @@ def _judge(survey: Survey, wish: RecoverOptions) -> Diagnosis:
 
 
 def _not_seen(survey: Survey, wish: RecoverOptions) -> Finding | None:
-    """That we only may not look, or do not know where: told before anything is concluded from logs that were not read."""
+    """Return the first finding about data that we may not read or cannot locate, unless a member is healthy."""
     if survey.healthy:
         return None
     there = [node for node in survey.nodes if node.reachable and node.name not in wish.dead]
@@ -94,9 +100,10 @@ def _not_seen(survey: Survey, wish: RecoverOptions) -> Finding | None:
 
 
 def cluster_ids(survey: Survey, wish: RecoverOptions) -> dict[int, tuple[str, ...]]:
-    """Which cluster ids the nodes' etcd or data name, with the nodes of each.
+    """Return the nodes of each cluster ID that a running etcd or a disk reports.
 
-    What is begun anew and empty does not count; nor what is at rest beside the cluster that serves and was named as survivor.
+    Dead hosts and empty, rebootstrapped clusters do not count. Nor does stopped data beside an available cluster that
+    was named with `--survivor`.
     """
     found: dict[int, list[str]] = {}
     out = {*rebootstrapped(survey), *given_up_for(survey, wish.survivor)}
@@ -111,7 +118,7 @@ def cluster_ids(survey: Survey, wish: RecoverOptions) -> dict[int, tuple[str, ..
 
 
 def barriers(survey: Survey, run: RunNamed | None) -> Iterator[Finding]:
-    """All of them, node by node."""
+    """Yield the findings that forbid a remedy, although the verdict stands."""
     if run is not None and run.cluster and run.cluster != survey.fleet.cluster:
         yield _other_name(survey, run)
     yield from authentication(survey)
@@ -120,15 +127,32 @@ def barriers(survey: Survey, run: RunNamed | None) -> Iterator[Finding]:
         yield from auto_remove(survey, node)
 
 
+OTHER_CLUSTER_NAME = FindingType(
+    "other-name",
+    Severity.ERROR,
+    "run {run} was begun on these nodes for the cluster {theirs}, and is not closed; this inventory calls it {ours}",
+    'if it is the same cluster, set cluster = "{cluster}" in hosts.toml and give the same command again, which finishes '
+    "it{or_undo}",
+    degrades=False,
+    forbids=("reset", "repair", "start", "finish"),
+)
+
+
 def _other_name(survey: Survey, run: RunNamed) -> Finding:
-    mine = survey.fleet.cluster
-    back = f"; or `fleetrecover undo {run.run}` takes it back" if can_undo(survey, run.run) else ""
-    return Finding(
-        Severity.ERROR,
+    or_undo = f"; or `fleetrecover undo {run.run}` takes it back" if can_undo(survey, run.run) else ""
+    return OTHER_CLUSTER_NAME.on(
         None,
-        OTHER_NAME,
-        f"run {run.run} was begun on these nodes for the cluster {run.cluster!r}, and is not closed; this inventory calls it "
-        f"{mine!r}",
-        f'if it is the same cluster, set cluster = "{run.cluster}" in hosts.toml and give the same command again, which '
-        f"finishes it{back}",
+        run=run.run,
+        theirs=repr(run.cluster),
+        ours=repr(survey.fleet.cluster),
+        cluster=run.cluster,
+        or_undo=or_undo,
     )
+
+
+def _barriers(survey: Survey) -> Iterator[Finding]:
+    return barriers(survey, find_open_run(survey))
+
+
+RULES: tuple[Rule, ...] = (*hosts.RULES, *runs.RULES, _barriers, *instances.RULES, *versions.RULES)
+"""Every rule that runs on each survey. Findings of equal severity are shown in this order."""

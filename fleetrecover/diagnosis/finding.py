@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
@@ -101,7 +100,7 @@ class FindingType:
 
 def type_of(code: str) -> FindingType:
     """Return the type that declares a code. An undeclared code gets the default consequences and the message `{problem}`."""
-    return _TYPES.get(code) or FindingType(code, Severity.ERROR, "{problem}", primary=False)
+    return _TYPES.get(code) or FindingType(code, Severity.WARNING, "{problem}", primary=False)
 
 
 def codes_of(check: str) -> frozenset[str]:
@@ -115,38 +114,7 @@ def ranked(findings: Iterable[Finding]) -> tuple[Finding, ...]:
     return tuple(sorted(dict.fromkeys(findings), key=lambda finding: order[finding.severity]))
 
 
-def said_again(finding: Finding, words: str) -> Finding:
-    """The finding, with these words in its `recover` and `snapshot restore`: who types them is not asked for them again."""
-    return (
-        replace(finding, advice=_TYPED_AGAIN.sub(lambda command: command[0] + words, finding.advice))
-        if words
-        else finding
-    )
-
-
-_TYPED_AGAIN = re.compile(
-    r"`fleetrecover (?:recover(?: --survivor [^` ]+)?|snapshot restore(?: --replace-living)? [^` ]+)(?=`)"
-)
-
-AUTO_REMOVE, AUTH, OTHER_NAME, HALF_UNDONE = "auto-remove", "auth-enabled", "other-name", "undo-open"
-
-DOWNGRADE, IMAGE, FLAG, JOINER = "downgrade-enabled", "image-version", "unknown-flag", "joiner-version"
-UNSUPPORTED = "unsupported-version"
-
-_FORBIDS = {
-    AUTO_REMOVE: ("reset", "repair"),
-    AUTH: ("reset", "repair"),
-    OTHER_NAME: ("reset", "repair", "start", "finish"),
-    DOWNGRADE: ("reset", "repair", "start"),
-    IMAGE: ("reset", "repair", "start"),
-    FLAG: ("reset", "repair", "start"),
-    JOINER: ("reset",),
-    UNSUPPORTED: ("reset", "repair"),
-}
-"""For each code the remedies that it forbids."""
-
-
 def forbidding(remedy: str, findings: Iterable[Finding]) -> Finding | None:
-    """The first of the findings that forbids this remedy; None where none does."""
+    """Return the first error that forbids this remedy, if there is one."""
     errors = (found for found in findings if found.severity is Severity.ERROR)
-    return next((found for found in errors if remedy in _FORBIDS.get(found.code, ())), None)
+    return next((found for found in errors if remedy in type_of(found.code).forbids), None)

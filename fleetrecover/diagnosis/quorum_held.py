@@ -1,4 +1,4 @@
-"""PURE: the judgement where a quorum serves: whether it is all that there is, and what each member and host lacks."""
+"""Diagnose a cluster that has a quorum: whether it has the newest data, and which members need repair."""
 
 from __future__ import annotations
 
@@ -11,34 +11,41 @@ from fleetrecover.cluster.members import ClusterMember, live_seats, split
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import ActiveRun, can_undo
 from fleetrecover.diagnosis.advice import to_stop
-from fleetrecover.diagnosis.finding import Finding, Severity, ranked
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, ranked, type_of
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
 from fleetrecover.diagnosis.rules.histories import beyond_finding, emptied
-from fleetrecover.diagnosis.rules.members import membership_findings, other_quorum, returned_findings
-from fleetrecover.diagnosis.rules.reachability import check_wish
+from fleetrecover.diagnosis.rules.members import SPLIT_BRAIN, membership_findings, other_quorum, returned_findings
+from fleetrecover.diagnosis.rules.reachability import NO_SURVIVOR, check_wish
 from fleetrecover.diagnosis.rules.replicas import applies_nothing, unlogged_finding
-from fleetrecover.diagnosis.rules.runs import restore_open, run_finding
+from fleetrecover.diagnosis.rules.runs import BACKUPS_REMAIN, restore_open, run_finding
 from fleetrecover.facts import NodeFacts, Survey
+
+NO_MEMBER_LIST = FindingType(
+    "no-member-list", Severity.ERROR, "no healthy member gives a member list", "look again in a minute"
+)
 
 
 def with_quorum(
     survey: Survey, wish: RecoverOptions, live: Sequence[NodeFacts], found: list[Finding], run: ActiveRun | None
 ) -> Diagnosis:
-    """The judgement; `live` are the healthy nodes, `found` is what was found before, and `run` the one that is open."""
+    """Diagnose an available cluster. `live` are the healthy nodes, `found` the findings so far, and `run` the open run."""
     known = live_seats(survey, live)
     check_wish(survey, wish, known)
+    # A repair would wipe a node that may belong to a second live cluster.
     beside = other_quorum(survey, known)
     if beside is not None:
         return blocked(beside, known, None, found, run)
     sides = split(survey)
-    better = beyond(survey, given_up(survey, run)) if not sides else ()  # which of them is it beyond?
+    # A repair would replace a disk that has more than the cluster. In a split brain there is no one cluster to compare with.
+    better = beyond(survey, given_up(survey, run)) if not sides else ()
     if better:
         return blocked(beyond_finding(survey, better, wish.survivor), known, None, found, run)
     less = emptied(survey, live)
     if less is not None:
-        found = [less, *(finding for finding in found if finding.code != "kept-data")]  # which advises to clean
+        # Do not advise deleting backups that may hold the missing data.
+        found = [less, *(finding for finding in found if finding.code != BACKUPS_REMAIN.code)]
     ill = list(membership_findings(survey, live, known, wish))
-    ill += [finding for finding in found if finding.severity is not Severity.INFO and finding.code not in _COSMETIC]
+    ill += [each for each in found if each.severity is not Severity.INFO and type_of(each.code).degrades]
     ill += returned_findings(survey, wish, known)
     found += ill
     if sides:
@@ -50,8 +57,9 @@ def with_quorum(
     if restoring is not None:
         return replace(restoring, verdict=Verdict.DEGRADED)
     if not known:
-        return blocked(_UNLISTED, known, None, found, run)
-    whole = not any(finding.code in _MEMBERSHIP and not finding.waits for finding in ill)
+        return blocked(NO_MEMBER_LIST.on(None), known, None, found, run)
+    whole = not any(type_of(finding.code).needs_repair and not finding.waits for finding in ill)
+    # A new member gets the WAL, so it would never get writes that are only in a database.
     lacking = None if whole else unlogged_finding(live)
     if lacking is not None:
         return blocked(lacking, known, None, found, run)
@@ -62,7 +70,7 @@ def with_quorum(
         remedy = Remedy.FINISH if run else Remedy.NONE
         return Diagnosis(Verdict.HEALTHY, remedy, known, ranked(found), open_run=run, why=_healthy(known))
     remedy = Remedy.REPAIR if not whole else Remedy.FINISH if run else Remedy.NONE
-    vain = _named_in_vain(survey, wish) if remedy is Remedy.REPAIR else None
+    vain = _unusable_survivor(survey, wish) if remedy is Remedy.REPAIR else None
     if vain is not None:
         return replace(blocked(vain, known, None, found, run), verdict=Verdict.DEGRADED)
     why = "quorum stands, but " + "; ".join(finding.message for finding in ranked(ill)[:3])
@@ -75,45 +83,25 @@ def _healthy(known: Sequence[ClusterMember]) -> str:
     )
 
 
-def _named_in_vain(survey: Survey, wish: RecoverOptions) -> Finding | None:
-    """That the operator has named a survivor who cannot be one; said though nobody has to survive yet.
+SURVIVOR_WITHOUT_WAL = NO_SURVIVOR.variant(
+    "{node} has no sound log, so it cannot survive", "leave --survivor out: quorum stands, and nobody has to be chosen"
+)
 
-    A repair that stops the only one that serves, and is interrupted then, would refuse the same command when it is given again.
+
+def _unusable_survivor(survey: Survey, wish: RecoverOptions) -> Finding | None:
+    """Return a finding if `--survivor` names a host without a readable WAL, although no survivor is needed yet.
+
+    A repair that is interrupted after it has stopped the only healthy member would refuse to resume with the same options.
     """
     if wish.survivor is None or survey.node(wish.survivor).log is not None:
         return None
-    message = f"{wish.survivor} has no sound log, so it cannot survive"
-    advice = "leave --survivor out: quorum stands, and nobody has to be chosen"
-    return Finding(Severity.ERROR, wish.survivor, "no-survivor", message, advice)
+    return SURVIVOR_WITHOUT_WAL.on(wish.survivor)
 
 
 def _forced(survey: Survey, known: Sequence[ClusterMember]) -> bool:
-    """Whether a healthy member runs in a container that carries --force-new-cluster: it is rebuilt without."""
+    """Return whether a member runs in a container with --force-new-cluster, which a repair recreates without the flag."""
     own = [in_place(survey, survey.node(seat.host)) for seat in known if seat.host is not None]
     return any(each is not None and each.forced and each.role is None and each.running for each in own)
-
-
-_UNLISTED = Finding(
-    Severity.ERROR, None, "no-member-list", "no healthy member gives a member list", "look again in a minute"
-)
-
-
-_MEMBERSHIP = frozenset(
-    {
-        *("host-not-member", "member-unstarted", "member-unhealthy", "learner", "member-gone"),
-        *("wrong-host", "leftover-container"),
-    }
-)
-
-
-_COSMETIC = frozenset(
-    {
-        *("unreachable", "login", "host-key", "sudo", "no-engine", "no-container", "kept-data", "log-unsound"),
-        *("clock", "certificate-expires", "certificate-unread", "certificate-names", "space", "peer-port"),
-        *("no-restart-policy", "other-name"),
-    }
-)
-"""What does not make a cluster degraded by itself."""
 
 
 def _split_brain(
@@ -123,10 +111,8 @@ def _split_brain(
     found: list[Finding],
     run: ActiveRun | None,
 ) -> Diagnosis:
-    told = " against ".join(", ".join(side) for side in sides)
-    message = f"SPLIT BRAIN: healthy members disagree on who the members are ({told}); clients of both sides are served"
-    lines = "; or ".join(
+    commands = "; or ".join(
         " and ".join(f"`{to_stop(survey, survey.node(host), for_good=True)}`" for host in side) for side in sides
     )
-    advice = f"stop etcd on the side that was to be gone, then look again: {lines}"
-    return blocked(Finding(Severity.ERROR, None, "split-brain", message, advice), known, None, found, run)
+    cause = SPLIT_BRAIN.on(None, sides=" against ".join(", ".join(side) for side in sides), commands=commands)
+    return blocked(cause, known, None, found, run)

@@ -1,4 +1,4 @@
-"""PURE: the judgement where nobody serves: whether all are accounted for, who can survive, and whether a start is enough."""
+"""Diagnose a cluster without a quorum: whether every voter is accounted for, who survives, and whether a start is enough."""
 
 from __future__ import annotations
 
@@ -13,12 +13,18 @@ from fleetrecover.cluster.placement import can_elect, misplaced
 from fleetrecover.cluster.replica import is_empty, rebootstrapped, revisions_fall
 from fleetrecover.cluster.runs import ActiveRun, adopted, regrown, replaced, undone_and_lost
 from fleetrecover.diagnosis.data_advice import left_by_runs, made_anew, restored, without_survivor
-from fleetrecover.diagnosis.finding import Finding, Severity, ranked
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, ranked
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
 from fleetrecover.diagnosis.rules.certificates import nobody_let_in, start_blocked_by_files
-from fleetrecover.diagnosis.rules.histories import two_histories
+from fleetrecover.diagnosis.rules.histories import DIVERGED, two_histories
 from fleetrecover.diagnosis.rules.members import led_finding, misplaced_finding
-from fleetrecover.diagnosis.rules.reachability import away_finding, check_wish, mute_finding, silent_survivor
+from fleetrecover.diagnosis.rules.reachability import (
+    NO_SURVIVOR,
+    away_finding,
+    check_wish,
+    mute_finding,
+    silent_survivor,
+)
 from fleetrecover.diagnosis.rules.replicas import (
     best_database,
     beyond_choice,
@@ -29,7 +35,9 @@ from fleetrecover.diagnosis.rules.replicas import (
 )
 from fleetrecover.diagnosis.rules.runs import restore_open, run_finding
 from fleetrecover.diagnosis.rules.versions import begun_from
+from fleetrecover.diagnosis.suggestions import suggest
 from fleetrecover.facts import IN_CONTAINER, RESEED, NodeFacts, Survey
+from fleetrecover.language.message import joined
 from fleetrecover.survivor.accounting import accountable, running, unaccounted, unasked
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
@@ -39,7 +47,7 @@ from fleetrecover.util.text import counted
 
 
 def without_quorum(survey: Survey, wish: RecoverOptions, found: list[Finding], run: ActiveRun | None) -> Diagnosis:
-    """The judgement; `found` is what was found before, and `run` the one that is open."""
+    """Diagnose an unavailable cluster. `found` are the findings so far, and `run` is the open run."""
     candidates = candidates_of(survey, wish)
     anew = rebootstrapped(survey)
     candidates = tuple(candidate for candidate in candidates if candidate.host not in anew)
@@ -48,9 +56,11 @@ def without_quorum(survey: Survey, wish: RecoverOptions, found: list[Finding], r
     if run is not None:
         able = run.survivor not in wish.dead and any(node.log is not None for node in survey.nodes)
         found.append(run_finding(run, able=able))
+    # A member that reports a leader has a quorum behind it: a reset would create a second cluster.
     led = led_finding(survey, known)
     if led is not None:
         return blocked(led, known, None, found, run)
+    # With expired certificates the recovered cluster could not form a quorum either.
     late = nobody_let_in(survey)
     if late is not None:
         shut_out = blocked(late, known, None, found, run)
@@ -58,25 +68,25 @@ def without_quorum(survey: Survey, wish: RecoverOptions, found: list[Finding], r
     restoring = restore_open(run, known, found)
     if restoring is not None:
         return restoring
-    repairing = run is not None and run.kind == Remedy.REPAIR  # it never resets: what it left is judged afresh
+    repairing = run is not None and run.kind == Remedy.REPAIR  # a repair fixes no survivor, so diagnose from scratch
     if run is not None and run.pinned and not repairing:
         return resume(survey, wish, known, candidates, found, run)
     away = unaccounted(survey, wish, known)
     mute = unasked(survey, known)
     if not can_elect(survey, known, running(survey, known), sure=True):
-        mute = ()  # they run, and cannot hear each other: nobody serves
+        mute = ()  # these members cannot elect a leader, so they are not serving
     choice = beside_a_reset(survey, choose(survey, wish, candidates, known, anew))
     found += choice_findings(survey, choice)
     chosen = choice if isinstance(choice, Choice) else None
     found += [misplaced_finding(survey, one) for one in misplaced(survey, known)]
-    if away:
+    if away:  # an unreachable voter may be serving on the other side of a partition
         return blocked(
             away_finding(survey, away, accountable(survey, wish, known), dead=wish.dead), known, chosen, found, run
         )
     apart = _histories_finding(survey, choice, mute)
-    if apart is not None:
+    if apart is not None:  # only the operator may choose between diverged logs
         return blocked(apart, known, chosen, found, run)
-    if mute:
+    if mute:  # running members that could not be queried may be a working quorum
         return blocked(mute_finding(survey, mute), known, chosen, found, run)
     if isinstance(choice, NoChoice):
         other = choose(survey, replace(wish, survivor=None), candidates, known, anew) if wish.survivor else None
@@ -93,7 +103,7 @@ def _with_nobody(
     found: list[Finding],
     run: ActiveRun | None,
 ) -> Diagnosis:
-    """Nobody can survive, or not who was wished for; `other` is who could without that wish."""
+    """Diagnose a cluster without an eligible survivor. `other` is the choice that would be made without `--survivor`."""
     cause = _nobody_finding(choice, other, _left_by_hand(survey, wish, choice))
     inside = next((each for each in found if each.code == IN_CONTAINER), None)
     if inside is not None and not choice.contradiction:
@@ -113,10 +123,11 @@ def _with_choice(
     found: list[Finding],
     run: ActiveRun | None,
 ) -> Diagnosis:
-    """Somebody can survive: whether a start is enough, a reset is needed, or something stands before both."""
-    richer = beyond_choice(survey, wish, choice)
-    if richer is not None:
-        return replace(blocked(richer, known, choice, found, run), verdict=Verdict.QUORUM_LOST)
+    """Diagnose a cluster with an eligible survivor: a start is enough, a reset is needed, or both are blocked."""
+    # A disk that cannot survive may still have newer data, which the recovery would silently lose.
+    ahead = beyond_choice(survey, wish, choice)
+    if ahead is not None:
+        return replace(blocked(ahead, known, choice, found, run), verdict=Verdict.QUORUM_LOST)
     aside = frozenset(found.host for found in choice.aside)
     ready = startable(survey, wish, known, aside)
     stuck = waits_for_files(survey, wish, known, aside, choice, found, run)
@@ -132,6 +143,7 @@ def _with_choice(
         remedy = Remedy.START
         have = "has" if len(ready) == 1 else "have"
         why = f"{len(ready)} of {counted(len(voters), 'voter')} {have} sound data and can simply be started: {', '.join(ready)}"
+    # A new member gets the WAL, so it would never get writes that are only in the survivor's database.
     lacking = unlogged_finding([survey.node(choice.survivor)]) if remedy is Remedy.RESET else None
     if lacking is not None:
         return replace(blocked(lacking, known, choice, found, run), verdict=Verdict.QUORUM_LOST)
@@ -139,6 +151,7 @@ def _with_choice(
         elsewhere = _kept_by_another(survey.node(choice.survivor))
         if elsewhere is not None:
             return replace(blocked(elsewhere, known, choice, found, run), verdict=Verdict.QUORUM_LOST)
+        # A WAL that could not be read may be ahead of the survivor's.
         unread = unread_finding(survey, wish, choice.survivor)
         if unread is not None:
             return blocked(unread, known, choice, found, run)
@@ -149,44 +162,49 @@ def _with_choice(
     )
 
 
+SURVIVOR_IN_BACKUP = FindingType(
+    "set-aside",
+    Severity.ERROR,
+    "{node}'s data lies where run {run} has set it aside, and it is what there is to go on from",
+    "`fleetrecover undo {run}` puts it back; then `{recover}` goes on from it",
+)
+
+
 def _kept_by_another(node: NodeFacts) -> Finding | None:
-    """That the survivor's data lies where an open run has set it aside, which no new run reads; None where it is in place."""
+    """Return a finding if the survivor's data is in an open run's backup, which a new run does not read."""
     keep = next((keep for keep in node.open_keeps() if keep.original), None)
     if keep is None or node.has_member:
         return None
-    message = f"{node.name}'s data lies where run {keep.run} has set it aside, and it is what there is to go on from"
-    advice = f"`fleetrecover undo {keep.run}` puts it back; then `fleetrecover recover` goes on from it"
-    return Finding(Severity.ERROR, node.name, "set-aside", message, advice)
+    return SURVIVOR_IN_BACKUP.on(node.name, run=keep.run)
 
 
 def _left_by_hand(survey: Survey, wish: RecoverOptions, choice: NoChoice) -> str:
-    """How data is brought back that is left though nobody can survive: a whole log first, else the best database."""
+    """Return the advice for salvaging data without a survivor: from a complete WAL, else from the newest database."""
     whole = next((told for aside in choice.aside if (told := made_anew(survey, survey.node(aside.host)))), "")
     left = best_database(survey, wish)
     if whole or left is None:
         return whole or left_by_runs(survey)
-    return f"{restored(survey, left)}; what its log had beyond that is lost"
+    return suggest("{restore}; what its log had beyond that is lost", restore=restored(survey, left))
 
 
 def _nobody_finding(choice: NoChoice, other: Choice | NoChoice | None, by_hand: str) -> Finding:
-    """That nobody can survive; `other` is what would be chosen without the operator's word.
+    """Return the finding for a cluster without an eligible survivor.
 
-    `by_hand`: how a database that is left is brought back all the same; empty where none is.
+    `other` is the choice that would be made without `--survivor`. `by_hand` is the advice for salvaging data, or "".
     """
-    code = "contradiction" if choice.contradiction else "no-survivor"
     advice = (
         "`fleetrecover snapshot list` shows what can be restored; what is left of a member's data is told by "
         "`fleetrecover inspect DIR`, of a copy of it on this machine"
     )
     if by_hand and not choice.contradiction:
-        advice = f"{by_hand}; {advice}"
+        advice = joined("; ", (by_hand, advice))
     if isinstance(other, Choice):
         advice = f"leave --survivor out: {other.survivor} would survive"
-    return Finding(Severity.ERROR, None, code, choice.reason, advice)
+    return (DIVERGED if choice.contradiction else NO_SURVIVOR).on(None, problem=choice.reason, advice=advice)
 
 
 def _histories_finding(survey: Survey, choice: Choice | NoChoice, mute: Sequence[str]) -> Finding | None:
-    """That the logs at hand are of histories that exclude each other, or empty ones run beside data; None where not."""
+    """Return a finding if the readable WALs have diverged, or if empty members run beside members with data."""
     contradiction = isinstance(choice, NoChoice) and choice.contradiction
     empty = any(is_empty(survey.node(name)) for name in mute)
     falls = any(revisions_fall(one, other) for one, other in combinations(survey.nodes, 2) if one.log and other.log)
@@ -196,7 +214,7 @@ def _histories_finding(survey: Survey, choice: Choice | NoChoice, mute: Sequence
     return two_histories(survey, sides, choice.reason if isinstance(choice, NoChoice) and contradiction else "")
 
 
-# The judgement where a run has moved data and quorum is not back: its survivor stays, or why it cannot.
+SURVIVOR_FIXED = FindingType("pinned-survivor", Severity.ERROR, "{problem}")
 
 
 def resume(
@@ -207,22 +225,26 @@ def resume(
     found: list[Finding],
     run: ActiveRun,
 ) -> Diagnosis:
-    """Quorum is not back yet, but a run has moved data: its survivor stays."""
+    """Diagnose a cluster whose open run has already moved data. The survivor of that run cannot change."""
     problem = _pin_problem(survey, wish, run)
     if problem:
         advice = without_survivor(survey, wish.dead, run)
         if all(node.name != run.survivor for node in survey.nodes):
-            advice = f"if one of these hosts was called {run.survivor}, call it so in hosts.toml again; else {advice}"
-        cause = Finding(Severity.ERROR, run.survivor, "pinned-survivor", problem, advice)
+            advice = suggest(
+                "if one of these hosts was called {survivor}, call it so in hosts.toml again; else {otherwise}",
+                survivor=run.survivor,
+                otherwise=advice,
+            )
+        cause = SURVIVOR_FIXED.on(run.survivor, problem=problem, advice=advice)
         return blocked(cause, known, None, found, run)
     labels = {seat.id: seat.label for seat in known}
     choice = beside_a_reset(survey, choose_survivor(candidates, labels, run.survivor))
     if adopted(survey.node(run.survivor), run.run):
-        # the log in place is that of the reset copy, a cluster of its own: it proves nothing of what was before
+        # The WAL in place belongs to the reset copy, a new cluster. It proves nothing about the old one.
         choice = _pinned_choice(run)
-    richer = beyond_pinned(survey, wish, run)
-    if richer is not None:
-        return blocked(richer, known, choice if isinstance(choice, Choice) else None, found, run)
+    ahead = beyond_pinned(survey, wish, run)
+    if ahead is not None:
+        return blocked(ahead, known, choice if isinstance(choice, Choice) else None, found, run)
     stuck = blocked_by_files(survey, [run.survivor], known, _pinned_choice(run), found, run)
     if stuck is not None:
         return stuck
@@ -242,7 +264,7 @@ def resume(
 
 
 def _pin_problem(survey: Survey, wish: RecoverOptions, run: ActiveRun) -> str:
-    """Why a run cannot go on from the survivor that it has chosen; empty where it can."""
+    """Return why a run cannot resume from its survivor, or "" if it can."""
     if all(node.name != run.survivor for node in survey.nodes):
         return f"run {run.run} has chosen {run.survivor}, which is not in this inventory"
     if not survey.node(run.survivor).accessible:
@@ -266,8 +288,8 @@ def _blocked_by_voters(
     found: list[Finding],
     run: ActiveRun,
 ) -> Diagnosis:
-    """Voters that were added since the reset are away: the survivor has no quorum without them."""
-    # a host at hand may have the name of one, and is not the one that is away
+    """Block the run because voters that it has added are unreachable, and the survivor has no quorum without them."""
+    # A reachable host may have the same name as a missing member, which is then named by its ID.
     labels = [seat.label if survey.at_hand(seat.label) is None else seat.by_id for seat in away]
     names = ", ".join(labels)
     so = f"{run.survivor} was reset and {names} added as a voter since: without {names} there is no quorum"
@@ -300,7 +322,7 @@ def waits_for_files(
     found: list[Finding],
     run: ActiveRun | None,
 ) -> Diagnosis | None:
-    """Where a start (or else the survivor's) only wants files that are missing: to put them there comes before all else."""
+    """Return a blocked diagnosis if missing files prevent a plain start, or else the start of the survivor."""
     enough = quorum(len(voting(known)))
     able = startable(survey, wish, known, aside, files=False)
     starts = wish.survivor is None and len(able) >= enough
@@ -317,7 +339,7 @@ def blocked_by_files(
     found: list[Finding],
     run: ActiveRun | None,
 ) -> Diagnosis | None:
-    """Nothing is begun while the etcd of one of these hosts cannot start for want of a file; None where all have theirs."""
+    """Return a blocked diagnosis if a missing file keeps etcd from starting on one of these hosts."""
     cause = start_blocked_by_files(survey, tuple(hosts))
     if cause is None:
         return None

@@ -1,4 +1,4 @@
-"""PURE: the words of a judgement: the verdict, the remedy, the operator's wish, the run under way, and all of it together."""
+"""The result of a diagnosis."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class Verdict(StrEnum):
 
 @dataclass(frozen=True)
 class Diagnosis:
-    """The judgement. `seats` are the cluster's members as far as known, `choice` the survivor where one is needed."""
+    """The verdict, the remedy and the findings. `seats` are the known members; `choice` is the survivor, if one is needed."""
 
     verdict: Verdict
     remedy: Remedy
@@ -38,8 +38,8 @@ class Diagnosis:
     open_run: ActiveRun | None = None
     why: str = ""
     startable: tuple[str, ...] = ()
-    cause: Finding | None = None  # of a verdict that blocks: the finding that says so
-    options: str = field(default="", compare=False)  # what the operator has said, as it is typed again: " --dead etcd3"
+    cause: Finding | None = None  # the finding that blocks the recovery
+    options: str = field(default="", compare=False)  # the options to repeat in a suggested command: " --dead etcd3"
     method: str = field(default="", compare=False)  # the method that `recover` will use, once its plan has been made
 
     @property
@@ -54,14 +54,14 @@ class Diagnosis:
 
     @property
     def refusal(self) -> Finding | None:
-        """What forbids the remedy, though the judgement stands: nothing is begun before that is mended."""
+        """The finding that forbids the remedy, although the verdict stands."""
         return forbidding(self.remedy, self.findings)
 
 
 def blocked(
     cause: Finding, known: tuple[ClusterMember, ...], choice: Choice | None, found: list[Finding], run: ActiveRun | None
 ) -> Diagnosis:
-    """Nothing can be done safely, and this is why."""
+    """Return the diagnosis that no remedy is safe, because of `cause`."""
     return Diagnosis(
         Verdict.UNDETERMINED,
         Remedy.BLOCKED,

@@ -1,19 +1,21 @@
-"""PURE: the one judgement of a survey that `recover`, `verify` and `diagnose` share: verdict, exit code, what to type next.
+"""The conclusion that `recover`, `verify` and `diagnose` share: the verdict, the exit code and the next command.
 
-The diagnosis says what is wrong with the cluster and what would be done about it, the checks say what a whole fleet must
-look like. Neither is asked alone: what either finds is the verdict of both.
+It combines the diagnosis with the verification of the whole fleet: a fault that either finds decides the verdict. It
+also builds the plan, so that it never suggests a `recover` that would be refused or would do nothing.
 """
 
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass, replace
 
 from fleetrecover.cluster.members import live_seats
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.finding import Finding, Severity, ranked
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, ranked, type_of
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.rules.reachability import HOST_NOT_MEMBER
+from fleetrecover.diagnosis.rules.runs import RUN_OPEN
+from fleetrecover.diagnosis.suggestions import suggests_recover
 from fleetrecover.diagnosis.verification import CheckResult, Hashes, Verification, judge, whole_fleet
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, RESET, NodeFacts, Survey
@@ -25,7 +27,7 @@ CONTENT = "same content"
 
 @dataclass(frozen=True)
 class Conclusion:
-    """What is to be said of a survey. `missing` are the hosts of the inventory that are no voters; `next` is what to type."""
+    """The conclusion of a survey. `missing` are the inventory's hosts that are not voters; `next` says what to type."""
 
     diagnosis: Diagnosis
     judgement: Verification
@@ -39,27 +41,28 @@ class Conclusion:
 
     @property
     def exit_code(self) -> int:
-        """The exit code of every command that only says how the cluster is."""
+        """The exit code of every command that only reports the state of the cluster."""
         return self.diagnosis.verdict.exit_code
 
 
 def conclude(survey: Survey, wish: RecoverOptions, hashes: Hashes | None = None) -> Conclusion:
-    """Judge a survey. Without `hashes` nothing is said of the members' content. Raises InputError as `diagnose` does."""
+    """Diagnose and verify a survey. Without `hashes` the members' content is not compared. Raises InputError like `diagnose`."""
     return combine(survey, diagnose(survey, wish), hashes)
+
+
+VERIFICATION_FAILED = FindingType("not-whole", Severity.WARNING, "{name}: {detail}")
 
 
 def combine(
     survey: Survey, diagnosis: Diagnosis, hashes: Hashes | None = None, wish: RecoverOptions | None = None
 ) -> Conclusion:
-    """The conclusion from a diagnosis that was made already. With the wish, what `recover` would refuse is not promised."""
+    """Return the conclusion for an existing diagnosis. With `wish`, a `recover` that would be refused is not suggested."""
     diagnosis = sober(diagnosis if wish is None else feasible(survey, diagnosis, wish))
     judgement = judge(survey, hashes, whole_fleet(survey))
     checks = tuple(check for check in judgement.checks if check.name != CONTENT or hashes is not None)
     bad = [check for check in checks if not check.ok]
     if diagnosis.verdict is Verdict.HEALTHY and bad:
-        found = [
-            Finding(Severity.WARNING, None, "not-whole", f"{check.name}: {check.detail}", check.cure) for check in bad
-        ]
+        found = [VERIFICATION_FAILED.on(None, name=check.name, detail=check.detail, advice=check.cure) for check in bad]
         why = "quorum stands, but " + "; ".join(finding.message for finding in found)
         diagnosis = replace(
             diagnosis, verdict=Verdict.DEGRADED, why=why, findings=ranked([*found, *diagnosis.findings])
@@ -72,14 +75,14 @@ def combine(
 
 
 def absent(survey: Survey) -> tuple[str, ...]:
-    """The hosts of the inventory that are not voters of what serves; none where nothing serves."""
+    """Return the inventory's hosts that are not voters of the available cluster, or () if there is no such cluster."""
     known = live_seats(survey, survey.healthy)
     voters = {seat.host for seat in known if not seat.learner and seat.name}
     return tuple(node.name for node in survey.nodes if node.name not in voters) if known else ()
 
 
 def what_next(diagnosis: Diagnosis, missing: tuple[str, ...], hosts: int) -> str:
-    """The command to type, in a sentence."""
+    """Return the sentence that says what to type next."""
     cause = diagnosis.cause
     if cause is not None and cause.code == REFUSED:
         told = f"`recover` would refuse: {cause.message}"
@@ -100,12 +103,17 @@ def what_next(diagnosis: Diagnosis, missing: tuple[str, ...], hosts: int) -> str
         return f"Next: {told}. `fleetrecover plan{diagnosis.options}` shows every step first."
     if diagnosis.verdict is Verdict.HEALTHY:
         return "Nothing to do."
-    waits = [found for found in diagnosis.findings if found.waits]
-    if any(found.code != "host-not-member" for found in waits):
+    if _waits_for_operator(diagnosis):
+        waits = [found for found in diagnosis.findings if found.waits]
         return f"It serves, but something waits for you: {'; '.join(dict.fromkeys(found.advice for found in waits))}."
     if missing:
         return fewer(missing, hosts)
-    return _NOT_OURS
+    return _SEE_FINDINGS
+
+
+def _waits_for_operator(diagnosis: Diagnosis) -> bool:
+    """Return whether a finding needs the operator to do more than bring back a host that is not a member."""
+    return any(found.waits and found.code != HOST_NOT_MEMBER.code for found in diagnosis.findings)
 
 
 def _by_method(diagnosis: Diagnosis) -> str:
@@ -118,18 +126,21 @@ def _by_method(diagnosis: Diagnosis) -> str:
     return f"will recover the cluster from {survivor}"
 
 
-_NOT_OURS = "`fleetrecover recover` would do nothing about it; what each finding says after its arrow does."
+_SEE_FINDINGS = "`fleetrecover recover` would do nothing about it; what each finding says after its arrow does."
 
 
 def by_hand(found: Conclusion) -> str:
-    """What to type where nothing was done and no finding is shown: what they say is said here."""
-    told = dict.fromkeys(each.advice for each in found.diagnosis.findings if each.severity is not Severity.INFO)
-    acts = [advice for advice in told if advice]
-    return "; ".join(acts) if found.next == _NOT_OURS and acts else found.next
+    """Return `next` for output that shows no findings. If it only refers to their advice, return that advice instead."""
+    diagnosis = found.diagnosis
+    no_remedy = diagnosis.remedy is Remedy.NONE and diagnosis.verdict is not Verdict.HEALTHY and diagnosis.cause is None
+    if not no_remedy or found.missing or _waits_for_operator(diagnosis):
+        return found.next
+    advice = dict.fromkeys(each.advice for each in diagnosis.findings if each.severity is not Severity.INFO)
+    return "; ".join(filter(None, advice)) or found.next
 
 
 def fewer(missing: tuple[str, ...], hosts: int) -> str:
-    """What there is to say of a cluster that serves on fewer members than the inventory has hosts.
+    """Return the sentence for a cluster that is available on fewer members than the inventory has hosts.
 
     >>> fewer(("etcd2", "etcd3"), 3)
     'It serves, but on one member: when etcd2, etcd3 are back (empty disks are fine), run `fleetrecover recover`.'
@@ -140,12 +151,9 @@ def fewer(missing: tuple[str, ...], hosts: int) -> str:
     return f"It serves, but on {on}: when {', '.join(missing)} {verb} back ({disks}), run `fleetrecover recover`."
 
 
-# Why not this host: every host that was not chosen, or is left out, each with a reason that has a code.
-
-
 @dataclass(frozen=True)
 class Excluded:
-    """A host, and why it is not the survivor, or not a member: `code` for programs, `reason` for a person."""
+    """Why a host is not the survivor, or not a member. `code` is for programs and `reason` for the operator."""
 
     host: str
     code: str
@@ -153,7 +161,7 @@ class Excluded:
 
 
 def excluded(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> tuple[Excluded, ...]:
-    """All hosts but the survivor, in the inventory's order; where nobody is chosen, those that are left out."""
+    """Return the reason for each host but the survivor, in inventory order. Without a survivor, only for those left out."""
     found = []
     for node in survey.nodes:
         if node.name == plan.survivor:
@@ -193,22 +201,12 @@ def _not_chosen(survey: Survey, node: NodeFacts, diagnosis: Diagnosis, plan: Pla
     return Excluded(node.name, further, f"{end}, {there}")
 
 
-# Whether `recover` would really do what a diagnosis promises: its plan is made, and what would be refused is a finding.
-#
-# A command that is advised and then refused, or finds nothing to do, leads round in a ring.
-
-
 REFUSED = "refused"
 LEFT_OUT = "left-out"
-_PROMISE = re.compile(r"`fleetrecover recover(?: --dead [^`]+)?`")
-_OURS = frozenset(
-    {"run-open", "force-flag", "leftover-container", "renamed-container", "returned-member", "wrong-host"}
-)
-"""Findings whose advice is what `recover` does about them by the way."""
 
 
 def feasible(survey: Survey, diagnosis: Diagnosis, wish: RecoverOptions) -> Diagnosis:
-    """The diagnosis; its remedy is BLOCKED where the plan would be refused, and NONE where nothing would be done."""
+    """Return the diagnosis with remedy BLOCKED if its plan would be refused, and NONE if the plan would be empty."""
     if diagnosis.remedy in (Remedy.BLOCKED, Remedy.NONE) or diagnosis.refusal is not None or wish.work_dir is not None:
         return diagnosis
     try:
@@ -218,40 +216,43 @@ def feasible(survey: Survey, diagnosis: Diagnosis, wish: RecoverOptions) -> Diag
     return left_out(diagnosis, plan)
 
 
+PLAN_REFUSED = FindingType(REFUSED, Severity.ERROR, "{problem}")
+
+
 def refused(diagnosis: Diagnosis, error: Refused) -> Diagnosis:
-    """The diagnosis, its remedy blocked by what the plan would be refused for."""
-    cause = Finding(
-        Severity.ERROR, None, REFUSED, error.message.removesuffix("; nothing was changed"), error.hint or ""
-    )
+    """Return the diagnosis, blocked by the planner's refusal."""
+    cause = PLAN_REFUSED.on(None, problem=error.message.removesuffix("; nothing was changed"), advice=error.hint or "")
     findings = ranked([*diagnosis.findings, cause])
     return replace(diagnosis, remedy=Remedy.BLOCKED, findings=findings, cause=cause)
 
 
+HOST_LEFT_OUT = FindingType(LEFT_OUT, Severity.INFO, "{node} is left out: {reason}")
+
+
 def left_out(diagnosis: Diagnosis, plan: Plan) -> Diagnosis:
-    """The diagnosis with its plan's method; if the plan is empty it promises nothing, and says why hosts are left out."""
+    """Return the diagnosis with the plan's method. If the plan is empty, drop the remedy and say why hosts are left out."""
     if not plan.empty:
         return replace(diagnosis, method=plan.method.name) if plan.method is not None else diagnosis
     told = {found.node for found in diagnosis.findings if found.waits}
     found = [
-        Finding(Severity.INFO, name, LEFT_OUT, f"{name} is left out: {why}", "" if name in told else why)
-        for name, why in plan.left_out.items()
+        HOST_LEFT_OUT.on(name, reason=why, advice="" if name in told else why) for name, why in plan.left_out.items()
     ]
     return replace(diagnosis, remedy=Remedy.NONE, findings=(*diagnosis.findings, *found))
 
 
 def sober(diagnosis: Diagnosis) -> Diagnosis:
-    """The diagnosis, in which nothing is said to be mended by `recover` while something blocks it, or it does nothing."""
+    """Return the diagnosis without advice that promises a fix by `recover`, if that is blocked or would do nothing."""
     blocked = diagnosis.remedy is Remedy.BLOCKED or diagnosis.refusal is not None
     if not blocked and diagnosis.remedy is not Remedy.NONE:
         return diagnosis
-    return replace(diagnosis, findings=tuple(_sober(diagnosis, each) for each in diagnosis.findings))
+    return replace(diagnosis, findings=tuple(_without_promise(diagnosis, each) for each in diagnosis.findings))
 
 
-def _sober(diagnosis: Diagnosis, found: Finding) -> Finding:
-    if found.code not in _OURS or not _PROMISE.search(found.advice):
+def _without_promise(diagnosis: Diagnosis, found: Finding) -> Finding:
+    if not type_of(found.code).fixed_in_passing or not suggests_recover(found.advice):
         return found
     run = diagnosis.open_run
-    if found.code == "run-open" and run is not None:
+    if found.code == RUN_OPEN.code and run is not None:
         undoable = run.kind != Remedy.REPAIR or diagnosis.verdict is Verdict.QUORUM_LOST
         back = f"; `fleetrecover undo {run.run}` takes it back" if undoable else ""
         return replace(found, advice=f"`recover` goes on with it once nothing blocks it{back}")

@@ -10,7 +10,7 @@ from fleetrecover.cluster.supervisors import held_by_others
 from fleetrecover.diagnosis.advice import to_add
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.rules.instances import (
-    UNWRITABLE,
+    DATA_UNWRITABLE,
     forbidden,
     in_container,
     other_runtime,
@@ -70,13 +70,7 @@ def _reasons(survey: Survey, node: NodeFacts, free: frozenset[str]) -> Iterator[
 def _unwritable(node: NodeFacts) -> Iterator[Finding]:
     data = node.data
     if data is not None and data.unwritable:
-        yield Finding(
-            Severity.ERROR,
-            node.name,
-            UNWRITABLE,
-            f"{node.name}: the login user {data.who} may not write in {data.unwritable}, so nothing could be kept or moved there",
-            _as_root(node),
-        )
+        yield DATA_UNWRITABLE.on(node.name, who=data.who, directory=data.unwritable, advice=_as_root(node))
 
 
 def _as_root(node: NodeFacts) -> str:

@@ -1,10 +1,11 @@
-"""What `diagnose` and `recover` say of snapshots while quorum is lost: the numbers, and the command to type. Never more."""
+"""Add a finding about snapshots to the diagnosis of a lost quorum. Nothing here restores one."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
 
+from fleetrecover.checks.snapshots import SNAPSHOTS_UNREADABLE
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.finding import Finding, Severity, ranked
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
@@ -17,23 +18,23 @@ from fleetrecover.snapshots.listing import list_snapshots, readable_log
 from fleetrecover.survey.reader import ReadCache
 
 NEWEST = 2
-"""So many of each node are looked into: an outage is no time to read everything."""
+"""How many snapshots of each node are opened. Reading all of them would prolong the outage."""
 
 
 def advised(
     fleet: Fleet, transport: Transport, survey: Survey, diagnosis: Diagnosis, memory: ReadCache | None = None
 ) -> Diagnosis:
-    """The diagnosis, with a finding about snapshots where they matter: no log can be read, or one is ahead."""
+    """Return the diagnosis with a finding about snapshots if no WAL is readable, or a snapshot is ahead of the survivor."""
     return advised_by(lambda: youngest(fleet, transport, survey, memory), survey, diagnosis)
 
 
 def youngest(fleet: Fleet, transport: Transport, survey: Survey, memory: ReadCache | None = None) -> Catalogue:
-    """The snapshots that the hosts at hand have, of which only the youngest are looked into. Raises FleetRecoverError."""
+    """List the snapshots on the reachable hosts, opening only the latest. Raises FleetRecoverError."""
     return list_snapshots(reachable(fleet, survey), transport, survey=survey, newest=NEWEST, memory=memory)
 
 
 def advised_by(look: Callable[[], Catalogue], survey: Survey, diagnosis: Diagnosis) -> Diagnosis:
-    """The same, by what `look` finds; it is asked only where snapshots matter, and may raise."""
+    """Do what `advised` does with the catalogue from `look`, which is called only if snapshots matter and may raise."""
     lost = diagnosis.verdict in (Verdict.QUORUM_LOST, Verdict.UNDETERMINED)
     if not lost or diagnosis.remedy not in (Remedy.RESET, Remedy.BLOCKED):
         return diagnosis
@@ -42,8 +43,8 @@ def advised_by(look: Callable[[], Catalogue], survey: Survey, diagnosis: Diagnos
     try:
         found = look()
     except FleetRecoverError as error:
-        finding: Finding | None = Finding(
-            Severity.INFO, None, "snapshots-unread", f"the snapshots could not be looked at: {error.message}"
+        finding: Finding | None = SNAPSHOTS_UNREADABLE.on(
+            None, severity=Severity.INFO, problem=error.message, advice=""
         )
     else:
         finding = snapshot_finding(found, log_readable=readable_log(survey))
@@ -53,5 +54,5 @@ def advised_by(look: Callable[[], Catalogue], survey: Survey, diagnosis: Diagnos
 
 
 def reachable(fleet: Fleet, survey: Survey) -> Fleet:
-    """The fleet without the nodes that did not answer a moment ago: they would be waited for once more."""
+    """Return the fleet without the hosts that were unreachable in the survey, to avoid waiting for them again."""
     return replace(fleet, hosts=tuple(node.host for node in survey.nodes if node.reachable))

@@ -10,8 +10,9 @@ from datetime import UTC, datetime, timedelta, timezone
 from enum import StrEnum
 
 from fleetrecover._compat import keep_old_names
-from fleetrecover.commands.shell import quote
-from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.checks.snapshots import NO_SNAPSHOT
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
+from fleetrecover.diagnosis.suggestions import Rerun, suggest
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.snapshots.archive import ArchiveKind, base_name
 
@@ -244,36 +245,49 @@ def _told(row: SnapshotRow) -> str:
     return f"{row.names[0]} on {', '.join(row.places)}, revision {row.first.revision}, taken {row.time:%Y-%m-%d %H:%M:%S} UTC"
 
 
-def snapshot_finding(catalogue: Catalogue, *, log_readable: bool) -> Finding | None:
-    """What `recover` should say of snapshots: no log can be read, or the newest one is ahead of the best survivor.
+NOTHING_TO_RESTORE = NO_SNAPSHOT.variant(
+    "no log can be read, and there is no whole snapshot either", "", severity=Severity.ERROR
+)
 
-    It never falls back to a snapshot by itself: this is a finding, with the numbers and the command to type.
+RESTORE_INSTEAD = FindingType(
+    "snapshot-instead", Severity.WARNING, "no log can be read; the best whole snapshot is {snapshot}", "{restore}"
+)
+
+RESTORE_LATEST = RESTORE_INSTEAD.variant(
+    "no log can be read; of the whole snapshots the youngest is {latest}, and the one with most revisions {snapshot}: since "
+    "then something older may have been restored",
+    "`{restore}` restores the youngest",
+)
+
+SNAPSHOT_AHEAD = FindingType(
+    "snapshot-ahead",
+    Severity.WARNING,
+    "a snapshot is {lead} revisions ahead of the best survivor {host} (revision {revision}): {snapshot}",
+    "{restore}, if that history is the right one",
+)
+
+
+def snapshot_finding(catalogue: Catalogue, *, log_readable: bool) -> Finding | None:
+    """Return a finding if no WAL is readable, or if a snapshot is ahead of the best survivor.
+
+    `recover` never falls back to a snapshot by itself. The finding gives the numbers and the command to type.
     """
     whole = [row for row in catalogue.rows if row.state is SnapshotState.WHOLE and row.first.revision is not None]
     if not whole:
-        if log_readable:
-            return None
-        return Finding(Severity.ERROR, None, "no-snapshot", "no log can be read, and there is no whole snapshot either")
+        return None if log_readable else NOTHING_TO_RESTORE.on(None)
     row = max(whole, key=lambda each: (each.first.revision or 0, each.time))
-    told = _told(row)
-    advice = f"`fleetrecover snapshot restore {quote(row.names[0])}` restores it"
+    restore = suggest("`{restore}` restores it", restore=Rerun(("snapshot", "restore", row.names[0])))
     if not log_readable:
-        message = f"no log can be read; the best whole snapshot is {told}"
-        youngest = whole[0]  # the newest stands first
-        if youngest.first.revision != row.first.revision:
-            message = (
-                f"no log can be read; of the whole snapshots the youngest is {_told(youngest)}, and the one with most revisions "
-                f"{told}: since then something older may have been restored"
-            )
-            advice = f"`fleetrecover snapshot restore {quote(youngest.names[0])}` restores the youngest"
-        return Finding(Severity.WARNING, None, "snapshot-instead", message, advice)
-    lost = row.loss.revisions if row.loss else None
-    if lost is not None and lost < 0 and catalogue.best is not None:
-        message = (
-            f"a snapshot is {-lost} revisions ahead of the best survivor {catalogue.best.node} "
-            f"(revision {catalogue.best.revision}): {told}"
+        latest = whole[0]  # the rows are sorted newest first
+        if latest.first.revision == row.first.revision:
+            return RESTORE_INSTEAD.on(None, snapshot=_told(row), restore=restore)
+        command = Rerun(("snapshot", "restore", latest.names[0]))
+        return RESTORE_LATEST.on(None, latest=_told(latest), snapshot=_told(row), restore=command)
+    lost, best = row.loss.revisions if row.loss else None, catalogue.best
+    if lost is not None and lost < 0 and best is not None:
+        return SNAPSHOT_AHEAD.on(
+            None, lead=-lost, host=best.node, revision=best.revision, snapshot=_told(row), restore=restore
         )
-        return Finding(Severity.WARNING, None, "snapshot-ahead", message, f"{advice}, if that history is the right one")
     return None
 
 

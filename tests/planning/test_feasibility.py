@@ -11,12 +11,13 @@ from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.suggestions import recover_from, suggest, with_dead
 from fleetrecover.planning.conclusion import feasible, left_out, sober
 from fleetrecover.planning.plan import Plan
 from tests.planning.methods.test_reseed import changed, fleet
 
 AUTH = Finding(Severity.ERROR, None, "auth-enabled", "authentication is on")
-PROMISE = "`fleetrecover recover` does it"
+PROMISE = suggest("`{recover}` does it")
 MENDS = "`recover` mends it on its way, once nothing blocks it"
 
 
@@ -58,8 +59,12 @@ def test_nothing_is_promised_of_a_command_that_would_not_act(
     [
         ("run-open", PROMISE, "`recover` goes on with it once nothing blocks it; `fleetrecover undo r1` takes it back"),
         ("force-flag", PROMISE, MENDS),
-        ("force-flag", "`fleetrecover recover --dead a --dead b` does it", MENDS),
-        ("force-flag", "`fleetrecover recover --survivor a` does it", "`fleetrecover recover --survivor a` does it"),
+        ("force-flag", with_dead(PROMISE, ("a", "b")), MENDS),
+        (
+            "force-flag",
+            suggest("`{recover}` does it", recover=recover_from("a")),
+            "`fleetrecover recover --survivor a` does it",
+        ),
         ("leftover-container", "remove it by hand", "remove it by hand"),
     ],
 )

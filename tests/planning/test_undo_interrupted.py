@@ -10,7 +10,6 @@ import pytest
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import adopted, close_stale, find_open_run
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.finding import HALF_UNDONE
 from fleetrecover.diagnosis.rules.runs import half_undone
 from fleetrecover.facts import RunManifest
 from fleetrecover.planning import undo as u
@@ -51,8 +50,8 @@ def goes_on_or_back(half: UndoFleet, wish: RecoverOptions, before: object) -> bo
     found = diagnose(close_stale(half.survey(), wish), wish)
     refused = found.remedy is Remedy.BLOCKED
     if refused:
-        assert [f.code for f in found.findings if f.message == found.why] == [HALF_UNDONE]
-        assert RUN in next(f.advice for f in found.findings if f.code == HALF_UNDONE)
+        assert [f.code for f in found.findings if f.message == found.why] == ["undo-open"]
+        assert RUN in next(f.advice for f in found.findings if f.code == "undo-open")
     else:
         on = half.copy()
         assert_whole(on, finish(on, wish)[0], wish)

@@ -7,121 +7,166 @@ from collections.abc import Iterator
 from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.members import addresses_of, quorum
 from fleetrecover.commands.shell import quote
-from fleetrecover.diagnosis.advice import on_host, to_add
-from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.advice import to_add
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
+from fleetrecover.diagnosis.suggestions import OnHost, suggest
 from fleetrecover.facts import Certificate, FileFault, NodeFacts, Survey
 from fleetrecover.util.timestamps import iso, seconds
 
+BAD_FILE = FindingType(
+    "certificate-file",
+    Severity.ERROR,
+    "{node}: {path} {problem}",
+    "put the matching file back from a backup, or issue the pair anew (RKE: `rke cert rotate`, Rancher: Rotate "
+    "Certificates), then give the same command again",
+    check="certificates",
+)
+
+KEY_MISMATCH = FindingType("certificate-key", Severity.ERROR, BAD_FILE.message, BAD_FILE.advice, check="certificates")
+
 
 def file_findings(survey: Survey, node: NodeFacts) -> tuple[Finding, ...]:
-    """An error for each of them, with where a good one can be had."""
-    return tuple(
-        Finding(
-            Severity.ERROR,
-            node.name,
-            "certificate-key" if fault.what.startswith("does not belong") else "certificate-file",
-            f"{node.name}: {fault.path} {fault.what}",
-            _remedy(survey, node, fault),
-        )
-        for fault in files_missing(node)
-    )
+    """Return an error for each file without which etcd would not start, and say where to get a good one."""
+    return tuple(_file_finding(survey, node, fault) for fault in files_missing(node))
 
 
 def start_blocked_by_files(survey: Survey, hosts: tuple[str, ...]) -> Finding | None:
-    """The first file with which etcd would not start on any of these hosts; None where all have theirs."""
+    """Return the finding for the first file that keeps etcd from starting on one of these hosts."""
     found = [finding for host in hosts for finding in file_findings(survey, survey.node(host))]
     return next(iter(found), None)
 
 
-def _remedy(survey: Survey, node: NodeFacts, fault: FileFault) -> str:
-    """Copy it from a node that has it; else put it back: a certificate and its key are each node's own."""
+def _file_finding(survey: Survey, node: NodeFacts, fault: FileFault) -> Finding:
+    # `files_missing` adds only mismatched keys to the certificates' own faults. A certificate and its key belong to one
+    # node, so a copy from another node would not help.
+    if not any(fault in each.faults for each in node.certificates):
+        return KEY_MISMATCH.on(node.name, path=fault.path, problem=fault.what)
     donor = next((other for other in survey.nodes if _has(other, fault.path)), None)
-    if donor is not None and not fault.what.startswith("does not belong"):
-        path = quote(fault.path)
-        give, take = on_host(survey.fleet, donor.host, f"cat {path}"), on_host(survey.fleet, node.host, f"tee {path}")
-        return f"copy it from {donor.name}: `{give} | {take} >/dev/null`, then `fleetrecover recover`"
-    return (
-        "put the matching file back from a backup, or issue the pair anew (RKE: `rke cert rotate`, Rancher: Rotate "
-        "Certificates), then give the same command again"
-    )
+    advice = None
+    if donor is not None:
+        advice = suggest(
+            "copy it from {host}: `{read} | {write} >/dev/null`, then `{recover}`",
+            host=donor.name,
+            read=OnHost(survey.fleet, donor.host, f"cat {quote(fault.path)}"),
+            write=OnHost(survey.fleet, node.host, f"tee {quote(fault.path)}"),
+        )
+    return BAD_FILE.on(node.name, path=fault.path, problem=fault.what, advice=advice)
 
 
 def _has(node: NodeFacts, path: str) -> bool:
-    """Whether the node's etcd names that very file, and nothing is wrong with it."""
+    """Return whether the node's etcd uses a file of that path, and the file is intact."""
     named = {name for each in node.certificates for name in (each.path, each.key, each.ca)}
     return node.reachable and path in named and path not in {fault.path for fault in files_missing(node)}
 
 
+RENEW = "renew it (RKE: `rke cert rotate`, Rancher: Rotate Certificates), then give the same command again"
+
+CERTIFICATE_EXPIRED = FindingType(
+    "certificate-expired", Severity.ERROR, "{certificate} expired {time}", RENEW, check="certificates"
+)
+
+NOT_YET_VALID = CERTIFICATE_EXPIRED.variant(
+    "{certificate} is not valid before {time}",
+    "it is {now} by {node}'s clock: set that (chrony, timedatectl), then give the same command again",
+)
+
+CA_EXPIRED = FindingType(
+    "certificate-ca-expired",
+    Severity.ERROR,
+    "{certificate} was issued by a CA that expired {time}: no member and no client is let in with it",
+    "renew the CA, and the certificates with it (RKE: `rke cert rotate --rotate-ca`), then give the same command again",
+)
+
+
 def validity(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
-    """An error for each certificate of a node that nobody accepts now."""
+    """Yield an error for each certificate of a node that is not valid now, by the node's clock."""
     now = (seconds(survey.taken_at) or 0.0) + (node.clock_offset or 0.0)
     for found in node.certificates:
         where = f"{node.name}: certificate {found.path}"
         if found.problem:
             continue
         begins, ends = seconds(found.not_before) or 0.0, seconds(found.not_after) or 0.0
-        if found.expired and not begins <= now < ends:  # it may have become valid since it was read
-            word = f"is not valid before {found.not_before}" if now < begins else f"expired {found.not_after}"
-            clock = f"it is {iso(now)} by {node.name}'s clock: set that (chrony, timedatectl), then give the same command again"
-            yield Finding(Severity.ERROR, node.name, EXPIRED, f"{where} {word}", clock if now < begins else RENEW)
+        # `expired` is from the time of the probe: the certificate may have become valid since.
+        if found.expired and now < begins:
+            yield NOT_YET_VALID.on(node.name, certificate=where, time=found.not_before, now=iso(now))
+        elif found.expired and now >= ends:
+            yield CERTIFICATE_EXPIRED.on(node.name, certificate=where, time=found.not_after)
         if found.ca_ended:
-            message = (
-                f"{where} was issued by a CA that expired {found.ca_ended}: no member and no client is let in with it"
-            )
-            advice = (
-                "renew the CA, and the certificates with it (RKE: `rke cert rotate --rotate-ca`), then give the same command "
-                "again"
-            )
-            yield Finding(Severity.ERROR, node.name, "certificate-ca-expired", message, advice)
+            yield CA_EXPIRED.on(node.name, certificate=where, time=found.ca_ended)
 
 
 def nobody_let_in(survey: Survey) -> Finding | None:
-    """That too few hosts at hand have certificates that are accepted to find a quorum; None where enough have."""
+    """Return a certificate error if too few reachable hosts have valid certificates to form a quorum."""
     there = [node for node in survey.nodes if node.accessible]
     late = [finding for node in there for finding in validity(survey, node)]
     good = len(there) - len({finding.node for finding in late})
     return late[0] if late and good < quorum(len(there)) else None
 
 
-EXPIRED = "certificate-expired"
-RENEW = "renew it (RKE: `rke cert rotate`, Rancher: Rotate Certificates), then give the same command again"
+EXPIRED = CERTIFICATE_EXPIRED.code
 SOON = 30 * 86400.0
+"""How long before its expiry a certificate gets a warning, in seconds."""
+
+
+HIDDEN = FindingType("certificate-hidden", Severity.INFO, "{certificate}: {problem}", check="certificates")
+
+UNREADABLE = FindingType(
+    "certificate-unread", Severity.WARNING, "{certificate}: {problem}", RENEW, check="certificates", degrades=False
+)
+
+EXPIRES_SOON = FindingType(
+    "certificate-expires",
+    Severity.WARNING,
+    "{certificate} expires in {days:.0f} days, {time}",
+    RENEW,
+    check="certificates",
+    degrades=False,
+)
+
+WRONG_CA = FindingType(
+    "certificate-ca",
+    Severity.ERROR,
+    "{certificate} was not issued by the CA that etcd is told to trust",
+    "put certificates of one CA on all nodes",
+    check="certificates",
+)
 
 
 def certificate_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+    """Yield every finding about a node's certificates."""
     now = (seconds(survey.taken_at) or 0.0) + (node.clock_offset or 0.0)
     yield from file_findings(survey, node)
     yield from validity(survey, node)
     for found in node.certificates:
         where = f"{node.name}: certificate {found.path}"
         if found.hidden:
-            yield Finding(Severity.INFO, node.name, "certificate-hidden", f"{where}: {found.problem}", to_add(node))
+            yield HIDDEN.on(node.name, certificate=where, problem=found.problem, advice=to_add(node))
             continue
         if found.problem and any(fault.path == found.path for fault in found.faults):
-            continue
+            continue  # `file_findings` has reported it
         if found.problem:
-            yield Finding(Severity.WARNING, node.name, "certificate-unread", f"{where}: {found.problem}", RENEW)
+            yield UNREADABLE.on(node.name, certificate=where, problem=found.problem)
             continue
         if not found.expired and (ends := seconds(found.not_after)) is not None and ends - now < SOON:
-            days = (ends - now) / 86400
-            message = f"{where} expires in {days:.0f} days, {iso(ends)}"
-            yield Finding(Severity.WARNING, node.name, "certificate-expires", message, RENEW)
+            yield EXPIRES_SOON.on(node.name, certificate=where, days=(ends - now) / 86400, time=iso(ends))
         if found.ca_matches is False:
-            message = f"{where} was not issued by the CA that etcd is told to trust"
-            yield Finding(
-                Severity.ERROR, node.name, "certificate-ca", message, "put certificates of one CA on all nodes"
-            )
+            yield WRONG_CA.on(node.name, certificate=where)
         yield from _names(node, found, where)
+
+
+WRONG_NAMES = FindingType(
+    "certificate-names",
+    Severity.WARNING,
+    "{certificate} is for {names}, and for none of {addresses}",
+    "peers and clients will refuse it; issue one for this node's address",
+    check="certificates",
+    degrades=False,
+)
 
 
 def _names(node: NodeFacts, found: Certificate, where: str) -> Iterator[Finding]:
     wanted = addresses_of(node)
     if found.names and wanted and not wanted & set(found.names):
-        told = ", ".join(sorted(wanted))
-        yield Finding(
-            Severity.WARNING,
-            node.name,
-            "certificate-names",
-            f"{where} is for {', '.join(found.names)}, and for none of {told}",
-            "peers and clients will refuse it; issue one for this node's address",
+        yield WRONG_NAMES.on(
+            node.name, certificate=where, names=", ".join(found.names), addresses=", ".join(sorted(wanted))
         )

@@ -1,4 +1,4 @@
-"""PURE: a cluster that serves less than it had: its disks were emptied and etcd has begun anew, while everything looks whole."""
+"""Findings about conflicting data: a cluster that was wiped, a member that is listed twice, and diverged logs."""
 
 from __future__ import annotations
 
@@ -14,7 +14,8 @@ from fleetrecover.cluster.replica import cluster_of, contradict, diverged, is_em
 from fleetrecover.cluster.runs import lies_aside
 from fleetrecover.diagnosis.advice import on_hosts, set_aside
 from fleetrecover.diagnosis.data_advice import from_database, go_on_from, go_on_serving, move_away, way_out
-from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
+from fleetrecover.diagnosis.suggestions import suggest
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import NodeFacts, RunDir, Survey
 
@@ -22,58 +23,76 @@ EMPTY = "nothing-written"
 LESS = "less-than-before"
 
 
-def emptied(survey: Survey, live: Sequence[NodeFacts]) -> Finding | None:
-    """That what serves is empty, or has fewer revisions than the last run has left there; None where neither is seen.
+REVISION_FELL = FindingType(
+    LESS,
+    Severity.WARNING,
+    "{names} {one:serves|serve} revision {revision:,}, and run {run} ended with revision {before:,}: data was lost since, "
+    "or an older snapshot was restored by hand",
+    "{restore}; clean no run before",
+)
 
-    A revision never falls, but where data is lost or an older snapshot is restored.
+CLUSTER_EMPTY = FindingType(
+    EMPTY,
+    Severity.INFO,
+    "the cluster that {names} {one:serves|serve} is empty: nothing was ever written to it",
+    "if it is not new: {restore}",
+)
+
+
+def emptied(survey: Survey, live: Sequence[NodeFacts]) -> Finding | None:
+    """Return a finding if the available cluster is empty, or at a lower revision than the last run left it.
+
+    The revision only falls when data is lost or an older snapshot is restored.
     """
     revision = max(revision_of(node) or 0 for node in live)
     last, names = _last_run(survey), ", ".join(node.name for node in live)
-    verb = "serves" if len(live) == 1 else "serve"
+    one = len(live) == 1
     restore = "`fleetrecover snapshot list` shows what can be restored"
     if last is not None and last.proof is not None and revision < last.proof.revision:
-        message = (
-            f"{names} {verb} revision {revision:,}, and run {last.run} ended with revision {last.proof.revision:,}: data was "
-            "lost since, or an older snapshot was restored by hand"
+        return REVISION_FELL.on(
+            None, names=names, one=one, revision=revision, run=last.run, before=last.proof.revision, restore=restore
         )
-        return Finding(Severity.WARNING, None, LESS, message, f"{restore}; clean no run before")
     if all(is_empty(node) for node in live):
-        message = f"the cluster that {names} {verb} is empty: nothing was ever written to it"
-        return Finding(Severity.INFO, None, EMPTY, message, f"if it is not new: {restore}")
+        return CLUSTER_EMPTY.on(None, names=names, one=one, restore=restore)
     return None
 
 
 def _last_run(survey: Survey) -> RunDir | None:
-    """The youngest reset or restore that was finished and not taken back, as the node says that has its proof."""
+    """Return the latest finished reset or restore that was not undone, preferably from the node that has its proof."""
     keeps = [keep for node in survey.nodes for keep in node.keeps if keep.pin and keep.pin.kind != Remedy.REPAIR]
     over = [keep for keep in keeps if keep.finished and not keep.undone]
     return max(over, key=lambda keep: (keep.run, keep.proof is not None), default=None)
-
-
-# One machine, or one member, under two names of the inventory: it would be counted twice, and another not at all.
 
 
 Sign = Callable[[NodeFacts], Hashable | None]
 
 
 def same_machine(survey: Survey) -> tuple[Finding, ...]:
-    """One finding for each two entries of the inventory that lead to one machine, or to one member's data.
+    """Return a finding for each pair of inventory entries that are one machine, or hold the same member's data.
 
-    Virtual machines cloned from one image share machine-id, host name and SSH host key, but never a boot; the hosts of
-    one kernel (containers) share a boot, but have names of their own. So only all three together are one machine.
+    Virtual machines cloned from one image share machine-id, host name and SSH host key, but never a boot ID. Containers
+    on one kernel share a boot ID, but have their own host names. So only all three together identify a machine.
     """
     pairs = combinations(survey.nodes, 2)
     return tuple(finding for one, other in pairs if (finding := _compared(survey, one, other)) is not None)
 
 
+SAME_MACHINE = FindingType(
+    "same-machine",
+    Severity.ERROR,
+    "{names} are one machine under two names (same machine-id, boot and host name)",
+    "look at the addresses of {names} in hosts.toml, and at what they resolve to (`getent hosts`, `ssh -G`); an entry that "
+    "leads elsewhere must be mended, or taken out",
+    check="login",
+)
+
+SAME_MEMBER = SAME_MACHINE.variant("{problem}")
+
+
 def _compared(survey: Survey, one: NodeFacts, other: NodeFacts) -> Finding | None:
     names = f"{one.name} and {other.name}"
-    advice = (
-        f"look at the addresses of {names} in hosts.toml, and at what they resolve to (`getent hosts`, `ssh -G`); an entry "
-        "that leads elsewhere must be mended, or taken out"
-    )
     if _equal(one, other, _boot):
-        return _found(other, f"{names} are one machine under two names (same machine-id, boot and host name)", advice)
+        return SAME_MACHINE.on(other.name, names=names)
     if not _equal(one, other, _member) or any(a.healthy and _moved_away(b) for a, b in ((one, other), (other, one))):
         return None
     message = (
@@ -82,16 +101,20 @@ def _compared(survey: Survey, one: NodeFacts, other: NodeFacts) -> Finding | Non
     )
     if _of_two_histories(one, other):
         sides = _sides(survey, one, other)
-        # an empty one is moved away, too: both claim to be one member
+        # Even an empty side has to be moved away, because both claim to be the same member.
         able = [side for side in sides if not side.empty] or sides
-        return _found(other, histories_told(sides, message), go_on_from(survey, sides, able))
-    return _found(other, message, f"{advice}; if they are two machines, {_copy_away(survey, one, other)}")
+        return SAME_MEMBER.on(
+            other.name, problem=histories_told(sides, message), advice=go_on_from(survey, sides, able)
+        )
+    check = suggest(SAME_MACHINE.advice, names=names)
+    advice = suggest("{check}; if they are two machines, {move}", check=check, move=_copy_away(survey, one, other))
+    return SAME_MEMBER.on(other.name, problem=message, advice=advice)
 
 
 def _sides(survey: Survey, one: NodeFacts, other: NodeFacts) -> tuple[History, ...]:
-    """The histories of the two, each with whoever can be of that one alone, so that all is decided at once."""
+    """Return the two nodes' histories, each with the other nodes that can only belong to it."""
     rest = [n for n in survey.nodes if n.log is not None and n not in (one, other) and cluster_of(n) == cluster_of(one)]
-    beside: dict[tuple[bool, bool], list[str]] = defaultdict(list)  # by whether it excludes the one, and the other
+    beside: dict[tuple[bool, bool], list[str]] = defaultdict(list)  # keyed by whether it has diverged from each
     for node in rest:
         beside[diverged(node, one), diverged(node, other)].append(node.name)
     alone = [(name,) for name in beside[True, True]]
@@ -99,10 +122,7 @@ def _sides(survey: Survey, one: NodeFacts, other: NodeFacts) -> tuple[History, .
 
 
 def _copy_away(survey: Survey, one: NodeFacts, other: NodeFacts) -> str:
-    """Which of two is the member, as far as that can be told, and the command that moves the other one's data away.
-
-    And that of every further copy of which the same can be told.
-    """
+    """Return the advice that names the real member, if that can be decided, and moves every copy of its data away."""
     keeps, why = _member_of(one, other)
     if keeps is not None:
         copies = [node for node in survey.nodes if node is not keeps and (node in (one, other) or _copied(keeps, node))]
@@ -120,9 +140,9 @@ def _copy_away(survey: Survey, one: NodeFacts, other: NodeFacts) -> str:
 
 
 def _member_of(one: NodeFacts, other: NodeFacts) -> tuple[NodeFacts | None, str]:
-    """Who of the two is the member, and why; None where that cannot be told.
+    """Return which of two nodes is the real member and why, or None if that cannot be decided.
 
-    Never the one that has less: the other's disk may have been emptied at home, and begun anew.
+    It is never the one with less data: the member's own disk may have been wiped and have bootstrapped a new cluster.
     """
     ahead = _ahead(one, other)
     for keeps, leaves in ((one, other), (other, one)):
@@ -135,7 +155,7 @@ def _member_of(one: NodeFacts, other: NodeFacts) -> tuple[NodeFacts | None, str]
 
 
 def _copied(keeps: NodeFacts, node: NodeFacts) -> bool:
-    """Whether a further host has a copy of a member's data, and not that data itself, nor another history of it."""
+    """Return whether `node` is another machine with a copy of the same history of this member."""
     if not _equal(keeps, node, _member) or _equal(keeps, node, _boot) or _moved_away(node):
         return False
     return not _of_two_histories(keeps, node) and _member_of(keeps, node)[0] is keeps
@@ -146,7 +166,7 @@ def _of_two_histories(one: NodeFacts, other: NodeFacts) -> bool:
 
 
 def _ahead(one: NodeFacts, other: NodeFacts) -> NodeFacts | None:
-    """Who of the two has what the other lacks, by their logs; None where neither has, or one cannot be read."""
+    """Return the node whose WAL is ahead, or None if they are equal or one cannot be read."""
     if one.log is None or other.log is None or one.log.last == other.log.last:
         return None
     empty = is_empty(one), is_empty(other)
@@ -156,19 +176,15 @@ def _ahead(one: NodeFacts, other: NodeFacts) -> NodeFacts | None:
 
 
 def _moved_away(node: NodeFacts) -> bool:
-    """Whether a run has moved a node's data away already: nothing starts on it."""
+    """Return whether a run has already moved the node's data away, so that nothing can start on it."""
     return node.data is not None and not node.data.has_member and node.status is None
 
 
 def _at_home(node: NodeFacts) -> bool:
-    """Whether the member's peer URL, as its own log has it, leads to this node."""
+    """Return whether the member's peer URL, according to its own WAL, points to this node."""
     member = node.log.configuration_at_end.member(node.log.node_id) if node.log is not None else None
     named = {host_of_url(url) for url in member.peer_urls} if member is not None else set()
     return bool(named & addresses_of(node))
-
-
-def _found(node: NodeFacts, message: str, advice: str) -> Finding:
-    return Finding(Severity.ERROR, node.name, "same-machine", message, advice)
 
 
 def _equal(one: NodeFacts, other: NodeFacts, sign: Sign) -> bool:
@@ -185,54 +201,75 @@ def _member(node: NodeFacts) -> Hashable | None:
     return (cluster_of(node), own) if own else None
 
 
-def beyond_finding(survey: Survey, better: Sequence[NodeFacts], survivor: str | None = None) -> Finding:
-    """That what serves lacks what these nodes have: both sides, which is ahead, and what to type.
+CLUSTER_BEHIND_DISK = FindingType(
+    "forgotten",
+    Severity.ERROR,
+    "{names} {one:serves|serve}, but {disk} has what was decided and is not there: {sides}; what serves was emptied or "
+    "rolled back, or an earlier reset has forked the cluster",
+)
 
-    `survivor` is the host that the operator has named: on the side that is behind, it would be begun with again.
+
+def beyond_finding(survey: Survey, better: Sequence[NodeFacts], survivor: str | None = None) -> Finding:
+    """Return the finding for stopped nodes that have committed data which the available cluster lacks.
+
+    `survivor` is the value of `--survivor`. If it is on the side that is behind, the advice says to drop it.
     """
     live = History(as_they_serve(survey))
     other = History(tuple(better))
-    verb = "serves" if len(live.nodes) == 1 else "serve"
     where = f"data of {other.names}, which a run keeps," if any(map(lies_aside, better)) else f"{other.names}'s data"
-    message = (
-        f"{live.names} {verb}, but {where} has what was decided and is not there: {_both((live, other))}; what serves was "
-        "emptied or rolled back, or an earlier reset has forked the cluster"
-    )
     advice, best = way_out(survey, (live, other)), best_side((live, other))
-    # without a log it is restored, which takes no --survivor: the word may still be needed for the other way
+    # A side without a WAL is restored, which takes no --survivor. The option may still be needed for the other side.
     able = best.nodes if best is not None and from_database(survey, best) is None else ()
     if able and survivor not in {None, *(node.name for node in able)}:
         advice += f"; leave --survivor out: {survivor} is behind"
-    return Finding(Severity.ERROR, better[0].name, "forgotten", message, advice)
+    return CLUSTER_BEHIND_DISK.on(
+        better[0].name,
+        names=live.names,
+        one=len(live.nodes) == 1,
+        disk=where,
+        sides=_describe_sides((live, other)),
+        advice=advice,
+    )
+
+
+DIVERGED = FindingType("contradiction", Severity.ERROR, "{problem}")
 
 
 def two_histories(survey: Survey, sides: Sequence[History], reason: str = "") -> Finding:
-    """That there are several histories and none may be chosen by us: all sides, which is ahead, and what to type."""
-    return Finding(Severity.ERROR, None, "contradiction", histories_told(sides, reason), way_out(survey, sides))
+    """Return the finding for diverged histories, between which only the operator may choose."""
+    return DIVERGED.on(None, problem=histories_told(sides, reason), advice=way_out(survey, sides))
 
 
 def histories_told(sides: Sequence[History], reason: str = "") -> str:
-    """That the sides exclude each other, each with what it has, and which is ahead."""
+    """Describe diverged histories: what each side has, and which is ahead."""
     why = f" ({reason})" if reason else ""
-    return f"there are {len(sides)} histories that exclude each other: {_both(sides)}{why}"
+    return f"there are {len(sides)} histories that exclude each other: {_describe_sides(sides)}{why}"
+
+
+SEVERAL_CLUSTERS = FindingType(
+    "two-clusters", Severity.ERROR, "the nodes belong to {count:d} different clusters: {sides}"
+)
 
 
 def two_clusters(survey: Survey, sides: Sequence[History]) -> Finding:
-    """The same for nodes that belong to different clusters. After a restore neither is ahead: what was there before is no part
-    of what was begun with, and revisions may have been raised.
+    """Return the finding for nodes of different clusters.
+
+    After a restore neither side counts as ahead: the restored cluster does not continue the old one, and its revision
+    may have been bumped.
     """
     restored = any(side.cluster == each.cluster for each in restores(survey) for side in sides)
-    message = f"the nodes belong to {len(sides)} different clusters: {_both(sides, cluster=True, level=restored)}"
     serving = [side for side in sides if side.serves]
     if len(serving) == 1 and not any(side.empty for side in sides):
         advice = go_on_serving(survey, serving[0], sides)
     else:
         advice = way_out(survey, sides)
     advice += "; a node that belongs to neither is taken out of the inventory"
-    return Finding(Severity.ERROR, None, "two-clusters", message, advice)
+    return SEVERAL_CLUSTERS.on(
+        None, count=len(sides), sides=_describe_sides(sides, cluster=True, level=restored), advice=advice
+    )
 
 
-def _both(sides: Sequence[History], *, cluster: bool = False, level: bool = False) -> str:
+def _describe_sides(sides: Sequence[History], *, cluster: bool = False, level: bool = False) -> str:
     best = None if level else best_side(sides)
     told = "; ".join(side.told(cluster=cluster) for side in sides)
     return told + (f"; ahead: {best.names}" if best is not None else "; none is ahead of the other")

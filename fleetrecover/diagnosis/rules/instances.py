@@ -1,4 +1,8 @@
-"""PURE: what is wrong with single nodes: who does not answer, whose container is not as it should be."""
+"""Findings about a node's container runtime and its etcd instances.
+
+Some of them say why we must not stop, start or move a node's etcd. `planning.guards` refuses a plan that would touch
+such a node. For a healthy node they are only notes, because no plan touches it.
+"""
 
 from __future__ import annotations
 
@@ -19,166 +23,194 @@ from fleetrecover.cluster.instances import (
 )
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.supervisors import made_anew
-from fleetrecover.diagnosis.advice import engine_advice, no_container, on_host
-from fleetrecover.diagnosis.finding import AUTO_REMOVE, Finding, Severity
+from fleetrecover.diagnosis.advice import engine_advice, no_container
+from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity, type_of
 from fleetrecover.diagnosis.rules.supervisors import manager_findings
-from fleetrecover.facts import FORBIDDEN, IN_CONTAINER, Container, NodeFacts, SupervisorKind, Survey
+from fleetrecover.diagnosis.suggestions import OnHost, suggest
+from fleetrecover.facts import FORBIDDEN, IN_CONTAINER, Container, NodeFacts, Problem, SupervisorKind, Survey
 from fleetrecover.runtime import KINDS, kind_of, named_by_unit, runtime_of
+
+CONNECTION_ERRORS = (
+    *(
+        FindingType(kind, Severity.ERROR, "{problem}", check="login", degrades=False)
+        for kind in ("unreachable", "login", "host-key", "sudo")
+    ),
+    *(
+        FindingType(kind, Severity.ERROR, "{problem}", check="login")
+        for kind in ("remote", "command", "unknown", "too-much", "answer")
+    ),
+)
+"""One type for each `RemoteError.kind`. The text comes from the error."""
 
 
 def node_findings(survey: Survey, wish: RecoverOptions) -> list[Finding]:
-    """What is wrong with each: why it cannot be reached, or what is there."""
+    """Report why a node cannot be reached, or else what is wrong with its runtime and its containers."""
     found: list[Finding] = []
     for node in survey.nodes:
-        if not node.reachable:
-            problem = node.problem
-            code = problem.kind if problem else "unreachable"
-            message = problem.message if problem else f"{node.name} cannot be reached"
-            severity = Severity.INFO if node.name in wish.dead else Severity.ERROR
-            found.append(Finding(severity, node.name, code, message, (problem.hint if problem else "") or ""))
+        if node.reachable:
+            found += _reachable_findings(survey, node)
             continue
-        found += _reachable_findings(survey, node)
+        problem = node.problem or Problem("unreachable", f"{node.name} cannot be reached")
+        severity = Severity.INFO if node.name in wish.dead else Severity.ERROR
+        failure = type_of(problem.kind).variant("{problem}", severity=severity)
+        found.append(failure.on(node.name, problem=problem.message, advice=problem.hint or ""))
     return found
+
+
+RUNTIME_DOWN = FindingType(
+    "no-engine", Severity.ERROR, "{node}: `{cli}` does not answer: {problem}", check="engine", degrades=False
+)
+
+NO_INSTANCE = FindingType("no-container", Severity.WARNING, "{node} has no etcd {noun}", check="engine", degrades=False)
+
+WAL_CORRUPT = FindingType(
+    "log-unsound",
+    Severity.WARNING,
+    "{node}'s log is no evidence: {problem}; it will not be chosen, and its data is kept",
+    degrades=False,
+)
+
+UNTRACKED_INSTANCE = FindingType(
+    "unseen-container",
+    Severity.INFO,
+    "{node}: {instance} runs, and its engine, which has died beside it, says that it does not",
+    "after a reboot it sees it again: one host after another, while the others are well",
+)
 
 
 def _reachable_findings(survey: Survey, node: NodeFacts) -> list[Finding]:
     found: list[Finding] = []
     name = own_name(survey, node)
     if node.cli_version is None:
-        why = node.cli_problem.message.removeprefix(f"{node.name}: ") if node.cli_problem else "no answer"
-        found.append(
-            Finding(
-                Severity.ERROR,
-                node.name,
-                "no-engine",
-                f"{node.name}: `{runtime_of(survey.fleet, node.host).cli}` does not answer: {why}",
-                engine_advice(survey, node),
-            )
-        )
+        problem = node.cli_problem.message.removeprefix(f"{node.name}: ") if node.cli_problem else "no answer"
+        cli = runtime_of(survey.fleet, node.host).cli
+        found.append(RUNTIME_DOWN.on(node.name, cli=cli, problem=problem, advice=engine_advice(survey, node)))
     elif own_container(survey, node) is None:
-        found.append(
-            Finding(
-                Severity.WARNING,
-                node.name,
-                "no-container",
-                f"{node.name} has no etcd {noun_for(survey, node)}",
-                no_container(survey, node, needed=node.log is not None or not any(each.log for each in survey.nodes)),
-            )
-        )
+        advice = no_container(survey, node, needed=node.log is not None or not any(each.log for each in survey.nodes))
+        found.append(NO_INSTANCE.on(node.name, noun=noun_for(survey, node), advice=advice))
     if node.log_problem is not None and node.log_problem.kind == "corrupt":
-        found.append(
-            Finding(
-                Severity.WARNING,
-                node.name,
-                "log-unsound",
-                f"{node.name}'s log is no evidence: {node.log_problem.message}; it will not be chosen, and its data is kept",
-            )
-        )
+        found.append(WAL_CORRUPT.on(node.name, problem=node.log_problem.message))
     found += [
-        Finding(
-            Severity.INFO,
-            node.name,
-            "unseen-container",
-            f"{node.name}: {called(survey, node, each)} runs, and its engine, which has died beside it, says that it does not",
-            "after a reboot it sees it again: one host after another, while the others are well",
-        )
-        for each in node.containers
-        if each.unseen
+        UNTRACKED_INSTANCE.on(node.name, instance=called(survey, node, each)) for each in node.containers if each.unseen
     ]
     return found + [_container_finding(survey, node, each) for each in node.containers if _dangerous(each, name)]
 
 
 def _dangerous(container: Container, name: str) -> bool:
+    """Return whether a container that is not ours could start with --force-new-cluster, or under another name."""
     forced = container.forced and container.role is None and not container.lies_aside
     return forced or (container.name != name and container.role is None and container.armed)
 
 
-def _unforce_advice(survey: Survey, node: NodeFacts, container: Container) -> str:
-    """Beside a member that serves nothing is ours to do about another container: only a person knows what it is for."""
-    hand, name = runtime_of(survey.fleet, node.host).hand, container.name
-    if not node.healthy or name == own_name(survey, node) or container is renamed(survey, node):
-        return "`fleetrecover recover` takes it away"
-    typed = on_host(survey.fleet, node.host, f"{hand.no_autostart(name)} && {hand.remove(name)}")
-    return f"when you have seen that nothing needs it: `{typed}`"
+FORCE_FLAG = FindingType(
+    "force-flag",
+    Severity.WARNING,
+    "{node}: {instance} carries --force-new-cluster; its next start expels every other member",
+    "`{recover}` takes it away",
+    check="autostart",
+    fixed_in_passing=True,
+)
+
+
+def _force_finding(survey: Survey, node: NodeFacts, container: Container) -> Finding:
+    hand, name, advice = runtime_of(survey.fleet, node.host).hand, container.name, None
+    # We never remove a foreign container beside a healthy member: only the operator knows what it is for.
+    if node.healthy and name != own_name(survey, node) and container is not renamed(survey, node):
+        remove = OnHost(survey.fleet, node.host, f"{hand.no_autostart(name)} && {hand.remove(name)}")
+        advice = suggest("when you have seen that nothing needs it: `{remove}`", remove=remove)
+    severity = Severity.ERROR if container.restart_policy not in ("no", "") else Severity.WARNING
+    return FORCE_FLAG.on(node.name, severity=severity, instance=called(survey, node, container), advice=advice)
+
+
+RENAMED_INSTANCE = FindingType(
+    "renamed-container",
+    Severity.WARNING,
+    "{node}: its etcd {noun} is called {container}, and there is no {name}",
+    # Its restart policy is all that brings etcd back on this node, so the advice must not take that away.
+    "leave it as it is: `{recover}` gives it the name {name} back",
+    check="autostart",
+    fixed_in_passing=True,
+)
 
 
 def _container_finding(survey: Survey, node: NodeFacts, container: Container) -> Finding:
-    name = own_name(survey, node)
+    name, advice = own_name(survey, node), None
     if container.forced:
-        return Finding(
-            Severity.ERROR if container.restart_policy not in ("no", "") else Severity.WARNING,
-            node.name,
-            "force-flag",
-            f"{node.name}: {called(survey, node, container)} carries --force-new-cluster; its next start expels "
-            "every other member",
-            _unforce_advice(survey, node, container),
-        )
-    if container is own_container(survey, node):
-        # its restart policy is all that brings etcd back on this node, and `recover` gives it its name back
-        advice = f"leave it as it is: `fleetrecover recover` gives it the name {name} back"
-        if node.healthy and container is not renamed(survey, node):
-            rename = runtime_of(survey.fleet, node.host).hand.rename(container.name, name)
-            advice = f"`{on_host(survey.fleet, node.host, rename)}`, which etcd does not notice"
-        return Finding(
-            Severity.WARNING,
-            node.name,
-            "renamed-container",
-            f"{node.name}: its etcd {noun_for(survey, node)} is called {container.name}, and there is no {name}",
-            advice,
-        )
-    return _second_finding(survey, node, container, name)
+        return _force_finding(survey, node, container)
+    if container is not own_container(survey, node):
+        return _second_finding(survey, node, container, name)
+    if node.healthy and container is not renamed(survey, node):
+        rename = OnHost(survey.fleet, node.host, runtime_of(survey.fleet, node.host).hand.rename(container.name, name))
+        advice = suggest("`{rename}`, which etcd does not notice", rename=rename)
+    return RENAMED_INSTANCE.on(
+        node.name, noun=noun_for(survey, node), container=container.name, name=name, advice=advice
+    )
+
+
+SECOND_INSTANCE = FindingType(
+    "second-container",
+    Severity.WARNING,
+    "{node}: {instance} has restart policy {policy} beside {name}: after a reboot both would run on one data directory",
+    "`{command}`",
+    check="autostart",
+)
+
+SECOND_INSTANCE_RUNS = SECOND_INSTANCE.variant("{node}: {instance} runs beside {name}, on one data directory")
+
+SECOND_INSTANCE_SERVES = SECOND_INSTANCE.variant(
+    "{node}: {instance} serves, and {name}, on the same data directory, does not run", "`{command}`; its etcd runs on"
+)
 
 
 def _second_finding(survey: Survey, node: NodeFacts, container: Container, name: str) -> Finding:
-    """That another container beside the node's own lives or would; it is stopped by hand where the own one is what serves."""
+    """Return the finding for a second etcd container that runs, or would start, beside the node's own."""
     hand, other = runtime_of(survey.fleet, node.host).hand, container.name
     standing = standing_container(survey, node)
     shared = standing is not None and standing.data_path == container.data_path and container.running
-    acts, what = hand.no_autostart(other), ""
+    # If the second container is the healthy member, stopping it could cost the quorum: swap the names instead.
     if standing is not None and shared and node.healthy and standing.state != "running":
-        message = f"{node.name}: {called(survey, node, container)} serves, and {name}, on the same data directory, does not run"
-        acts, what = f"{hand.rename(name, f'{name}-unused')} && {hand.rename(other, name)}", "; its etcd runs on"
+        kind, fix = SECOND_INSTANCE_SERVES, f"{hand.rename(name, f'{name}-unused')} && {hand.rename(other, name)}"
     elif shared:
-        message = f"{node.name}: {called(survey, node, container)} runs beside {name}, on one data directory"
-        acts = f"{acts} && {hand.stop(other)}"
+        kind, fix = SECOND_INSTANCE_RUNS, f"{hand.no_autostart(other)} && {hand.stop(other)}"
     else:
-        message = (
-            f"{node.name}: {called(survey, node, container)} has restart policy {container.restart_policy} beside {name}: "
-            "after a reboot both would run on one data directory"
-        )
-    advice = f"`{on_host(survey.fleet, node.host, acts)}`{what}"
-    return Finding(Severity.WARNING, node.name, "second-container", message, advice)
+        kind, fix = SECOND_INSTANCE, hand.no_autostart(other)
+    return kind.on(
+        node.name,
+        instance=called(survey, node, container),
+        policy=container.restart_policy,
+        name=name,
+        command=OnHost(survey.fleet, node.host, fix),
+    )
+
+
+LEFTOVER_OF_RUN = FindingType(
+    "leftover-container",
+    Severity.WARNING,
+    "{node}: {instance} was made by run {owner} for a while, and was left standing",
+    "`{recover}` takes it away, and starts the node's own one",
+    check="autostart",
+    needs_repair=True,
+    fixed_in_passing=True,
+)
 
 
 def leftover_findings(survey: Survey, run: str | None) -> list[Finding]:
-    """Containers that a run of ours left standing which is not the one that is gone on with."""
+    """Report temporary containers of any run other than `run`, which is the open one."""
     return [
-        Finding(
-            Severity.WARNING,
-            node.name,
-            "leftover-container",
-            f"{node.name}: {called(survey, node, left)} was made by run {left.made_by} for a while, and was left standing",
-            "`fleetrecover recover` takes it away, and starts the node's own one",
-        )
+        LEFTOVER_OF_RUN.on(node.name, instance=called(survey, node, left), owner=left.made_by)
         for node in survey.nodes
         for left in leftovers(node, run)
     ]
 
 
-# Why a node's etcd must not be stopped, started or moved by us, though the judgement stands: told before the first change.
-#
-# Each is a finding for `survey` and `diagnose`, and refuses a plan with a step that would touch that node. A node that serves
-# is told of for information alone: what stands is not touched.
-
-
 WRAPPED, WHICH, UNWRITABLE, WAL_APART = "wrapped", "which-container", "unwritable", "wal-apart"
 
 OTHER_RUNTIME = "other-runtime"
-"""The code for a runtime that is not built."""
+"""The code for an etcd that another runtime runs than the inventory says, or an unsupported one."""
 
 
 def node_kinds(survey: Survey) -> list[Finding]:
-    """Every finding of these kinds, node by node."""
+    """Report everything that keeps us from stopping, starting or moving a node's etcd."""
     found = manager_findings(survey)
     for node in survey.nodes:
         if node.reachable:
@@ -193,43 +225,51 @@ def node_kinds(survey: Survey) -> list[Finding]:
     return found
 
 
+WRONG_RUNTIME = FindingType(
+    OTHER_RUNTIME,
+    Severity.ERROR,
+    "{node}: its etcd is run by {running}, and the inventory says {runtime}",
+    'runtime = "{running}" in the [[hosts]] table of {node} in hosts.toml',
+    check="engine",
+)
+
+UNSUPPORTED_RUNTIME = WRONG_RUNTIME.variant(
+    '{node}: its etcd is run by {runtime} (runtime = "{runtime}" in hosts.toml), and this version stops, moves and starts '
+    "etcd by {supported} alone",
+    "what can be read is read: `fleetrecover survey`, `diagnose`, `inspect`; name another where that is what runs it",
+)
+
+
 def other_runtime(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
-    """That the inventory says that something runs etcd there which does not, or that is not built."""
+    """Report a runtime in the inventory that does not run the node's etcd, or that we do not support."""
     runtime = kind_of(survey.fleet, node.host)
     running = next((each.name for each in node.starters if each.kind is SupervisorKind.ENGINE), None)
-    same = (runtime, posixpath.basename(runtime_of(survey.fleet, node.host).cli))  # podman is one kind with docker
-    # what runs may be ours: beside CRI-O that is podman's
+    same = (runtime, posixpath.basename(runtime_of(survey.fleet, node.host).cli))  # podman and docker are one kind
+    # The running etcd may be one of our own containers, which podman runs on a CRI-O host.
     if running not in (None, *same) and all(each.role is not None and not each.running for each in node.containers):
-        yield Finding(
-            _severity(node),
-            node.name,
-            OTHER_RUNTIME,
-            f"{node.name}: its etcd is run by {running}, and the inventory says {runtime}",
-            f'runtime = "{running}" in the [[hosts]] table of {node.name} in hosts.toml',
-        )
+        yield WRONG_RUNTIME.on(node.name, severity=_severity(node), running=running, runtime=runtime)
     if runtime not in KINDS:
-        yield Finding(
-            _severity(node),
-            node.name,
-            OTHER_RUNTIME,
-            f'{node.name}: its etcd is run by {runtime} (runtime = "{runtime}" in hosts.toml), and this version stops, moves and '
-            f"starts etcd by {', '.join(KINDS)} alone",
-            "what can be read is read: `fleetrecover survey`, `diagnose`, `inspect`; name another where that is "
-            "what runs it",
-        )
+        yield UNSUPPORTED_RUNTIME.on(node.name, severity=_severity(node), runtime=runtime, supported=", ".join(KINDS))
+
+
+SUPERVISORS_UNKNOWN = FindingType(
+    "managers-unknown",
+    Severity.WARNING,
+    "{node}: it could not be seen whether a unit or cron starts etcd there: {problem}",
+    "look yourself before it is recovered: `{units}`, `{cron}`",
+    check="managers",
+)
 
 
 def _managers_unknown(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
-    """That it could not be asked who else starts etcd: that is not nobody."""
+    """Report that the probe for supervisors failed, which must not be taken to mean that there are none."""
     if node.starters_problem is not None:
-        looks = ("systemctl list-units '*etcd*'", "grep -r etcd /etc/cron*")
-        units, cron = (on_host(survey.fleet, node.host, look) for look in looks)
-        yield Finding(
-            Severity.INFO if node.healthy else Severity.WARNING,
+        yield SUPERVISORS_UNKNOWN.on(
             node.name,
-            "managers-unknown",
-            f"{node.name}: it could not be seen whether a unit or cron starts etcd there: {node.starters_problem.message}",
-            f"look yourself before it is recovered: `{units}`, `{cron}`",
+            severity=Severity.INFO if node.healthy else Severity.WARNING,
+            problem=node.starters_problem.message,
+            units=OnHost(survey.fleet, node.host, "systemctl list-units '*etcd*'"),
+            cron=OnHost(survey.fleet, node.host, "grep -r etcd /etc/cron*"),
         )
 
 
@@ -237,147 +277,208 @@ def _severity(node: NodeFacts) -> Severity:
     return Severity.INFO if node.healthy else Severity.ERROR
 
 
+DATA_UNREADABLE = FindingType(FORBIDDEN, Severity.ERROR, "{node}: {problem}", check="login")
+
+DATA_UNWRITABLE = FindingType(
+    UNWRITABLE,
+    Severity.ERROR,
+    "{node}: the login user {who} may not write in {directory}, so nothing could be kept or moved there",
+    check="login",
+)
+"""Raised by `planning.guards` and `checks.login`: it matters only to a command that would write."""
+
+
 def forbidden(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
-    """That the login user may not read a node's data."""
+    """Report that the login user may not read a node's data."""
     problem = node.log_problem
     if problem is not None and problem.kind == FORBIDDEN:
-        yield Finding(_severity(node), node.name, FORBIDDEN, f"{node.name}: {problem.message}", problem.hint or "")
+        yield DATA_UNREADABLE.on(
+            node.name, severity=_severity(node), problem=problem.message, advice=problem.hint or ""
+        )
+
+
+DATA_IN_CONTAINER = FindingType(
+    IN_CONTAINER,
+    Severity.ERROR,
+    "{node}: the data of {instance} ({where}) is in no mount: it is in the container itself, and goes with it",
+    "do not remove that container; `{copy}` copies the data out to DIR there (stop it before: `{stop}`), and "
+    "`fleetrecover inspect DIR` shows what is in it; then run etcd with a volume on DIR",
+    check="engine",
+)
 
 
 def in_container(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+    """Report a data directory that is not a mount, so that removing the container would delete it."""
     container = own_container(survey, node)
     if container is None or not container.inside:
         return
-    hand, where = runtime_of(survey.fleet, node.host).hand, container.inside
-    acts = (hand.copy_out(container.name, where, "DIR"), hand.stop(container.name))
-    copy, stop = (on_host(survey.fleet, node.host, act) for act in acts)
-    yield Finding(
-        _severity(node),
+    hand = runtime_of(survey.fleet, node.host).hand
+    yield DATA_IN_CONTAINER.on(
         node.name,
-        IN_CONTAINER,
-        f"{node.name}: the data of {called(survey, node, container)} ({where}) is in no mount: it is in the container "
-        "itself, and goes with it",
-        f"do not remove that container; `{copy}` copies the data out to DIR there (stop it before: "
-        f"`{stop}`), and `fleetrecover inspect DIR` shows what is in it; then run etcd with a volume on DIR",
+        severity=_severity(node),
+        instance=called(survey, node, container),
+        where=container.inside,
+        copy=OnHost(survey.fleet, node.host, hand.copy_out(container.name, container.inside, "DIR")),
+        stop=OnHost(survey.fleet, node.host, hand.stop(container.name)),
     )
+
+
+WRAPPER_SCRIPT = FindingType(
+    WRAPPED,
+    Severity.ERROR,
+    "{node}: the command {script} of {instance} does not start etcd itself, and what that script does to the data is not known",
+    "its data is only read; start it by hand where that is right, or run etcd from a {noun} whose command is etcd and its flags",
+    check="engine",
+)
 
 
 def wrapped(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+    """Report an etcd that is started by a script, whose effect on the data we cannot know."""
     container = own_container(survey, node)
-    if container is None or container.config is None or not container.config.scripted:
-        return
-    yield Finding(
-        _severity(node),
-        node.name,
-        WRAPPED,
-        f"{node.name}: the command {container.config.opaque!r} of {called(survey, node, container)} does not start "
-        "etcd itself, and what that script does to the data is not known",
-        "its data is only read; start it by hand where that is right, or run etcd from a "
-        f"{noun_for(survey, node)} whose command is etcd and its flags",
-    )
+    if container is not None and container.config is not None and container.config.scripted:
+        yield WRAPPER_SCRIPT.on(
+            node.name,
+            severity=_severity(node),
+            script=repr(container.config.opaque),
+            instance=called(survey, node, container),
+            noun=noun_for(survey, node),
+        )
+
+
+AMBIGUOUS_INSTANCE = FindingType(
+    WHICH,
+    Severity.ERROR,
+    "{node} has no {noun} {wanted}, and each of these could be its etcd: {candidates}",
+    'say which it is: {by_unit:unit|container} = "NAME" in the [[hosts]] table of {node} in hosts.toml',
+    check="engine",
+)
 
 
 def unclear_finding(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
-    """That several containers could be the node's own etcd."""
+    """Report that several containers could be the node's etcd."""
     several = unclear(survey.fleet, node)
-    if not several:
-        return
-    key = "unit" if named_by_unit(survey.fleet, node.host) else "container"
-    told = ", ".join(f"{each.name} ({each.data_path or 'data not known'})" for each in several)
-    yield Finding(
-        _severity(node),
-        node.name,
-        WHICH,
-        f"{node.name} has no {noun_for(survey, node)} {wanted_name(survey.fleet, node)}, and each of these could be its etcd: "
-        f"{told}",
-        f'say which it is: {key} = "NAME" in the [[hosts]] table of {node.name} in hosts.toml',
-    )
+    if several:
+        yield AMBIGUOUS_INSTANCE.on(
+            node.name,
+            severity=_severity(node),
+            noun=noun_for(survey, node),
+            wanted=wanted_name(survey.fleet, node),
+            candidates=", ".join(f"{each.name} ({each.data_path or 'data not known'})" for each in several),
+            by_unit=named_by_unit(survey.fleet, node.host),
+        )
+
+
+SEPARATE_WAL = FindingType(
+    WAL_APART,
+    Severity.INFO,
+    "{node}: its etcd keeps the WAL apart, in {path}; it is read there, and kept, copied and moved with the data",
+    check="engine",
+)
 
 
 def _wal_apart(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     container = own_container(survey, node)
-    if container is None or not container.wal_path:
-        return
-    yield Finding(
-        Severity.INFO,
-        node.name,
-        WAL_APART,
-        f"{node.name}: its etcd keeps the WAL apart, in {container.wal_path}; it is read there, and kept, copied and moved with "
-        "the data",
-        "",
-    )
+    if container is not None and container.wal_path:
+        yield SEPARATE_WAL.on(node.name, path=container.wal_path)
+
+
+REMOVED_ON_STOP = FindingType(
+    "auto-remove",
+    Severity.ERROR,
+    "{node}: container {name} was started with --rm: stopping it destroys it, and nothing could put it back",
+    "`fleetrecover run-config {node} --container {name}` prints its command: take --rm out of it, stop what starts it (a "
+    "unit, a script), `{stop}`, and run the command there; then give the same command again",
+    check="engine",
+    forbids=("reset", "repair"),
+)
 
 
 def auto_remove(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
-    """One for each of the node's own containers that a stop destroys, and that no unit makes anew."""
+    """Report each etcd container that a stop would destroy and that no unit recreates."""
     for container in node.containers:
         if container.role is None and container.vanishes and not made_anew(node, container):
-            name = container.name
-            stop = on_host(survey.fleet, node.host, runtime_of(survey.fleet, node.host).hand.stop(name))
-            yield Finding(
-                # who serves is fenced by nothing but a reset, and there is none while one serves
-                Severity.INFO if node.healthy else Severity.ERROR,
-                node.name,
-                AUTO_REMOVE,
-                f"{node.name}: container {name} was started with --rm: stopping it destroys it, and nothing could put it back",
-                f"`fleetrecover run-config {node.name} --container {name}` prints its command: take --rm out of it, stop what "
-                f"starts it (a unit, a script), `{stop}`, and run the command there; then give the same command again",
-            )
+            stop = OnHost(survey.fleet, node.host, runtime_of(survey.fleet, node.host).hand.stop(container.name))
+            # Only a reset would stop a healthy member, and there is no reset while a member is healthy.
+            yield REMOVED_ON_STOP.on(node.name, severity=_severity(node), name=container.name, stop=stop)
+
+
+LEFTOVER_INSTANCE = LEFTOVER_OF_RUN.variant(
+    "{node}: {instance} ({state}) is left over from an earlier attempt",
+    "keep it until the cluster is whole, then {remove}",
+    severity=Severity.INFO,
+)
+
+LEFTOVER_HELPER = LEFTOVER_INSTANCE.variant(
+    "{node}: container {helper} ({state}) is left over from a snapshot or a restore", "{remove} when nothing uses it"
+)
+
+LEFTOVER_TRIAL = FindingType(
+    "leftover-trial",
+    Severity.INFO,
+    "{node}: a trial was cut off and has left {path} ({size:,.0f} MB)",
+    "the next `fleetrecover diagnose --trial` removes it",
+)
 
 
 def stray_container_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+    """Report harmless leftovers: stopped etcd containers, helper containers and the directories of trials."""
     name = own_name(survey, node)
 
-    def typed(leftover: str) -> str:
-        return f"`{on_host(survey.fleet, node.host, runtime_of(survey.fleet, node.host).hand.remove(leftover))}`"
+    def remove(leftover: str) -> str:
+        return f"`{OnHost(survey.fleet, node.host, runtime_of(survey.fleet, node.host).hand.remove(leftover))}`"
 
     for container in node.containers:
         stray = container.role is None and container.name != name and container.kept_name is None
         if stray and not container.armed and not container.forced:
-            message = f"{node.name}: {called(survey, node, container)} ({container.state}) is left over from an earlier attempt"
-            advice = f"keep it until the cluster is whole, then {typed(container.name)}"
-            yield Finding(Severity.INFO, node.name, "leftover-container", message, advice)
+            instance = called(survey, node, container)
+            yield LEFTOVER_INSTANCE.on(
+                node.name, instance=instance, state=container.state, remove=remove(container.name)
+            )
     for helper, state in node.helpers:
-        if helper != "etcd-rolling-snapshots":
-            message = f"{node.name}: container {helper} ({state}) is left over from a snapshot or a restore"
-            advice = f"{typed(helper)} when nothing uses it"
-            yield Finding(Severity.INFO, node.name, "leftover-container", message, advice)
+        if helper != "etcd-rolling-snapshots":  # RKE keeps this one on purpose
+            yield LEFTOVER_HELPER.on(node.name, helper=helper, state=state, remove=remove(helper))
     for keep in node.keeps:
         if keep.run.startswith("trial-"):
-            message = f"{node.name}: a trial was cut off and has left {keep.path} ({keep.bytes / 1e6:,.0f} MB)"
-            yield Finding(
-                Severity.INFO,
-                node.name,
-                "leftover-trial",
-                message,
-                "the next `fleetrecover diagnose --trial` removes it",
-            )
+            yield LEFTOVER_TRIAL.on(node.name, path=keep.path, size=keep.bytes / 1e6)
+
+
+NO_RESTART_POLICY = FindingType(
+    "no-restart-policy",
+    Severity.WARNING,
+    "{node}: {instance} has no restart policy, so etcd stays away after a reboot",
+    "`{command}`, unless something else starts it",
+    check="autostart",
+    degrades=False,
+)
 
 
 def policy_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+    """Report a running etcd that would not come back after a reboot."""
     own = standing_container(survey, node)
-    under_way = any(True for _ in node.open_keeps())
-    if own is not None and own.role is None and own.running and own.restart_policy in ("no", "") and not under_way:
-        if made_anew(node, own):  # by a unit, as a quadlet's
-            return
-        yield Finding(
-            Severity.WARNING,
-            node.name,
-            "no-restart-policy",
-            f"{node.name}: {called(survey, node, own)} has no restart policy, so etcd stays away after a reboot",
-            f"`{on_host(survey.fleet, node.host, runtime_of(survey.fleet, node.host).hand.autostart(own.name))}`, unless "
-            "something else starts it",
-        )
+    if own is None or own.role is not None or not own.running or own.restart_policy not in ("no", ""):
+        return
+    # An open run has removed the policy on purpose, and a unit (as with a quadlet) needs none.
+    if not any(True for _ in node.open_keeps()) and not made_anew(node, own):
+        command = OnHost(survey.fleet, node.host, runtime_of(survey.fleet, node.host).hand.autostart(own.name))
+        yield NO_RESTART_POLICY.on(node.name, instance=called(survey, node, own), command=command)
+
+
+CRASH_LOOP = FindingType(
+    "crash-loop",
+    Severity.WARNING,
+    "{node}: {instance} ends and is restarted again and again{exit_code}",
+    "`{logs}` tells why",
+    check="autostart",
+)
 
 
 def crash_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+    """Report an etcd that is crash-looping."""
     own = own_of(survey.fleet, node)
     if own is not None and own.state == "restarting":
         code = f" (exit code {own.exit_code})" if own.exit_code else ""
-        yield Finding(
-            Severity.WARNING,
-            node.name,
-            "crash-loop",
-            f"{node.name}: {called(survey, node, own)} ends and is restarted again and again{code}",
-            f"`{on_host(survey.fleet, node.host, runtime_of(survey.fleet, node.host).hand.logs(own.name))}` tells why",
-        )
+        logs = OnHost(survey.fleet, node.host, runtime_of(survey.fleet, node.host).hand.logs(own.name))
+        yield CRASH_LOOP.on(node.name, instance=called(survey, node, own), exit_code=code, logs=logs)
+
+
+RULES: tuple[Rule, ...] = (node_kinds,)

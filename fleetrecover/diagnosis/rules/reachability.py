@@ -1,24 +1,29 @@
-"""PURE: why a voter cannot be vouched for, and what to type: the cause where a host answers, `--dead` only where none does.
+"""Findings about voters that cannot be reached, and the checks of `--dead`.
 
-A host that answers is never called dead, nor are all of them at once: where nobody answers the fault is most likely on
-this machine's side of the wire (network, gateway, names, key), and declaring all dead would end with nothing.
+Advice suggests `--dead` only for a host that does not respond at all, and never for all hosts at once. If no host
+responds, the fault is most likely on the bastion's side (network, gateway, DNS, key), and declaring all of them dead
+would leave nothing to recover.
 """
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from shlex import quote
 
 from fleetrecover.cluster.declared_dead import answers, living_dead, resolved, word_for
 from fleetrecover.cluster.members import ClusterMember, leading, seats, voting
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.advice import by_etcdctl, engine_advice, to_stop
-from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
+from fleetrecover.diagnosis.suggestions import Rerun, suggest
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.etcd.membership import Member, hex_id
 from fleetrecover.facts import NodeFacts, Problem, Survey
 from fleetrecover.runtime import runtime_of
+
+UNACCOUNTED = FindingType("unaccounted", Severity.ERROR, "{problem}")
+"""A voter may still be running where we cannot see it. Its text is assembled from the causes."""
 
 
 def away_finding(
@@ -30,12 +35,12 @@ def away_finding(
     dead: frozenset[str] = frozenset(),
     command: str = "recover",
 ) -> Finding:
-    """That these voters, as `unaccounted` names them, may be serving elsewhere; why each is away, and what leads out.
+    """Return the finding for voters that may be serving elsewhere. `labels` are the result of `unaccounted`.
 
-    `so` replaces the sentence that says what of it; `command` is what goes on once they are declared dead, beside `dead`.
+    `so` replaces the first sentence. `command` is the subcommand to repeat with `--dead`, and `dead` are declared already.
     """
     of: dict[str, ClusterMember | NodeFacts] = {seat.by_id: seat for seat in known}
-    of |= {seat.label: seat for seat in reversed(known)}  # of two with one name the first has it
+    of |= {seat.label: seat for seat in reversed(known)}  # the first of two members with the same name keeps it
     of |= {node.name: node for node in survey.nodes}
     hosts = [host for label in labels if (host := _host(survey, label, of.get(label))) is not None]
     verb = "is" if len(labels) == 1 else "are"
@@ -49,53 +54,75 @@ def away_finding(
     lost = [label for label in labels if _host(survey, label, of.get(label)) is None]
     hidden = [node for node in survey.nodes if not node.accessible and node.name not in dead and node not in hosts]
     if lost and hidden:
-        advice = "; ".join([*(_maybe(survey, node, lost) for node in hidden), advice])
+        advice = "; ".join([*(_may_hold_member(survey, node, lost) for node in hidden), advice])
     gone = [node.name for node in survey.nodes if not node.accessible and node.name in dead]
     if lost and gone and not hidden:
         advice = (
             f"if {' or '.join(gone)} lives after all, bring it back: {' or '.join(lost)} may be what it holds; {advice}"
         )
-    return Finding(Severity.ERROR, labels[0] if len(labels) == 1 else None, "unaccounted", message, advice)
+    return UNACCOUNTED.on(labels[0] if len(labels) == 1 else None, problem=message, advice=advice)
 
 
-def _maybe(survey: Survey, node: NodeFacts, lost: Sequence[str]) -> str:
-    """That a host whose disk we cannot read may be where members without a host are: disks are exchanged now and then."""
-    back = _mend(survey, node) if answers(node) else f"bring {node.name} back"
+def _may_hold_member(survey: Survey, node: NodeFacts, lost: Sequence[str]) -> str:
+    """Return the advice for an unreadable host that may hold a member without a host, since disks get swapped."""
+    back = _restore_access(survey, node) if answers(node) else f"bring {node.name} back"
     return f"{back}: {' or '.join(lost)} may be what it holds"
 
 
+REPAIR_ADVICE = "`{recover}` mends it without any reset"
+
+MEMBER_GONE = FindingType(
+    "member-gone",
+    Severity.WARNING,
+    "{member} is no host of the inventory",
+    "`{recover}` removes it, since it is declared dead",
+    needs_repair=True,
+)
+
+MEMBER_UNSTARTED = FindingType(
+    "member-unstarted",
+    Severity.WARNING,
+    "{member} was added as a member but has not started",
+    REPAIR_ADVICE,
+    needs_repair=True,
+)
+
+MEMBER_UNHEALTHY = FindingType(
+    "member-unhealthy", Severity.WARNING, "{member} is not healthy", REPAIR_ADVICE, needs_repair=True
+)
+
+MEMBER_WITHOUT_HOST = MEMBER_GONE.variant(MEMBER_GONE.message, waits=True)
+
+MEMBER_UNREACHABLE = MEMBER_UNHEALTHY.variant("{member} cannot be looked after: {cause}", waits=True)
+
+UNSTARTED_AND_UNREACHABLE = MEMBER_UNSTARTED.variant(
+    "{member} was added as a member but has not started, and cannot be reached: {cause}", waits=True
+)
+
+
 def missed(survey: Survey, seat: ClusterMember, dead: frozenset[str]) -> Finding | None:
-    """That a member of what serves is out of our reach and not declared dead: nothing mends it before somebody acts."""
+    """Return a finding if a member of the available cluster is unreachable and has not been declared dead."""
     if seat.among(dead):
         return None
-    removes = f"`fleetrecover recover --dead {quote(word_for(survey, seat))}` has it removed"
+    removes = suggest("`{recover}` has it removed", recover=Rerun(("recover",), (word_for(survey, seat),)))
+    # The current leader is alive, so `--dead` is not offered for it.
     gone = "" if seat.id in leading(survey) else f"; or, if it is gone for good and switched off, {removes}"
     if seat.host is None:
-        message = f"{seat.called} is no host of the inventory"
         hidden = [node for node in survey.nodes if not node.accessible and node.name not in dead]
         advice = f"add its host to the inventory{gone}"
-        advice = "; ".join([*(_maybe(survey, node, [seat.label]) for node in hidden), advice])
-        return Finding(Severity.WARNING, None, "member-gone", message, advice, waits=True)
+        advice = "; ".join([*(_may_hold_member(survey, node, [seat.label]) for node in hidden), advice])
+        return MEMBER_WITHOUT_HOST.on(None, member=seat.called, advice=advice)
     node = survey.node(seat.host)
     if node.accessible or node.healthy:
         return None
-    message, code = f"{seat.called} cannot be looked after: {cause(survey, node)}", "member-unhealthy"
+    advice = _restore_access(survey, node) if answers(node) else f"bring {node.name} back{gone}"
     if not seat.name:
-        code = "member-unstarted"
-        message = (
-            f"{seat.label} was added as a member but has not started, and cannot be reached: {cause(survey, node)}"
-        )
-    advice = f"bring {node.name} back{gone}"
-    if answers(node):
-        advice = _mend(survey, node)
-    return Finding(Severity.WARNING, node.name, code, message, advice, waits=True)
+        return UNSTARTED_AND_UNREACHABLE.on(node.name, member=seat.label, cause=cause(survey, node), advice=advice)
+    return MEMBER_UNREACHABLE.on(node.name, member=seat.called, cause=cause(survey, node), advice=advice)
 
 
 def keeps_others_out(survey: Survey, listed: Sequence[Member]) -> str:
-    """What to type where etcd refuses a new member because a voter is not connected: each that is on no host that answers.
-
-    Empty where all are on one that does.
-    """
+    """Return the advice for etcd refusing a new member while a voter is disconnected, or "" if all are reachable."""
     found = seats(survey, tuple(listed), frozenset(member.id for member in listed if member.learner))
     away = [seat for seat in voting(found) if seat.host is None or not survey.node(seat.host).accessible]
     if not away:
@@ -108,19 +135,34 @@ def keeps_others_out(survey: Survey, listed: Sequence[Member]) -> str:
     )
 
 
+HOST_NOT_MEMBER = FindingType(
+    "host-not-member", Severity.WARNING, "{node} is not a member of the cluster", REPAIR_ADVICE, needs_repair=True
+)
+
+NON_MEMBER_UNREACHABLE = HOST_NOT_MEMBER.variant(
+    "{node} is not a member of the cluster, and cannot be reached: {cause}",
+    "{fix}: then `{recover}` brings it in",
+    waits=True,
+)
+
+
 def outside(survey: Survey, node: NodeFacts) -> Finding:
-    """That a host that is no member of what serves is out of our reach."""
-    message = f"{node.name} is not a member of the cluster, and cannot be reached: {cause(survey, node)}"
-    back = _mend(survey, node) if answers(node) else f"bring {node.name} back (an empty disk is fine)"
-    advice = f"{back}: then `fleetrecover recover` brings it in"
-    return Finding(Severity.WARNING, node.name, "host-not-member", message, advice, waits=True)
+    """Return the finding for an unreachable host that is not a member of the available cluster."""
+    fix = _restore_access(survey, node) if answers(node) else f"bring {node.name} back (an empty disk is fine)"
+    return NON_MEMBER_UNREACHABLE.on(node.name, cause=cause(survey, node), fix=fix)
+
+
+NO_SURVIVOR = FindingType("no-survivor", Severity.ERROR, "{problem}")
+
+SURVIVOR_UNREACHABLE = NO_SURVIVOR.variant(
+    "{node} was named as survivor, and its log cannot be read: {cause}", "{fix}; or {otherwise}"
+)
 
 
 def silent_survivor(survey: Survey, node: NodeFacts, otherwise: str) -> Finding:
-    """That the host which the operator has named as survivor cannot be looked at; `otherwise` is what else can be done."""
-    message = f"{node.name} was named as survivor, and its log cannot be read: {cause(survey, node)}"
-    back = _mend(survey, node) if answers(node) else f"bring {node.name} back, then run the same command again"
-    return Finding(Severity.ERROR, node.name, "no-survivor", message, f"{back}; or {otherwise}")
+    """Return the finding for a `--survivor` that cannot be reached. `otherwise` is the alternative to bringing it back."""
+    fix = _restore_access(survey, node) if answers(node) else f"bring {node.name} back, then run the same command again"
+    return SURVIVOR_UNREACHABLE.on(node.name, cause=cause(survey, node), fix=fix, otherwise=otherwise)
 
 
 def _host(survey: Survey, label: str, found: ClusterMember | NodeFacts | None) -> NodeFacts | None:
@@ -131,7 +173,7 @@ def _host(survey: Survey, label: str, found: ClusterMember | NodeFacts | None) -
 
 
 def cause(survey: Survey, node: NodeFacts) -> str:
-    """Why we cannot stop etcd there, without the host's name."""
+    """Return why we cannot stop etcd on a node, without the node's name."""
     if node.reachable:
         said = node.cli_problem.message.removeprefix(f"{node.name}: ") if node.cli_problem else "no answer"
         return f"answers SSH, but `{runtime_of(survey.fleet, node.host).cli}` does not: {said}"
@@ -141,18 +183,18 @@ def cause(survey: Survey, node: NodeFacts) -> str:
 
 @dataclass(frozen=True)
 class Again:
-    """What is typed in the end, and who is declared dead in it already."""
+    """A subcommand to repeat, and the hosts that it already declares dead."""
 
     command: str
     dead: frozenset[str]
 
     def with_dead(self, words: Iterable[str]) -> str:
-        """The whole command."""
-        options = " ".join(f"--dead {quote(word)}" for word in [*sorted(self.dead), *words])
-        return f"`fleetrecover {self.command} {options}`"
+        """Return the command in backquotes, with these names declared dead as well."""
+        # `command` is shell text whose arguments the caller has quoted.
+        return f"`{Rerun(tuple(shlex.split(self.command)), (*sorted(self.dead), *words))}`"
 
     def if_gone(self, silent: Sequence[str]) -> str:
-        """What follows a hint that waits for these hosts; nothing where there are none."""
+        """Return the clause that offers `--dead` for these hosts, or "" if there are none."""
         if not silent:
             return ""
         verb = "is" if len(silent) == 1 else "are"
@@ -168,7 +210,7 @@ def _advice(
 ) -> str:
     alive = [node for node in hosts if answers(node)]
     silent = [node for node in hosts if not answers(node)]
-    told = [_mend(survey, node) for node in alive]
+    told = [_restore_access(survey, node) for node in alive]
     if silent and not any(answers(node) for node in survey.nodes):
         hints = dict.fromkeys(node.problem.hint for node in silent if node.problem and node.problem.hint)
         told.append(
@@ -211,34 +253,45 @@ def _nobody_answers(label: str, found: ClusterMember | NodeFacts | None, alive: 
 
 
 def _word(survey: Survey, label: str, found: ClusterMember | NodeFacts | None) -> str:
-    """What to type for it: a member that is no host has a name, else its id."""
+    """Return the argument of `--dead` for it: the host, else the member's name, else its ID."""
     if isinstance(found, ClusterMember):
         return word_for(survey, found)
     return label
 
 
-def _mend(survey: Survey, node: NodeFacts) -> str:
+def _restore_access(survey: Survey, node: NodeFacts) -> str:
     if node.reachable:
         return engine_advice(survey, node)
     hint = node.problem.hint if node.problem is not None else None
     return f"{node.name} is switched on, but does not let us in: {hint or 'see `fleetrecover survey`'}"
 
 
+STATUS_UNKNOWN = FindingType(
+    "not-asked",
+    Severity.ERROR,
+    "etcd runs on {hosts} but could not be asked: {problem}",
+    "see that `{status}` works: the cluster may be serving; where it does not, and its clients get nothing either, "
+    "`{stop}`, then run the same command again",
+)
+
+
 def mute_finding(survey: Survey, mute: Sequence[str]) -> Finding:
-    """That etcd runs on these hosts, would be a quorum there, and could not be asked."""
-    chief = survey.node(mute[0])
-    why = chief.status_problem.message if chief.status_problem is not None else "no answer"
-    message = f"etcd runs on {', '.join(mute)} but could not be asked: {why}"
-    asked = by_etcdctl(survey, chief, "endpoint status")
-    advice = (
-        f"see that `{asked}` works: the cluster may be serving; where it does not, and its clients get nothing either, "
-        f"`{to_stop(survey, chief)}`, then run the same command again"
+    """Return the finding for hosts whose etcd runs and could form a quorum, but could not be queried."""
+    first = survey.node(mute[0])
+    return STATUS_UNKNOWN.on(
+        first.name,
+        hosts=", ".join(mute),
+        problem=first.status_problem.message if first.status_problem is not None else "no answer",
+        status=by_etcdctl(survey, first, "endpoint status"),
+        stop=to_stop(survey, first),
     )
-    return Finding(Severity.ERROR, chief.name, "not-asked", message, advice)
 
 
 def check_wish(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMember]) -> None:
-    """Raise InputError for a name in the wish that is neither a host nor a member; where no member is known, none is refused."""
+    """Raise InputError if `--dead` or `--survivor` names an unknown host or member.
+
+    If no member is known, every name is accepted for `--dead`.
+    """
     hosts = {node.name for node in survey.nodes}
     members = {seat.name for seat in known if seat.name} | {hex_id(seat.id) for seat in known}
     unknown = wish.dead - hosts - members - {member for _, member in wish.meant} if members else ()
@@ -258,11 +311,11 @@ def check_wish(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMemb
 
 
 def refuse_living_dead(survey: Survey, wish: RecoverOptions) -> None:
-    """Raise Refused where a host that was declared dead answers, with what its log has that the others lack."""
+    """Raise Refused if a host that was declared dead responds, and say how far its WAL is ahead."""
     alive = living_dead(survey, wish)
     if not alive or wish.survivor in resolved(survey, wish).dead:
-        return  # or else the words contradict each other, which `check_wish` says
-    told = "; ".join(_told(survey, node, wish) for node in alive)
+        return  # `check_wish` refuses a survivor that is also declared dead
+    told = "; ".join(_signs_of_life(survey, node, wish) for node in alive)
     stands_for = dict(resolved(survey, wish).spelt)
     typed = [word for node in alive for word in sorted(wish.dead) if stands_for.get(word, word) == node.name]
     words = " ".join(f"--dead {word}" for word in typed)
@@ -272,7 +325,7 @@ def refuse_living_dead(survey: Survey, wish: RecoverOptions) -> None:
     )
 
 
-def _told(survey: Survey, node: NodeFacts, wish: RecoverOptions) -> str:
+def _signs_of_life(survey: Survey, node: NodeFacts, wish: RecoverOptions) -> str:
     if node.healthy:
         return f"{node.name} answers SSH, and its etcd is healthy"
     if not node.reachable:
@@ -288,7 +341,7 @@ def _message(node: NodeFacts, problem: Problem | None) -> str:
 
 
 def _lead(survey: Survey, node: NodeFacts, wish: RecoverOptions) -> str:
-    """What its log has beyond the best of the others, in words; nothing where it has none that can be read."""
+    """Describe how far a node's WAL is ahead of all others. Return "" if it is not ahead or cannot be read."""
     if node.log is None:
         return ""
     dead = resolved(survey, wish).dead
@@ -306,7 +359,8 @@ def _lead(survey: Survey, node: NodeFacts, wish: RecoverOptions) -> str:
 
 
 def entries(count: int) -> str:
-    """
+    """Return a number of log entries in words.
+
     >>> entries(1), entries(1100)
     ('1 entry', '1,100 entries')
     """

@@ -1,8 +1,8 @@
-"""PURE: disks at hand that have what a survivor has not, and that cannot survive themselves: nothing is done over them.
+"""Findings about single copies of the data: ahead of the survivor, unreadable, or with a database ahead of its WAL.
 
-A member that was removed or never became a voter, one whose WAL is damaged, a host that came back after a run had chosen
-another's emptied disk: the cluster could be brought back without their data, and it would be lost with exit 0. So it is
-asked for by name, with `--survivor`, or their data is restored.
+A removed member, a learner, or a member with a damaged WAL cannot be the survivor, but may have the newest data. A
+recovery without it would succeed and lose that data silently. So the operator has to restore it, or give it up with
+`--survivor`.
 """
 
 from __future__ import annotations
@@ -26,7 +26,8 @@ from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.cluster.versions import version_of
 from fleetrecover.diagnosis.advice import no_container
 from fleetrecover.diagnosis.data_advice import everybody_from_it, left_by_runs, made_anew, restored
-from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, type_of
+from fleetrecover.diagnosis.suggestions import recover_from, suggest
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import FORBIDDEN, IN_CONTAINER, RESEED, NodeFacts, Survey
 from fleetrecover.survivor.candidates import LOG_LOST, Disqualified
@@ -37,35 +38,46 @@ MORE_DATA = "richer-disk"
 
 
 def beyond_choice(survey: Survey, wish: RecoverOptions, choice: Choice) -> Finding | None:
-    """That disks at hand have more than the one that would survive; None where none has, or the survivor was named."""
+    """Return a finding if another disk has data that the survivor lacks, unless `--survivor` was given."""
     if wish.survivor is not None:
         return None
-    chief = survey.node(choice.survivor)
+    source = survey.node(choice.survivor)
     found = [survey.node(host) for host in choice.beyond]
-    found += [node for node in _unread_disk(survey, wish) if is_ahead(node, chief)]
-    return _finding(survey, found, chief) if found else _kept_by_a_run(survey, chief)
+    found += [node for node in _unread_disk(survey, wish) if is_ahead(node, source)]
+    return _finding(survey, found, source) if found else _kept_by_a_run(survey, source)
 
 
-def _kept_by_a_run(survey: Survey, chief: NodeFacts) -> Finding | None:
-    """That a run which is over had gone on from more than the best that can survive now has, and that it keeps that."""
-    revision = revision_of(chief)
-    if chief.log is None or revision is None or not History((chief,)).exact:
-        return None  # its log may have more than its database says
-    further = {p.run: p.revision for p in partings(survey, chief.log.cluster_id) if p.revision > revision}
+AHEAD_OF_SURVIVOR = FindingType(
+    MORE_DATA,
+    Severity.ERROR,
+    "{survivor} is the best that can survive, but {names}'s data has what was decided or written and is not there: "
+    "{theirs}; {ours}",
+)
+
+BACKUP_AHEAD = AHEAD_OF_SURVIVOR.variant(
+    "{node} is the best that can survive, at revision {revision:,}, but run {run} had gone on from revision {before:,}, and "
+    "that data is kept",
+    "{restore}; to give it up: `{recover}`",
+)
+
+
+def _kept_by_a_run(survey: Survey, source: NodeFacts) -> Finding | None:
+    """Return a finding if the backup of a closed run is at a higher revision than the survivor."""
+    revision = revision_of(source)
+    if source.log is None or revision is None or not History((source,)).exact:
+        return None  # its WAL may hold more revisions than its database shows
+    further = {p.run: p.revision for p in partings(survey, source.log.cluster_id) if p.revision > revision}
     there = left_by_runs(survey, further)
     if not there:
         return None
     run = max(further, key=lambda run: further[run])
-    message = (
-        f"{chief.name} is the best that can survive, at revision {revision:,}, but run {run} had gone on from revision "
-        f"{further[run]:,}, and that data is kept"
+    return BACKUP_AHEAD.on(
+        source.name, revision=revision, run=run, before=further[run], restore=there, recover=recover_from(source.name)
     )
-    advice = f"{there}; to give it up: `fleetrecover recover --survivor {chief.name}`"
-    return Finding(Severity.ERROR, chief.name, MORE_DATA, message, advice)
 
 
 def _unread_disk(survey: Survey, wish: RecoverOptions) -> list[NodeFacts]:
-    """Those whose database can be read, and whose log cannot, or ends before what that has applied."""
+    """Return the nodes with a readable database whose WAL is unreadable, or ends before the applied index."""
     return [
         n
         for n in survey.nodes
@@ -75,35 +87,44 @@ def _unread_disk(survey: Survey, wish: RecoverOptions) -> list[NodeFacts]:
     ]
 
 
-def _finding(survey: Survey, found: Sequence[NodeFacts], chief: NodeFacts) -> Finding:
+def _finding(survey: Survey, found: Sequence[NodeFacts], source: NodeFacts) -> Finding:
     names = ", ".join(node.name for node in found)
-    mine, theirs = History((chief,)).told(), "; ".join(History((node,)).told() for node in found)
-    message = (
-        f"{chief.name} is the best that can survive, but {names}'s data has what was decided or written and is not there: "
-        f"{theirs}; {mine}"
-    )
+    mine, theirs = History((source,)).told(), "; ".join(History((node,)).told() for node in found)
     best = max(found, key=lambda node: (node.db.revision if node.db else 0, node.log.commit if node.log else 0))
-    first = ""
-    if own_container(survey, chief) is None:
-        first = f"{chief.name} has no etcd {noun_for(survey, chief)}: {no_container(survey, chief)}; then "
-    bare = without_database(best)
-    if bare:
-        advice = f"{bare}; keep its disk; {first}`fleetrecover recover --survivor {chief.name}` goes on without it"
-        if anew := made_anew(survey, best):
-            advice = f"{anew}; to go on without it: {first}`fleetrecover recover --survivor {chief.name}`"
-        return Finding(Severity.ERROR, best.name, MORE_DATA, message, advice)
-    if in_the_log_alone(best, chief):
+    advice = _restore_or_give_up(survey, best, source)
+    return AHEAD_OF_SURVIVOR.on(best.name, survivor=source.name, names=names, theirs=theirs, ours=mine, advice=advice)
+
+
+def _restore_or_give_up(survey: Survey, best: NodeFacts, source: NodeFacts) -> str:
+    """Return the advice for the node with the newest data, which cannot be the survivor."""
+    first, recover = "", recover_from(source.name)
+    if own_container(survey, source) is None:
+        noun, create = noun_for(survey, source), no_container(survey, source)
+        first = suggest("{node} has no etcd {noun}: {create}; then ", node=source.name, noun=noun, create=create)
+    problem = without_database(best)
+    if problem and (rebuild := made_anew(survey, best)):
+        return suggest(
+            "{rebuild}; to go on without it: {first}`{recover}`", rebuild=rebuild, first=first, recover=recover
+        )
+    if problem:
+        return suggest(
+            "{problem}; keep its disk; {first}`{recover}` goes on without it",
+            problem=problem,
+            first=first,
+            recover=recover,
+        )
+    if in_the_log_alone(best, source):
         so = f"what {best.name}'s log has beyond is in no database yet, and may never have been acknowledged: keep its disk; "
-        advice = f"{so}{first}`fleetrecover recover --survivor {chief.name}` goes on without it"
-        return Finding(Severity.ERROR, best.name, MORE_DATA, message, advice)
-    advice = f"{restored(survey, best)}; to give it up: {first}`fleetrecover recover --survivor {chief.name}`"
-    return Finding(Severity.ERROR, best.name, MORE_DATA, message, advice)
+        return suggest("{first}`{recover}` goes on without it", first=so + first, recover=recover)
+    return suggest(
+        "{restore}; to give it up: {first}`{recover}`", restore=restored(survey, best), first=first, recover=recover
+    )
 
 
 def best_database(survey: Survey, wish: RecoverOptions) -> NodeFacts | None:
-    """Where nobody can survive, whose database has most; None where none has anything of a client.
+    """Return the node whose database has the highest revision, or None if no client ever wrote to any.
 
-    A learner, or one that was removed, has the data, too, though no reset can go on from its log.
+    A learner or a removed member counts too, although a reset cannot start from its WAL.
     """
     there = [
         node for node in survey.nodes if node.db is not None and node.db.revision > 1 and node.name not in wish.dead
@@ -111,120 +132,126 @@ def best_database(survey: Survey, wish: RecoverOptions) -> NodeFacts | None:
     return max(there, key=lambda node: node.db.revision if node.db else 0, default=None)
 
 
-def beyond_pinned(survey: Survey, wish: RecoverOptions, run: ActiveRun) -> Finding | None:
-    """That a run goes on with a disk that lacks what another host knows to be decided, or on which nothing was ever written.
+AHEAD_OF_RUN = AHEAD_OF_SURVIVOR.variant(
+    "run {run} has chosen {survivor}, {lacks}, and {names}'s data is here now: {theirs}",
+    "`fleetrecover undo {run}`, then `{recover}` goes on from the data of {node}; to give that up: --survivor {survivor}",
+)
 
-    That host was away when the run began, and is back. What the run itself has set aside was settled then.
+
+def beyond_pinned(survey: Survey, wish: RecoverOptions, run: ActiveRun) -> Finding | None:
+    """Return a finding if the open run's survivor is empty, or lacks entries that another host has committed.
+
+    That host was unreachable when the run began, and has come back. Data that the run has backed up was considered
+    then.
     """
-    chief = survey.node(run.survivor)
-    if wish.survivor is not None or chief.log is None or chief.healthy:
+    source = survey.node(run.survivor)
+    if wish.survivor is not None or source.log is None or source.healthy:
         return None
-    found = [node for node in survey.nodes if _full(node, chief, run)]
+    found = [node for node in survey.nodes if _full(node, source, run)]
     if not found:
         return None
     names = ", ".join(node.name for node in found)
-    lacks = "on whose disk nothing was ever written" if is_empty(chief) else "whose disk lacks what was decided"
-    if all(node.log is not None and contradict(node.log, chief.log) for node in found):
+    lacks = "on whose disk nothing was ever written" if is_empty(source) else "whose disk lacks what was decided"
+    if all(node.log is not None and contradict(node.log, source.log) for node in found):
         lacks = "whose disk is of another history"
-    message = (
-        f"run {run.run} has chosen {run.survivor}, {lacks}, and {names}'s data is here now: "
-        f"{'; '.join(History((node,)).told() for node in found)}"
-    )
-    advice = (
-        f"`fleetrecover undo {run.run}`, then `fleetrecover recover` goes on from the data of {found[0].name}; to give that up: "
-        f"--survivor {run.survivor}"
-    )
-    return Finding(Severity.ERROR, found[0].name, MORE_DATA, message, advice)
+    theirs = "; ".join(History((node,)).told() for node in found)
+    return AHEAD_OF_RUN.on(found[0].name, run=run.run, survivor=run.survivor, lacks=lacks, names=names, theirs=theirs)
 
 
-def _of_run(node: NodeFacts, chief: NodeFacts, run: ActiveRun) -> bool:
-    """Whether it is what the run has made of its survivor's data, put in place by hand, and nothing was written since."""
-    if run.method != RESEED or node.keep(run.run) is None or node.log is None or chief.log is None:
+def _of_run(node: NodeFacts, source: NodeFacts, run: ActiveRun) -> bool:
+    """Return whether the node has the run's seed, moved into place by hand and not written to since."""
+    if run.method != RESEED or node.keep(run.run) is None or node.log is None or source.log is None:
         return False
-    made = node.log.last.term - chief.log.last.term >= MARGIN
-    return made and (node.log.last_write or 0) <= chief.log.last.index
+    made = node.log.last.term - source.log.last.term >= MARGIN
+    return made and (node.log.last_write or 0) <= source.log.last.index
 
 
-def _full(node: NodeFacts, chief: NodeFacts, run: ActiveRun) -> bool:
+def _full(node: NodeFacts, source: NodeFacts, run: ActiveRun) -> bool:
     keep = node.keep(run.run)
     settled = keep is not None and bool(keep.original)
-    if settled or _of_run(node, chief, run) or node.log is None or chief.log is None or is_empty(node):
+    if settled or _of_run(node, source, run) or node.log is None or source.log is None or is_empty(node):
         return False
-    if node.log.cluster_id != chief.log.cluster_id:
+    if node.log.cluster_id != source.log.cluster_id:
         return False
-    return is_empty(chief) or node.log.commit > chief.log.last.index or contradict(node.log, chief.log)
+    return is_empty(source) or node.log.commit > source.log.last.index or contradict(node.log, source.log)
 
 
-# A database that holds writes which its own log does not tell of: nobody who joins would ever get them.
-#
-# A hand-made `--force-new-cluster` cuts the log at the commit on disk, which lags behind what was applied, and leaves the
-# database as it was: what was cut is then in that one database only. Who joins is sent the log, from its beginning, and lacks
-# it for ever, while everything looks whole. A log that is read from its beginning tells how many writes it can explain, since
-# each entry makes one revision at most; the first revision of a store is 1. Where the log begins with a snapshot, who joins is
-# sent the database itself, and nothing is amiss.
+UNLOGGED_WRITES = FindingType(
+    "unlogged",
+    Severity.ERROR,
+    "{node}'s database has {revisions} that its log does not tell of (a --force-new-cluster made by hand cuts the log): a "
+    "member that joins would get the log, and lack them for ever",
+)
 
 
 def unlogged_finding(nodes: Iterable[NodeFacts]) -> Finding | None:
-    """That one of these has what its log does not tell of, and the way that brings it to all; None where none has."""
+    """Return a finding if a node's database has writes that are not in its WAL.
+
+    A manual `--force-new-cluster` truncates the WAL at the stored commit index, which lags behind the applied index, and
+    leaves the database as it is. A new member is sent the log from its start, so it lacks those writes while the cluster
+    looks healthy. If the log starts with a snapshot, a new member is sent the database, and nothing is lost.
+    """
     node = next((each for each in nodes if unlogged(each)), None)
     if node is None:
         return None
-    more = counted(unlogged(node), "revision")
-    message = (
-        f"{node.name}'s database has {more} that its log does not tell of (a --force-new-cluster made by hand cuts the log): a "
-        "member that joins would get the log, and lack them for ever"
-    )
-    return Finding(Severity.ERROR, node.name, "unlogged", message, _advice(node))
+    start = "" if node.status is not None else f"start {node.name}'s etcd, then "
+    advice = start + everybody_from_it(serves=node.healthy)
+    return UNLOGGED_WRITES.on(node.name, revisions=counted(unlogged(node), "revision"), advice=advice)
+
+
+WAL_RESTARTED = FindingType(
+    "log-begun-anew",
+    Severity.ERROR,
+    "{node} answers reads and applies no write: its log ends at index {last:,}, and its database has applied up to "
+    "{applied:,}: the log was lost, and etcd has begun another one",
+)
 
 
 def applies_nothing(live: Iterable[NodeFacts]) -> Finding | None:
-    """That members which serve have begun a new log beside an old database; None where none has.
+    """Return a finding if a healthy member has started a new WAL beside an old database.
 
-    etcd answers reads from that database, and skips every entry up to the index that it has applied: no write comes through
-    before the log is as long as the one that was lost. What is written while we look makes new revisions, and is no such thing.
+    etcd serves reads from that database and skips every entry up to its applied index, so no write takes effect until
+    the new WAL is as long as the lost one. A member whose revision changed during the survey is applying writes, and is
+    skipped.
     """
     for node in live:
         db, log, said = node.db, node.log, node.status
         if db is None or log is None or said is None or db.revision != said.revision:
             continue
         if db.consistent_index > max(said.commit, log.last.index):
-            message = (
-                f"{node.name} answers reads and applies no write: its log ends at index {log.last.index:,}, and its database has "
-                f"applied up to {db.consistent_index:,}: the log was lost, and etcd has begun another one"
-            )
-            return Finding(Severity.ERROR, node.name, "log-begun-anew", message, everybody_from_it(serves=True))
+            advice = everybody_from_it(serves=True)
+            return WAL_RESTARTED.on(node.name, last=log.last.index, applied=db.consistent_index, advice=advice)
     return None
-
-
-def _advice(node: NodeFacts) -> str:
-    """What to type, so that every member begins with that database."""
-    start = "" if node.status is not None else f"start {node.name}'s etcd, then "
-    return f"{start}{everybody_from_it(serves=node.healthy)}"
-
-
-# Data that is there and could not be looked at, or on which no etcd would start: neither is "lost", nor "sound".
 
 
 CODE = "log-unread"
 LOOKED_AT = frozenset({"missing", "corrupt", FORBIDDEN, IN_CONTAINER})
-"""Kinds of problems after which it is known what is there, or which have a finding of their own."""
+"""The kinds of WAL problem after which we know what is on the disk, or which have their own finding."""
+
+
+WAL_UNREAD = FindingType(
+    CODE,
+    Severity.ERROR,
+    "it could not be seen what data {names} {one:has|have}: {problems}",
+    "see what is wrong there, and look again: it may be all that is needed, or more than {survivor} has; to go on without: "
+    "`{recover}`",
+)
 
 
 def unread_finding(survey: Survey, wish: RecoverOptions, survivor: str) -> Finding | None:
-    """That nobody has seen what lies on some hosts, so that a reset may throw the better data out; None where all was seen.
-
-    With `--survivor` it was said who is to survive all the same.
-    """
+    """Return a finding if a WAL could not be read, since a reset might discard newer data. `--survivor` overrides it."""
     found = [node for node in survey.nodes if node.name not in wish.dead and _unread(node)]
     if not found or wish.survivor is not None:
         return None
     names = ", ".join(node.name for node in found)
-    message = f"it could not be seen what data {names} {'has' if len(found) == 1 else 'have'}: {_reasons(found)}"
-    advice = (
-        f"see what is wrong there, and look again: it may be all that is needed, or more than {survivor} has; to go on without: "
-        f"`fleetrecover recover --survivor {survivor}`"
+    return WAL_UNREAD.on(
+        found[0].name,
+        names=names,
+        one=len(found) == 1,
+        problems=_reasons(found),
+        survivor=survivor,
+        recover=recover_from(survivor),
     )
-    return Finding(Severity.ERROR, found[0].name, CODE, message, advice)
 
 
 def _unread(node: NodeFacts) -> bool:
@@ -235,69 +262,90 @@ def _reasons(nodes: Sequence[NodeFacts]) -> str:
     return "; ".join(dict.fromkeys(node.log_problem.message for node in nodes if node.log_problem))
 
 
-_NO_EVIDENCE = "it is not counted as evidence"
+_NOT_USED = "it is not used"
 
+_NO_EVIDENCE = "it is not counted as evidence"
 
 _NOT_STARTED = f"{_NO_EVIDENCE}, nor started with the others"
 
-
-_KEPT_ASIDE = "its data is kept aside when the node joins again"
-
-
-_ASIDE = {
-    LOG_LOST: ("it is not used", ""),
-    "no-database": (
-        "it is not used",
-        "keep its disk: what its log holds is nowhere else, if no other member has it",
-    ),
-    "rolled-back": (_NO_EVIDENCE, "find out whether the disk was restored from a backup or an image"),
-    "unproven": (_NOT_STARTED, ""),
-    "grafted": (f"{_NOT_STARTED}: no etcd that applies it has what the others have", ""),
-    "same-member": (_NO_EVIDENCE, "see which of the two hosts the member belongs to"),
-    "newborn": (f"{_NOT_STARTED}; {_KEPT_ASIDE}", ""),
-    "learner-log": (_NO_EVIDENCE, ""),
-    "removed-member": (_KEPT_ASIDE, ""),
-    "older-membership": (_KEPT_ASIDE, ""),
-}
-"""What a log that is set aside comes to, and what there is to do about it."""
+_BACKED_UP = "its data is kept aside when the node joins again"
 
 
-_ASIDE_PLAIN = ("learner-log", "removed-member", "older-membership")
+def _disqualified(code: str, severity: Severity, effect: str, advice: str = "") -> FindingType:
+    """Declare the type for one `Disqualified.code`. `effect` says what becomes of the WAL."""
+    return FindingType(code, severity, f"{{problem}}; {effect}", advice)
+
+
+WAL_LOST_DATA = _disqualified(LOG_LOST, Severity.WARNING, _NOT_USED)
+
+NO_DATABASE = _disqualified(
+    "no-database",
+    Severity.WARNING,
+    _NOT_USED,
+    "keep its disk: what its log holds is nowhere else, if no other member has it",
+)
+
+ROLLED_BACK = _disqualified(
+    "rolled-back", Severity.WARNING, _NO_EVIDENCE, "find out whether the disk was restored from a backup or an image"
+)
+
+UNPROVEN = _disqualified("unproven", Severity.WARNING, _NOT_STARTED)
+
+GRAFTED = _disqualified(
+    "grafted", Severity.WARNING, f"{_NOT_STARTED}: no etcd that applies it has what the others have"
+)
+
+DUPLICATE_MEMBER = _disqualified(
+    "same-member", Severity.WARNING, _NO_EVIDENCE, "see which of the two hosts the member belongs to"
+)
+
+REBOOTSTRAPPED = _disqualified("newborn", Severity.WARNING, f"{_NOT_STARTED}; {_BACKED_UP}")
+
+LEARNER_WAL = _disqualified("learner-log", Severity.INFO, _NO_EVIDENCE)
+
+REMOVED_MEMBER = _disqualified("removed-member", Severity.INFO, _BACKED_UP)
+
+OLDER_MEMBERSHIP = _disqualified("older-membership", Severity.INFO, _BACKED_UP)
+
+POSSIBLE_LOSS = FindingType(
+    "may-be-missing",
+    Severity.WARNING,
+    "{problem}",
+    "if the disk of a member whose log is missing still exists, bring it back before you recover; if not, go on",
+)
 
 
 def choice_findings(survey: Survey, choice: Choice | NoChoice) -> list[Finding]:
-    """What the choice found out about single logs, and what may be missing."""
+    """Report the WALs that the choice of a survivor has disqualified, and the writes that may be lost."""
     found = [_aside_finding(survey, aside) for aside in choice.aside]
     if isinstance(choice, Choice):
-        advice = (
-            "if the disk of a member whose log is missing still exists, bring it back before you recover; if not, go on"
-        )
-        found += [Finding(Severity.WARNING, None, "may-be-missing", text, advice) for text in choice.may_miss]
+        found += [POSSIBLE_LOSS.on(None, problem=text) for text in choice.may_miss]
         found += _may_have_skipped(survey, choice.survivor)
     return found
 
 
 SKIPPING = ("3.5.0", "3.5.1", "3.5.2")
-"""Killed under load, these may have saved a consistent index without its write (etcd issue 13766; read, not tried)."""
+"""If killed under load, these may have saved the consistent index without its write (etcd issue 13766; not tested)."""
+
+
+MAY_HAVE_SKIPPED = FindingType(
+    "may-have-skipped",
+    Severity.WARNING,
+    "{node} has etcd {version}, whose database may lack a write of its log after a crash; no check sees that",
+    "go on, keep what the run sets aside, and then upgrade to the latest 3.5",
+)
 
 
 def _may_have_skipped(survey: Survey, survivor: str) -> list[Finding]:
-    """The proof is of logs. What the survivor's database has left out of its own, every member lacks afterwards, alike."""
+    """Warn that the proof covers only WALs. A write that the survivor's database skipped will be missing on every member."""
     version = version_of(survey, survey.node(survivor))
-    if version not in SKIPPING:
-        return []
-    message = (
-        f"{survivor} has etcd {version}, whose database may lack a write of its log after a crash; no check sees that"
-    )
-    advice = "go on, keep what the run sets aside, and then upgrade to the latest 3.5"
-    return [Finding(Severity.WARNING, survivor, "may-have-skipped", message, advice)]
+    return [MAY_HAVE_SKIPPED.on(survivor, version=version)] if version in SKIPPING else []
 
 
 def _aside_finding(survey: Survey, aside: Disqualified) -> Finding:
-    severity = Severity.WARNING if aside.code not in _ASIDE_PLAIN else Severity.INFO
-    what, advice = _ASIDE.get(aside.code, ("", ""))
-    if aside.code == "no-database":
-        advice = made_anew(survey, survey.node(aside.host)) or advice
-    if aside.code == LOG_LOST:
-        advice = f"should nothing else be left: {restored(survey, survey.node(aside.host))}"
-    return Finding(severity, aside.host, aside.code, f"{aside.reason}; {what}" if what else aside.reason, advice)
+    declared, advice = type_of(aside.code), None
+    if declared is NO_DATABASE:
+        advice = made_anew(survey, survey.node(aside.host)) or None
+    elif declared is WAL_LOST_DATA:
+        advice = suggest("should nothing else be left: {restore}", restore=restored(survey, survey.node(aside.host)))
+    return declared.on(aside.host, problem=aside.reason, advice=advice)

@@ -1,8 +1,4 @@
-"""PURE: what forbids to begin, though it is clear what would have to be done: found before the first change.
-
-Each is a finding like any other, so that `diagnose` and `check` tell it, too; `recover` refuses with it where its way needs
-what is forbidden.
-"""
+"""Findings about our own runs: open ones, interrupted undos, and the backups of closed ones."""
 
 from __future__ import annotations
 
@@ -10,83 +6,116 @@ from collections.abc import Iterator
 from typing import Protocol
 
 from fleetrecover.cluster.members import ClusterMember
-from fleetrecover.cluster.runs import ActiveRun
-from fleetrecover.diagnosis.finding import HALF_UNDONE, Finding, Severity
+from fleetrecover.cluster.runs import ActiveRun, find_open_run
+from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.result import Diagnosis, blocked
+from fleetrecover.diagnosis.rules.instances import leftover_findings
+from fleetrecover.diagnosis.suggestions import suggest
 from fleetrecover.facts import RESTORE, Survey
 
 
 class RunNamed(Protocol):
-    """What has to be known of the run that is under way."""
+    """The part of an open run that `barriers` needs."""
 
     @property
     def run(self) -> str:
-        """Its id."""
+        """The run's ID."""
 
     @property
     def cluster(self) -> str:
-        """The cluster's name where it was begun."""
+        """The cluster name under which the run was started."""
+
+
+UNDO_INTERRUPTED = FindingType(
+    "undo-open",
+    Severity.ERROR,
+    "the undo of run {run} was begun and has not ended on {names}: what was before the run is in place in part only",
+    "`fleetrecover undo {run}` ends it, whatever state it was interrupted in; then look again",
+)
 
 
 def half_undone(survey: Survey) -> Finding | None:
-    """A run whose undo has begun on a node and not ended there: what lies where is its to say, nobody else's."""
+    """Return a finding if an undo was interrupted. Only that undo knows which data is where."""
     begun = {keep.run: node.name for node in survey.nodes for keep in node.keeps if keep.undoing}
     if not begun:
         return None
     run = max(begun)
     names = ", ".join(node.name for node in survey.nodes for keep in node.keeps if keep.run == run and keep.undoing)
-    return Finding(
-        Severity.ERROR,
-        begun[run],
-        HALF_UNDONE,
-        f"the undo of run {run} was begun and has not ended on {names}: what was before the run is in place in part only",
-        f"`fleetrecover undo {run}` ends it, whatever state it was interrupted in; then look again",
-    )
+    return UNDO_INTERRUPTED.on(begun[run], run=run, names=names)
+
+
+RUN_OPEN = FindingType(
+    "run-open",
+    Severity.WARNING,
+    "run {run} ({survivor}begun {started} UTC) has not been finished",
+    "{resume} finishes it; `fleetrecover undo {run}` takes it back",
+    fixed_in_passing=True,
+)
 
 
 def run_finding(run: ActiveRun, *, able: bool = True, undoable: bool = True) -> Finding:
-    """That a run is open. `able`: it can be finished, which one without its survivor, or without any log, cannot."""
-    begun = run.started[:19].replace("T", " ")
-    again = "`fleetrecover recover`" if run.kind != RESTORE else "the same `fleetrecover snapshot restore` again"
-    advice = f"{again} finishes it; `fleetrecover undo {run.run}` takes it back" if undoable else f"{again} finishes it"
+    """Return the finding for an open run. `able` is false if it cannot be finished, for lack of its survivor or of any WAL."""
+    resume = suggest("`{recover}`") if run.kind != RESTORE else "the same `fleetrecover snapshot restore` again"
+    advice: str | None = None if undoable else suggest("{resume} finishes it", resume=resume)
     if not able:
         advice = f"`fleetrecover undo {run.run}` takes it back"
-    return Finding(
-        Severity.WARNING,
-        None,
-        "run-open",
-        f"run {run.run} ({f'survivor {run.survivor}, ' if run.survivor else ''}begun {begun} UTC) has not been finished",
-        advice,
-    )
+    survivor = f"survivor {run.survivor}, " if run.survivor else ""
+    started = run.started[:19].replace("T", " ")
+    return RUN_OPEN.on(None, run=run.run, survivor=survivor, started=started, resume=resume, advice=advice)
+
+
+RUN_OBSOLETE = FindingType(
+    "outgrown-run",
+    Severity.WARNING,
+    "run {run} had reset {node} and added voters since, and without those that are dead now there is no quorum again",
+    "a new run recovers it from the data as it is now, with what was written since",
+)
 
 
 def stale_findings(survey: Survey) -> list[Finding]:
-    """Runs whose cluster has lost its quorum again: the only ones that are stale everywhere."""
+    """Report runs whose new cluster has lost its quorum again. Only those are stale on every node."""
     found = []
     for run in sorted({keep.run for node in survey.nodes for keep in node.keeps}):
         keeps = [keep for node in survey.nodes for keep in node.keeps if keep.run == run]
         pin = next((keep.pin for keep in keeps if keep.pin), None)
         if pin is not None and all(keep.stale for keep in keeps):
-            message = (
-                f"run {run} had reset {pin.survivor} and added voters since, and without those that are dead now there is no "
-                "quorum again"
-            )
-            advice = "a new run recovers it from the data as it is now, with what was written since"
-            found.append(Finding(Severity.WARNING, pin.survivor, "outgrown-run", message, advice))
+            found.append(RUN_OBSOLETE.on(pin.survivor, run=run))
     return found
 
 
-def restore_open(run: ActiveRun | None, known: tuple[ClusterMember, ...], found: list[Finding]) -> Diagnosis | None:
-    """That nothing can be recovered while a snapshot is being restored, and what to do; None where none is."""
-    told = restore_under_way(run) if run is not None else None
-    if told is None:
+RESTORE_OPEN = FindingType(
+    "restore-open",
+    Severity.ERROR,
+    "run {run} is restoring a snapshot on {hosts}{moved: and has moved data|}",
+    "finish it: the same `fleetrecover snapshot restore` again; or take it back: `fleetrecover undo {run}`",
+)
+
+
+def _restore_finding(run: ActiveRun | None) -> Finding | None:
+    # From its first step to its last, a restore has stopped the services that depend on etcd. Only the restore knows
+    # which ones to start again, so nothing but finishing or undoing it is safe.
+    if run is None or run.kind != RESTORE:
         return None
-    problem, advice = told
-    return blocked(Finding(Severity.ERROR, None, "restore-open", problem, advice), known, None, found, run)
+    return RESTORE_OPEN.on(None, run=run.run, hosts=", ".join(run.nodes), moved=run.pinned)
+
+
+def restore_open(run: ActiveRun | None, known: tuple[ClusterMember, ...], found: list[Finding]) -> Diagnosis | None:
+    """Return a blocked diagnosis if the open run is a snapshot restore."""
+    cause = _restore_finding(run)
+    return blocked(cause, known, None, found, run) if cause is not None else None
+
+
+BACKUPS_REMAIN = FindingType(
+    "kept-data",
+    Severity.INFO,
+    "{runs} {what}, on {names}",
+    "`fleetrecover clean {which}` removes it, once all is whole and you are sure",
+    degrades=False,
+)
 
 
 def backup_findings(survey: Survey) -> Iterator[Finding]:
-    """What runs that are over still keep: one line, however many they are."""
+    """Yield one note for the backups of all closed runs."""
     back = {
         keep.run for node in survey.nodes for keep in node.keeps if keep.undoing and not keep.undone
     }  # being undone
@@ -101,24 +130,18 @@ def backup_findings(survey: Survey) -> Iterator[Finding]:
         (f"run {runs[0]} keeps", runs[0]) if len(runs) == 1 else (f"{len(runs)} runs that are over keep", "--finished")
     )
     what = f"{size:,.0f} MB of what was there before" if size >= 1 else "what little was there before"
-    message = f"{who} {what}, on {names}"
-    yield Finding(
-        Severity.INFO,
-        None,
-        "kept-data",
-        message,
-        f"`fleetrecover clean {word}` removes it, once all is whole and you are sure",
-    )
+    yield BACKUPS_REMAIN.on(None, runs=who, what=what, names=names, which=word)
 
 
 def restore_under_way(run: ActiveRun) -> tuple[str, str] | None:
-    """For `recover`: nothing but finishing a restore or taking it back is safe. Why, and what to do; None where none is open.
+    """Return the message and the advice for a run that is a snapshot restore, or None for any other run."""
+    finding = _restore_finding(run)
+    return (finding.message, finding.advice) if finding is not None else None
 
-    Before data is moved, and after it serves again, what lives by etcd is stopped: only the restore knows what to start again.
-    """
-    if run.kind != RESTORE:
-        return None
-    return (
-        f"run {run.run} is restoring a snapshot on {', '.join(run.nodes)}{' and has moved data' if run.pinned else ''}",
-        f"finish it: the same `fleetrecover snapshot restore` again; or take it back: `fleetrecover undo {run.run}`",
-    )
+
+def _leftover_containers(survey: Survey) -> list[Finding]:
+    run = find_open_run(survey)
+    return leftover_findings(survey, run.run if run is not None else None)
+
+
+RULES: tuple[Rule, ...] = (stale_findings, _leftover_containers)

@@ -10,7 +10,7 @@ import pytest
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.diagnose import barriers, diagnose
-from fleetrecover.diagnosis.finding import AUTH, Severity, forbidding
+from fleetrecover.diagnosis.finding import Severity, forbidding
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.runs import half_undone
 from fleetrecover.docker.spec import container_spec
@@ -137,7 +137,7 @@ def test_which_way_each_forbids(code: str, remedy: Remedy, forbids: bool) -> Non
 def test_authentication_is_turned_off_where_there_is_a_leader(leader: int, advice: str) -> None:
     [node, *others] = with_auth(FakeFleet.broken(3, wiped=2).survey()).nodes
     asked = replace(node, status=status(1, leader=leader))
-    [found] = [each for each in barriers(survey(asked, *others), None) if each.code == AUTH]
+    [found] = [each for each in barriers(survey(asked, *others), None) if each.code == "auth-enabled"]
     assert found.advice.startswith(advice)
 
 
@@ -160,8 +160,8 @@ def test_only_a_run_that_names_another_cluster_is_of_another(cluster: str, found
 def test_whether_authentication_is_on_is_told_by_who_serves() -> None:
     old = node(2, db=replace(database(20), auth_enabled=True))
     serving = node(1, db=database(30), status=status(1, healthy=True))
-    assert AUTH in {each.code for each in barriers(survey(node(1), old), None)}
-    assert AUTH not in {each.code for each in barriers(survey(serving, old), None)}
+    assert "auth-enabled" in {each.code for each in barriers(survey(node(1), old), None)}
+    assert "auth-enabled" not in {each.code for each in barriers(survey(serving, old), None)}
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,7 @@ import pytest
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.versions import image_version, unknown_flags, wrong_tags
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.finding import DOWNGRADE, FLAG, IMAGE, JOINER, UNSUPPORTED, Finding
+from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.rules.versions import begun_from, version_barriers
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.config import EtcdConfig
@@ -64,13 +64,13 @@ def test_the_version_of_an_image_is_that_of_its_tag(image: str, version: tuple[i
 )
 def test_an_image_reads_its_own_data_and_that_of_the_version_before(image: str, data: str, why: str) -> None:
     found = lost({1: f"etcd:v{image}", 2: f"etcd:v{image}", 3: f"etcd:v{image}"}, of_version(data))
-    told = [each.message for each in version_barriers(found) if each.code == IMAGE]
+    told = [each.message for each in version_barriers(found) if each.code == "image-version"]
     assert bool(told) is bool(why) and all(each.endswith(f": {why}") for each in told)
 
 
 def test_the_storage_version_counts_before_the_clusters() -> None:
     db = of_version("3.5.0", storage_version="3.6.0")
-    assert IMAGE in codes(lost({1: "etcd:v3.6.1", 2: "etcd:v3.5.30"}, db))
+    assert "image-version" in codes(lost({1: "etcd:v3.6.1", 2: "etcd:v3.5.30"}, db))
 
 
 def test_a_reset_is_refused_with_the_host_and_what_to_do() -> None:
@@ -128,7 +128,7 @@ def test_a_flag_that_its_version_does_not_know(version: str, word: str, unknown:
     assert found.config is not None, found
     assert bool(unknown_flags(found, image_version(found))) is unknown
     down = survey(node(1, log(1, [(2, 20)]), containers=(found,)))
-    assert (FLAG in codes(down)) is unknown
+    assert ("unknown-flag" in codes(down)) is unknown
 
 
 def test_a_variable_is_only_warned_of() -> None:
@@ -153,10 +153,10 @@ def test_what_serves_is_not_judged_by_its_tag() -> None:
 def test_an_enabled_downgrade_is_refused() -> None:
     db = of_version("3.6.0", downgrade="3.5.0")
     found = lost(dict.fromkeys((1, 2, 3), "etcd:v3.6.1"), db)
-    assert codes(found) == {DOWNGRADE}
+    assert codes(found) == {"downgrade-enabled"}
     told = diagnose(found, RecoverOptions(frozenset()))
     assert isinstance(told.refusal, Finding)
-    assert told.refusal.code == DOWNGRADE
+    assert told.refusal.code == "downgrade-enabled"
     assert "3.5.0" in told.refusal.message
     assert conclude(found, RecoverOptions(frozenset())).exit_code == 11
 
@@ -165,7 +165,7 @@ def test_of_two_downgrades_the_one_that_more_can_follow_is_named() -> None:
     """A member that was away may still know of one that was ended since."""
     dbs = {number: of_version("3.6.0", downgrade=to) for number, to in ((1, "3.4.0"), (2, "3.5.0"))}
     nodes = [node(n, log(n, [(2, 20)]), db=db, containers=(container("exited"),)) for n, db in dbs.items()]
-    [told] = [each for each in version_barriers(survey(*nodes)) if each.code == DOWNGRADE]
+    [told] = [each for each in version_barriers(survey(*nodes)) if each.code == "downgrade-enabled"]
     assert "a downgrade to 3.5.0" in told.message
 
 
@@ -215,13 +215,13 @@ def test_an_unsupported_etcd_is_refused_before_anything_is_stopped(tag: str, dat
     if not refused:
         assert refusal is None
         return
-    assert refusal.code == UNSUPPORTED
+    assert refusal.code == "unsupported-version"
     assert f"supports etcd 3.2 to 3.7, but etcd1 has {refused}" in refusal.message
 
 
 def test_what_a_running_etcd_says_of_its_version_counts() -> None:
     running = node(1, status=replace(status(1), version="3.1.20"))
-    assert UNSUPPORTED in codes(survey(running))
+    assert "unsupported-version" in codes(survey(running))
 
 
 # --- a rolling upgrade that was caught by the loss ---
@@ -231,19 +231,19 @@ def told(found: Survey, *dead: str, survivor: str | None = None) -> list[tuple[s
     """What forbids the reset, each as (host, code)."""
     judged = diagnose(found, RecoverOptions(frozenset(dead), survivor=survivor))
     assert judged.remedy is Remedy.RESET
-    return [(each.node, each.code) for each in judged.findings if each.code in (IMAGE, JOINER)]
+    return [(each.node, each.code) for each in judged.findings if each.code in ("image-version", "joiner-version")]
 
 
 @pytest.mark.parametrize(
     ("images", "data", "refused"),
     [
         (("3.5.16", "3.6.14", "3.6.14"), "3.5.0", []),
-        (("3.6.14", "3.6.14", "3.5.16"), "3.5.0", [("etcd3", JOINER)]),
-        (("3.6.14", "3.5.16", "3.5.16"), "3.5.0", [("etcd2", JOINER), ("etcd3", JOINER)]),
-        (("3.6.14", "3.6.14", "3.5.16"), "3.6.0", [("etcd3", IMAGE)]),
+        (("3.6.14", "3.6.14", "3.5.16"), "3.5.0", [("etcd3", "joiner-version")]),
+        (("3.6.14", "3.5.16", "3.5.16"), "3.5.0", [("etcd2", "joiner-version"), ("etcd3", "joiner-version")]),
+        (("3.6.14", "3.6.14", "3.5.16"), "3.6.0", [("etcd3", "image-version")]),
         (("3.6.14", "3.7.1", "3.7.1"), "3.6.0", []),
-        (("3.7.1", "3.6.14", "3.7.1"), "3.6.0", [("etcd2", JOINER)]),
-        (("3.6.14", "3.7.1", "3.6.14"), "3.5.0", [("etcd2", IMAGE)]),
+        (("3.7.1", "3.6.14", "3.7.1"), "3.6.0", [("etcd2", "joiner-version")]),
+        (("3.6.14", "3.7.1", "3.6.14"), "3.5.0", [("etcd2", "image-version")]),
         (("3.5.16", "3.5.30", "3.5.16"), "3.5.0", []),
         (("3.6.14", "latest", "3.6.14"), "3.6.0", []),
     ],
@@ -263,16 +263,16 @@ def test_who_cannot_be_stopped_joins_nobody() -> None:
     """Its engine gives no answer, and what was seen of its containers is old."""
     found = lost({1: "etcd:v3.6.14", 2: "etcd:v3.5.16"}, of_version("3.5.0"))
     mute = replace(found, nodes=(found.nodes[0], replace(found.nodes[1], cli_version=None)))
-    for seen, codes in ((found, [JOINER]), (mute, [])):
+    for seen, codes in ((found, ["joiner-version"]), (mute, [])):
         assert [each.code for each in begun_from(seen, "etcd1", (), (), joins=True)] == codes
 
 
 def test_who_is_reseeded_joins_nobody() -> None:
     """All get the survivor's data, and both versions read them; what an image cannot read stays refused."""
     mixed = {1: "etcd:v3.6.14", 2: "etcd:v3.5.16", 3: "etcd:v3.5.16"}
-    for data, codes in (("3.5.0", []), ("3.6.0", [IMAGE, IMAGE])):
+    for data, codes in (("3.5.0", []), ("3.6.0", ["image-version", "image-version"])):
         judged = diagnose(lost(mixed, of_version(data)), RecoverOptions(method=RESEED))
-        assert [each.code for each in judged.findings if each.code in (IMAGE, JOINER)] == codes
+        assert [each.code for each in judged.findings if each.code in ("image-version", "joiner-version")] == codes
 
 
 def holding(version: str, v2: V2Left, image: str) -> Survey:
@@ -300,7 +300,7 @@ def test_an_image_that_does_not_start_on_what_is_left_of_the_v2_store(
 ) -> None:
     """An upgrade that went too fast takes all members down; a reset with that image would not bring one back."""
     found = holding(version, v2, image)
-    assert told(found) == ([(name, IMAGE) for name in ("etcd1", "etcd2", "etcd3")] if bad else [])
+    assert told(found) == ([(name, "image-version") for name in ("etcd1", "etcd2", "etcd3")] if bad else [])
     refusal = diagnose(found, RecoverOptions()).refusal
     assert (refusal is not None) is bad
     if refusal is not None:
@@ -312,7 +312,7 @@ def test_what_to_type_names_both_ways_out_where_both_read_the_data() -> None:
         lost({1: "etcd:v3.6.14", 2: "etcd:v3.5.16"}, of_version("3.5.0")), RecoverOptions(frozenset({"etcd3"}))
     )
     assert both.refusal is not None
-    assert (both.refusal.node, both.refusal.code) == ("etcd2", JOINER)
+    assert (both.refusal.node, both.refusal.code) == ("etcd2", "joiner-version")
     assert "give etcd2 a container with an image of 3.6" in both.refusal.advice
     assert "or etcd1 one of 3.5" in both.refusal.advice
     assert "--method reseed" in both.refusal.advice
@@ -323,7 +323,7 @@ def test_the_survivors_data_rule_and_not_those_of_another_disk() -> None:
     found = lost({1: "etcd:v3.5.16", 2: "etcd:v3.5.16", 3: "etcd:v3.5.16"}, of_version("3.5.0"))
     behind = replace(found.nodes[1], log=log(2, [(2, 10)]), db=of_version("3.6.0", storage_version="3.6.0"))
     seen = replace(found, nodes=(found.nodes[0], behind, found.nodes[2]))
-    assert IMAGE in codes(seen)
+    assert "image-version" in codes(seen)
     assert told(seen) == []
 
 
@@ -334,8 +334,8 @@ def test_the_end_of_the_survivors_log_counts_as_its_data() -> None:
     assert chief.log is not None
     ends = replace(chief.log, configuration_at_end=replace(chief.log.configuration_at_end, cluster_version="3.6.0"))
     seen = replace(found, nodes=(replace(chief, log=ends), *found.nodes[1:]))
-    assert IMAGE not in codes(seen)
-    assert told(seen) == [(name, IMAGE) for name in ("etcd1", "etcd2", "etcd3")]
+    assert "image-version" not in codes(seen)
+    assert told(seen) == [(name, "image-version") for name in ("etcd1", "etcd2", "etcd3")]
 
 
 def test_before_a_cluster_has_a_version_nothing_is_said() -> None:
@@ -343,7 +343,7 @@ def test_before_a_cluster_has_a_version_nothing_is_said() -> None:
 
 
 def test_data_of_the_oldest_version_is_judged_like_any() -> None:
-    assert codes(lost({1: "etcd:v3.5.16"}, of_version("3.3.0"))) == {IMAGE}
+    assert codes(lost({1: "etcd:v3.5.16"}, of_version("3.3.0"))) == {"image-version"}
 
 
 def test_the_dead_need_not_read_the_survivors_data() -> None:
@@ -356,10 +356,10 @@ def test_where_the_survivor_tells_no_version_what_other_disks_tell_stands() -> N
     chief = node(1, replace(own, configuration_at_end=replace(own.configuration_at_end, cluster_version="")))
     seen = survey(chief, node(2, db=of_version("3.6.0"), containers=()))
     found = begun_from(seen, "etcd1", (), version_barriers(seen), joins=True)
-    assert [(each.node, each.code) for each in found] == [("etcd1", IMAGE)]
+    assert [(each.node, each.code) for each in found] == [("etcd1", "image-version")]
 
 
-@pytest.mark.parametrize(("said", "refused"), [("3.6.14", []), ("", [JOINER])])
+@pytest.mark.parametrize(("said", "refused"), [("3.6.14", []), ("", ["joiner-version"])])
 def test_the_tag_counts_where_a_running_etcd_tells_no_version(said: str, refused: list[str]) -> None:
     chief, other = lost({1: "etcd:v3.6.14", 2: "etcd:v3.5.16"}, of_version("3.5.0")).nodes
     seen = survey(chief, replace(other, status=replace(status(2), version=said)))
