@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from fleetrecover.cluster.lineage import ahead_of_serving
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.runs import kind_of
+from fleetrecover.cluster.runs import kind_of, runs_of
 from fleetrecover.diagnosis.data_advice import way_back
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Survey
@@ -113,10 +113,10 @@ def _refuse_before_older(survey: Survey, run: str) -> None:
         if (keep := n.keep(run)) is not None
     )
     older = {
-        keep.run
-        for node in survey.nodes
-        for keep in node.keeps
-        if keep.run < run and keep.closed and (keep.original or keep.discarded or keep.withdrawn or keep.work)
+        other.id
+        for other in runs_of(survey)
+        for _, keep in other.dirs
+        if other.id < run and keep.closed and (keep.original or keep.discarded or keep.withdrawn or keep.work)
     }
     if told and older:
         raise Refused(

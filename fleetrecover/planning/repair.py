@@ -16,7 +16,7 @@ from fleetrecover.cluster.instances import (
 from fleetrecover.cluster.members import ClusterMember, following, leading, own_id, quorum, voting
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.placement import changes, displaced, misplaced
-from fleetrecover.cluster.replica import behind_its_database, rebootstrapped
+from fleetrecover.cluster.replica import Replica, rebootstrapped
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import (
@@ -206,7 +206,7 @@ def _plan_host(
     # A member may restart on its data only if it is its own and complete. Otherwise it could vote without entries that
     # it has acknowledged.
     usable = member is not None and own_id(node) == member.id and node.has_member
-    usable = usable and node.name not in rebootstrapped(ctx.survey) and not behind_its_database(node)
+    usable = usable and node.name not in rebootstrapped(ctx.survey) and not Replica.of(node).lost_wal_entries
     usable = usable and not empty_and_apart(ctx.survey, node)
     current = standing_container(ctx.survey, node)
     if usable and current is not None and current.role is Role.JOINING and current.made_by == ctx.run:
@@ -316,7 +316,7 @@ def _plan_replacement(
         why = "its data is gone" if node.log is None else "its data belongs to another member"
         if node.log is not None and node.log.node_id == member.id:
             why = "its etcd does not run on its data"
-        if behind_its_database(node):
+        if Replica.of(node).lost_wal_entries:
             why = "its log ends before what its database has applied"
         why = "its data was begun anew, and is empty" if node.name in rebootstrapped(ctx.survey) else why
         work.removing.append(_remove(ctx, member, contact, why))

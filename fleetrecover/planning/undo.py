@@ -16,7 +16,7 @@ from fleetrecover.cluster.distributions import server_directory
 from fleetrecover.cluster.instances import called, noun_for
 from fleetrecover.cluster.lineage import change_by
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.runs import kind_of, moves, only_names
+from fleetrecover.cluster.runs import kind_of, moves, run_of
 from fleetrecover.cluster.supervisors import cannot_hold, made_by_unit, units_of
 from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.commands.restore import RestoreState
@@ -183,7 +183,7 @@ def make_undo(survey: Survey, run: str, states: Mapping[str, RestoreState] | Non
         for name in _gone(survey, node, kept[node.name])
     ]
     # If the run only renamed instances, etcd keeps running and the start order does not matter.
-    names = only_names(survey, run)
+    names = run_of(survey, run).names_only
     starting = StartOrder() if names else who_starts(survey, run, todo)
     stages = _stages(survey, run, kind, todo, starting)
     change = restored_change(survey, kept, states or {}) if kind == RESTORE else change_by(survey, run, kind, todo)

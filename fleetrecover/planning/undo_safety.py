@@ -14,7 +14,8 @@ from fleetrecover.cluster.instances import noun_for
 from fleetrecover.cluster.lineage import UndoChange, ahead_of_serving, is_original
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.runs import find_open_run, heirs, kind_of, moves, only_names
+from fleetrecover.cluster.replica import EMPTY_REVISION, By, Replica, compare
+from fleetrecover.cluster.runs import find_open_run, heirs, moves, run_of
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.diagnosis.advice import to_restore
 from fleetrecover.diagnosis.data_advice import without_survivor
@@ -45,7 +46,7 @@ def who_starts(survey: Survey, run: str, todo: Sequence[NodeFacts]) -> StartOrde
     known = {name: disk for name, disk in disks.items() if disk is not None and disk.commit is not None}
     best = max(
         known,
-        key=lambda name: ((known[name].revision or 0) > 1, known[name].commit or 0, known[name].revision or 0),
+        key=lambda name: (Replica.kept(known[name]).has_revisions, known[name].commit or 0, known[name].revision or 0),
         default=None,
     )
     not_these = {
@@ -62,9 +63,13 @@ def who_starts(survey: Survey, run: str, todo: Sequence[NodeFacts]) -> StartOrde
     }
     if best is None:
         return StartOrder(None, not_these)
-    decided, voters = known[best].commit or 0, known[best].voters
+    leader, voters = Replica.kept(known[best]), known[best].voters
     anew = _begun_anew(known)
-    behind = [name for name, disk in known.items() if name not in anew and (disk.index or 0) < decided]
+    behind = [
+        name
+        for name, disk in known.items()
+        if name not in anew and not compare(leader, Replica.kept(disk), by=By.COMMIT).contained
+    ]
     stay = [n for n in survey.healthy if ((keep := n.keep(run)) is None or not moves(n, keep))]
     without = [node.name for node in stay if node.name in (*behind, *anew)]
     if without:
@@ -87,8 +92,8 @@ def who_starts(survey: Survey, run: str, todo: Sequence[NodeFacts]) -> StartOrde
 
 def _begun_anew(known: Mapping[str, KeptData]) -> frozenset[str]:
     """Whose data has no write, where another's has: elections alone may have brought its log as far."""
-    written = any((disk.revision or 0) > 1 for disk in known.values())
-    return frozenset(name for name, disk in known.items() if written and disk.revision == 1)
+    written = any(Replica.kept(disk).has_revisions for disk in known.values())
+    return frozenset(name for name, disk in known.items() if written and disk.revision == EMPTY_REVISION)
 
 
 def _expels(node: NodeFacts, run: str, disk: KeptData | None) -> bool:
@@ -153,7 +158,7 @@ def refuse_younger(survey: Survey, run: str) -> None:
     last = younger[-1]
     after = f"run {last} came after {run} on the same nodes"
     try:
-        refuse_repair(survey, last, kind_of(keep for node in survey.nodes if (keep := node.keep(last)) is not None))
+        refuse_repair(survey, last, run_of(survey, last).kind)
     except Refused as refused:
         raise Refused(
             f"{after}, and cannot be taken back itself: {refused.message}", hint=_back_to(survey, run)
@@ -209,7 +214,7 @@ def refuse_repair(survey: Survey, run: str, kind: str) -> None:
     It is put back all the same where it is ahead of what serves: then those who voted had forgotten it; and what was begun
     for that is finished. A run that gave containers their names back, and no more, voted nobody in or out.
     """
-    if only_names(survey, run):
+    if run_of(survey, run).names_only:
         return
     keeps = [keep for node in survey.nodes if node.accessible and (keep := node.keep(run)) is not None]
     if (

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from fleetrecover.cluster.instances import own_container, standing_container
+from fleetrecover.cluster.replica import Replica
 from fleetrecover.cluster.supervisors import manager_of
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.result import Diagnosis
@@ -73,7 +74,7 @@ def log_document(node: NodeFacts) -> dict[str, Any] | None:
     if log is None:
         damaged = node.log_problem is not None and node.log_problem.kind == "corrupt"
         return {"term": None, "index": None, "commit": None, "sound": False, "torn": False} if damaged else None
-    ahead = node.db is not None and node.db.stable and node.db.consistent_index > log.last.index
+    ahead = Replica.on_disk(node).db_ahead_of_log
     return {
         "term": log.last.term,
         "index": log.last.index,

@@ -44,7 +44,8 @@ def may_miss(choice: Choice, survey: Survey, known: Sequence[ClusterMember]) -> 
     if survivor.log is not None and survivor.log.hard_state.term > survivor.log.last.term:
         failed = survivor.log.hard_state.term - survivor.log.last.term
         sentences.append(
-            f"{choice.survivor} was without quorum for a while: after its last write it took part in {counted(failed, 'election')} "
+            f"{choice.survivor} was without quorum for a while: after its last write "
+            f"it took part in {counted(failed, 'election')} "
             "that nobody won, so that write may be older than its files say"
         )
     return tuple(sentences)

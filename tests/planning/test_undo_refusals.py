@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.runs import closed_runs, kind_of, only_names
+from fleetrecover.cluster.runs import closed_runs, kind_of, run_of
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.errors import Refused
 from fleetrecover.facts import (
@@ -153,7 +153,7 @@ def test_a_run_that_only_gave_names_back_did_so_everywhere() -> None:
 
     for keeps, names in (((), False), ((True,), True), ((True, False), False), ((False, False), False)):
         nodes = [serving(number, named(only)) for number, only in enumerate(keeps, 1)]
-        assert only_names(survey(*nodes, node(9)), RUN) is names
+        assert run_of(survey(*nodes, node(9)), RUN).names_only is names
 
 
 def test_which_runs_are_over() -> None:

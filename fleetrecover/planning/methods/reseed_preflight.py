@@ -27,7 +27,7 @@ from fleetrecover.cluster.instances import called, derived, noun_for, own_contai
 from fleetrecover.cluster.members import ClusterMember, host_of_url, port_of_url, seats_of
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.placement import misplaced
-from fleetrecover.cluster.replica import is_empty, rebootstrapped
+from fleetrecover.cluster.replica import Replica, rebootstrapped
 from fleetrecover.cluster.supervisors import units_of
 from fleetrecover.cluster.versions import version_of
 from fleetrecover.errors import FleetRecoverError
@@ -224,7 +224,7 @@ def _data(survey: Survey, survivor: NodeFacts, log: Log) -> Iterator[Refusal]:
     name, db = survivor.name, survivor.db
     if db is None:
         yield Refusal(name, "no-database", f"{name}'s database cannot be read")
-    elif db.consistent_index > log.last.index:
+    elif Replica.on_disk(survivor).applied_past_log:
         text = f"{name}'s database has applied entry {db.consistent_index}, its log ends at {log.last.index}"
         yield Refusal(name, "database-ahead", text)
     if db is not None and db.downgrade:
@@ -262,7 +262,7 @@ def _host(survey: Survey, node: NodeFacts, member: ClusterMember, survivor: Node
     foreign = [c for c in node.theirs if c.armed and c.vanishes]
     if foreign:
         yield Refusal(name, "cannot-fence", f"{name}: container {foreign[0].name} would be gone when it is stopped")
-    if node.log is not None and node.log.node_id != member.id and not is_empty(node):
+    if node.log is not None and node.log.node_id != member.id and not Replica.of(node).is_empty:
         text = f"{name}'s data is that of member {node.log.node_id:x}, and the host is member {member.id:x}"
         yield Refusal(name, "other-member", text)
     if data is None:
