@@ -304,15 +304,7 @@ class _Run:
             if host.name not in plan.left_out and host.name not in self.failures
         )
         away = dict(plan.left_out) | {name: error.message for name, error in self.failures.items()}
-        self.means.events.note("checking the result with a fresh survey")
-        logs = reads_all(survey, plan)
-        foretell(self.means.memory, survey, () if logs else hosts)
-
-        def wanted(seen: Survey) -> Expectation:
-            known = expectation(survey, hosts, away, proof_of(seen, plan))
-            return replace(known, before=self.seen, dead=self.wish.dead)
-
-        seen, judgement = self.verify(wanted, logs=logs)
+        seen, judgement = self.verify_members(survey, plan, hosts, away)
         if not judgement.ok:
             gone = [seen.node(name) for name in hosts if not seen.node(name).accessible]
             away |= {node.name: trouble.message for node in gone if (trouble := node.problem or node.cli_problem)}
@@ -346,6 +338,20 @@ class _Run:
             excluded=self.excluded,
             again=once_more(seen, told.diagnosis.seats, self.wish.dead),
         )
+
+    def verify_members(
+        self, survey: Survey, plan: Plan, hosts: tuple[str, ...], away: dict[str, str]
+    ) -> tuple[Survey, Verification]:
+        """Verify that `hosts` are healthy members, and that those in `away` are not members."""
+        self.means.events.note("checking the result with a fresh survey")
+        logs = reads_all(survey, plan)
+        foretell(self.means.memory, survey, () if logs else hosts)
+
+        def wanted(seen: Survey) -> Expectation:
+            known = expectation(survey, hosts, away, proof_of(seen, plan))
+            return replace(known, before=self.seen, dead=self.wish.dead)
+
+        return self.verify(wanted, logs=logs)
 
     def verify(self, wanted: Callable[[Survey], Expectation], *, logs: bool) -> tuple[Survey, Verification]:
         """Verify the cluster, and retry a few times while it is settling, such as when a member has yet to publish
