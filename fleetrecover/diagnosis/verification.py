@@ -1,4 +1,4 @@
-"""PURE: is the cluster whole, and is nothing left over that will hurt later. From a fresh survey, never from what was done."""
+"""Verify that the cluster is healthy and that nothing harmful is left over. It uses a fresh survey, never the record of a run."""
 
 from __future__ import annotations
 
@@ -24,12 +24,11 @@ from fleetrecover.util.text import counted
 
 @dataclass(frozen=True)
 class Expectation:
-    """What must be, beyond what every whole cluster has.
+    """What this cluster must look like, beyond being healthy.
 
-    `hosts` are those that must be members; `left_out` says why others are not. `proof` is what the survivor had, `before`
-    the best that was seen anywhere, before anything was done;
-    `policies` the restart policies that the containers had, by host. `dead` are those that a run was told: of a member on a host
-    that the inventory lacks, and that is none of them, it is no fault that it is there.
+    `hosts` must be members, and `left_out` says why other hosts are not. `proof` is the survivor's state, and `before`
+    the highest revision seen anywhere before the run. `policies` are the original restart policies by host. `dead` are
+    the run's `--dead` names: a member that is neither among them nor on an inventory host is allowed to remain.
     """
 
     hosts: tuple[str, ...]
@@ -42,10 +41,10 @@ class Expectation:
 
 @dataclass(frozen=True)
 class Hashes:
-    """hashkv of every member at one revision: host → (hash, compact revision); None where it could not be had.
+    """The hashkv of every member at one revision. `found` maps a host to (hash, compact revision), or None if that failed.
 
-    `behind`: those who answer linearizable reads and do not have that revision. `then`: what the member that gave a proof
-    says now of the proof's revision.
+    `behind` are the members that answer linearizable reads but lack that revision. `then` is the hash that the member
+    which gave the proof now reports for the proof's revision.
     """
 
     revision: int
@@ -56,9 +55,9 @@ class Hashes:
 
 @dataclass(frozen=True)
 class CheckResult:
-    """One check and what was found; `cure` is what to type where it is known.
+    """The result of one check. `cure` is the advice, if there is any.
 
-    `unknown`: it could not be made on every host. Such a check is `ok` if that does not fail the command.
+    `unknown` means that it could not be made on every host. Such a check is `ok` if that does not fail the command.
     """
 
     name: str
@@ -75,7 +74,7 @@ class CheckResult:
 
 @dataclass(frozen=True)
 class Verification:
-    """All checks. `hash_equal` is None where there was nothing to compare."""
+    """The results of all checks. `hash_equal` is None if there was nothing to compare."""
 
     checks: tuple[CheckResult, ...]
     members: tuple[str, ...]
@@ -84,12 +83,12 @@ class Verification:
 
     @property
     def ok(self) -> bool:
-        """Whether every check is good."""
+        """Whether every check passed."""
         return all(check.ok for check in self.checks)
 
 
 def judge(survey: Survey, hashes: Hashes | None, expected: Expectation) -> Verification:
-    """Judge a fresh survey."""
+    """Run every check on a fresh survey."""
     checks = [
         _members(survey, expected),
         _in_place(survey),
@@ -102,19 +101,19 @@ def judge(survey: Survey, hashes: Hashes | None, expected: Expectation) -> Verif
         _policies(survey, expected),
         _containers(survey, expected),
         _returned(survey, expected),
-        *_not_looked_at(survey),
+        *_unreadable_backups(survey),
     ]
     members = tuple(seat.label for seat in voting(live_seats(survey, survey.healthy)))
     return Verification(tuple(checks), members, _revision(survey), _equal(hashes))
 
 
 def _revision(survey: Survey) -> int:
-    """The highest that a member tells which serves; 0 where none does."""
+    """Return the highest revision of a healthy member, or 0 if there is none."""
     return max((said.revision for said in survey.serving), default=0)
 
 
-def _not_looked_at(survey: Survey) -> list[CheckResult]:
-    """That a login may not look at data, nor at what runs have kept: no fault of the cluster's, and not to be overlooked."""
+def _unreadable_backups(survey: Survey) -> list[CheckResult]:
+    """Report data and backups that the login may not read. That is not a fault of the cluster, so it does not fail."""
     told = [
         f"{node.name}: {why}" for node in survey.nodes if node.reachable and (why := lacking(node.data, write=False))
     ]
@@ -142,7 +141,7 @@ def _members(survey: Survey, expected: Expectation) -> CheckResult:
 
 
 def _in_place(survey: Survey) -> CheckResult:
-    """Each member runs on the host that its peer URL names, so that the others find it."""
+    """Check that each member runs on the host that its peer URL names, so that the others can reach it."""
     known = live_seats(survey, survey.healthy)
     told = [
         f"{one.host} runs member {one.seat.name or hex_id(one.seat.id)} of {', '.join(one.seat.peer_urls)}"
@@ -195,7 +194,7 @@ def _hash(survey: Survey, hashes: Hashes | None) -> CheckResult:
     values = {value for value in hashes.found.values() if value is not None}
     if not equal:
         told = ", ".join(f"{name}: {value}" for name, value in hashes.found.items())
-        cure = f"`fleetrecover verify` looks once more; if it stays so, {_made_equal(survey, hashes)}"
+        cure = f"`fleetrecover verify` looks once more; if it stays so, {_hash_mismatch_advice(survey, hashes)}"
         return CheckResult("same content", False, f"the hashes at revision {hashes.revision} differ: {told}", cure)
     return CheckResult(
         "same content",
@@ -204,8 +203,8 @@ def _hash(survey: Survey, hashes: Hashes | None) -> CheckResult:
     )
 
 
-def _made_equal(survey: Survey, hashes: Hashes) -> str:
-    """What is to be typed where members differ in content; the data of the one that differs from most is kept."""
+def _hash_mismatch_advice(survey: Survey, hashes: Hashes) -> str:
+    """Return the advice for members whose content differs: replace the odd one, or restore all if no majority agrees."""
     [(most, count), *_] = Counter(hashes.found.values()).most_common(1)
     if 2 * count <= len(hashes.found):
         return everybody_from_it(serves=True)
@@ -224,13 +223,13 @@ def _not_behind(survey: Survey, hashes: Hashes | None, expected: Expectation) ->
     if proof is not None and revision < proof.revision:
         return CheckResult("revision", False, f"revision {revision}; the survivor had {proof.revision}")
     if proof is not None:
-        return _as_proven(revision, proof, hashes.then if hashes else None)
+        return _matches_proof(revision, proof, hashes.then if hashes else None)
     told = f", not behind the {before.revision} that {before.host} had" if before is not None else ""
     return CheckResult("revision", True, f"revision {revision}{told}")
 
 
-def _as_proven(revision: int, proof: Proof, then: tuple[int, int] | None) -> CheckResult:
-    """Members may all agree on other content than the survivor's. After a compaction nobody can tell, and it is not said."""
+def _matches_proof(revision: int, proof: Proof, then: tuple[int, int] | None) -> CheckResult:
+    """Compare with the survivor's hash, since all members could agree on other content. A compaction prevents that."""
     if then is None or then[1] != proof.compact_revision or not proof.hash:
         return CheckResult("revision", True, f"revision {revision}, not behind the survivor's {proof.revision}")
     if then[0] != proof.hash:
@@ -241,7 +240,7 @@ def _as_proven(revision: int, proof: Proof, then: tuple[int, int] | None) -> Che
 
 
 def _returned(survey: Survey, expected: Expectation) -> CheckResult:
-    """No old member is there that could start, and nobody serves beside the cluster."""
+    """Check that there is no split brain, and that no removed member could start on its old data."""
     name = "no returned member"
     sides = split(survey)
     if sides:
@@ -304,7 +303,7 @@ def _policies(survey: Survey, expected: Expectation) -> CheckResult:
             wrong.append(f"{host}: {container.restart_policy}, was {wanted}")
         elif container.restart_policy in ("no", "") and not made_anew(node, container):
             none.append(host)
-    told = _policies_told(
+    told = _describe_policies(
         {host: standing_container(survey, survey.node(host)) for host in expected.hosts},
         f"there is no etcd {noun_for(survey)}",
     )
@@ -318,15 +317,15 @@ def _policies(survey: Survey, expected: Expectation) -> CheckResult:
             f"; without one etcd stays away after a reboot on {', '.join(none)}, as before ({command}, unless something else "
             "starts it)"
         )
-    # nothing is to be typed on a host that may be well, and was only not reached
+    # A host that was merely unreachable may be fine, so no fix is suggested for it.
     unknown = bool(away) and not wrong
     cure = "`fleetrecover diagnose` says why it was not reached" if unknown else ""
     wrong += [f"not known: {_not_reached(away)}"] if away else []
     return CheckResult("restart policies", not wrong, "; ".join(wrong) or told, cure, unknown)
 
 
-def _policies_told(found: Mapping[str, Container | None], none: str) -> str:
-    """Each policy and who has it; it is said what is, not what was: a run may have put one where there was none."""
+def _describe_policies(found: Mapping[str, Container | None], none: str) -> str:
+    """List the hosts by their present restart policy. A run may have set one where there was none."""
     hosts: dict[str, list[str]] = {}
     for host, container in found.items():
         if container is not None:
@@ -357,28 +356,28 @@ def _containers(survey: Survey, expected: Expectation) -> CheckResult:
 
 
 def whole_fleet(survey: Survey) -> Expectation:
-    """Every host of the inventory a member, and each with the restart policy that is its own."""
+    """Expect every host of the inventory to be a member with its original restart policy."""
     wanted = expectation(survey, tuple(node.name for node in survey.nodes), {}, None)
     return replace(wanted, before=best_at_rest(survey))
 
 
 def expectation(survey: Survey, hosts: tuple[str, ...], left_out: dict[str, str], proof: Proof | None) -> Expectation:
-    """What a whole cluster of these hosts must look like; restart policies as the runs under way recorded them."""
+    """Expect these hosts to be members, with the restart policies that the open runs have recorded."""
     policies = {}
     for name in hosts:
         node = survey.node(name)
         own = own_container(survey, node)
-        # one that carries the force flag is rebuilt, and the new one gets the fleet's policy: its own was taken by hand
+        # A container with the force flag is recreated with the fleet's policy, because its own was removed by hand.
         if own is not None and not (own.forced and true_policy(node, own) in ("no", "")):
             policies[name] = true_policy(node, own)
     return Expectation(hosts=hosts, left_out=left_out, proof=proof, policies=policies)
 
 
 def best_seen(survey: Survey, diagnosis: Diagnosis, wish: RecoverOptions | None = None) -> SeenRevision | None:
-    """The greatest revision that a disk or an etcd tells of; None where none does.
+    """Return the highest revision that any disk or etcd reports, or None.
 
-    What was given up with open eyes does not count: by `--survivor`, or by a run that has set the other data aside. That a
-    run under way has chosen somebody is no such word.
+    Data that the operator gave up does not count: with `--survivor`, or through a run that has backed it up. An open
+    run's own choice of a survivor is not such a decision.
     """
     choice, run = diagnosis.choice, diagnosis.open_run
     named = run is None or not run.pinned or (wish is not None and wish.survivor is not None)

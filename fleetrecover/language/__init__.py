@@ -1,7 +1,8 @@
-"""What a person reads, in the person's language; JSON, the journal and logs stay English.
+"""Translate what the operator reads. JSON, the journal and logs stay in English.
 
-No message is marked where it is made. Each is translated where it goes out, as a finished text: `told` finds the template that it
-was made of. English costs nothing: no catalogue is read, and every function here gives back what it got.
+Text is translated when it is printed, by `told`. A `Message` is looked up by its template, and any other text is
+matched against the catalogue (docs/decisions/0024). In English no catalogue is loaded, and every function returns its
+argument.
 """
 
 from __future__ import annotations
@@ -19,17 +20,17 @@ LANGUAGES = ("en", "zh")
 
 
 class Translated(str):
-    """Text that is in the reader's language already."""
+    """Text that is already in the operator's language."""
 
     __slots__ = ()
 
 
-class _Spoken:
+class _Current:
     reader: Translator | None = None
 
 
 def of_words(words: Sequence[str], environment: Mapping[str, str]) -> str:
-    """The language of a command line: what `--lang` says, else the locale's. What is none of ours is left to the parser.
+    """Return the language of a command line: that of `--lang`, else the locale's. The parser rejects unknown ones later.
 
     >>> of_words(["--lang", "zh", "diagnose"], {}), of_words(["--lang=en"], {"LANG": "zh_CN"})
     ('zh', 'en')
@@ -43,23 +44,23 @@ def of_words(words: Sequence[str], environment: Mapping[str, str]) -> str:
 
 
 def speak(language: str) -> None:
-    """From now on tell people in that language: help, messages, reports."""
+    """Set the language of help, messages and reports."""
     if language != "zh":
-        _Spoken.reader = None
+        _Current.reader = None
         return
     from fleetrecover.language.reader import chinese  # noqa: PLC0415 - English loads no catalogue
 
-    _Spoken.reader = chinese()
+    _Current.reader = chinese()
 
 
 def spoken() -> Translator | None:
-    """What translates; None in English."""
-    return _Spoken.reader
+    """Return the current translator, or None for English."""
+    return _Current.reader
 
 
 def told(text: str) -> str:
-    """A finished text in the reader's language. What no template is known for stays English."""
-    reader = _Spoken.reader
+    """Translate a text into the current language. Text without a catalogue entry stays in English."""
+    reader = _Current.reader
     return text if reader is None or isinstance(text, Translated) else reader.told(text)
 
 

@@ -1,4 +1,4 @@
-"""Reads a gettext catalogue (`.po`): ids, translations and contexts; no plurals, since templates need none."""
+"""Read a gettext catalogue (`.po`): IDs, translations and contexts. Templates need no plural forms."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ KEYWORDS = ("msgctxt", "msgid", "msgstr")
 
 @dataclass(frozen=True)
 class Translation:
-    """One text and its translation. `context` is empty, or `word` for what is no sentence."""
+    """A text and its translation. `context` is empty for a sentence, and `word` or `anywhere` for a single term."""
 
     text: str
     translation: str
@@ -24,10 +24,10 @@ class Translation:
 
 
 def read(text: str) -> Iterator[Translation]:
-    r"""Every entry but the head's.
+    r"""Yield every entry except the header.
 
     >>> list(read('msgid ""\nmsgstr "x"\n\nmsgctxt "word"\nmsgid "no"\nmsgstr "无"\n'))
-    [Entry(text='no', translation='无', context='word')]
+    [Translation(text='no', translation='无', context='word')]
     """
     found: dict[str, str] = {}
     word = ""
@@ -48,8 +48,8 @@ def read(text: str) -> Iterator[Translation]:
 
 
 def catalogue(language: str) -> Iterator[Translation]:
-    """The entries of a language's catalogue."""
-    return read(files(__package__).joinpath(f"{language}.po").read_text(encoding="utf-8"))  # also out of an archive
+    """Yield the entries of a language's catalogue."""
+    return read(files(__package__).joinpath(f"{language}.po").read_text(encoding="utf-8"))  # works in a zipapp too
 
 
 keep_old_names(__name__)

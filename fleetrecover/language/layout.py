@@ -1,4 +1,4 @@
-"""Tables, labels and line breaks where characters are two columns wide and words have no spaces between them."""
+"""Tables, labels and line breaks for a script whose characters are two columns wide and whose words have no spaces."""
 
 from __future__ import annotations
 
@@ -12,21 +12,21 @@ from rich.cells import cell_len
 from fleetrecover.language import spoken
 
 NAMES = frozenset({"node", "host", "name", "run", "cluster", "snapshot", "file"})
-"""Titles of the columns whose cells are names: no translation touches them."""
+"""The titles of the columns that hold names, which are never translated."""
 
 LEAST = 8
 """A label narrower than this is part of its sentence."""
 
 CLOSING = "，。；：）、！？”』」》…"
-"""What no line may begin with."""
+"""Characters that must not start a line."""
 OPENING = "（“『「《"
-"""What no line may end with."""
+"""Characters that must not end a line."""
 PIECE = re.compile(rf"[{OPENING}]*(?:`[^`]*`|[^\s\u2e80-\u9fff\uff00-\uffef“”…]+|[^\s])[{CLOSING}]*")
-"""What stays together: a command, a word of letters, or one character, with its marks."""
+"""A unit that is not broken: a command, a Latin word or one character, with its punctuation."""
 
 
 def tabled(columns: Sequence[Any], rows: Sequence[Any]) -> tuple[Sequence[Any], Sequence[Any]]:
-    """A table's columns and rows in the reader's language; they are those of report/tables.py, which stands above."""
+    """Translate a table's columns and rows. Their types are in report/tables.py, which this layer cannot import."""
     reader = spoken()
     if reader is None:
         return columns, rows
@@ -43,7 +43,7 @@ def tabled(columns: Sequence[Any], rows: Sequence[Any]) -> tuple[Sequence[Any], 
 
 
 def labelled(text: str, width: int) -> str:
-    """A text for a person, whose first `width` columns may be a label with spaces behind it, which stays as wide."""
+    """Translate a text whose first `width` columns may be a padded label, and keep the label's width."""
     reader = spoken()
     if reader is None:
         return text
@@ -53,12 +53,12 @@ def labelled(text: str, width: int) -> str:
 
 
 def wide(text: str) -> bool:
-    """Whether a text has characters that fill two columns."""
+    """Return whether a text has double-width characters."""
     return not text.isascii() and re.search(r"[\u2e80-\u9fff\uff00-\uffef]", text) is not None
 
 
 def wide_lines(text: str, width: int, first: str, then: str) -> list[str]:
-    """Lines of at most `width` columns, broken between characters; a command stays together where it fits on a line."""
+    """Wrap a text between characters into lines of at most `width` columns. A command is not broken if it fits on a line."""
     lines: list[str] = []
     line, begun = first, False
     end = 0
@@ -66,9 +66,8 @@ def wide_lines(text: str, width: int, first: str, then: str) -> list[str]:
         between = text[end : found.start()]
         end = found.end()
         pieces = [found[0]]
-        if cell_len(found[0]) > width - cell_len(
-            then
-        ):  # a command that no line can hold goes on after a backslash, as sh reads it
+        if cell_len(found[0]) > width - cell_len(then):
+            # A command that is too long for any line continues after a backslash, so that it can still be pasted.
             pieces = re.findall(r"\S+\s*", found[0])
         for at, piece in enumerate(pieces):
             gap = between if not at else ""

@@ -1,4 +1,4 @@
-"""A page for the post-mortem in the reader's language: its texts are translated in the finished tree."""
+"""Translate the HTML report, in its finished element tree."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from xml.etree.ElementTree import Element
 from fleetrecover.language import spoken
 
 VERBATIM = frozenset({"pre", "code", "style"})
-"""What holds commands, or nothing that is read."""
+"""The tags that hold commands or styles."""
 
 
 def told_page(page: Element) -> Element:
-    """The page itself, its texts in the reader's language."""
+    """Translate the texts of a page in place, and return the page."""
     reader = spoken()
     if reader is None:
         return page

@@ -2,9 +2,63 @@
 
 from __future__ import annotations
 
-from fleetrecover.diagnosis.finding import Finding, Severity, ranked
+from importlib import import_module
+
+import pytest
+
+from fleetrecover.checks.table import ALL
+from fleetrecover.cluster.options import Remedy
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, forbidding, ranked
+from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
+from fleetrecover.diagnosis.suggestions import Rerun, recover_from, suggest, with_dead
+from tests.test_layers import modules_of
 
 
 def test_the_worst_comes_first_and_each_once() -> None:
     error, warning, info = (Finding(each, None, "c", "m") for each in (Severity.ERROR, Severity.WARNING, Severity.INFO))
     assert ranked([info, warning, error, info]) == (error, warning, info)
+
+
+def test_a_code_is_declared_once():
+    with pytest.raises(ValueError, match="'clock' is declared twice"):
+        FindingType("clock", Severity.INFO, "another text")
+
+
+def test_a_variant_has_the_code_and_the_consequences_of_its_type():
+    finding = AUTH_ENABLED.variant("{node} wants a user", "run `{recover}`").on("n1")
+    assert (finding.code, finding.message, finding.advice) == (
+        "auth-enabled",
+        "n1 wants a user",
+        "run `fleetrecover recover`",
+    )
+    assert forbidding("reset", [finding]) is finding
+    assert forbidding("start", [finding]) is None
+
+
+def declared_types():
+    return [
+        value
+        for name in modules_of("diagnosis", "checks", "planning", "snapshots")
+        for value in vars(import_module(name)).values()
+        if isinstance(value, FindingType)
+    ]
+
+
+def test_every_type_names_a_check_and_remedies_that_exist():
+    """A misspelt remedy would forbid nothing."""
+    rows = {check.name: check for check in ALL}
+    for declared in declared_types():
+        assert declared.check == "cluster" or declared.code in rows[declared.check].codes
+        assert set(declared.forbids) <= {remedy.value for remedy in Remedy}
+
+
+def test_dead_hosts_are_added_to_suggested_commands_only():
+    nested = suggest("`{recover}`", recover=recover_from("n1"))
+    declared = Rerun(("recover",), ("n2",))
+    advice = suggest(
+        "{first}, `{recover}` or `{other}`; {log}", first=nested, other=declared, log="`fleetrecover recover`"
+    )
+    assert with_dead(advice, ("old host",)) == (
+        "`fleetrecover recover --survivor n1 --dead 'old host'`, `fleetrecover recover --dead 'old host'` or "
+        "`fleetrecover recover --dead n2`; `fleetrecover recover`"
+    )
