@@ -1,7 +1,7 @@
 """Translate what the operator reads. JSON, the journal and logs stay in English.
 
 Text is translated when it is printed, by `told`. A `Message` is looked up by its template, and any other text is
-matched against the catalogue (docs/decisions/0024). In English no catalogue is loaded, and every function returns its
+matched against the catalogue. In English no catalogue is loaded, and every function returns its
 argument.
 """
 

@@ -1,4 +1,4 @@
-"""PURE: from the files that were found to one row for each distinct content: what it is, where, and what it would lose."""
+"""Group snapshot files into one row for each distinct content, with its locations and what restoring it would lose."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from fleetrecover.snapshots.archive import ArchiveKind, base_name
 
 LOCAL = "(here)"
 NOT_SNAPSHOTS = ("pki.bundle.tar.gz",)
-"""Files that RKE keeps in the same directory and that are no snapshots."""
+"""Other files that RKE keeps in the snapshot directory."""
 
 _TIME = re.compile(
     r"(?<!\d)(?P<year>\d{4})-?(?P<month>\d\d)-?(?P<day>\d\d)[T_ -]"
@@ -26,11 +26,11 @@ _TIME = re.compile(
     r"(?P<zone>Z|[+-]\d\d[:_.-]?\d\d)?"
 )
 _UNIX = re.compile(r"-(1\d{9})(\.zip)?$")
-"""Seconds since the epoch at the end of a name: K3s and RKE2 name theirs so."""
+"""The Unix time at the end of a K3s or RKE2 snapshot's name."""
 
 
 class SnapshotState(StrEnum):
-    """How much a snapshot file is worth."""
+    """Whether a snapshot file can be restored."""
 
     WHOLE = "whole"
     UNCHECKED = "no checksum"  # a raw database: restore needs --skip-hash-check, and it may lag behind its log
@@ -40,9 +40,9 @@ class SnapshotState(StrEnum):
 
 @dataclass(frozen=True)
 class SnapshotCopy:
-    """One file. `node` is None for the local directory; `mtime` in seconds since the epoch; `size` of the file, bytes.
+    """One file. `node` is None for the local directory, `mtime` is in seconds since the epoch, and `size` in bytes.
 
-    `identity` is the SHA-256 of the database without its checksum, "" where it could not be read.
+    `identity` is the SHA-256 of the database without its checksum, or "" if it could not be read.
     """
 
     node: str | None
@@ -64,18 +64,18 @@ class SnapshotCopy:
 
     @property
     def where(self) -> str:
-        """The node's name, or that it lies here."""
+        """The node's name, or LOCAL."""
         return self.node or LOCAL
 
     @property
     def time(self) -> datetime:
-        """When it was taken: as its name says, else when the file was last written."""
+        """The time in its name, else the file's modification time."""
         return named_time(self.name) or datetime.fromtimestamp(self.mtime, UTC)
 
 
 @dataclass(frozen=True)
 class RestoreLoss:
-    """What restoring it would lose against the best survivor. None where one of the two is not known."""
+    """What a restore would lose compared with the best survivor. A value is None if either side is unknown."""
 
     revisions: int | None
     minutes: float | None
@@ -83,7 +83,7 @@ class RestoreLoss:
 
 @dataclass(frozen=True)
 class SnapshotRow:
-    """One distinct content, and everywhere it lies."""
+    """One distinct content, and all its copies."""
 
     files: tuple[SnapshotCopy, ...]
     newest: bool = False
@@ -91,35 +91,35 @@ class SnapshotRow:
 
     @property
     def first(self) -> SnapshotCopy:
-        """The file that speaks for all of them."""
+        """The copy that represents the row."""
         return self.files[0]
 
     @property
     def names(self) -> tuple[str, ...]:
-        """Its names, once each."""
+        """The distinct names of its copies."""
         return tuple(dict.fromkeys(file.name for file in self.files))
 
     @property
     def places(self) -> tuple[str, ...]:
-        """The nodes that have it, once each."""
+        """The distinct nodes that have a copy."""
         return tuple(dict.fromkeys(file.where for file in self.files))
 
     @property
     def time(self) -> datetime:
-        """The earliest time that any of its files gives: a copy is younger than what it was made from."""
+        """The earliest time of any copy, since a copy is newer than its original."""
         return min(file.time for file in self.files)
 
     @property
     def state(self) -> SnapshotState:
-        """How much it is worth."""
+        """Whether it can be restored."""
         return self.first.state
 
 
 @dataclass(frozen=True)
 class LatestData:
-    """The best survivor, or the living cluster: how far it is, and when it last wrote (None: not known).
+    """The revision and last write time of the best survivor or the available cluster; None where unknown.
 
-    `raised`: by how much a restore has raised its revisions.
+    `raised` is the amount by which a restore has bumped its revision.
     """
 
     node: str
@@ -130,7 +130,7 @@ class LatestData:
 
 @dataclass(frozen=True)
 class Catalogue:
-    """All rows, the newest first. `problems` are nodes that could not be looked at, by name, with the reason."""
+    """All rows, newest first. `problems` are the nodes that could not be listed, each with the reason."""
 
     rows: tuple[SnapshotRow, ...]
     best: LatestData | None
@@ -138,7 +138,7 @@ class Catalogue:
 
     @property
     def newest(self) -> SnapshotRow | None:
-        """The newest whole one."""
+        """The newest row whose checksum is OK."""
         return next((row for row in self.rows if row.newest), None)
 
 
@@ -168,12 +168,12 @@ def named_time(name: str) -> datetime | None:
 
 
 def by_age(now: datetime) -> Callable[[SnapshotRow], tuple[bool, datetime]]:
-    """What snapshots are ordered by, the oldest first. A time that is yet to come was given by a clock that was ahead: oldest."""
+    """Return the sort key for oldest first. A time in the future comes from a wrong clock, and sorts as oldest."""
     return lambda row: (row.time <= now + AHEAD, row.time)
 
 
 AHEAD = timedelta(minutes=5)
-"""By so much the clocks of nodes and bastion may differ."""
+"""The clock skew that is tolerated between the nodes and the bastion."""
 
 
 def make_catalogue(
@@ -182,7 +182,7 @@ def make_catalogue(
     problems: Sequence[tuple[str, str]] = (),
     now: datetime | None = None,
 ) -> Catalogue:
-    """Group by content, order by time, mark the newest, reckon what each would lose. Without `now` every time is believed."""
+    """Group files by content, sort by time and work out each row's loss. Without `now`, future times are accepted."""
     groups: dict[object, list[SnapshotCopy]] = {}
     for number, file in enumerate(files):
         key = (file.identity, file.state) if file.identity else number
@@ -195,22 +195,22 @@ def make_catalogue(
 
 
 def loss(row: SnapshotRow, best: LatestData | None) -> RestoreLoss | None:
-    """What this one would lose against the best survivor; below zero where it is ahead."""
+    """Return what restoring a row would lose compared with the best survivor. It is negative if the snapshot is ahead."""
     if best is None or row.state not in (SnapshotState.WHOLE, SnapshotState.UNCHECKED):
         return None
     revision = row.first.revision
     revisions = None if revision is None or best.revision is None else best.revision - revision
     if revision is not None and revisions is not None and revision < best.raised <= revisions:
-        revisions -= best.raised  # it was taken before the restore that has raised them
+        revisions -= best.raised  # the snapshot predates the restore that bumped the revision
     minutes = None if best.written is None else round((best.written - row.time).total_seconds() / 60, 1)
     return RestoreLoss(revisions, minutes)
 
 
 def select(catalogue: Catalogue, wanted: str) -> SnapshotRow:
-    """The row that is meant by a name. Raises InputError for none or several, Refused for one that is not whole.
+    """Return the row for a name. Raises InputError for none or several, and Refused if it is not intact.
 
-    RKE takes its snapshots on every node, under one name and with different contents: the name alone then means the one
-    with the most in it, and says so through `SnapshotRow.first`; `NAME@NODE` means that node's.
+    RKE takes a snapshot on every node, with one name and different contents. The name alone selects the one with the
+    most data, which `SnapshotRow.first` shows. `NAME@NODE` selects that node's.
     """
     name, at, node = wanted.rpartition("@")
     if not at or node not in {place for row in catalogue.rows for place in row.places}:

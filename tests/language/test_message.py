@@ -41,7 +41,6 @@ def test_a_message_is_translated_by_its_own_fields():
     assert Translator(ENTRIES).told(text) == "端口 2380 在 [::1] 上已关闭"
 
 
-
 def test_a_message_inside_a_finished_sentence_is_still_translated():
     message = Message("{node}: stop {node} because {reason}", node="n1", reason="n2 is down")
     translator = Translator(ENTRIES)

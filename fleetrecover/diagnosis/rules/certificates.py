@@ -62,11 +62,11 @@ def _has(node: NodeFacts, path: str) -> bool:
 RENEW = "renew it (RKE: `rke cert rotate`, Rancher: Rotate Certificates), then give the same command again"
 
 CERTIFICATE_EXPIRED = FindingType(
-    "certificate-expired", Severity.ERROR, "{certificate} expired {time}", RENEW, check="certificates"
+    "certificate-expired", Severity.ERROR, "{node}: certificate {path} expired {time}", RENEW, check="certificates"
 )
 
 NOT_YET_VALID = CERTIFICATE_EXPIRED.variant(
-    "{certificate} is not valid before {time}",
+    "{node}: certificate {path} is not valid before {time}",
     "it is {now} by {node}'s clock: set that (chrony, timedatectl), then give the same command again",
 )
 
@@ -88,9 +88,9 @@ def validity(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
         begins, ends = seconds(found.not_before) or 0.0, seconds(found.not_after) or 0.0
         # `expired` is from the time of the probe: the certificate may have become valid since.
         if found.expired and now < begins:
-            yield NOT_YET_VALID.on(node.name, certificate=where, time=found.not_before, now=iso(now))
+            yield NOT_YET_VALID.on(node.name, path=found.path, time=found.not_before, now=iso(now))
         elif found.expired and now >= ends:
-            yield CERTIFICATE_EXPIRED.on(node.name, certificate=where, time=found.not_after)
+            yield CERTIFICATE_EXPIRED.on(node.name, path=found.path, time=found.not_after)
         if found.ca_ended:
             yield CA_EXPIRED.on(node.name, certificate=where, time=found.ca_ended)
 
