@@ -10,7 +10,19 @@ from fleetrecover.cluster.histories import History, best_side
 from fleetrecover.cluster.instances import noun_for, own_container
 from fleetrecover.cluster.lineage import BackupLead, is_original, kept_parts
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.runs import ActiveRun, adopted, goes_on_with, heirs, moved, ready, replaced, undone_and_lost
+from fleetrecover.cluster.runs import (
+    ActiveRun,
+    adopted,
+    goes_on_with,
+    heirs,
+    later_runs,
+    moved,
+    ready,
+    replaced,
+    run_of,
+    runs_of,
+    undone_and_lost,
+)
 from fleetrecover.commands.shell import join
 from fleetrecover.diagnosis.advice import no_container, on_host, on_hosts, put_back, set_aside, to_restore
 from fleetrecover.diagnosis.suggestions import Rerun, recover_from, suggest
@@ -21,13 +33,13 @@ from fleetrecover.runtime import runtime_of
 
 def left_by_runs(survey: Survey, wanted: Collection[str] | None = None) -> str:
     """Return the advice that brings back the backup of the latest closed run, among `wanted` if given, or ""."""
-    closed = {keep.run for node in survey.nodes for keep in node.keeps if keep.closed}
+    closed = {run.id for run in runs_of(survey) if run.closed_anywhere}
     for run in sorted(closed if wanted is None else closed & {*wanted}, reverse=True):
-        there = [(node, keep) for node in survey.nodes if node.accessible and (keep := node.keep(run)) is not None]
+        there = [(node, keep) for node, keep in run_of(survey, run).dirs if node.accessible]
         names = ", ".join(node.name for node, keep in there if keep.original)
         if names:
             # Later runs on the same nodes have to be undone first.
-            since = {keep.run for node, _ in there for keep in node.keeps if keep.run > run and not keep.undone}
+            since = later_runs(survey, run, [node.name for node, _ in there])
             first = "".join(f"`fleetrecover undo {younger}`, then " for younger in sorted(since, reverse=True))
             return suggest(
                 "{first}`fleetrecover undo {run}` puts the data back that it keeps of {names}; then `{recover}`",

@@ -16,7 +16,7 @@ from shlex import quote
 from fleetrecover.cluster.declared_dead import resolved
 from fleetrecover.cluster.histories import by_cluster, given_up_for
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.replica import cluster_of, rebootstrapped
+from fleetrecover.cluster.replica import Replica, rebootstrapped
 from fleetrecover.cluster.runs import can_undo, find_open_run
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.quorum_held import with_quorum
@@ -111,7 +111,7 @@ def cluster_ids(survey: Survey, wish: RecoverOptions) -> dict[int, tuple[str, ..
     for node in survey.nodes:
         if node.name in dead or node.name in out:
             continue
-        own = cluster_of(node)
+        own = Replica.of(node).cluster_id
         if own is not None:
             found.setdefault(own, []).append(node.name)
     return {cluster: tuple(names) for cluster, names in found.items()}

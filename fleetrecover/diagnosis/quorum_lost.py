@@ -10,7 +10,7 @@ from fleetrecover.cluster.histories import histories
 from fleetrecover.cluster.members import ClusterMember, quorum, voting
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.placement import can_elect, misplaced
-from fleetrecover.cluster.replica import is_empty, rebootstrapped, revisions_fall
+from fleetrecover.cluster.replica import By, Replica, have_diverged, rebootstrapped
 from fleetrecover.cluster.runs import ActiveRun, adopted, regrown, replaced, undone_and_lost
 from fleetrecover.diagnosis.data_advice import left_by_runs, made_anew, restored, without_survivor
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, ranked
@@ -206,8 +206,12 @@ def _nobody_finding(choice: NoChoice, other: Choice | NoChoice | None, by_hand: 
 def _histories_finding(survey: Survey, choice: Choice | NoChoice, mute: Sequence[str]) -> Finding | None:
     """Return a finding if the readable WALs have diverged, or if empty members run beside members with data."""
     contradiction = isinstance(choice, NoChoice) and choice.contradiction
-    empty = any(is_empty(survey.node(name)) for name in mute)
-    falls = any(revisions_fall(one, other) for one, other in combinations(survey.nodes, 2) if one.log and other.log)
+    empty = any(Replica.of(survey.node(name)).is_empty for name in mute)
+    falls = any(
+        have_diverged(one, other, By.REVISION_ORDER)
+        for one, other in combinations(survey.nodes, 2)
+        if one.log and other.log
+    )
     sides = histories(survey) if contradiction or empty or falls else ()
     if len(sides) < 2:
         return None

@@ -8,7 +8,7 @@ import pytest
 
 from fleetrecover.cluster.members import seats_of
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.replica import is_empty
+from fleetrecover.cluster.replica import Replica
 from fleetrecover.cluster.runs import close_stale, find_open_run
 from fleetrecover.diagnosis.diagnose import cluster_ids, diagnose
 from fleetrecover.diagnosis.result import Verdict
@@ -436,9 +436,9 @@ class TestAhead:
         received = node(
             2, replace(log(2, []), snapshot=Position(2, 50), last=Position(2, 50), writes=0), db=database(1)
         )
-        assert not is_empty(received)
-        assert is_empty(replace(received, log=log(2, [(1, 3)], writes=0)))
-        assert not is_empty(node(3, None)), "nothing is known of it"
+        assert not Replica.of(received).is_empty
+        assert Replica.of(replace(received, log=log(2, [(1, 3)], writes=0))).is_empty
+        assert not Replica.of(node(3, None)).is_empty, "nothing is known of it"
 
     def test_decided_entries_or_revisions_beyond_block_each_by_itself(self) -> None:
         by_index = unseated(db=None)

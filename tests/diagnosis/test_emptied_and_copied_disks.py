@@ -9,7 +9,7 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.replica import is_empty
+from fleetrecover.cluster.replica import Replica
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.histories import same_machine
 from fleetrecover.etcd.log import Log
@@ -49,10 +49,10 @@ def test_a_snapshot_of_the_first_members_alone_tells_of_no_write(snapshot: int, 
 
 
 def test_nor_is_it_empty_where_its_database_may_have_been_restored() -> None:
-    assert is_empty(node(1, begun(5), db=database(1), containers=(container("exited"),)))
-    assert not is_empty(node(1, begun(5), db=database(9)))
-    assert not is_empty(node(1, begun(5), db=None)), "its database is not known"
-    assert not is_empty(node(1, begun(6), db=database(1)))
+    assert Replica.of(node(1, begun(5), db=database(1), containers=(container("exited"),))).is_empty
+    assert not Replica.of(node(1, begun(5), db=database(9))).is_empty
+    assert not Replica.of(node(1, begun(5), db=None)).is_empty, "its database is not known"
+    assert not Replica.of(node(1, begun(6), db=database(1))).is_empty
 
 
 def test_of_two_that_claim_to_be_one_member_an_empty_one_is_moved_away_too() -> None:

@@ -9,15 +9,18 @@ from itertools import combinations
 from fleetrecover.cluster.histories import History, as_they_serve, best_side, by_cluster
 from fleetrecover.cluster.lineage import restores
 from fleetrecover.cluster.members import addresses_of, host_of_url, own_id
-from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.replica import cluster_of, contradict, diverged, is_empty, revision_of
-from fleetrecover.cluster.runs import lies_aside
+from fleetrecover.cluster.replica import (
+    By,
+    Replica,
+    have_diverged,
+)
+from fleetrecover.cluster.runs import last_recovery, lies_aside
 from fleetrecover.diagnosis.advice import on_hosts, set_aside
 from fleetrecover.diagnosis.data_advice import from_database, go_on_from, go_on_serving, move_away, way_out
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import suggest
 from fleetrecover.etcd.membership import hex_id
-from fleetrecover.facts import NodeFacts, RunDir, Survey
+from fleetrecover.facts import NodeFacts, Survey
 
 EMPTY = "nothing-written"
 LESS = "less-than-before"
@@ -44,24 +47,17 @@ def emptied(survey: Survey, live: Sequence[NodeFacts]) -> Finding | None:
 
     The revision only falls when data is lost or an older snapshot is restored.
     """
-    revision = max(revision_of(node) or 0 for node in live)
-    last, names = _last_run(survey), ", ".join(node.name for node in live)
+    revision = max(Replica.of(node).revision or 0 for node in live)
+    last, names = last_recovery(survey), ", ".join(node.name for node in live)
     one = len(live) == 1
     restore = "`fleetrecover snapshot list` shows what can be restored"
     if last is not None and last.proof is not None and revision < last.proof.revision:
         return REVISION_FELL.on(
             None, names=names, one=one, revision=revision, run=last.run, before=last.proof.revision, restore=restore
         )
-    if all(is_empty(node) for node in live):
+    if all(Replica.of(node).is_empty for node in live):
         return CLUSTER_EMPTY.on(None, names=names, one=one, restore=restore)
     return None
-
-
-def _last_run(survey: Survey) -> RunDir | None:
-    """Return the latest finished reset or restore that was not undone, preferably from the node that has its proof."""
-    keeps = [keep for node in survey.nodes for keep in node.keeps if keep.pin and keep.pin.kind != Remedy.REPAIR]
-    over = [keep for keep in keeps if keep.finished and not keep.undone]
-    return max(over, key=lambda keep: (keep.run, keep.proof is not None), default=None)
 
 
 Sign = Callable[[NodeFacts], Hashable | None]
@@ -113,10 +109,14 @@ def _compared(survey: Survey, one: NodeFacts, other: NodeFacts) -> Finding | Non
 
 def _sides(survey: Survey, one: NodeFacts, other: NodeFacts) -> tuple[History, ...]:
     """Return the two nodes' histories, each with the other nodes that can only belong to it."""
-    rest = [n for n in survey.nodes if n.log is not None and n not in (one, other) and cluster_of(n) == cluster_of(one)]
+    rest = [
+        n
+        for n in survey.nodes
+        if n.log is not None and n not in (one, other) and Replica.of(n).cluster_id == Replica.of(one).cluster_id
+    ]
     beside: dict[tuple[bool, bool], list[str]] = defaultdict(list)  # keyed by whether it has diverged from each
     for node in rest:
-        beside[diverged(node, one), diverged(node, other)].append(node.name)
+        beside[have_diverged(node, one), have_diverged(node, other)].append(node.name)
     alone = [(name,) for name in beside[True, True]]
     return by_cluster(survey, ((one.name, *beside[False, True]), (other.name, *beside[True, False]), *alone))
 
@@ -162,14 +162,14 @@ def _copied(keeps: NodeFacts, node: NodeFacts) -> bool:
 
 
 def _of_two_histories(one: NodeFacts, other: NodeFacts) -> bool:
-    return one.log is not None and other.log is not None and contradict(one.log, other.log)
+    return one.log is not None and other.log is not None and have_diverged(one, other, By.LOG_FORK)
 
 
 def _ahead(one: NodeFacts, other: NodeFacts) -> NodeFacts | None:
     """Return the node whose WAL is ahead, or None if they are equal or one cannot be read."""
     if one.log is None or other.log is None or one.log.last == other.log.last:
         return None
-    empty = is_empty(one), is_empty(other)
+    empty = Replica.of(one).is_empty, Replica.of(other).is_empty
     if empty[0] != empty[1]:
         return other if empty[0] else one
     return one if one.log.last > other.log.last else other
@@ -198,7 +198,7 @@ def _boot(node: NodeFacts) -> Hashable | None:
 
 def _member(node: NodeFacts) -> Hashable | None:
     own = own_id(node)
-    return (cluster_of(node), own) if own else None
+    return (Replica.of(node).cluster_id, own) if own else None
 
 
 CLUSTER_BEHIND_DISK = FindingType(

@@ -22,6 +22,7 @@ from fleetrecover.cluster.instances import (
     wanted_name,
 )
 from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.runs import runs_of
 from fleetrecover.cluster.supervisors import made_anew
 from fleetrecover.diagnosis.advice import engine_advice, no_container
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity, type_of
@@ -437,8 +438,8 @@ def stray_container_findings(survey: Survey, node: NodeFacts) -> Iterator[Findin
     for helper, state in node.helpers:
         if helper != "etcd-rolling-snapshots":  # RKE keeps this one on purpose
             yield LEFTOVER_HELPER.on(node.name, helper=helper, state=state, remove=remove(helper))
-    for keep in node.keeps:
-        if keep.run.startswith("trial-"):
+    for run in runs_of(survey):
+        if run.is_trial and (keep := run.dir_on(node.name)) is not None:
             yield LEFTOVER_TRIAL.on(node.name, path=keep.path, size=keep.bytes / 1e6)
 
 

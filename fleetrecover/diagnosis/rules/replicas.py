@@ -14,12 +14,10 @@ from fleetrecover.cluster.instances import noun_for, own_container
 from fleetrecover.cluster.lineage import partings
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import (
-    contradict,
-    in_the_log_alone,
-    is_ahead,
-    is_empty,
-    revision_of,
-    unlogged,
+    By,
+    Replica,
+    compare,
+    have_diverged,
     without_database,
 )
 from fleetrecover.cluster.runs import ActiveRun
@@ -43,7 +41,11 @@ def beyond_choice(survey: Survey, wish: RecoverOptions, choice: Choice) -> Findi
         return None
     source = survey.node(choice.survivor)
     found = [survey.node(host) for host in choice.beyond]
-    found += [node for node in _unread_disk(survey, wish) if is_ahead(node, source)]
+    found += [
+        node
+        for node in _unread_disk(survey, wish)
+        if compare(Replica.on_disk(node), Replica.of(source), by=By.DATABASE).ahead
+    ]
     return _finding(survey, found, source) if found else _kept_by_a_run(survey, source)
 
 
@@ -63,7 +65,7 @@ BACKUP_AHEAD = AHEAD_OF_SURVIVOR.variant(
 
 def _kept_by_a_run(survey: Survey, source: NodeFacts) -> Finding | None:
     """Return a finding if the backup of a closed run is at a higher revision than the survivor."""
-    revision = revision_of(source)
+    revision = Replica.of(source).revision
     if source.log is None or revision is None or not History((source,)).exact:
         return None  # its WAL may hold more revisions than its database shows
     further = {p.run: p.revision for p in partings(survey, source.log.cluster_id) if p.revision > revision}
@@ -81,9 +83,7 @@ def _unread_disk(survey: Survey, wish: RecoverOptions) -> list[NodeFacts]:
     return [
         n
         for n in survey.nodes
-        if n.db is not None
-        and n.name not in wish.dead
-        and (n.log is None or (n.db.stable and n.db.consistent_index > n.log.last.index))
+        if n.db is not None and n.name not in wish.dead and (n.log is None or Replica.of(n).db_ahead_of_log)
     ]
 
 
@@ -113,12 +113,17 @@ def _restore_or_give_up(survey: Survey, best: NodeFacts, source: NodeFacts) -> s
             first=first,
             recover=recover,
         )
-    if in_the_log_alone(best, source):
+    if _ahead_only_in_log(Replica.of(best), Replica.of(source)):
         so = f"what {best.name}'s log has beyond is in no database yet, and may never have been acknowledged: keep its disk; "
         return suggest("{first}`{recover}` goes on without it", first=so + first, recover=recover)
     return suggest(
         "{restore}; to give it up: {first}`{recover}`", restore=restored(survey, best), first=first, recover=recover
     )
+
+
+def _ahead_only_in_log(one: Replica, survivor: Replica) -> bool:
+    """Return whether a log is longer than the survivor's, but its database has applied none of the extra entries."""
+    return compare(one, survivor, by=By.APPLIED).contained and compare(one, survivor, by=By.LOG_END).ahead
 
 
 def best_database(survey: Survey, wish: RecoverOptions) -> NodeFacts | None:
@@ -151,8 +156,10 @@ def beyond_pinned(survey: Survey, wish: RecoverOptions, run: ActiveRun) -> Findi
     if not found:
         return None
     names = ", ".join(node.name for node in found)
-    lacks = "on whose disk nothing was ever written" if is_empty(source) else "whose disk lacks what was decided"
-    if all(node.log is not None and contradict(node.log, source.log) for node in found):
+    lacks = (
+        "on whose disk nothing was ever written" if Replica.of(source).is_empty else "whose disk lacks what was decided"
+    )
+    if all(node.log is not None and have_diverged(node, source, By.LOG_FORK) for node in found):
         lacks = "whose disk is of another history"
     theirs = "; ".join(History((node,)).told() for node in found)
     return AHEAD_OF_RUN.on(found[0].name, run=run.run, survivor=run.survivor, lacks=lacks, names=names, theirs=theirs)
@@ -169,11 +176,12 @@ def _of_run(node: NodeFacts, source: NodeFacts, run: ActiveRun) -> bool:
 def _full(node: NodeFacts, source: NodeFacts, run: ActiveRun) -> bool:
     keep = node.keep(run.run)
     settled = keep is not None and bool(keep.original)
-    if settled or _of_run(node, source, run) or node.log is None or source.log is None or is_empty(node):
+    if settled or _of_run(node, source, run) or node.log is None or source.log is None or Replica.of(node).is_empty:
         return False
     if node.log.cluster_id != source.log.cluster_id:
         return False
-    return is_empty(source) or node.log.commit > source.log.last.index or contradict(node.log, source.log)
+    survivor = Replica.of(source)
+    return survivor.is_empty or not compare(Replica.of(node), survivor, by=By.COMMIT | By.LOG_FORK).contained
 
 
 UNLOGGED_WRITES = FindingType(
@@ -191,12 +199,14 @@ def unlogged_finding(nodes: Iterable[NodeFacts]) -> Finding | None:
     leaves the database as it is. A new member is sent the log from its start, so it lacks those writes while the cluster
     looks healthy. If the log starts with a snapshot, a new member is sent the database, and nothing is lost.
     """
-    node = next((each for each in nodes if unlogged(each)), None)
+    node = next((each for each in nodes if Replica.of(each).unlogged_revisions), None)
     if node is None:
         return None
     start = "" if node.status is not None else f"start {node.name}'s etcd, then "
     advice = start + everybody_from_it(serves=node.healthy)
-    return UNLOGGED_WRITES.on(node.name, revisions=counted(unlogged(node), "revision"), advice=advice)
+    return UNLOGGED_WRITES.on(
+        node.name, revisions=counted(Replica.of(node).unlogged_revisions, "revision"), advice=advice
+    )
 
 
 WAL_RESTARTED = FindingType(
@@ -215,12 +225,10 @@ def applies_nothing(live: Iterable[NodeFacts]) -> Finding | None:
     skipped.
     """
     for node in live:
-        db, log, said = node.db, node.log, node.status
-        if db is None or log is None or said is None or db.revision != said.revision:
-            continue
-        if db.consistent_index > max(said.commit, log.last.index):
+        replica = Replica.of(node)
+        if replica.skips_writes:
             advice = everybody_from_it(serves=True)
-            return WAL_RESTARTED.on(node.name, last=log.last.index, applied=db.consistent_index, advice=advice)
+            return WAL_RESTARTED.on(node.name, last=replica.last, applied=replica.applied, advice=advice)
     return None
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Protocol
 
 from fleetrecover.cluster.members import ClusterMember
-from fleetrecover.cluster.runs import ActiveRun, find_open_run
+from fleetrecover.cluster.runs import ActiveRun, RunState, find_open_run, run_of, runs_of
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.result import Diagnosis, blocked
 from fleetrecover.diagnosis.rules.instances import leftover_findings
@@ -36,11 +36,11 @@ UNDO_INTERRUPTED = FindingType(
 
 def half_undone(survey: Survey) -> Finding | None:
     """Return a finding if an undo was interrupted. Only that undo knows which data is where."""
-    begun = {keep.run: node.name for node in survey.nodes for keep in node.keeps if keep.undoing}
+    begun = {run.id: run.undoing_on[-1] for run in runs_of(survey) if run.state is RunState.UNDOING}
     if not begun:
         return None
     run = max(begun)
-    names = ", ".join(node.name for node in survey.nodes for keep in node.keeps if keep.run == run and keep.undoing)
+    names = ", ".join(run_of(survey, run).undoing_on)
     return UNDO_INTERRUPTED.on(begun[run], run=run, names=names)
 
 
@@ -75,10 +75,9 @@ RUN_OBSOLETE = FindingType(
 def stale_findings(survey: Survey) -> list[Finding]:
     """Report runs whose new cluster has lost its quorum again. Only those are stale on every node."""
     found = []
-    for run in sorted({keep.run for node in survey.nodes for keep in node.keeps}):
-        keeps = [keep for node in survey.nodes for keep in node.keeps if keep.run == run]
-        pin = next((keep.pin for keep in keeps if keep.pin), None)
-        if pin is not None and all(keep.stale for keep in keeps):
+    for each in runs_of(survey):
+        if each.is_stale:
+            run, pin = each.id, each.manifests[0]
             found.append(RUN_OBSOLETE.on(pin.survivor, run=run))
     return found
 
@@ -116,15 +115,11 @@ BACKUPS_REMAIN = FindingType(
 
 def backup_findings(survey: Survey) -> Iterator[Finding]:
     """Yield one note for the backups of all closed runs."""
-    back = {
-        keep.run for node in survey.nodes for keep in node.keeps if keep.undoing and not keep.undone
-    }  # being undone
-    keeps = [(node.name, keep) for node in survey.nodes if node.reachable for keep in node.keeps if keep.pin]
-    kept = [(name, keep) for name, keep in keeps if keep.closed and keep.run not in back]
+    kept = [(node.name, keep) for run in runs_of(survey) for node, keep in run.backups]
     runs = sorted({keep.run for _, keep in kept})
     if not runs:
         return
-    names = ", ".join(dict.fromkeys(name for name, _ in kept))
+    names = ", ".join(node.name for node in survey.nodes if node.name in dict(kept))
     size = sum(keep.bytes + keep.elsewhere_bytes for _, keep in kept) / 1e6
     who, word = (
         (f"run {runs[0]} keeps", runs[0]) if len(runs) == 1 else (f"{len(runs)} runs that are over keep", "--finished")

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.replica import behind_its_database, unlogged
+from fleetrecover.cluster.replica import Replica
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.replicas import applies_nothing, unlogged_finding
@@ -30,22 +30,24 @@ def judged(first: NodeFacts) -> Diagnosis:
 
 
 def test_more_revisions_than_writes_are_not_of_that_log() -> None:
-    assert [unlogged(serving(revision)) for revision in (9, 10, 11, 15)] == [0, 0, 1, 5]
+    assert [Replica.of(serving(revision)).unlogged_revisions for revision in (9, 10, 11, 15)] == [0, 0, 1, 5]
 
 
 def test_one_that_has_moved_on_since_its_log_was_read_is_not_judged_by_it() -> None:
     """A member on an empty disk: its log was read before its leader had sent it everything at once."""
     there = serving(1000)
     assert there.status is not None
-    assert unlogged(there) > 0
-    assert unlogged(replace(there, status=replace(there.status, commit=CUT.last.index + 1))) == 0
+    assert Replica.of(there).unlogged_revisions > 0
+    assert Replica.of(replace(there, status=replace(there.status, commit=CUT.last.index + 1))).unlogged_revisions == 0
 
 
 def test_at_rest_the_database_is_asked_but_not_while_it_is_written_to() -> None:
-    assert unlogged(node(1, CUT, db=database(12), **STOPPED)) == 2
-    assert unlogged(node(1, CUT, db=database(12, stable=False))) == 0
-    assert unlogged(node(1, CUT)) == 0
-    assert unlogged(replace(serving(10), db=database(12))) == 0, "what its etcd says was asked before the log was read"
+    assert Replica.of(node(1, CUT, db=database(12), **STOPPED)).unlogged_revisions == 2
+    assert Replica.of(node(1, CUT, db=database(12, stable=False))).unlogged_revisions == 0
+    assert Replica.of(node(1, CUT)).unlogged_revisions == 0
+    assert Replica.of(replace(serving(10), db=database(12))).unlogged_revisions == 0, (
+        "what its etcd says was asked before the log was read"
+    )
 
 
 @pytest.mark.parametrize(
@@ -59,8 +61,10 @@ def test_at_rest_the_database_is_asked_but_not_while_it_is_written_to() -> None:
     ],
 )
 def test_a_log_that_is_not_read_from_its_beginning_tells_nothing(unknown: Log) -> None:
-    assert unlogged(serving(99, unknown)) == 0
-    assert unlogged(serving(99, log(1, [(2, 13)], first=2, voters=(1,), writes=9))) == 0, "its first entry was not read"
+    assert Replica.of(serving(99, unknown)).unlogged_revisions == 0
+    assert Replica.of(serving(99, log(1, [(2, 13)], first=2, voters=(1,), writes=9))).unlogged_revisions == 0, (
+        "its first entry was not read"
+    )
 
 
 def test_nobody_is_brought_in_from_such_a_log() -> None:
@@ -98,11 +102,14 @@ def test_a_whole_cluster_is_not_called_undetermined_for_it() -> None:
 def test_a_log_that_ends_before_what_its_database_has_applied() -> None:
     """Where etcd takes writes meanwhile the database, which is read later, has more: that is no such thing."""
     end = CUT.last.index
-    assert behind_its_database(node(1, CUT, db=database(9, applied=end + 1)))
-    assert not behind_its_database(node(1, CUT, db=database(9, applied=end)))
-    assert not behind_its_database(node(1, CUT, db=database(9, applied=end + 1, stable=False)))
-    assert not behind_its_database(replace(serving(9), db=database(9, applied=end + 1)))
-    assert not behind_its_database(node(1, CUT)) and not behind_its_database(node(1, db=database(9, applied=99)))
+    assert Replica.of(node(1, CUT, db=database(9, applied=end + 1))).lost_wal_entries
+    assert not Replica.of(node(1, CUT, db=database(9, applied=end))).lost_wal_entries
+    assert not Replica.of(node(1, CUT, db=database(9, applied=end + 1, stable=False))).lost_wal_entries
+    assert not Replica.of(replace(serving(9), db=database(9, applied=end + 1))).lost_wal_entries
+    assert (
+        not Replica.of(node(1, CUT)).lost_wal_entries
+        and not Replica.of(node(1, db=database(9, applied=99))).lost_wal_entries
+    )
 
 
 def test_members_that_serve_an_old_database_beside_a_new_log_apply_no_write() -> None:
