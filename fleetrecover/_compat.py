@@ -401,7 +401,7 @@ MOVED: dict[str, dict[str, str]] = {
     "decide.taken_back": {
         "cluster.lineage": "Change=UndoChange change_by",
         "cluster.runs": "moves",
-        "planning.undo_safety": "Starting=StartOrder who_starts",
+        "planning.undo_start_order": "Starting=StartOrder who_starts",
     },
     "decide.times": {
         "planning.methods.estimates": (

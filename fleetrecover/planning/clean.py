@@ -17,14 +17,14 @@ from fleetrecover.steps import RemoveKept, RemoveRun, Stage, Step, stage
 
 @dataclass(frozen=True)
 class AcceptedLoss:
-    """What the operator has said may be lost, in words of his own: so many revisions or entries, or whatever it is."""
+    """The value of --accept-loss: up to `most` revisions or entries, or a loss of `unknown` size."""
 
     most: int = 0
     unknown: bool = False
 
 
 def check_kept(survey: Survey, run: str, accepted: AcceptedLoss) -> None:
-    """Raise Refused where what is kept is ahead of what serves, or it cannot be told, unless that was said to be accepted."""
+    """Raise Refused if a backup is ahead of the running cluster, or cannot be compared, unless that loss was accepted."""
     found = ahead_of_serving(survey, run)
     if found.count > accepted.most:
         raise Refused(
@@ -41,7 +41,7 @@ def check_kept(survey: Survey, run: str, accepted: AcceptedLoss) -> None:
 
 @dataclass(frozen=True)
 class CleanPlan:
-    """What `clean` would remove. `notes` are to be told before somebody says yes."""
+    """Everything that `clean` would remove. `notes` are shown before the confirmation."""
 
     run: str
     cluster: str
@@ -51,27 +51,29 @@ class CleanPlan:
 
     @property
     def bytes(self) -> int:
-        """All the space that it frees."""
+        """The disk space that it frees on all nodes."""
         return sum(self.frees.values())
 
 
 def make_clean(survey: Survey, run: str) -> CleanPlan:
-    """What is to be removed: the run's directories, and the containers that it set aside. Raises Refused.
+    """Return the plan that removes a run's directories and backed-up containers. Raises Refused unless the run is
+    closed.
 
-    The run must be closed on every node that can be seen. One that was killed between two nodes' last marks is finished on
-    the first only: that is told. What it keeps is compared with what serves by `check_kept`.
+    A run that was killed while closing is marked as finished on some nodes only; that is allowed, with a note.
+    `check_kept` separately compares the backups with the running cluster.
     """
-    kept = [(node, keep) for node in survey.nodes if (keep := node.keep(run)) is not None]
-    taken_back = any(keep.undone or keep.undoing for _, keep in kept)
-    open_on = [node.name for node, keep in kept if not keep.closed]
+    kept = [(node, run_dir) for node in survey.nodes if (run_dir := node.keep(run)) is not None]
+    taken_back = any(run_dir.undone or run_dir.undoing for _, run_dir in kept)
+    open_on = [node.name for node, run_dir in kept if not run_dir.closed]
+    # An unfinished undo still needs the backups.
     if taken_back and open_on:
         raise Refused(
             f"run {run} is being taken back, and not yet on {', '.join(open_on)}; nothing was removed",
             hint=f"end that first: fleetrecover undo {run}",
         )
-    if not any(keep.closed for _, keep in kept):
+    if not any(run_dir.closed for _, run_dir in kept):
         how = "finish it with `fleetrecover recover`"
-        repairs = kind_of(keep for _, keep in kept) == Remedy.REPAIR and bool(survey.healthy)
+        repairs = kind_of(run_dir for _, run_dir in kept) == Remedy.REPAIR and bool(survey.healthy)
         raise Refused(
             f"run {run} is neither finished nor undone; nothing was removed",
             hint=how if repairs else f"{how}, or take it back with `fleetrecover undo`",
@@ -81,9 +83,9 @@ def make_clean(survey: Survey, run: str) -> CleanPlan:
 
 
 def to_remove(survey: Survey, run: str) -> CleanPlan:
-    """What cleaning a run removes, whether or not that is allowed yet: `make_clean` checks that."""
-    kept = [(node, keep) for node in survey.nodes if (keep := node.keep(run)) is not None]
-    open_on = [node.name for node, keep in kept if not keep.closed]
+    """Return what cleaning a run would remove. `make_clean` checks whether that is allowed."""
+    kept = [(node, run_dir) for node in survey.nodes if (run_dir := node.keep(run)) is not None]
+    open_on = [node.name for node, run_dir in kept if not run_dir.closed]
     notes = [f"{name}: the run was not marked as finished there, as on the others" for name in open_on]
     notes += [
         f"{node.name} cannot be looked at: {why_unreachable(node)}; what it keeps stays there"
@@ -92,12 +94,12 @@ def to_remove(survey: Survey, run: str) -> CleanPlan:
     ]
     lanes: list[list[Step]] = []
     frees: dict[str, int] = {}
-    # those that are not marked go first: what is left of an interrupted removal is then a closed run
-    for node, keep in sorted(kept, key=lambda pair: pair[1].closed):
+    # Unmarked nodes go first, so that an interrupted clean leaves a run that is closed everywhere.
+    for node, run_dir in sorted(kept, key=lambda pair: pair[1].closed):
         paths, data = where(node, run)
         aside = tuple((c.id, c.name) for c in node.theirs if c.kept_name and c.run == run)
         lane: list[Step] = [RemoveKept(node.name, paths, data, aside)] if aside else []
-        size = keep.bytes + keep.elsewhere_bytes
+        size = run_dir.bytes + run_dir.elsewhere_bytes
         lane.append(RemoveRun(node.name, paths, data, size))
         lanes.append(lane)
         frees[node.name] = size
@@ -106,19 +108,21 @@ def to_remove(survey: Survey, run: str) -> CleanPlan:
 
 
 def _refuse_before_older(survey: Survey, run: str) -> None:
-    """What older runs keep is compared with what this one went on from, and only it knows what that was."""
-    told = any(
-        keep.pin is not None and keep.pin.kind != Remedy.REPAIR
+    """Refuse while an older run has backups: they can be compared with the cluster only through this run's record."""
+    details = any(
+        run_dir.pin is not None and run_dir.pin.kind != Remedy.REPAIR
         for n in survey.nodes
-        if (keep := n.keep(run)) is not None
+        if (run_dir := n.keep(run)) is not None
     )
     older = {
         other.id
         for other in runs_of(survey)
-        for _, keep in other.dirs
-        if other.id < run and keep.closed and (keep.original or keep.discarded or keep.withdrawn or keep.work)
+        for _, run_dir in other.dirs
+        if other.id < run
+        and run_dir.closed
+        and (run_dir.original or run_dir.discarded or run_dir.withdrawn or run_dir.work)
     }
-    if told and older:
+    if details and older:
         raise Refused(
             f"run {min(older)} keeps data, too, and how much of that serves is told by what run {run} went on from; nothing was "
             "removed",

@@ -22,15 +22,14 @@ from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.facts import RESTORE, Container, NodeFacts, RunDir, Survey, set_aside_by
 from fleetrecover.planning.undo_safety import (
-    StartOrder,
     left_behind,
     refuse_beside,
     refuse_fleeting,
     refuse_repair,
     refuse_younger,
     restored_change,
-    who_starts,
 )
+from fleetrecover.planning.undo_start_order import StartOrder, who_starts
 from fleetrecover.planning.units import RELEASE, Units, aside_targets
 from fleetrecover.runtime import remakes
 from fleetrecover.steps import (

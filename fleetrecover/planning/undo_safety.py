@@ -1,136 +1,34 @@
-"""PURE: what an undo takes out of service and what it brings back, in revisions; and who may be started after it.
+"""Refuse an undo that would do harm, and work out what it would lose.
 
-"Nothing" and "not known" are different values: where the survivor, or its proof, cannot be seen, nobody knows what clients
-have written since, and None says so.
+Zero and unknown are different values: if the survivor or its proof cannot be read, the writes since the run are None.
 """
 
 from __future__ import annotations
 
 import posixpath
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 
-from fleetrecover.cluster.instances import noun_for
-from fleetrecover.cluster.lineage import UndoChange, ahead_of_serving, is_original
-from fleetrecover.cluster.members import quorum
+from fleetrecover.cluster.lineage import UndoChange, ahead_of_serving
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.replica import EMPTY_REVISION, By, Replica, compare
 from fleetrecover.cluster.runs import find_open_run, heirs, moves, run_of
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.diagnosis.advice import to_restore
 from fleetrecover.diagnosis.data_advice import without_survivor
 from fleetrecover.diagnosis.rules.instances import auto_remove
 from fleetrecover.errors import Refused
-from fleetrecover.facts import RESEED, KeptData, NodeFacts, RunDir, Survey
-
-
-@dataclass(frozen=True)
-class StartOrder:
-    """Whose container is started first, if that matters; whose is not, and why."""
-
-    first: str | None = None
-    not_these: Mapping[str, str] = field(default_factory=dict)
-
-
-# --- who is started ---
-
-
-def who_starts(survey: Survey, run: str, todo: Sequence[NodeFacts]) -> StartOrder:
-    """Who is started after the undo. Nobody may be able to begin an empty quorum, nor one that has forgotten.
-
-    A member without data would begin the cluster anew, or vote as one that has forgotten. Members that are behind what the
-    best log knows to be decided are as they may be, as long as they are too few for a quorum: else one of them has forgotten.
-    A container with the force flag makes its member the only one at each start.
-    """
-    disks = {node.name: _after(node, run) for node in survey.nodes if node.accessible}
-    known = {name: disk for name, disk in disks.items() if disk is not None and disk.commit is not None}
-    best = max(
-        known,
-        key=lambda name: (Replica.kept(known[name]).has_revisions, known[name].commit or 0, known[name].revision or 0),
-        default=None,
-    )
-    not_these = {
-        node.name: "it had no data before the run, and would begin an empty cluster; it has no restart policy now. "
-        "`fleetrecover recover` brings it in"
-        for node in todo
-        if disks.get(node.name) is None
-    }
-    not_these |= {
-        node.name: f"its {noun_for(survey, node)} carries --force-new-cluster: started, it would expel every other "
-        "member; it has no restart policy now. `fleetrecover recover` brings it in"
-        for node in todo
-        if node.name not in not_these and _expels(node, run, disks.get(node.name))
-    }
-    if best is None:
-        return StartOrder(None, not_these)
-    leader, voters = Replica.kept(known[best]), known[best].voters
-    anew = _begun_anew(known)
-    behind = [
-        name
-        for name, disk in known.items()
-        if name not in anew and not compare(leader, Replica.kept(disk), by=By.COMMIT).contained
-    ]
-    stay = [n for n in survey.healthy if ((keep := n.keep(run)) is None or not moves(n, keep))]
-    without = [node.name for node in stay if node.name in (*behind, *anew)]
-    if without:
-        beside = (
-            f"{', '.join(without)} serve without what {best} has, and it would follow them; it has no restart policy now. "
-            "`fleetrecover diagnose` shows both sides"
-        )
-        return StartOrder(None, {**{node.name: beside for node in todo}, **not_these})
-    bare = f"it has no write, unlike {best}, and would vote for any other; it has no restart policy now. "
-    not_these |= {node.name: f"{bare}`fleetrecover recover` brings it in" for node in todo if node.name in anew}
-    forgetful = [name for name in disks if disks[name] is None or name in anew]
-    if voters and len(behind) + len(forgetful) >= quorum(len(voters)):
-        lag = (
-            f"its log ends before what {best} knows to be decided, and with others it could begin a quorum without it; it has no "
-            f"restart policy now. `fleetrecover diagnose` shows both sides"
-        )
-        not_these |= {node.name: lag for node in todo if node.name in behind}
-    return StartOrder(best, not_these)
-
-
-def _begun_anew(known: Mapping[str, KeptData]) -> frozenset[str]:
-    """Whose data has no write, where another's has: elections alone may have brought its log as far."""
-    written = any(Replica.kept(disk).has_revisions for disk in known.values())
-    return frozenset(name for name, disk in known.items() if written and disk.revision == EMPTY_REVISION)
-
-
-def _expels(node: NodeFacts, run: str, disk: KeptData | None) -> bool:
-    """Whether a container that ran before the run carries the force flag, on data of more than one member."""
-    keep = node.keep(run)
-    forced = keep is not None and any(c.forced and c.id in keep.ran for c in node.containers)
-    return forced and (disk is None or disk.member_id is None or disk.voters != {disk.member_id})
-
-
-def _after(node: NodeFacts, run: str) -> KeptData | None:
-    """What will lie in place on a node; None for nothing. What cannot be read is something of which nothing is known."""
-    keep = node.keep(run)
-    if keep is not None and keep.original:
-        return next((data for data in keep.kept or () if is_original(data)), KeptData(keep.path))
-    if keep is not None and keep.no_data:
-        return None
-    if node.data is None:
-        return KeptData("its data directory, which could not be looked at")
-    if not node.data.has_member:
-        return None
-    log = node.log
-    if log is None:
-        return KeptData(node.data.path, node.db.revision if node.db else None)
-    voters = log.configuration_at_end.voters
-    revision = node.db.revision if node.db else None
-    return KeptData(node.data.path, revision, log.last.index, log.commit, log.cluster_id, log.node_id, voters)
+from fleetrecover.facts import RESEED, NodeFacts, RunDir, Survey
 
 
 def left_behind(survey: Survey, run: str) -> Mapping[str, str]:
-    """`hides` and `instead`: where a reseed has given its survivor's data to others, and it is gone, theirs is the last copy."""
+    """Return `hides` and `instead` for an `UndoPlan` if a reseed's survivor is lost and its targets have the last copy."""
     open_run = find_open_run(survey)
     if open_run is None or (open_run.run, open_run.method) != (run, RESEED):
         return {}
-    chief = survey.at_hand(open_run.survivor)
-    keep = chief.keep(run) if chief is not None else None
+    survivor = survey.at_hand(open_run.survivor)
+    run_dir = survivor.keep(run) if survivor is not None else None
     given = heirs(survey, run)
-    if not given or (chief is not None and (chief.has_member or (keep is not None and keep.original))):
+    if not given or (survivor is not None and (survivor.has_member or (run_dir is not None and run_dir.original))):
         return {}
     names = ", ".join(node.name for node in given)
     return {
@@ -140,15 +38,15 @@ def left_behind(survey: Survey, run: str) -> Mapping[str, str]:
 
 
 def refuse_younger(survey: Survey, run: str) -> None:
-    """What a younger run has kept is what this one has made. Where this one is undone already nothing is touched."""
+    """Refuse while a later run is in effect on the same nodes: its backups are this run's result."""
     younger = sorted(
         {
-            keep.run
+            run_dir.run
             for node in survey.nodes
-            for keep in node.keeps
-            if keep.run > run
-            and not keep.undone
-            and keep.containers
+            for run_dir in node.keeps
+            if run_dir.run > run
+            and not run_dir.undone
+            and run_dir.containers
             and (own := node.keep(run)) is not None
             and not own.undone
         }
@@ -167,8 +65,8 @@ def refuse_younger(survey: Survey, run: str) -> None:
 
 
 def _back_to(survey: Survey, run: str) -> str:
-    """How a cluster that serves goes back to what a run keeps all the same."""
-    kept = [(node, keep) for node in survey.nodes if (keep := node.keep(run)) is not None and keep.original]
+    """Return the hint on how to go back to a run's backup by restoring it as a snapshot."""
+    kept = [(node, run_dir) for node in survey.nodes if (run_dir := node.keep(run)) is not None and run_dir.original]
     best = next(((n, k) for n, k in kept if k.pin is not None and k.pin.survivor == n.name), next(iter(kept), None))
     if best is None:
         return "`fleetrecover verify` looks whether all is well"
@@ -180,8 +78,10 @@ def _back_to(survey: Survey, run: str) -> str:
 
 
 def refuse_beside(survey: Survey, run: str, todo: Sequence[NodeFacts]) -> None:
-    """Old data is not put back on some members of a cluster whose others stay: it would vote by the same ids, with less."""
-    back = {node.name for node in todo if (keep := node.keep(run)) is not None and moves(node, keep)}
+    """Refuse to restore old data on only some members of a running cluster: they would vote under the same ids with
+    less data.
+    """
+    back = {node.name for node in todo if (run_dir := node.keep(run)) is not None and moves(node, run_dir)}
     living = any(node.name in back for node in survey.healthy)
     stay = [node for node in survey.healthy if node.accessible and node.name not in back and _since(node, run)]
     if stay and living:
@@ -193,42 +93,44 @@ def refuse_beside(survey: Survey, run: str, todo: Sequence[NodeFacts]) -> None:
 
 
 def refuse_fleeting(survey: Survey, node: NodeFacts, keep: RunDir) -> None:
-    """What a stop would destroy is not stopped; but no data is moved under it, and no other one can have its name."""
+    """Refuse if a container started with --rm is in the way. Stopping it would destroy it, but it holds a name or the
+    data.
+    """
     wanted = {keep.names.get(c.id) for c in node.containers}
     new = [c for c in node.containers if c.id not in keep.names and c.made_by != keep.run]
     in_the_way = tuple(c for c in new if c.name in wanted or (c.running and moves(node, keep)))
-    forbids = next(auto_remove(survey, replace(node, containers=in_the_way)), None)
-    if forbids is not None:
-        raise Refused(f"{forbids.message}; nothing was changed", hint=forbids.advice)
+    blocker = next(auto_remove(survey, replace(node, containers=in_the_way)), None)
+    if blocker is not None:
+        raise Refused(f"{blocker.message}; nothing was changed", hint=blocker.advice)
 
 
 def _since(node: NodeFacts, run: str) -> bool:
-    """Whether a host's member came after a run: it was away then, or that is undone there and another run has brought it in."""
-    keep = node.keep(run)
-    return keep is None or (keep.undone and any(each.run > run and not each.undone for each in node.keeps))
+    """Return whether a host joined after the run: it took no part in it, or a later run added it again."""
+    run_dir = node.keep(run)
+    return run_dir is None or (run_dir.undone and any(each.run > run and not each.undone for each in node.keeps))
 
 
 def refuse_repair(survey: Survey, run: str, kind: str) -> None:
-    """A repair changed the membership of a living cluster by its own votes: the old data is of members that are no more.
+    """Refuse to undo a repair: its backups belong to members that the running cluster has removed.
 
-    It is put back all the same where it is ahead of what serves: then those who voted had forgotten it; and what was begun
-    for that is finished. A run that gave containers their names back, and no more, voted nobody in or out.
+    It is allowed if a backup is ahead of the cluster, which has then lost data; if the undo has already begun; and if
+    the run only renamed instances.
     """
     if run_of(survey, run).names_only:
         return
-    keeps = [keep for node in survey.nodes if node.accessible and (keep := node.keep(run)) is not None]
+    run_dirs = [run_dir for node in survey.nodes if node.accessible and (run_dir := node.keep(run)) is not None]
     if (
-        all(keep.undone for keep in keeps)
-        or any(keep.undoing for keep in keeps)
+        all(run_dir.undone for run_dir in run_dirs)
+        or any(run_dir.undoing for run_dir in run_dirs)
         or kind != Remedy.REPAIR
         or not survey.healthy
         or ahead_of_serving(survey, run, originals_only=True).count
     ):
         return
     aside = [c for node in survey.nodes for c in node.containers if c.run == run and c.kept_name]
-    keeps = [keep for node in survey.nodes if (keep := node.keep(run)) is not None]
-    closed = any(keep.finished for keep in keeps)
-    if not aside and not any(keep.original or keep.partial for keep in keeps):
+    run_dirs = [run_dir for node in survey.nodes if (run_dir := node.keep(run)) is not None]
+    closed = any(run_dir.finished for run_dir in run_dirs)
+    if not aside and not any(run_dir.original or run_dir.partial for run_dir in run_dirs):
         raise Refused(
             "that run has set nothing aside, so there is nothing to put back; nothing was changed",
             hint="`fleetrecover verify` looks whether all is well" if closed else "`fleetrecover recover` finishes it",
@@ -243,18 +145,19 @@ def refuse_repair(survey: Survey, run: str, kind: str) -> None:
 
 
 def restored_change(survey: Survey, kept: Mapping[str, RunDir], states: Mapping[str, RestoreState]) -> UndoChange:
+    """Return the revisions that undoing a restore would lose and regain."""
     run = next(iter(kept.values())).run if kept else ""
     gains = ahead_of_serving(survey, run, originals_only=True).revisions if survey.healthy else 0
     return UndoChange(_restored_since(survey, kept, states), None, gains)
 
 
 def _restored_since(survey: Survey, kept: Mapping[str, RunDir], states: Mapping[str, RestoreState]) -> int | None:
-    """How many revisions were made on the restored data; 0 where none is in place."""
+    """Return the revisions written on the restored data: 0 if none is in place, None if unknown."""
     served: list[int] = []
     begun: list[int] = []
     for node in survey.nodes:
-        keep, state = kept.get(node.name), states.get(node.name)
-        if keep is None or state is None or not state.adopted or not moves(node, keep):
+        run_dir, state = kept.get(node.name), states.get(node.name)
+        if run_dir is None or state is None or not state.adopted or not moves(node, run_dir):
             continue
         found = [node.status.revision] if node.status else [node.db.revision] if node.db else []
         if not found or state.note is None:

@@ -15,7 +15,7 @@ from fleetrecover.etcd.log import Log
 from fleetrecover.facts import Container, KeptData, NodeFacts, Proof, RunDir, RunManifest, Survey
 from fleetrecover.planning import undo as u
 from fleetrecover.planning.clean import AcceptedLoss, check_kept, make_clean
-from fleetrecover.planning.undo_safety import StartOrder, who_starts
+from fleetrecover.planning.undo_start_order import StartOrder, who_starts
 from fleetrecover.steps import PutContainerBack
 from tests.fakes import surveys
 from tests.fakes.logs import log

@@ -20,7 +20,7 @@ from fleetrecover.planning.fingerprint import basis, differences
 from fleetrecover.planning.guards import blocking_finding
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
-from fleetrecover.planning.undo_safety import StartOrder
+from fleetrecover.planning.undo_start_order import StartOrder
 from fleetrecover.planning.units import HOLD, RELEASE, TOUCHING, Units, unheld
 from fleetrecover.runtime import remakes
 from fleetrecover.steps.labels import headline, limit_of
