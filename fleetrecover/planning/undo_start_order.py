@@ -35,18 +35,7 @@ def who_starts(survey: Survey, run: str, todo: Sequence[NodeFacts]) -> StartOrde
         key=lambda name: (Replica.kept(known[name]).has_revisions, known[name].commit or 0, known[name].revision or 0),
         default=None,
     )
-    held = {
-        node.name: "it had no data before the run, and would begin an empty cluster; it has no restart policy now. "
-        "`fleetrecover recover` brings it in"
-        for node in todo
-        if disks.get(node.name) is None
-    }
-    held |= {
-        node.name: f"its {noun_for(survey, node)} carries --force-new-cluster: started, it would expel every other "
-        "member; it has no restart policy now. `fleetrecover recover` brings it in"
-        for node in todo
-        if node.name not in held and _expels(node, run, disks.get(node.name))
-    }
+    held = _never_started(survey, run, todo, disks)
     if best is None:
         return StartOrder(None, held)
     leader, voters = Replica.kept(known[best]), known[best].voters
@@ -74,6 +63,25 @@ def who_starts(survey: Survey, run: str, todo: Sequence[NodeFacts]) -> StartOrde
         )
         held |= {node.name: lag for node in todo if node.name in behind}
     return StartOrder(best, held)
+
+
+def _never_started(
+    survey: Survey, run: str, todo: Sequence[NodeFacts], disks: Mapping[str, KeptData | None]
+) -> dict[str, str]:
+    """Return why a host must stay stopped whatever the others have: it has no data, or has --force-new-cluster."""
+    held = {
+        node.name: "it had no data before the run, and would begin an empty cluster; it has no restart policy now. "
+        "`fleetrecover recover` brings it in"
+        for node in todo
+        if disks.get(node.name) is None
+    }
+    held |= {
+        node.name: f"its {noun_for(survey, node)} carries --force-new-cluster: started, it would expel every other "
+        "member; it has no restart policy now. `fleetrecover recover` brings it in"
+        for node in todo
+        if node.name not in held and _expels(node, run, disks.get(node.name))
+    }
+    return held
 
 
 def _begun_anew(known: Mapping[str, KeptData]) -> frozenset[str]:
