@@ -156,7 +156,7 @@ MOVED: dict[str, dict[str, str]] = {
     "decide.absent": {"diagnosis.advice": "model_for no_container"},
     "decide.accounted": {
         "diagnosis.rules.reachability": "mute_finding",
-        "survivor.accounting": "accountable running unaccounted unasked",
+        "survivor.accounting": "accountable running=running_voters unaccounted unasked=unqueried_quorum",
     },
     "decide.agreement": {"planning.agreement": "check_agreement"},
     "decide.alarms": {"diagnosis.advice": "alarm_advice"},
@@ -188,23 +188,27 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "decide.chosen": {
         "diagnosis.rules.replicas": "SKIPPING choice_findings",
-        "survivor.evidence": "beside_a_reset choose",
+        "survivor.evidence": "beside_a_reset=discount_earlier_runs choose",
     },
     "decide.conclusion": {"planning.conclusion": "CONTENT Conclusion absent by_hand combine conclude fewer what_next"},
     "decide.dead": {
-        "cluster.declared_dead": "ANSWERED answers living_dead resolved word_for",
+        "cluster.declared_dead": (
+            "ANSWERED=SSH_RESPONDED answers=ssh_responds living_dead=dead_but_responding resolved "
+            "word_for=dead_argument_for"
+        ),
         "diagnosis.rules.reachability": "check_wish entries refuse_living_dead",
     },
     "decide.diagnosis": {
         "cluster.histories": "MOVING=FOLLOWER_SLACK",
+        "cluster.interrupted": "close_stale",
         "cluster.members": "live_seats",
         "cluster.options": "Remedy Wish=RecoverOptions",
-        "cluster.runs": "OpenRun=ActiveRun close_stale find_open_run",
+        "cluster.runs": "OpenRun=ActiveRun find_open_run",
         "diagnosis.diagnose": "cluster_ids diagnose",
         "diagnosis.finding": "Finding Severity ranked",
         "diagnosis.result": "Diagnosis Verdict",
         "diagnosis.rules.reachability": "check_wish",
-        "survivor.accounting": "unaccounted unasked",
+        "survivor.accounting": "unaccounted unasked=unqueried_quorum",
         "survivor.evidence": "candidates_of may_be_electing",
         "survivor.startable": "startable",
     },
@@ -221,25 +225,27 @@ MOVED: dict[str, dict[str, str]] = {
         ),
     },
     "decide.emptied": {"diagnosis.rules.histories": "EMPTY LESS emptied"},
-    "decide.evidence": {"survivor.evidence": "candidates_of known_seats may_be_electing"},
+    "decide.evidence": {"survivor.evidence": "candidates_of known_seats=known_members may_be_electing"},
     "decide.excluded": {"planning.conclusion": "Excluded excluded"},
     "decide.explain": {},
     "decide.feasible": {"planning.conclusion": "LEFT_OUT REFUSED feasible left_out refused sober"},
     "decide.finding": {"_legacy.findings": "said_again", "diagnosis.finding": "Finding Severity ranked"},
-    "decide.host_names": {"cluster.run_ids": "as_called_here naming_of"},
-    "decide.in_place": {"cluster.runs": "adopted evidence_moved=backup_is_evidence moved_by"},
+    "decide.host_names": {"cluster.host_names": "as_called_here=with_local_host_names naming_of"},
+    "decide.in_place": {"cluster.run_data": "adopted evidence_moved=backup_is_evidence moved_by=evidence_backup"},
     "decide.joining": {
         "_legacy.planners": "Joining",
         "planning.join": "LEARNERS=LEARNERS_SINCE chief_image=image_id_of",
     },
     "decide.kept": {
-        "cluster.lineage": "Ahead=BackupLead ahead_of_serving is_original kept_parts",
+        "cluster.lineage": "Ahead=BackupLead ahead_of_serving is_original kept_parts=backups_of",
         "diagnosis.data_advice": "left_by_runs",
         "planning.clean": "Loss=AcceptedLoss check_kept",
     },
     "decide.last_look": {"survey.verify": "reads_all"},
     "decide.leaders": {
-        "cluster.members": "DEFAULT_ELECTION LONGEST_ELECTION election_timeout followers has_just_gone leading",
+        "cluster.leaders": (
+            "DEFAULT_ELECTION LONGEST_ELECTION election_timeout followers has_just_gone=leader_just_stopped leading"
+        ),
         "diagnosis.rules.members": "led_finding other_quorum",
     },
     "decide.leftovers": {"cluster.instances": "TRIAL leftovers"},
@@ -248,14 +254,18 @@ MOVED: dict[str, dict[str, str]] = {
         "util.timestamps": "iso seconds",
     },
     "decide.managers": {
-        "cluster.supervisors": "cannot_hold held_by_others made_anew makers_of manager_of own_units",
+        "cluster.supervisors": (
+            "cannot_hold held_by_others=supervised_elsewhere made_anew=recreated_by_unit "
+            "makers_of=recreating_units manager_of own_units"
+        ),
         "diagnosis.advice": "by_unit",
         "diagnosis.rules.supervisors": "UNIT_HELD manager_finding manager_findings unit_findings",
     },
     "decide.membership": {
         "cluster.members": (
-            "PEER_PORT Seat=ClusterMember addresses_of following homes_of host_of_url logs_needed member_name "
-            "own_id peer_addresses port_of_url quorum seats seats_of seats_of_list voting"
+            "PEER_PORT Seat=ClusterMember addresses_of following=is_following_learner homes_of=voter_hosts "
+            "host_of_url logs_needed member_name own_id peer_addresses port_of_url quorum seats=locate_members "
+            "seats_of=members_of seats_of_list=members_of_list voting"
         )
     },
     "decide.method": {
@@ -268,31 +278,34 @@ MOVED: dict[str, dict[str, str]] = {
     "decide.moments": {"util.timestamps": "iso seconds"},
     "decide.node_findings": {"diagnosis.rules.instances": "leftover_findings node_findings"},
     "decide.open_run": {
-        "cluster.runs": "close_stale find_open_run superseded",
+        "cluster.interrupted": "close_stale superseded",
+        "cluster.runs": "find_open_run",
         "diagnosis.rules.runs": "restore_open run_finding stale_findings",
     },
     "decide.own": {
         "cluster.instances": (
-            "called files_on_host noun_for own_container own_name own_of standing_container unclear wanted_name"
+            "called files_on_host noun_for own_container own_name own_of standing_container=named_container "
+            "unclear=ambiguous_instances wanted_name"
         )
     },
     "decide.partings": {
+        "_legacy.replicas": "is_reset",
         "cluster.lineage": (
             "Parting=ForkPoint begun_anew_since=rebootstrapped_since forgotten=unrecorded_resets "
-            "had_more=reset_that_lost_writes had_no_more=reset_kept_all_writes is_reset last_written_term "
-            "partings"
-        )
+            "had_more=reset_that_lost_writes had_no_more=reset_kept_all_writes last_written_term "
+            "partings=fork_points"
+        ),
     },
     "decide.placement": {
         "cluster.placement": (
-            "Change=PeerUrlChange Misplaced=MisplacedMember can_elect changes detour displaced misplaced "
-            "on_a_detour wanted_urls"
+            "Change=PeerUrlChange Misplaced=MisplacedMember can_elect changes detour=temporary_url displaced "
+            "misplaced on_a_detour=are_temporary_urls wanted_urls"
         ),
         "diagnosis.rules.members": "misplaced_finding",
     },
     "decide.plan": {
         "_legacy.planners": "Maker",
-        "cluster.instances": "true_policy",
+        "cluster.instances": "true_policy=original_restart_policy",
         "commands.paths": "DEFAULT_DATA",
         "planning.fingerprint": "fingerprint",
         "planning.guards": "check_plan",
@@ -301,17 +314,18 @@ MOVED: dict[str, dict[str, str]] = {
         "planning.space": "JOIN_MARGIN",
     },
     "decide.policies": {
-        "cluster.instances": "policy_to_give true_policy",
+        "cluster.instances": "policy_to_give=replacement_restart_policy true_policy=original_restart_policy",
         "diagnosis.verification": "expectation whole_fleet",
     },
     "decide.quorum_lost": {"diagnosis.quorum_lost": "without_quorum"},
     "decide.quorum_stands": {"cluster.members": "live_seats", "diagnosis.quorum_held": "with_quorum"},
     "decide.recovering": {"_legacy.planners": "Recovering"},
     "decide.regrown": {
-        "cluster.runs": (
-            "Regrown=PostResetMembership adopted heirs inherited=seeds_outlive_survivor regrown replaced "
-            "undone_and_lost"
+        "cluster.interrupted": (
+            "Regrown=PostResetMembership heirs=seeded_nodes inherited=seeds_outlive_survivor "
+            "regrown=post_reset_membership replaced=survivor_replaced undone_and_lost=survivor_lost_after_undo"
         ),
+        "cluster.run_data": "adopted",
         "diagnosis.data_advice": "undo_without without_survivor",
     },
     "decide.renamed": {"cluster.instances": "in_place renamed"},
@@ -341,9 +355,14 @@ MOVED: dict[str, dict[str, str]] = {
         "steps": "AdoptRestored NoteRestore RestoreData SendSnapshot StartNew TrialBoot",
     },
     "decide.restored_members": {"_legacy.planners": "RestoredMembers"},
-    "decide.restores": {"cluster.lineage": "Reach=Position beyond_served raised restores"},
+    "decide.restores": {
+        "_legacy.replicas": "beyond_served",
+        "cluster.lineage": "Reach=Position raised=revision_bump restores=restore_records",
+    },
     "decide.resume": {"diagnosis.quorum_lost": "resume"},
-    "decide.returned": {"cluster.members": "Returned=ReturnedMember armed old_quorum returned_members split"},
+    "decide.returned": {
+        "cluster.returned": "Returned=ReturnedMember armed=may_start old_quorum returned_members split=split_brain"
+    },
     "decide.richer": {
         "diagnosis.data_advice": "restored",
         "diagnosis.rules.replicas": "CODE=MORE_DATA best_database beyond_choice beyond_pinned",
@@ -353,19 +372,20 @@ MOVED: dict[str, dict[str, str]] = {
     "decide.run_names": {"cluster.run_ids": "ENOUGH=MIN_SUFFIX LAST NEAREST match_run nearest"},
     "decide.same_machine": {"diagnosis.rules.histories": "Sign same_machine"},
     "decide.seen": {
-        "cluster.histories": "Seen=SeenRevision best_at_rest given_up",
+        "cluster.histories": "Seen=SeenRevision best_at_rest=highest_stopped_revision given_up=discarded_by_run",
         "diagnosis.verification": "best_seen",
     },
     "decide.sides": {
+        "_legacy.replicas": (
+            "cluster_of contradict exclude=diverged never_written=is_empty revision_of revisions_fall surely_empty"
+        ),
         "cluster.histories": (
-            "MOVING=FOLLOWER_SLACK Side=History ahead as_they_serve best_side beyond by_cluster empty_and_apart "
-            "given_up_for histories"
+            "MOVING=FOLLOWER_SLACK Side=History ahead=possibly_ahead as_they_serve=serving_nodes "
+            "best_side=best_history beyond=ahead_of_cluster by_cluster empty_and_apart=is_empty_but_diverged "
+            "given_up_for=discarded_for_survivor histories"
         ),
-        "cluster.replica": (
-            "begun_anew=rebootstrapped cluster_of contradict exclude=diverged never_written=is_empty revision_of "
-            "revisions_fall surely_empty"
-        ),
-        "cluster.runs": "lies_aside",
+        "cluster.replica": "begun_anew=rebootstrapped",
+        "cluster.run_data": "lies_aside=read_from_backup",
         "diagnosis.data_advice": "go_on_from move_away way_out",
         "diagnosis.rules.histories": "beyond_finding histories_told two_clusters two_histories",
     },
@@ -399,8 +419,8 @@ MOVED: dict[str, dict[str, str]] = {
         "survivor.electorates": "Electorates electorates",
     },
     "decide.taken_back": {
-        "cluster.lineage": "Change=UndoChange change_by",
-        "cluster.runs": "moves",
+        "cluster.lineage": "Change=UndoChange change_by=undo_change",
+        "cluster.run_data": "moves",
         "planning.undo_start_order": "Starting=StartOrder who_starts",
     },
     "decide.times": {
@@ -410,7 +430,8 @@ MOVED: dict[str, dict[str, str]] = {
         )
     },
     "decide.undo": {
-        "cluster.runs": "NODES closed_runs find_run kind_of only_names",
+        "_legacy.replicas": "only_names",
+        "cluster.runs": "NODES closed_runs find_run kind_of",
         "commands.paths": "DEFAULT_DATA",
         "planning.clean": "CleanPlan make_clean",
         "planning.undo": "UndoPlan make_undo remains started",
@@ -421,7 +442,7 @@ MOVED: dict[str, dict[str, str]] = {
         "planning.units": "HOLD RELEASE TOUCHING Units Where unheld",
     },
     "decide.unlogged": {
-        "cluster.replica": "behind_its_database unlogged",
+        "_legacy.replicas": "behind_its_database unlogged",
         "diagnosis.data_advice": "KEEP everybody_from_it",
         "diagnosis.rules.replicas": "applies_nothing unlogged_finding",
     },

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from fleetrecover.checks.base import Check, Observed, told
-from fleetrecover.cluster.supervisors import cannot_hold, held_by_others
+from fleetrecover.cluster.supervisors import cannot_hold, supervised_elsewhere
 from fleetrecover.diagnosis.finding import Finding, Severity, codes_of
 from fleetrecover.diagnosis.rules.instances import SUPERVISORS_UNKNOWN
 from fleetrecover.diagnosis.rules.supervisors import MANAGED_BY
@@ -21,7 +21,7 @@ def find(observed: Observed) -> Iterator[Finding]:
     stuck = {
         (node.name, MANAGED_BY[manager.code].code)
         for node in observed.survey.nodes
-        for _, manager in held_by_others(node)
+        for _, manager in supervised_elsewhere(node)
         if manager.starter is None or cannot_hold(node, manager.starter)
     }
     for found in told(observed, CODES):

@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from fleetrecover.cluster.members import ClusterMember, seats_of, seats_of_list
+from fleetrecover.cluster.members import ClusterMember, members_of, members_of_list
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import rebootstrapped
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import NodeFacts, Survey
 
-ANSWERED = frozenset({"host-key", "login", "sudo"})
+SSH_RESPONDED = frozenset({"host-key", "login", "sudo"})
 """Kinds of problems that prove a host is switched on, because an SSH server responded."""
 
 
@@ -48,7 +48,7 @@ def _resolve_one(survey: Survey, word: str, known: Iterable[ClusterMember]) -> s
         return under_way[word]
     by_name = _named(survey, word) if word else None  # a member that never started has an empty name
     member = by_name or next((member for member in known if member.id == _id(word)), None)
-    if member is None or (member.host is not None and answers(survey.node(member.host))):
+    if member is None or (member.host is not None and ssh_responds(survey.node(member.host))):
         past = dict(_recorded_meanings(survey, over=True)).get(word)
         if past and (member is None or _id(past) != member.id):  # else its disk has come back
             return past
@@ -64,11 +64,11 @@ def _named(survey: Survey, name: str) -> ClusterMember | None:
     for row in _memberships(survey):
         found = [member for member in row if member.name == name]
         if found:
-            return min(found, key=lambda member: member.host is not None and answers(survey.node(member.host)))
+            return min(found, key=lambda member: member.host is not None and ssh_responds(survey.node(member.host)))
     return None
 
 
-def word_for(survey: Survey, seat: ClusterMember) -> str:
+def dead_argument_for(survey: Survey, seat: ClusterMember) -> str:
     """Return the `--dead` argument for a member: its host's name, else its own name if that is unambiguous, else its id."""
     if seat.host is not None:
         return seat.host
@@ -106,19 +106,19 @@ def _memberships(survey: Survey) -> Iterator[tuple[ClusterMember, ...]]:
     bootstrapped = rebootstrapped(survey)
     for node in sorted(survey.nodes, key=lambda node: not node.healthy):
         if node.members:
-            yield seats_of_list(survey, node.members)
+            yield members_of_list(survey, node.members)
     logs = [node.log for node in survey.nodes if node.log is not None and node.name not in bootstrapped]
     for log in sorted(logs, key=lambda log: (log.last, log.commit), reverse=True):
-        yield seats_of(survey, log.configuration_at_end)
-        yield seats_of(survey, log.configuration)
+        yield members_of(survey, log.configuration_at_end)
+        yield members_of(survey, log.configuration)
 
 
-def answers(node: NodeFacts) -> bool:
+def ssh_responds(node: NodeFacts) -> bool:
     """Return whether an SSH server responds on the host, even if it refuses the login."""
-    return node.reachable or (node.problem is not None and node.problem.kind in ANSWERED)
+    return node.reachable or (node.problem is not None and node.problem.kind in SSH_RESPONDED)
 
 
-def living_dead(survey: Survey, wish: RecoverOptions) -> tuple[NodeFacts, ...]:
+def dead_but_responding(survey: Survey, wish: RecoverOptions) -> tuple[NodeFacts, ...]:
     """Return the hosts that were declared dead but respond."""
     dead = resolved(survey, wish).dead
-    return tuple(node for node in survey.nodes if node.name in dead and answers(node))
+    return tuple(node for node in survey.nodes if node.name in dead and ssh_responds(node))

@@ -18,7 +18,8 @@ from fleetrecover.cluster.replica import (
     compare,
     have_diverged,
 )
-from fleetrecover.cluster.runs import ActiveRun, lies_aside, run_of
+from fleetrecover.cluster.run_data import read_from_backup
+from fleetrecover.cluster.runs import ActiveRun, run_of
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.util.timestamps import iso
@@ -32,12 +33,12 @@ class SeenRevision:
     host: str
 
 
-def best_at_rest(survey: Survey) -> SeenRevision | None:
+def highest_stopped_revision(survey: Survey) -> SeenRevision | None:
     """Return the highest revision among stopped members. A running one may have advanced since the others were probed."""
-    return greatest_seen([n for n in survey.nodes if not n.living])
+    return highest_revision([n for n in survey.nodes if not n.living])
 
 
-def given_up(survey: Survey, run: ActiveRun | None) -> frozenset[str]:
+def discarded_by_run(survey: Survey, run: ActiveRun | None) -> frozenset[str]:
     """Return the hosts whose data the open reset has replaced. That choice was made when the run started."""
     if run is None or run.kind != Remedy.RESET:
         return frozenset()
@@ -47,7 +48,7 @@ def given_up(survey: Survey, run: ActiveRun | None) -> frozenset[str]:
     return frozenset(kept - {run.survivor})
 
 
-def greatest_seen(nodes: list[NodeFacts]) -> SeenRevision | None:
+def highest_revision(nodes: list[NodeFacts]) -> SeenRevision | None:
     """Return the highest revision on these nodes, and its host; None if none is known."""
     found = [(revision, node.name) for node in nodes if (revision := Replica.of(node).revision) is not None]
     best = max(found, key=lambda pair: pair[0], default=None)
@@ -147,14 +148,14 @@ class History:
         return "".join(parts)
 
 
-def beyond(survey: Survey, spare: Collection[str] = ()) -> tuple[NodeFacts, ...]:
+def ahead_of_cluster(survey: Survey, spare: Collection[str] = ()) -> tuple[NodeFacts, ...]:
     """Return the nodes without a quorum whose data has something that the serving cluster lacks.
 
     Member ids are ignored, because a manual reset or a replacement may have removed the members that have the data.
     `spare` are hosts whose data the operator has agreed to discard. An empty node has nothing to lose, however long its
     log.
     """
-    live = as_they_serve(survey)
+    live = serving_nodes(survey)
     if not live:
         return ()
     clusters = {Replica.of(node).cluster_id for node in live}
@@ -162,7 +163,7 @@ def beyond(survey: Survey, spare: Collection[str] = ()) -> tuple[NodeFacts, ...]
     return tuple(
         node
         for node in survey.nodes
-        if (not node.healthy or lies_aside(node))
+        if (not node.healthy or read_from_backup(node))
         and node.name not in spare
         and Replica.of(node).cluster_id in {*clusters, None}
         and not reset_kept_all_writes(survey, node)
@@ -170,22 +171,22 @@ def beyond(survey: Survey, spare: Collection[str] = ()) -> tuple[NodeFacts, ...]
     )
 
 
-def empty_and_apart(survey: Survey, node: NodeFacts) -> bool:
+def is_empty_but_diverged(survey: Survey, node: NodeFacts) -> bool:
     """Return whether an empty member has applied entries that the serving cluster does not have.
 
     It cannot be started as it is: the leader would overwrite those entries, and its database would skip their
     replacements.
     """
-    live = as_they_serve(survey)
+    live = serving_nodes(survey)
     if not live or not Replica.of(node).is_empty_and_idle:
         return False
     lead = compare(Replica.of(node), History(live).replica, by=By.KNOWN_COMMIT)
     return lead.ahead or any(have_diverged(node, other) for other in live)
 
 
-def as_they_serve(survey: Survey) -> tuple[NodeFacts, ...]:
+def serving_nodes(survey: Survey) -> tuple[NodeFacts, ...]:
     """Return the healthy nodes, without any log or database that was read from a backup."""
-    return tuple(replace(node, log=None, db=None) if lies_aside(node) else node for node in survey.healthy)
+    return tuple(replace(node, log=None, db=None) if read_from_backup(node) else node for node in survey.healthy)
 
 
 def _has_more(survey: Survey, node: NodeFacts, live: Sequence[NodeFacts]) -> bool:
@@ -194,7 +195,7 @@ def _has_more(survey: Survey, node: NodeFacts, live: Sequence[NodeFacts]) -> boo
     # A follower is probed after the cluster and may have advanced in between. A backup cannot have, and an empty cluster
     # has not: writes beside it are older than it is.
     predates_cluster = serving.empty and not Replica.of(node).is_empty
-    slack = FOLLOWER_SLACK if _follows(node, live) and not lies_aside(node) and not predates_cluster else 0
+    slack = FOLLOWER_SLACK if _follows(node, live) and not read_from_backup(node) and not predates_cluster else 0
     if compare(Replica.on_disk(node), serving.replica, by=_COMMITTED_DATA, slack=slack).ahead:
         return True
     # A second survey allows no slack: the cluster must by now have what the node had committed during the first.
@@ -207,7 +208,7 @@ def _has_more(survey: Survey, node: NodeFacts, live: Sequence[NodeFacts]) -> boo
     return any(have_diverged(node, other) for other in live)
 
 
-def ahead(survey: Survey) -> dict[str, tuple[int, int]]:
+def possibly_ahead(survey: Survey) -> dict[str, tuple[int, int]]:
     """Return (commit, revision) by host for running, unhealthy members that appear to be ahead of the serving cluster.
 
     A follower may simply have advanced between the probes, so the caller surveys again with this as `Survey.decided`.
@@ -254,7 +255,7 @@ def _same_history(one: NodeFacts, other: NodeFacts) -> bool:
     return Replica.of(one).is_empty == Replica.of(other).is_empty and not have_diverged(one, other)
 
 
-def given_up_for(survey: Survey, survivor: str | None) -> frozenset[str]:
+def discarded_for_survivor(survey: Survey, survivor: str | None) -> frozenset[str]:
     """Return the hosts of other clusters, if a member of a serving cluster was named as survivor."""
     chief = next((node for node in survey.healthy if node.name == survivor), None)
     if chief is None:
@@ -268,7 +269,7 @@ def given_up_for(survey: Survey, survivor: str | None) -> frozenset[str]:
     )
 
 
-def best_side(sides: Sequence[History]) -> History | None:
+def best_history(sides: Sequence[History]) -> History | None:
     """Return the furthest history, by revision if all are known, else by commit index; None if the best two are level."""
     all_known = all(history.revision is not None for history in sides)
 

@@ -11,7 +11,7 @@ import re
 from collections.abc import Sequence
 
 from fleetrecover import runtime
-from fleetrecover.cluster.members import ClusterMember, member_name, own_id, peer_address, seats_of
+from fleetrecover.cluster.members import ClusterMember, member_name, members_of, own_id, peer_address
 from fleetrecover.commands.evidence import CertificateFiles
 from fleetrecover.facts import KEPT_INFIX, Container, Definition, NodeFacts, Role, Survey, set_aside_by
 from fleetrecover.model import Fleet, Host
@@ -70,7 +70,7 @@ def own_name(survey: Survey, node: NodeFacts) -> str:
     return str(known[asked][1])
 
 
-def standing_container(survey: Survey, node: NodeFacts) -> Container | None:
+def named_container(survey: Survey, node: NodeFacts) -> Container | None:
     """Return the instance that has the proper name now; None while it is set aside."""
     return node.named(own_name(survey, node))
 
@@ -97,7 +97,7 @@ def derived(
     return runtime.runtime_of(survey.fleet, node.host).as_member(model, hostname, identity)
 
 
-def unclear(fleet: Fleet, node: NodeFacts) -> tuple[Container, ...]:
+def ambiguous_instances(fleet: Fleet, node: NodeFacts) -> tuple[Container, ...]:
     """Return the instances with different data directories that could each be the node's own; empty if it is unambiguous."""
     wanted = wanted_name(fleet, node)
     theirs = node.theirs
@@ -138,13 +138,13 @@ def _member_name(survey: Survey, node: NodeFacts) -> str:
     """Return the host's member name according to any log; empty if none has it."""
     mine = own_id(node)
     for each in survey.nodes:
-        for member in seats_of(survey, each.log.configuration_at_end) if each.log is not None else ():
+        for member in members_of(survey, each.log.configuration_at_end) if each.log is not None else ():
             if member.name and (member.host == node.name or member.id == mine):
                 return member.name
     return ""
 
 
-def true_policy(node: NodeFacts, container: Container) -> str:
+def original_restart_policy(node: NodeFacts, container: Container) -> str:
     """Return the restart policy that a container had before a run disabled it.
 
     A run's record applies while the run is open, while the container is set aside under the run's name, or if it was
@@ -174,9 +174,9 @@ def true_policy(node: NodeFacts, container: Container) -> str:
     return policy
 
 
-def policy_to_give(node: NodeFacts, own: Container) -> str:
+def replacement_restart_policy(node: NodeFacts, own: Container) -> str:
     """Return the restart policy for the instance that replaces the node's own."""
-    policy = true_policy(node, own)
+    policy = original_restart_policy(node, own)
     # An operator may have disabled restarts because of --force-new-cluster. The replacement does not have that flag.
     return "always" if own.forced and policy in ("no", "") else policy
 
@@ -186,7 +186,7 @@ def renamed(survey: Survey, node: NodeFacts) -> Container | None:
     name.
     """
     own = own_container(survey, node)
-    if own is None or not node.healthy or standing_container(survey, node) is not None:
+    if own is None or not node.healthy or named_container(survey, node) is not None:
         return None
     # With a second etcd running, it is unknown which one serves.
     return own if node.living == (own,) else None
@@ -194,4 +194,4 @@ def renamed(survey: Survey, node: NodeFacts) -> Container | None:
 
 def in_place(survey: Survey, node: NodeFacts) -> Container | None:
     """Return the instance that has the proper name, else the renamed one that serves."""
-    return standing_container(survey, node) or renamed(survey, node)
+    return named_container(survey, node) or renamed(survey, node)

@@ -15,7 +15,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from fleetrecover.cluster.replica import By, Comparison, Order, Replica, compare
-from fleetrecover.cluster.runs import Run, adopted, moves, run_of, runs_of
+from fleetrecover.cluster.run_data import adopted, moves
+from fleetrecover.cluster.runs import Run, run_of, runs_of
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import RESET, KeptData, NodeFacts, Restored, RunDir, Survey
@@ -50,7 +51,7 @@ def ahead_of_serving(survey: Survey, run: str, *, originals_only: bool = False) 
     """Compare all backups of a run, or only the original data, with the serving cluster."""
     best = BackupLead()
     unknown: list[str] = []
-    for node, data in kept_parts(survey, run):
+    for node, data in backups_of(survey, run):
         if originals_only and not is_original(data):
             continue
         found = _compare_backup(survey, run, data)
@@ -84,7 +85,7 @@ def _compare_backup(survey: Survey, run: str, data: KeptData) -> Comparison:
 def _shared_history(survey: Survey, run: str, data: KeptData) -> Replica | Comparison:
     """Return the serving cluster cut off at the resets that separate it from a backup, or UNKNOWN if there is no such point."""
     serving = survey.serving
-    forks = partings(survey, serving[0].cluster_id)
+    forks = fork_points(survey, serving[0].cluster_id)
     # Data that an undo took out has the writes of the reset's survivor and then its own, so it forks at that reset.
     own = next((fork for fork in forks if fork.run == run), None) if _removed_by_undo(data) else None
     term = data.term if own is None else own.ended or data.term
@@ -145,7 +146,7 @@ def _removed_by_undo(data: KeptData) -> bool:
     return posixpath.basename(data.part).startswith("withdrawn")
 
 
-def kept_parts(survey: Survey, run: str) -> list[tuple[NodeFacts, KeptData]]:
+def backups_of(survey: Survey, run: str) -> list[tuple[NodeFacts, KeptData]]:
     """Return all backups of a run with their nodes. A directory that was not inspected counts as one unknown backup."""
     found: list[tuple[NodeFacts, KeptData]] = []
     for node, run_dir in run_of(survey, run).dirs:
@@ -188,7 +189,7 @@ class ForkPoint:
         return compare(Replica.on_disk(node), Replica.at(revision=self.revision), by=By.REVISION)
 
 
-def partings(survey: Survey, cluster: int | None) -> tuple[ForkPoint, ...]:
+def fork_points(survey: Survey, cluster: int | None) -> tuple[ForkPoint, ...]:
     """Return the recorded fork points of a cluster, one per run, oldest first."""
     found: dict[str, ForkPoint] = {}
     for keep in (run_dir for run in runs_of(survey) for run_dir in _reset_dirs(run)):
@@ -210,11 +211,6 @@ def unrecorded_resets(survey: Survey) -> frozenset[str]:
         and all(run_dir.reset_at is None for run_dir in _reset_dirs(run))
         and not any(run_dir.pin and run_dir.pin.survivor == node.name for node, run_dir in run.dirs)
     )
-
-
-def is_reset(survey: Survey, run: str) -> bool:
-    """Return `Run.planned_reset`."""
-    return run_of(survey, run).planned_reset
 
 
 def _reset_dirs(run: Run) -> list[RunDir]:
@@ -250,7 +246,7 @@ def _first_missed_reset(survey: Survey, node: NodeFacts) -> ForkPoint | None:
     assert node.log is not None
     last = max((run_dir.run for run_dir in node.keeps), default="")
     made = None if node.made is None else node.made - (node.clock_offset or 0.0)
-    for each in partings(survey, node.log.cluster_id):
+    for each in fork_points(survey, node.log.cluster_id):
         after = (made is not None and each.began is not None and made >= each.began) or bool(node.log.expelled)
         if each.stands and each.run > last and not after and not 0 < each.term <= node.log.last.term:
             return each
@@ -272,7 +268,7 @@ def rebootstrapped_since(survey: Survey) -> str | None:
         return None
     term = max(status.raft_term for status in survey.serving)
     revision = max(status.revision for status in survey.serving)
-    standing = [each for each in partings(survey, survey.serving[0].cluster_id) if each.stands]
+    standing = [each for each in fork_points(survey, survey.serving[0].cluster_id) if each.stands]
     for each in standing:
         # A later reseed raises the term again. Its survivor's last term shows what the term was before, unless both
         # runs started from the same position: then no leader was elected between them.
@@ -287,7 +283,7 @@ Position = tuple[int, int]
 """A revision and the index of the last write, or a lead in both."""
 
 
-def restores(survey: Survey, *, standing: bool = True) -> Iterator[Restored]:
+def restore_records(survey: Survey, *, standing: bool = True) -> Iterator[Restored]:
     """Yield the records of restores; with `standing`, only of those that finished and were not undone."""
     for node in survey.nodes:
         for run_dir in node.keeps:
@@ -296,10 +292,10 @@ def restores(survey: Survey, *, standing: bool = True) -> Iterator[Restored]:
                 yield run_dir.pin.restored
 
 
-def raised(survey: Survey) -> int:
+def revision_bump(survey: Survey) -> int:
     """Return by how much a restore has bumped the serving cluster's revisions."""
     clusters = {status.cluster_id for status in survey.serving}
-    return next((each.raised for each in restores(survey) if each.cluster in clusters), 0)
+    return next((each.raised for each in restore_records(survey) if each.cluster in clusters), 0)
 
 
 def compare_across_restores(survey: Survey, data: KeptData) -> Comparison:
@@ -308,7 +304,7 @@ def compare_across_restores(survey: Survey, data: KeptData) -> Comparison:
     if not backup.has_revisions and not data.written:
         return Comparison(Order.BEHIND)
     by, carried, voters = By.REVISION | By.COMMIT, _inherited_by_serving(survey), data.voters
-    origin = next((each for each in restores(survey, standing=False) if each.cluster == data.cluster_id), None)
+    origin = next((each for each in restore_records(survey, standing=False) if each.cluster == data.cluster_id), None)
     if voters not in carried and origin is not None:
         # The backup's cluster came from a restore. Its log starts with one entry per member, and anything later is its own.
         start = Replica.at(index=len(origin.members), revision=origin.revision + origin.raised)
@@ -321,12 +317,6 @@ def compare_across_restores(survey: Survey, data: KeptData) -> Comparison:
     return compare(backup, Replica.at(index=index, revision=revision), by=by)
 
 
-def beyond_served(survey: Survey, data: KeptData) -> Position | None:
-    """Return the lead that `compare_across_restores` finds, in revisions and entries; None if it is unknown."""
-    found = compare_across_restores(survey, data)
-    return None if found.order is Order.UNKNOWN else (found.revisions, found.entries)
-
-
 def _inherited_by_serving(survey: Survey) -> dict[frozenset[int], Position]:
     """Return how much of each ancestor cluster the serving one contains, keyed by the ancestor's voters."""
     status = max(survey.serving, key=lambda each: each.revision, default=None)
@@ -334,7 +324,7 @@ def _inherited_by_serving(survey: Survey) -> dict[frozenset[int], Position]:
         return {}
     listed = next((node.members for node in survey.healthy if node.members is not None), None) or ()
     found = {frozenset(each.id for each in listed if not each.is_learner): (status.revision, status.commit)}
-    notes = list(restores(survey))
+    notes = list(restore_records(survey))
     note = next((each for each in notes if each.cluster == status.cluster_id), None)
     while note is not None and (voters := frozenset(note.voters)) not in found:
         found[voters] = (note.revision, note.index)
@@ -354,7 +344,7 @@ class UndoChange:
     gains: int = 0
 
 
-def change_by(survey: Survey, run: str, kind: str, todo: Sequence[NodeFacts]) -> UndoChange:
+def undo_change(survey: Survey, run: str, kind: str, todo: Sequence[NodeFacts]) -> UndoChange:
     """Return what the undo of a reset or repair loses and regains. `todo` are the nodes that it acts on."""
     moving = [node for node in todo if (run_dir := node.keep(run)) is not None and moves(node, run_dir)]
     if not moving:

@@ -11,47 +11,6 @@ from urllib.parse import urlsplit
 from fleetrecover.etcd.membership import Configuration, Member, hex_id
 from fleetrecover.facts import LiveMember, NodeFacts, Survey
 
-DEFAULT_ELECTION = 5.0
-"""Seconds. RKE's election timeout, used if no container sets one."""
-LONGEST_ELECTION = 50.0
-"""Seconds; etcd allows no more."""
-
-
-def followers(survey: Survey) -> tuple[NodeFacts, ...]:
-    """Return the members that report a leader although no linearizable read succeeds. Such a cluster is never fenced.
-
-    With CheckQuorum, a leader without a quorum steps down after one election timeout, and followers forget it after at
-    most two. A member that keeps reporting a leader therefore proves that one is alive, whatever else is wrong.
-    """
-    if survey.healthy:
-        return ()
-    return tuple(node for node in survey.nodes if node.status is not None and node.status.leader_id != 0)
-
-
-def leading(survey: Survey) -> frozenset[int]:
-    """Return the ids that healthy members report as their leader. These are alive, even if declared dead."""
-    return frozenset(status.leader_id for status in survey.serving) - {0}
-
-
-def has_just_gone(survey: Survey) -> bool:
-    """Return whether healthy members still report a leader whose etcd has stopped, as they do until the next election."""
-    stopped = {
-        node.log.node_id for node in survey.nodes if node.log is not None and node.accessible and not node.living
-    }
-    return any(status.leader_id in stopped for status in survey.serving)
-
-
-def election_timeout(survey: Survey) -> float:
-    """Return the longest election timeout among the running members, in seconds."""
-    found = [
-        container.config.election / 1000
-        for node in survey.nodes
-        for container in node.containers
-        if container.config is not None and container.state == "running"
-    ]
-    return min(max(found, default=DEFAULT_ELECTION), LONGEST_ELECTION)
-
-
 PEER_PORT = 2380
 
 
@@ -107,7 +66,7 @@ class ClusterMember:
         return bool(names & {*own, hex_id(self.id)})
 
 
-def following(node: NodeFacts, seat: ClusterMember) -> bool:
+def is_following_learner(node: NodeFacts, seat: ClusterMember) -> bool:
     """Return whether the node runs as this learner and has a leader. A learner answers no linearizable read."""
     status = node.status
     return (
@@ -171,7 +130,7 @@ def own_id(node: NodeFacts) -> int | None:
     return node.log.node_id if node.log is not None else None
 
 
-def seats(survey: Survey, members: tuple[Member, ...], learners: frozenset[int]) -> tuple[ClusterMember, ...]:
+def locate_members(survey: Survey, members: tuple[Member, ...], learners: frozenset[int]) -> tuple[ClusterMember, ...]:
     """Find each member's host: by the id in its data, else by its peer address, else by its etcd name."""
     asked = ("seats", members, learners)
     if asked not in survey.answers:
@@ -179,10 +138,10 @@ def seats(survey: Survey, members: tuple[Member, ...], learners: frozenset[int])
     return cast("tuple[ClusterMember, ...]", survey.answers[asked])
 
 
-def seats_of_list(survey: Survey, listed: Iterable[LiveMember]) -> tuple[ClusterMember, ...]:
+def members_of_list(survey: Survey, listed: Iterable[LiveMember]) -> tuple[ClusterMember, ...]:
     """Return the members of a running etcd's member list, with their hosts."""
     members = tuple(Member(m.id, m.name, m.peer_urls, m.client_urls, m.is_learner) for m in listed)
-    return seats(survey, members, frozenset(m.id for m in members if m.learner))
+    return locate_members(survey, members, frozenset(m.id for m in members if m.learner))
 
 
 def member_name(seats: Iterable[ClusterMember], node: NodeFacts, old: str, hostname: str) -> str:
@@ -259,15 +218,15 @@ def _may_run_elsewhere(
     return home is not None and not home.reachable and bool(survey.healthy)
 
 
-def seats_of(survey: Survey, configuration: Configuration) -> tuple[ClusterMember, ...]:
+def members_of(survey: Survey, configuration: Configuration) -> tuple[ClusterMember, ...]:
     """Return the members of a configuration in a log, with their hosts. Voters without known addresses are included."""
     known = {member.id: member for member in configuration.members}
     ids = configuration.voters | configuration.learners
     members = tuple(known.get(member_id, Member(member_id)) for member_id in sorted(ids))
-    return seats(survey, members, configuration.learners)
+    return locate_members(survey, members, configuration.learners)
 
 
-def homes_of(survey: Survey, configuration: Configuration) -> frozenset[str]:
+def voter_hosts(survey: Survey, configuration: Configuration) -> frozenset[str]:
     """Return the hosts on which the voters of a configuration may belong, wherever their disks are now.
 
     If a disk is on a foreign host and its own host is unknown, every inaccessible host is a possibility.
@@ -307,61 +266,7 @@ def _by_name(survey: Survey, member: Member) -> NodeFacts | None:
     return matching[0] if len(matching) == 1 else None
 
 
-@dataclass(frozen=True)
-class ReturnedMember:
-    """A host with the data of a removed member. `armed`: its etcd runs or would start by itself.
-
-    A recovered cluster keeps its cluster id, so such a member exits once it reaches a current one. Until then it runs
-    on its old data, and several of them can form the old quorum and serve the state from before the recovery.
-    """
-
-    node: str
-    member_id: int
-    electorate: frozenset[int]
-    armed: bool
-
-
-def returned_members(survey: Survey, members: frozenset[int], dead: frozenset[str]) -> tuple[ReturnedMember, ...]:
-    """Return the hosts that have this cluster's data under an id that is not in its member list."""
-    clusters = {status.cluster_id for status in survey.serving}
-    found = []
-    for node in survey.nodes:
-        log = node.log
-        if log is None or node.name in dead or log.cluster_id not in clusters or log.node_id in members:
-            continue
-        if not node.has_member:
-            continue
-        found.append(ReturnedMember(node.name, log.node_id, log.configuration_at_end.voters, armed(survey, node)))
-    return tuple(found)
-
-
-def armed(survey: Survey, node: NodeFacts) -> bool:
-    """Return whether an etcd with network access runs on the node, or would after a reboot."""
-    return any(not c.isolated and c.armed for c in node.theirs)
-
-
-def old_quorum(returned: Sequence[ReturnedMember]) -> tuple[str, ...]:
-    """Return the hosts of returned members that could start and form a quorum of their old configuration."""
-    for one in returned:
-        mine = [other for other in returned if other.armed and other.member_id in one.electorate]
-        if one.armed and len(mine) >= quorum(len(one.electorate)):
-            return tuple(other.node for other in mine)
-    return ()
-
-
-def split(survey: Survey) -> tuple[tuple[str, ...], ...]:
-    """Return the groups of healthy nodes that disagree about the membership; empty unless there is a split brain."""
-    groups: dict[frozenset[int], list[str]] = {}
-    for node in survey.nodes:
-        if node.healthy and node.members is not None:
-            groups.setdefault(frozenset(member.id for member in node.members), []).append(node.name)
-    disjoint = {
-        ids: names for ids, names in groups.items() if any(status.member_id not in ids for status in survey.serving)
-    }
-    return tuple(tuple(names) for names in groups.values()) if len(groups) > 1 and disjoint else ()
-
-
 def live_seats(survey: Survey, live: Sequence[NodeFacts]) -> tuple[ClusterMember, ...]:
     """Return the members in a healthy node's member list; empty if no list could be read."""
     listed = next((node.members for node in live if node.members is not None), None)
-    return seats_of_list(survey, listed or ())
+    return members_of_list(survey, listed or ())

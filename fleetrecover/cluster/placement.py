@@ -62,7 +62,7 @@ def misplaced(
             node.name in sole or (not sure and not node.healthy and not {*wanted} & {*member.peer_urls})
         )
         elsewhere = not named & addresses_of(node) and (bool(others) or moved)
-        if elsewhere or on_a_detour(member.peer_urls):
+        if elsewhere or are_temporary_urls(member.peer_urls):
             found.append(MisplacedMember(member, node.name, tuple(others) or tuple(sorted(named)), wanted))
     return tuple(found)
 
@@ -95,19 +95,19 @@ def wanted_urls(survey: Survey, node: NodeFacts) -> tuple[str, ...]:
     return found.peer_urls if found is not None else ()
 
 
-def on_a_detour(peer_urls: Sequence[str]) -> bool:
+def are_temporary_urls(peer_urls: Sequence[str]) -> bool:
     """Return whether these are the temporary URLs of an interrupted swap.
 
-    >>> on_a_detour(("https://10.0.0.1:02380",)), on_a_detour(("https://10.0.0.1:2380",))
+    >>> on_a_detour(("https://10.0.0.1:02380",)), are_temporary_urls(("https://10.0.0.1:2380",))
     (True, False)
     """
     return any(url.rpartition(":")[2].startswith("0") for url in peer_urls)
 
 
-def detour(url: str) -> str:
+def temporary_url(url: str) -> str:
     """Return another spelling of the same address. etcd treats it as a different URL, and peers can still connect.
 
-    >>> detour("https://10.0.0.1:2380"), detour("https://[fd00::1]:2380")
+    >>> detour("https://10.0.0.1:2380"), temporary_url("https://[fd00::1]:2380")
     ('https://10.0.0.1:02380', 'https://[fd00::1]:02380')
     """
     scheme, _, rest = url.partition("://")
@@ -143,11 +143,11 @@ def changes(
         first = todo[0]
         other = holder(first)
         held = {each.seat.id for each in todo}
-        if other is None or other.id not in held or on_a_detour(tuple(now[first.seat.id])):
+        if other is None or other.id not in held or are_temporary_urls(tuple(now[first.seat.id])):
             blocked += [(first, other)] if other is not None else []
             todo.remove(first)
             continue
-        aside = tuple(detour(url) for url in first.wanted)
+        aside = tuple(temporary_url(url) for url in first.wanted)
         made.append(PeerUrlChange(first.seat, first.host, aside, detour=True))
         now[first.seat.id] = set(aside)
     return tuple(made), tuple(blocked)

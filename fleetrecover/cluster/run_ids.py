@@ -3,73 +3,11 @@
 from __future__ import annotations
 
 import difflib
-from collections.abc import Collection, Mapping
-from dataclasses import replace
-from hashlib import blake2b
+from collections.abc import Collection
 
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import InputError
-from fleetrecover.facts import NodeFacts, RunDir, Survey
-from fleetrecover.model import Fleet
-
-_Names = Mapping[tuple[str, str, str], str]
-"""Maps (run, naming, recorded host name) to the host's name in this inventory."""
-
-
-def naming_of(fleet: Fleet) -> str:
-    """Return a fingerprint of the inventory's host names and addresses."""
-    hosts = "\n".join(sorted(f"{host.name}={host.address}" for host in fleet.hosts))
-    return blake2b(hosts.encode(), digest_size=6).hexdigest()
-
-
-def as_called_here(survey: Survey) -> Survey:
-    """Return the survey with the host names in all run manifests translated to this inventory's names.
-
-    Any bastion can finish a run, so each node's manifest may use another inventory's names. An unreachable host keeps
-    its recorded name.
-    """
-    mine = naming_of(survey.fleet)
-    others = [(node, run_dir.run, run_dir.pin) for node in survey.nodes for run_dir in node.keeps if run_dir.pin]
-    now = {
-        (run, manifest.naming, manifest.host): node.name for node, run, manifest in others if manifest.naming != mine
-    }
-    now |= _survivors(survey)
-    if all(was == name for (*_, was), name in now.items() if was):
-        return survey
-    taken = {(run, naming, name) for (run, naming, was), name in now.items() if was != name} - now.keys()
-    # An unreachable host may have been recorded under a name that now belongs to another host.
-    now |= {(run, naming, name): f"{name} of run {run}" for run, naming, name in taken}
-    nodes = [
-        replace(node, keeps=tuple(_translate_names(node, run_dir, now) for run_dir in node.keeps))
-        for node in survey.nodes
-    ]
-    return replace(survey, nodes=tuple(nodes))
-
-
-def _survivors(survey: Survey) -> dict[tuple[str, str, str], str]:
-    """Identify the survivors of runs by older releases, which record no host name: the survivor has the reset's proof."""
-    return {
-        (run_dir.run, run_dir.pin.naming, run_dir.pin.survivor): node.name
-        for node in survey.nodes
-        for run_dir in node.keeps
-        if run_dir.pin is not None and not run_dir.pin.host and run_dir.proof is not None
-    }
-
-
-def _translate_names(node: NodeFacts, run_dir: RunDir, now: _Names) -> RunDir:
-    if run_dir.pin is None:
-        return run_dir
-    manifest = run_dir.pin
-
-    def here(was: str) -> str:
-        return now.get((run_dir.run, manifest.naming, was), was) if was else was
-
-    meant = tuple((word, here(member)) for word, member in manifest.meant)
-    dead = tuple(here(word) for word in manifest.dead)
-    return replace(
-        run_dir, pin=replace(manifest, host=node.name, survivor=here(manifest.survivor), dead=dead, meant=meant)
-    )
-
+from fleetrecover.facts import NodeFacts
 
 LAST = "--last"
 """Stands for the latest eligible run."""

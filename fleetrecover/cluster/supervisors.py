@@ -32,14 +32,14 @@ def cannot_hold(node: NodeFacts, starter: Supervisor) -> str:
     return ""
 
 
-def makers_of(node: NodeFacts, name: str) -> Iterator[Supervisor]:
+def recreating_units(node: NodeFacts, name: str) -> Iterator[Supervisor]:
     """Yield the units that recreate the container of that name at each start."""
     return (unit for unit in node.starters if unit.kind is SupervisorKind.UNIT and remakes(unit, name))
 
 
-def made_anew(node: NodeFacts, container: Container) -> bool:
+def recreated_by_unit(node: NodeFacts, container: Container) -> bool:
     """Return whether a unit that can be blocked recreates the container at each start. Stopping the unit may destroy it."""
-    return any(not cannot_hold(node, unit) for unit in makers_of(node, container.given_name))
+    return any(not cannot_hold(node, unit) for unit in recreating_units(node, container.given_name))
 
 
 def own_units(node: NodeFacts) -> Iterator[Supervisor]:
@@ -55,7 +55,7 @@ def own_units(node: NodeFacts) -> Iterator[Supervisor]:
             yield supervisor
 
 
-def held_by_others(node: NodeFacts) -> tuple[tuple[Container, Manager], ...]:
+def supervised_elsewhere(node: NodeFacts) -> tuple[tuple[Container, Manager], ...]:
     """Return the node's own instances that another supervisor would restart. These must not be stopped."""
     theirs = (c for c in node.containers if c.made_for is None)
     return tuple((c, manager) for c in theirs for manager in managers_of(c, node.starters) if not manager.harmless)
@@ -79,4 +79,4 @@ def units_of(survey: Survey, node: NodeFacts) -> dict[str, tuple[Supervisor, str
 
 def made_by_unit(node: NodeFacts, container: Container) -> bool:
     """Return whether a unit may recreate the container at any moment, so that its id is not stable."""
-    return any(True for _ in makers_of(node, container.given_name))
+    return any(True for _ in recreating_units(node, container.given_name))

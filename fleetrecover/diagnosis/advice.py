@@ -7,8 +7,8 @@ from dataclasses import replace
 
 from fleetrecover.cluster.instances import own_container, own_name, wanted_name
 from fleetrecover.cluster.members import host_of_url
-from fleetrecover.cluster.runs import moved_by
-from fleetrecover.cluster.supervisors import makers_of, own_units
+from fleetrecover.cluster.run_data import evidence_backup
+from fleetrecover.cluster.supervisors import own_units, recreating_units
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.shell import join, quote
 from fleetrecover.diagnosis.suggestions import OnHost, Rerun, suggest
@@ -24,7 +24,7 @@ def no_container(survey: Survey, node: NodeFacts, *, needed: bool = True) -> str
     name = wanted_name(survey.fleet, node)
     key = "unit" if named_by_unit(survey.fleet, node.host) else "container"
     advice = f"if it has another name there, say so in the inventory: [etcd] {key} (now {name!r})"
-    unit = next(makers_of(node, name), None)
+    unit = next(recreating_units(node, name), None)
     if unit is not None:  # a quadlet's container exists only while its unit runs
         start = f"systemctl start {quote(unit.name)}"
         return f"the unit {unit.name} makes it: `{on_host(survey.fleet, node.host, start)}`"
@@ -140,7 +140,7 @@ def to_restore(survey: Survey, node: NodeFacts, *options: str, where: str = "") 
 
 def put_back(node: NodeFacts) -> str:
     """Return the undo that must come first if an open run has moved the node's data to its backup, or ""."""
-    keep = moved_by(node)
+    keep = evidence_backup(node)
     return f"`fleetrecover undo {keep.run}`, which has set it aside; then " if keep is not None else ""
 
 

@@ -6,23 +6,13 @@ import posixpath
 from collections.abc import Collection, Iterable, Sequence
 from shlex import quote
 
-from fleetrecover.cluster.histories import History, best_side
+from fleetrecover.cluster.histories import History, best_history
 from fleetrecover.cluster.instances import noun_for, own_container
-from fleetrecover.cluster.lineage import BackupLead, is_original, kept_parts
+from fleetrecover.cluster.interrupted import has_staged_seed, seeded_nodes, survivor_lost_after_undo, survivor_replaced
+from fleetrecover.cluster.lineage import BackupLead, backups_of, is_original
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.runs import (
-    ActiveRun,
-    adopted,
-    goes_on_with,
-    heirs,
-    later_runs,
-    moved,
-    ready,
-    replaced,
-    run_of,
-    runs_of,
-    undone_and_lost,
-)
+from fleetrecover.cluster.run_data import adopted, pins_survivor, run_using_data
+from fleetrecover.cluster.runs import ActiveRun, later_runs, run_of, runs_of
 from fleetrecover.commands.shell import join
 from fleetrecover.diagnosis.advice import no_container, on_host, on_hosts, put_back, set_aside, to_restore
 from fleetrecover.diagnosis.suggestions import Rerun, recover_from, suggest
@@ -63,7 +53,7 @@ def left_by_runs(survey: Survey, wanted: Collection[str] | None = None) -> str:
 
 def way_back(survey: Survey, run: str, found: BackupLead) -> str:
     """The command that brings kept data back into service. `undo` restores only the original data, and only once."""
-    node, data = next((n, d) for n, d in kept_parts(survey, run) if f"{d.part} on {n.name}" == found.where)
+    node, data = next((n, d) for n, d in backups_of(survey, run) if f"{d.part} on {n.name}" == found.where)
     if is_original(data):
         return f"`fleetrecover undo {run}` puts it back"
     return f"{to_restore(survey, node, '--replace-living', where=data.part)} replaces the cluster's data with it"
@@ -74,8 +64,8 @@ def without_survivor(survey: Survey, dead: frozenset[str], run: ActiveRun) -> st
 
     If other nodes already have the survivor's data, an undo would discard it, so the advice continues from there.
     """
-    given, undone = heirs(survey, run.run) if run.method == RESEED else (), undone_and_lost(survey, run)
-    gone = undone or replaced(survey, run)
+    given, undone = seeded_nodes(survey, run.run) if run.method == RESEED else (), survivor_lost_after_undo(survey, run)
+    gone = undone or survivor_replaced(survey, run)
     if undone and not given:
         return suggest("`fleetrecover undo {run}` ends its undo on the others; then `{recover}`", run=run.run)
     if not given and (gone or any(node.name == run.survivor and not node.accessible for node in survey.nodes)):
@@ -89,7 +79,7 @@ def without_survivor(survey: Survey, dead: frozenset[str], run: ActiveRun) -> st
             f"bring {run.survivor} back; or, if gone for good and switched off, say so: `fleetrecover recover --dead "
             f"{quote(run.survivor)}` goes on from its data, which {names} {'has' if len(given) == 1 else 'have'}, too"
         )
-    moves = ", ".join(_put_in_place(survey, node, run.run) for node in given if ready(node, run.run))
+    moves = ", ".join(_put_in_place(survey, node, run.run) for node in given if has_staged_seed(node, run.run))
     return suggest("its data lies ready beside that of {names}: {moves}; then `{recover}`", names=names, moves=moves)
 
 
@@ -147,7 +137,7 @@ def way_out(survey: Survey, sides: Sequence[History]) -> str:
 
 def go_on_from(survey: Survey, sides: Sequence[History], able: Sequence[History]) -> str:
     """Return the steps to continue from each side in `able`, the one that is ahead first. The other sides are moved away."""
-    keeps = [keep for side in sides for node in side.nodes if (keep := goes_on_with(node)) is not None]
+    keeps = [keep for side in sides for node in side.nodes if (keep := run_using_data(node)) is not None]
     survivors = {
         keep.pin.survivor: keep.run for keep in keeps if keep.pin is not None and keep.pin.kind != Remedy.REPAIR
     }
@@ -159,7 +149,7 @@ def go_on_from(survey: Survey, sides: Sequence[History], able: Sequence[History]
             survivor=silent,
             undo=undo_without(survivors[silent], silent),
         )
-    best = best_side(sides) if len(able) > 1 else None
+    best = best_history(sides) if len(able) > 1 else None
     ways = []
     for side in sorted(able, key=lambda side: side is not best):
         leaves = from_database(survey, side) or _leaves(survey, [other for other in sides if other is not side])
@@ -200,7 +190,7 @@ def from_database(survey: Survey, side: History) -> str | None:
 
 def _leaves(survey: Survey, others: Sequence[History]) -> str:
     """Return the commands that take these sides out of the way."""
-    for keep in (goes_on_with(node) for side in others for node in side.nodes):
+    for keep in (run_using_data(node) for side in others for node in side.nodes):
         if keep is not None and keep.pin is not None and keep.pin.kind != Remedy.REPAIR and not keep.stale:
             return f"`fleetrecover undo {keep.run}`, which goes on from the other, and look again"
     return _each(survey, others, "given-up")
@@ -208,7 +198,7 @@ def _leaves(survey: Survey, others: Sequence[History]) -> str:
 
 def _then(survey: Survey, full: History) -> str:
     """Return the step after the empty side was stopped. It must match what `recover` will do with the remaining data."""
-    pinned = next((keep for n in survey.nodes for keep in n.open_keeps() if keep.pin and moved(keep)), None)
+    pinned = next((keep for n in survey.nodes for keep in n.open_keeps() if keep.pin and pins_survivor(keep)), None)
     names = {node.name for node in full.nodes}
     first = ""
     if pinned is not None and pinned.pin is not None and pinned.pin.survivor not in {*names, ""}:
@@ -236,7 +226,7 @@ def move_away(survey: Survey, node: NodeFacts, suffix: str) -> str:
     """
     running = next((c.name for c in node.living), None)
     hand = runtime_of(survey.fleet, node.host).hand
-    keep = goes_on_with(node)
+    keep = run_using_data(node)
     if suffix and keep is not None and not adopted(node, keep.run):
         return join(("mv", f"{keep.path}/original", f"{keep.path}/{suffix}"))
     words = [] if running is None and suffix else [hand.stop(running or "etcd")]

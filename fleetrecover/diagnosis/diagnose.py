@@ -14,7 +14,7 @@ from dataclasses import replace
 from shlex import quote
 
 from fleetrecover.cluster.declared_dead import resolved
-from fleetrecover.cluster.histories import by_cluster, given_up_for
+from fleetrecover.cluster.histories import by_cluster, discarded_for_survivor
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import Replica, rebootstrapped
 from fleetrecover.cluster.runs import can_undo, find_open_run
@@ -106,7 +106,7 @@ def cluster_ids(survey: Survey, wish: RecoverOptions) -> dict[int, tuple[str, ..
     was named with `--survivor`.
     """
     found: dict[int, list[str]] = {}
-    out = {*rebootstrapped(survey), *given_up_for(survey, wish.survivor)}
+    out = {*rebootstrapped(survey), *discarded_for_survivor(survey, wish.survivor)}
     dead = resolved(survey, wish).dead
     for node in survey.nodes:
         if node.name in dead or node.name in out:

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from fleetrecover.cluster.histories import beyond, given_up
+from fleetrecover.cluster.histories import ahead_of_cluster, discarded_by_run
 from fleetrecover.cluster.instances import in_place, renamed
-from fleetrecover.cluster.members import ClusterMember, live_seats, split
+from fleetrecover.cluster.members import ClusterMember, live_seats
 from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.cluster.returned import split_brain
 from fleetrecover.cluster.runs import ActiveRun, can_undo
 from fleetrecover.diagnosis.advice import to_stop
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, ranked, type_of
@@ -35,9 +36,9 @@ def with_quorum(
     beside = other_quorum(survey, known)
     if beside is not None:
         return blocked(beside, known, None, found, run)
-    sides = split(survey)
+    sides = split_brain(survey)
     # A repair would replace a disk that has more than the cluster. In a split brain there is no one cluster to compare with.
-    better = beyond(survey, given_up(survey, run)) if not sides else ()
+    better = ahead_of_cluster(survey, discarded_by_run(survey, run)) if not sides else ()
     if better:
         return blocked(beyond_finding(survey, better, wish.survivor), known, None, found, run)
     less = emptied(survey, live)

@@ -7,11 +7,13 @@ from dataclasses import replace
 from itertools import combinations
 
 from fleetrecover.cluster.histories import histories
+from fleetrecover.cluster.interrupted import post_reset_membership, survivor_lost_after_undo, survivor_replaced
 from fleetrecover.cluster.members import ClusterMember, quorum, voting
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.placement import can_elect, misplaced
 from fleetrecover.cluster.replica import By, Replica, have_diverged, rebootstrapped
-from fleetrecover.cluster.runs import ActiveRun, adopted, regrown, replaced, undone_and_lost
+from fleetrecover.cluster.run_data import adopted
+from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.data_advice import left_by_runs, made_anew, restored, without_survivor
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, ranked
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
@@ -38,10 +40,10 @@ from fleetrecover.diagnosis.rules.versions import begun_from
 from fleetrecover.diagnosis.suggestions import suggest
 from fleetrecover.facts import IN_CONTAINER, RESEED, NodeFacts, Survey
 from fleetrecover.language.message import joined
-from fleetrecover.survivor.accounting import accountable, running, unaccounted, unasked
+from fleetrecover.survivor.accounting import accountable, running_voters, unaccounted, unqueried_quorum
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
-from fleetrecover.survivor.evidence import beside_a_reset, candidates_of, choose, known_seats
+from fleetrecover.survivor.evidence import candidates_of, choose, discount_earlier_runs, known_members
 from fleetrecover.survivor.startable import startable
 from fleetrecover.util.text import counted
 
@@ -51,7 +53,7 @@ def without_quorum(survey: Survey, wish: RecoverOptions, found: list[Finding], r
     candidates = candidates_of(survey, wish)
     anew = rebootstrapped(survey)
     candidates = tuple(candidate for candidate in candidates if candidate.host not in anew)
-    known = known_seats(survey, candidates)
+    known = known_members(survey, candidates)
     check_wish(survey, wish, accountable(survey, wish, known))
     if run is not None:
         able = run.survivor not in wish.dead and any(node.log is not None for node in survey.nodes)
@@ -72,10 +74,10 @@ def without_quorum(survey: Survey, wish: RecoverOptions, found: list[Finding], r
     if run is not None and run.pinned and not repairing:
         return resume(survey, wish, known, candidates, found, run)
     away = unaccounted(survey, wish, known)
-    mute = unasked(survey, known)
-    if not can_elect(survey, known, running(survey, known), sure=True):
+    mute = unqueried_quorum(survey, known)
+    if not can_elect(survey, known, running_voters(survey, known), sure=True):
         mute = ()  # these members cannot elect a leader, so they are not serving
-    choice = beside_a_reset(survey, choose(survey, wish, candidates, known, anew))
+    choice = discount_earlier_runs(survey, choose(survey, wish, candidates, known, anew))
     found += choice_findings(survey, choice)
     chosen = choice if isinstance(choice, Choice) else None
     found += [misplaced_finding(survey, one) for one in misplaced(survey, known)]
@@ -242,7 +244,7 @@ def resume(
         cause = SURVIVOR_FIXED.on(run.survivor, problem=problem, advice=advice)
         return blocked(cause, known, None, found, run)
     labels = {seat.id: seat.label for seat in known}
-    choice = beside_a_reset(survey, choose_survivor(candidates, labels, run.survivor))
+    choice = discount_earlier_runs(survey, choose_survivor(candidates, labels, run.survivor))
     if adopted(survey.node(run.survivor), run.run):
         # The WAL in place belongs to the reset copy, a new cluster. It proves nothing about the old one.
         choice = _pinned_choice(run)
@@ -252,7 +254,7 @@ def resume(
     stuck = blocked_by_files(survey, [run.survivor], known, _pinned_choice(run), found, run)
     if stuck is not None:
         return stuck
-    grown = regrown(survey, wish.dead, run.run, run.survivor)
+    grown = post_reset_membership(survey, wish.dead, run.run, run.survivor)
     if grown is not None and not grown.enough:
         return _blocked_by_voters(survey, grown.away, known, choice if isinstance(choice, Choice) else None, found, run)
     why = f"run {run.run} is under way; its survivor is {run.survivor}"
@@ -275,9 +277,9 @@ def _pin_problem(survey: Survey, wish: RecoverOptions, run: ActiveRun) -> str:
         return f"run {run.run} has chosen {run.survivor}, and data was moved, but {run.survivor} cannot be reached"
     if wish.survivor not in (None, run.survivor):
         return f"run {run.run} has chosen {run.survivor} and data was moved; it cannot change to {wish.survivor} now"
-    if undone_and_lost(survey, run):
+    if survivor_lost_after_undo(survey, run):
         return f"run {run.run} is undone on {run.survivor}, which has lost its data since, and is open on others"
-    if replaced(survey, run):
+    if survivor_replaced(survey, run):
         return f"run {run.run} has chosen {run.survivor}, and data was moved, but nothing is left there of its data"
     if run.survivor in wish.dead:
         return f"run {run.run} has chosen {run.survivor} and data was moved; it cannot be --dead now"

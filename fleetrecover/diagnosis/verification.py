@@ -6,12 +6,19 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from fleetrecover.cluster.histories import SeenRevision, best_at_rest, given_up, given_up_for, greatest_seen
-from fleetrecover.cluster.instances import noun_for, own_container, own_name, standing_container, true_policy
-from fleetrecover.cluster.members import armed, live_seats, quorum, split, voting
+from fleetrecover.cluster.histories import (
+    SeenRevision,
+    discarded_by_run,
+    discarded_for_survivor,
+    highest_revision,
+    highest_stopped_revision,
+)
+from fleetrecover.cluster.instances import named_container, noun_for, original_restart_policy, own_container, own_name
+from fleetrecover.cluster.members import live_seats, quorum, voting
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.placement import misplaced
-from fleetrecover.cluster.supervisors import made_anew
+from fleetrecover.cluster.returned import may_start, split_brain
+from fleetrecover.cluster.supervisors import recreated_by_unit
 from fleetrecover.diagnosis.advice import alarm_advice, lacking, on_host, on_hosts
 from fleetrecover.diagnosis.data_advice import everybody_from_it, move_away
 from fleetrecover.diagnosis.result import Diagnosis
@@ -242,12 +249,14 @@ def _matches_proof(revision: int, proof: Proof, then: tuple[int, int] | None) ->
 def _returned(survey: Survey, expected: Expectation) -> CheckResult:
     """Check that there is no split brain, and that no removed member could start on its old data."""
     name = "no returned member"
-    sides = split(survey)
+    sides = split_brain(survey)
     if sides:
         told = " against ".join(", ".join(side) for side in sides)
         return CheckResult(name, False, f"SPLIT BRAIN: healthy members disagree on who the members are: {told}")
     seated = {seat.host for seat in live_seats(survey, survey.healthy)}
-    back = [node.name for node in survey.nodes if node.name not in seated and node.has_member and armed(survey, node)]
+    back = [
+        node.name for node in survey.nodes if node.name not in seated and node.has_member and may_start(survey, node)
+    ]
     if seated and back:
         loud = "; together they may form the OLD quorum" if len(back) >= quorum(len(survey.nodes)) else ""
         return CheckResult(name, False, f"old data and a {noun_for(survey)} that starts on it: {', '.join(back)}{loud}")
@@ -301,10 +310,10 @@ def _policies(survey: Survey, expected: Expectation) -> CheckResult:
             wrong.append(f"{host} has no {noun_for(survey, node)} {name}")
         elif wanted is not None and container.restart_policy != wanted:
             wrong.append(f"{host}: {container.restart_policy}, was {wanted}")
-        elif container.restart_policy in ("no", "") and not made_anew(node, container):
+        elif container.restart_policy in ("no", "") and not recreated_by_unit(node, container):
             none.append(host)
     told = _describe_policies(
-        {host: standing_container(survey, survey.node(host)) for host in expected.hosts},
+        {host: named_container(survey, survey.node(host)) for host in expected.hosts},
         f"there is no etcd {noun_for(survey)}",
     )
     if none:
@@ -358,7 +367,7 @@ def _containers(survey: Survey, expected: Expectation) -> CheckResult:
 def whole_fleet(survey: Survey) -> Expectation:
     """Expect every host of the inventory to be a member with its original restart policy."""
     wanted = expectation(survey, tuple(node.name for node in survey.nodes), {}, None)
-    return replace(wanted, before=best_at_rest(survey))
+    return replace(wanted, before=highest_stopped_revision(survey))
 
 
 def expectation(survey: Survey, hosts: tuple[str, ...], left_out: dict[str, str], proof: Proof | None) -> Expectation:
@@ -368,8 +377,8 @@ def expectation(survey: Survey, hosts: tuple[str, ...], left_out: dict[str, str]
         node = survey.node(name)
         own = own_container(survey, node)
         # A container with the force flag is recreated with the fleet's policy, because its own was removed by hand.
-        if own is not None and not (own.forced and true_policy(node, own) in ("no", "")):
-            policies[name] = true_policy(node, own)
+        if own is not None and not (own.forced and original_restart_policy(node, own) in ("no", "")):
+            policies[name] = original_restart_policy(node, own)
     return Expectation(hosts=hosts, left_out=left_out, proof=proof, policies=policies)
 
 
@@ -382,6 +391,8 @@ def best_seen(survey: Survey, diagnosis: Diagnosis, wish: RecoverOptions | None 
     choice, run = diagnosis.choice, diagnosis.open_run
     named = run is None or not run.pinned or (wish is not None and wish.survivor is not None)
     if choice is not None and choice.overridden and named:
-        return greatest_seen([survey.node(choice.survivor)])
-    spare = given_up(survey, diagnosis.open_run) | given_up_for(survey, wish.survivor if wish is not None else None)
-    return greatest_seen([node for node in survey.nodes if node.name not in spare])
+        return highest_revision([survey.node(choice.survivor)])
+    spare = discarded_by_run(survey, diagnosis.open_run) | discarded_for_survivor(
+        survey, wish.survivor if wish is not None else None
+    )
+    return highest_revision([node for node in survey.nodes if node.name not in spare])

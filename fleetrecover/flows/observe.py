@@ -8,11 +8,12 @@ from dataclasses import dataclass, field, replace
 
 from fleetrecover import __version__
 from fleetrecover.apply.events import Events
-from fleetrecover.cluster.declared_dead import answers, resolved
-from fleetrecover.cluster.histories import ahead
-from fleetrecover.cluster.members import election_timeout, followers, has_just_gone
+from fleetrecover.cluster.declared_dead import resolved, ssh_responds
+from fleetrecover.cluster.histories import possibly_ahead
+from fleetrecover.cluster.interrupted import close_stale
+from fleetrecover.cluster.leaders import election_timeout, followers, leader_just_stopped
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.runs import close_stale, find_open_run
+from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.commands import probes
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
@@ -120,8 +121,8 @@ def settled_survey(
     survey = take_survey(fleet, transport, memory=memory)
     timeout = election_timeout(survey)
     for pause in (timeout, timeout + 1.0):
-        before = ahead(survey)
-        if not followers(survey) and not before and not has_just_gone(survey):
+        before = possibly_ahead(survey)
+        if not followers(survey) and not before and not leader_just_stopped(survey):
             break
         sleep(pause)
         survey = replace(take_survey(fleet, transport, memory=memory), decided=before)
@@ -152,7 +153,7 @@ def effective(wish: RecoverOptions, survey: Survey) -> RecoverOptions:
     if run is None or not run.pinned:
         return wish
     told = resolved(survey, RecoverOptions(frozenset(run.dead))).dead
-    remembered = told & {node.name for node in survey.nodes if not answers(node)}
+    remembered = told & {node.name for node in survey.nodes if not ssh_responds(node)}
     return replace(wish, dead=wish.dead | remembered)
 
 

@@ -14,11 +14,12 @@ from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.handlers import RECOVER
 from fleetrecover.apply.membership import remove_failed_learner
 from fleetrecover.apply.start import let_go
-from fleetrecover.cluster.declared_dead import answers
+from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.histories import SeenRevision
-from fleetrecover.cluster.members import ClusterMember, leading
+from fleetrecover.cluster.interrupted import close_stale
+from fleetrecover.cluster.leaders import leading
+from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.runs import close_stale
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.reachability import Again
 from fleetrecover.diagnosis.verification import Expectation, Verification, best_seen, expectation
@@ -439,8 +440,8 @@ def once_more(seen: Survey, members: Sequence[ClusterMember], dead: frozenset[st
     """
     led = leading(seen)  # a member can lead from another host, on a copy of its disk
     kept = dead | {seat.host for seat in members if seat.id in led}
-    silent = [node.name for node in seen.nodes if not answers(node) and node.name not in kept]
-    left = any(answers(node) for node in seen.nodes)
+    silent = [node.name for node in seen.nodes if not ssh_responds(node) and node.name not in kept]
+    left = any(ssh_responds(node) for node in seen.nodes)
     then = Again("recover" if seen.healthy else "diagnose", dead)
     return f"{RecoveryReport.again}{then.if_gone(silent) if left else ''}"
 

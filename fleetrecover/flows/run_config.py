@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from fleetrecover.cluster.instances import own_of, unclear
+from fleetrecover.cluster.instances import ambiguous_instances, own_of
 from fleetrecover.diagnosis.advice import model_for
 from fleetrecover.errors import InputError, RemoteError
 from fleetrecover.facts import KEPT_INFIX, NodeFacts
@@ -87,7 +87,7 @@ def _defined(fleet: Fleet, reader: NodeReader, container: str | None) -> Defined
         kept = sorted((each.name for each in there if each.name.startswith(wanted + KEPT_INFIX)), reverse=True)
         node = NodeFacts(reader.host, reachable=True, containers=there)
         own = own_of(fleet, node)
-        name = next(iter(kept), own.name if own is not None and not unclear(fleet, node) else None)
+        name = next(iter(kept), own.name if own is not None and not ambiguous_instances(fleet, node) else None)
         found = rt.defined(name, reader.read) if name is not None else None
     if found is None:
         names = _others(fleet, reader)

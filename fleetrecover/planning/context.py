@@ -7,7 +7,8 @@ from dataclasses import dataclass, field
 from fleetrecover.cluster.instances import own_name
 from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.runs import ActiveRun, adopted
+from fleetrecover.cluster.run_data import adopted
+from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.facts import NodeFacts, RunDir, Survey, WorkDir

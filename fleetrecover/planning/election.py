@@ -6,7 +6,7 @@ from collections.abc import Collection
 from urllib.parse import urlsplit
 
 from fleetrecover.cluster.instances import files_on_host, own_of
-from fleetrecover.cluster.members import quorum, seats_of, voting
+from fleetrecover.cluster.members import members_of, quorum, voting
 from fleetrecover.commands.election import ElectionCandidate
 from fleetrecover.etcd.log import Position
 from fleetrecover.etcd.messages import ANY_TERM
@@ -25,7 +25,7 @@ def election_candidate(survey: Survey, node: NodeFacts, term: int, hosts: Collec
     itself, log = sole_candidate(survey, node), node.log
     if itself is None or log is None:
         return None
-    known = seats_of(survey, log.configuration_at_end)
+    known = members_of(survey, log.configuration_at_end)
     started = {member.host: member for member in known if member.host in hosts}
     mine, others = started.pop(node.name, None), list(started.values())
     if mine is None or mine.learner or not others:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from fleetrecover.cluster.instances import (
     leftovers,
 )
-from fleetrecover.cluster.supervisors import made_anew
+from fleetrecover.cluster.supervisors import recreated_by_unit
 from fleetrecover.facts import NodeFacts, Role
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.units import aside_targets
@@ -56,7 +56,7 @@ def fence(ctx: PlanContext, node: NodeFacts) -> list[Step]:
     steps: list[Step] = [
         Preserve(node.name, paths, data, container.spec, container.name, paths.kept_name(container.name))
         for container in stopping
-        if container.spec is not None and container.vanishes and made_anew(node, container)
+        if container.spec is not None and container.vanishes and recreated_by_unit(node, container)
     ]
     targets = aside_targets(paths, node, lasting)
     return [*steps, *([Fence(node.name, paths, data, targets)] if targets else [])]

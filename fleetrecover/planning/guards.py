@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.supervisors import held_by_others
+from fleetrecover.cluster.supervisors import supervised_elsewhere
 from fleetrecover.diagnosis.advice import to_add
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.rules.instances import (
@@ -57,7 +57,7 @@ def blocking_finding(survey: Survey, touched: Sequence[s.Step]) -> Finding | Non
 def _reasons(survey: Survey, node: NodeFacts, free: frozenset[str]) -> Iterator[Finding]:
     """Yield the findings that forbid touching the node's etcd. `free` are the units that could start it during the run."""
     yield from other_runtime(survey, node)
-    for container, manager in held_by_others(node):
+    for container, manager in supervised_elsewhere(node):
         if manager.starter is None or manager.starter.name in free:
             yield manager_finding(survey, node, container, manager)
     yield from (each for each in unit_findings(survey, node) if each.severity is Severity.ERROR)

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from fleetrecover.cluster.instances import (
     called,
+    named_container,
     noun_for,
+    original_restart_policy,
     own_container,
-    policy_to_give,
-    standing_container,
-    true_policy,
+    replacement_restart_policy,
 )
 from fleetrecover.commands.election import ElectionCandidate
 from fleetrecover.diagnosis.advice import no_container
@@ -28,14 +28,14 @@ def fleet_restart_policy(ctx: PlanContext) -> str:
     """Return the restart policy that the other etcd instances had before the run, or "always" if none had one."""
     for node in ctx.survey.nodes:
         own = own_container(ctx.survey, node)
-        if own is not None and true_policy(node, own) not in ("no", ""):
-            return true_policy(node, own)
+        if own is not None and original_restart_policy(node, own) not in ("no", ""):
+            return original_restart_policy(node, own)
     return "always"
 
 
 def temporary_instance(ctx: PlanContext, node: NodeFacts) -> str | None:
     """Return the instance name if a container created by this run currently holds it."""
-    current = standing_container(ctx.survey, node)
+    current = named_container(ctx.survey, node)
     return (
         ctx.instance_name(node)
         if current is not None and current.role is not None and current.made_by == ctx.run
@@ -99,9 +99,9 @@ def start_own_instance(
     `afresh` restarts a running instance as well. `called` triggers an election as soon as the member has started.
     """
     own = require_instance(ctx, node)
-    policy = policy_to_give(node, own)
+    policy = replacement_restart_policy(node, own)
     paths, data = ctx.paths(node), ctx.data_dir(node)
-    current = standing_container(ctx.survey, node)
+    current = named_container(ctx.survey, node)
     left = remove_leftovers(ctx, node)
     if own.forced:
         definition = require_definition(ctx, node, own)

@@ -4,12 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from fleetrecover.cluster.instances import (
-    derived,
-    own_container,
-    standing_container,
-    true_policy,
-)
+from fleetrecover.cluster.instances import derived, named_container, original_restart_policy, own_container
 from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.cluster.versions import OLDEST, image_version, survivor_version, version_of
 from fleetrecover.errors import Refused, Unsupported
@@ -167,7 +162,7 @@ def join_stage(
     steps: list[Step] = []
     if member is None:
         steps.append(AddMember(node.name, paths, data, contact.name, name, urls, learner))
-    current = standing_container(ctx.survey, node)
+    current = named_container(ctx.survey, node)
     joined = member is not None and bool(member.name) and current is not None and current.state == "running"
     if not joined:
         steps.append(
@@ -204,14 +199,14 @@ def hand_over_learner(ctx: PlanContext, node: NodeFacts, *, joins: bool) -> Step
     A learner that received a snapshot opens its client port only after 15 s or a restart. Until then the next member
     could not be promoted.
     """
-    own, current = own_container(ctx.survey, node), standing_container(ctx.survey, node)
+    own, current = own_container(ctx.survey, node), named_container(ctx.survey, node)
     ours = current is not None and current.role is Role.JOINING
     # An instance with --force-new-cluster never takes over: it would drop every other member.
     if own is None or own.forced or not (joins or ours):
         return None
     ctx.handed_over.add(node.name)
     replaces = ctx.instance_name(node) if joins else temporary_instance(ctx, node)
-    policy = true_policy(node, own)
+    policy = original_restart_policy(node, own)
     where = ctx.where(node)
     return StartOriginal(*where, own.id, ctx.instance_name(node), policy, replaces=replaces, waits_for="nothing")
 
@@ -232,12 +227,12 @@ def hand_over_stage(ctx: PlanContext, joined: Sequence[tuple[NodeFacts, bool]], 
     for node, joins in joined:
         own = own_container(ctx.survey, node)
         paths, data = ctx.paths(node), ctx.data_dir(node)
-        current = standing_container(ctx.survey, node)
+        current = named_container(ctx.survey, node)
         ours = current is not None and current.role is Role.JOINING and current.made_by == ctx.run
         if node.name in ctx.handed_over or (not joins and not ours):
             continue
         if own is not None and not own.forced:
-            policy = true_policy(node, own)
+            policy = original_restart_policy(node, own)
             replaces = ctx.instance_name(node) if joins else temporary_instance(ctx, node)
             steps.append(
                 StartOriginal(node.name, paths, data, own.id, ctx.instance_name(node), policy, replaces=replaces)

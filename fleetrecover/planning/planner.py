@@ -9,9 +9,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 from fleetrecover.cluster.declared_dead import resolved
-from fleetrecover.cluster.instances import true_policy
+from fleetrecover.cluster.instances import original_restart_policy
+from fleetrecover.cluster.interrupted import superseded
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.runs import superseded
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import Refused, Unsupported
@@ -139,4 +139,4 @@ def _with_units(ctx: PlanContext, stages: list[Stage | None]) -> list[Stage | No
     return units_of_plan(ctx).around(stages, spared=spared, alone=frozenset(ctx.left_out), release=release)
 
 
-__all__ = ["Plan", "check_plan", "fingerprint", "make_plan", "true_policy"]
+__all__ = ["Plan", "check_plan", "fingerprint", "make_plan", "original_restart_policy"]

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from fleetrecover.cluster.histories import empty_and_apart
+from fleetrecover.cluster.histories import is_empty_but_diverged
 from fleetrecover.cluster.instances import (
     in_place,
+    named_container,
+    original_restart_policy,
     own_container,
-    policy_to_give,
     renamed,
-    standing_container,
-    true_policy,
+    replacement_restart_policy,
 )
-from fleetrecover.cluster.members import ClusterMember, following, leading, own_id, quorum, voting
+from fleetrecover.cluster.leaders import leading
+from fleetrecover.cluster.members import ClusterMember, is_following_learner, own_id, quorum, voting
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.placement import changes, displaced, misplaced
 from fleetrecover.cluster.replica import Replica, rebootstrapped
@@ -207,8 +208,8 @@ def _plan_host(
     # it has acknowledged.
     usable = member is not None and own_id(node) == member.id and node.has_member
     usable = usable and node.name not in rebootstrapped(ctx.survey) and not Replica.of(node).lost_wal_entries
-    usable = usable and not empty_and_apart(ctx.survey, node)
-    current = standing_container(ctx.survey, node)
+    usable = usable and not is_empty_but_diverged(ctx.survey, node)
+    current = named_container(ctx.survey, node)
     if usable and current is not None and current.role is Role.JOINING and current.made_by == ctx.run:
         work.growing.insert(work.begun(), (node, member))
         return True
@@ -247,8 +248,8 @@ def _is_following_learner(ctx: PlanContext, node: NodeFacts, member: ClusterMemb
 
     It fails health checks only because it is a learner.
     """
-    current = standing_container(ctx.survey, node)
-    return following(node, member) and current is not None and current.role is None
+    current = named_container(ctx.survey, node)
+    return is_following_learner(node, member) and current is not None and current.role is None
 
 
 def needed_for_quorum(ctx: PlanContext, node: NodeFacts, member: ClusterMember | None) -> str | None:
@@ -270,8 +271,12 @@ def promotion_stage(ctx: PlanContext, node: NodeFacts, member: ClusterMember, co
     first = hand_over_learner(ctx, node, joins=False)
     if first is not None:
         lane.append(first)
-    elif own is not None and own is in_place(ctx.survey, node) and own.restart_policy != true_policy(node, own):
-        lane.append(RestorePolicy(*where, ctx.instance_name(node), true_policy(node, own)))
+    elif (
+        own is not None
+        and own is in_place(ctx.survey, node)
+        and own.restart_policy != original_restart_policy(node, own)
+    ):
+        lane.append(RestorePolicy(*where, ctx.instance_name(node), original_restart_policy(node, own)))
     lane.append(Promote(*where, contact.name, member.peer_urls, ctx.instance_name(node) if first is not None else ""))
     return stage(f"promote-{node.name}", f"Make {node.name} a voter", [lane])
 
@@ -290,7 +295,7 @@ def _plan_healthy_host(
         lane = [*fence(ctx, node), *start_own_instance(ctx, node)]
         return [stage(f"unforce-{node.name}", f"Take --force-new-cluster away from {node.name}", [lane])]
     if own is not None and current is not None and (current is own or current.role is Role.MEMBER):
-        policy = policy_to_give(node, own)
+        policy = replacement_restart_policy(node, own)
         if current.restart_policy != policy:
             given = RestorePolicy(*ctx.where(node), ctx.instance_name(node), policy)
             return [stage(f"policy-{node.name}", f"Give {node.name} its restart policy back", [[given]])]

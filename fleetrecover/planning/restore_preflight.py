@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from shlex import quote
 
-from fleetrecover.cluster.histories import beyond
+from fleetrecover.cluster.histories import ahead_of_cluster
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.versions import is_supported
 from fleetrecover.diagnosis.rules.histories import beyond_finding
@@ -14,7 +14,7 @@ from fleetrecover.diagnosis.rules.versions import BY_HAND, SUPPORTED
 from fleetrecover.errors import Refused, Undetermined
 from fleetrecover.facts import Survey
 from fleetrecover.planning.restore_inputs import RestoreInputs, is_from_other_cluster, under_way
-from fleetrecover.survivor.accounting import unaccounted, unasked
+from fleetrecover.survivor.accounting import unaccounted, unqueried_quorum
 from fleetrecover.util.text import version_numbers
 
 
@@ -35,7 +35,7 @@ def check_accounted(survey: Survey, situation: RestoreInputs) -> None:
     if situation.replace_living:
         return
     living = [node.name for node in survey.healthy]
-    better = beyond(survey)
+    better = ahead_of_cluster(survey)
     if better:
         raise Refused(
             f"{beyond_finding(survey, better).message}; nothing was changed",
@@ -47,7 +47,7 @@ def check_accounted(survey: Survey, situation: RestoreInputs) -> None:
             "snapshot; nothing was changed",
             hint="if that is what you want: --replace-living",
         )
-    unresponsive = unasked(survey, situation.seats)
+    unresponsive = unqueried_quorum(survey, situation.seats)
     may_serve = mute_finding(survey, unresponsive) if unresponsive else led_finding(survey, situation.seats)
     if may_serve is not None:
         raise Undetermined(

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from fleetrecover.cluster.instances import noun_for, own_container, standing_container, true_policy
+from fleetrecover.cluster.instances import named_container, noun_for, original_restart_policy, own_container
 from fleetrecover.commands.restore import RestoredIdentity
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Definition, NodeFacts, Role
@@ -303,10 +303,10 @@ def _start(
 ) -> list[Step]:
     """Start the node's own instance, or a new one if it has none or its own has --force-new-cluster."""
     own = own_container(ctx.survey, node)
-    current = standing_container(ctx.survey, node)
+    current = named_container(ctx.survey, node)
     adopted = job.state(node).adopted
     if own is not None and not own.forced:
-        policy = true_policy(node, own)
+        policy = original_restart_policy(node, own)
         if adopted and own.name == ctx.instance_name(node) and own.running and own.restart_policy == policy:
             return []
         replaces = ctx.instance_name(node) if current is not None and current.role is Role.MEMBER else None

@@ -5,13 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
-from fleetrecover.cluster.instances import (
-    leftovers,
-    standing_container,
-    true_policy,
-)
+from fleetrecover.cluster.host_names import naming_of
+from fleetrecover.cluster.instances import leftovers, named_container, original_restart_policy
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.run_ids import naming_of
 from fleetrecover.facts import RESET, NodeFacts, RunManifest
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.steps import (
@@ -86,11 +82,17 @@ def close_stale_runs(ctx: PlanContext, node: NodeFacts) -> list[Step]:
     """
     paths, data = ctx.paths(node), ctx.data_dir(node)
     stale = [replace(paths, run=run_dir.run) for run_dir in node.keeps if run_dir.stale]
-    current = standing_container(ctx.survey, node)
-    wrong_policy = current is not None and current.role is None and current.restart_policy != true_policy(node, current)
+    current = named_container(ctx.survey, node)
+    wrong_policy = (
+        current is not None
+        and current.role is None
+        and current.restart_policy != original_restart_policy(node, current)
+    )
     steps: list[Step] = []
     if stale and current is not None and wrong_policy:
-        steps.append(RestorePolicy(node.name, paths, data, ctx.instance_name(node), true_policy(node, current)))
+        steps.append(
+            RestorePolicy(node.name, paths, data, ctx.instance_name(node), original_restart_policy(node, current))
+        )
     return [*steps, *(CloseEarlier(node.name, paths, data, earlier) for earlier in stale)]
 
 

@@ -11,12 +11,13 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from fleetrecover.cluster.declared_dead import answers
+from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.distributions import server_directory
 from fleetrecover.cluster.instances import called, noun_for
-from fleetrecover.cluster.lineage import change_by
+from fleetrecover.cluster.lineage import undo_change
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.runs import kind_of, moves, run_of
+from fleetrecover.cluster.run_data import moves
+from fleetrecover.cluster.runs import kind_of, run_of
 from fleetrecover.cluster.supervisors import cannot_hold, made_by_unit, units_of
 from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.commands.restore import RestoreState
@@ -185,7 +186,7 @@ def make_undo(survey: Survey, run: str, states: Mapping[str, RestoreState] | Non
     names = run_of(survey, run).names_only
     starting = StartOrder() if names else who_starts(survey, run, todo)
     stages = _stages(survey, run, kind, todo, starting)
-    change = restored_change(survey, kept, states or {}) if kind == RESTORE else change_by(survey, run, kind, todo)
+    change = restored_change(survey, kept, states or {}) if kind == RESTORE else undo_change(survey, run, kind, todo)
     return UndoPlan(
         run=run,
         cluster=survey.fleet.cluster,
@@ -202,7 +203,7 @@ def make_undo(survey: Survey, run: str, states: Mapping[str, RestoreState] | Non
         held_back={(node.name, name): why for node in todo for name, why in _held_back(node, run, starting).items()},
         serves_on=names,
         serving=bool(survey.healthy),
-        silent=tuple(node.name for node in survey.nodes if not answers(node) and any(n.log for n in survey.nodes)),
+        silent=tuple(node.name for node in survey.nodes if not ssh_responds(node) and any(n.log for n in survey.nodes)),
         **left_behind(survey, run),
     )
 

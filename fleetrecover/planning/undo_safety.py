@@ -9,9 +9,11 @@ import posixpath
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+from fleetrecover.cluster.interrupted import seeded_nodes
 from fleetrecover.cluster.lineage import UndoChange, ahead_of_serving
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.runs import find_open_run, heirs, moves, run_of
+from fleetrecover.cluster.run_data import moves
+from fleetrecover.cluster.runs import find_open_run, run_of
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.diagnosis.advice import to_restore
 from fleetrecover.diagnosis.data_advice import without_survivor
@@ -27,7 +29,7 @@ def left_behind(survey: Survey, run: str) -> Mapping[str, str]:
         return {}
     survivor = survey.at_hand(open_run.survivor)
     run_dir = survivor.keep(run) if survivor is not None else None
-    given = heirs(survey, run)
+    given = seeded_nodes(survey, run)
     if not given or (survivor is not None and (survivor.has_member or (run_dir is not None and run_dir.original))):
         return {}
     names = ", ".join(node.name for node in given)

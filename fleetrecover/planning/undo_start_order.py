@@ -9,7 +9,7 @@ from fleetrecover.cluster.instances import noun_for
 from fleetrecover.cluster.lineage import is_original
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.replica import EMPTY_REVISION, By, Replica, compare
-from fleetrecover.cluster.runs import moves
+from fleetrecover.cluster.run_data import moves
 from fleetrecover.facts import KeptData, NodeFacts, Survey
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from fleetrecover.cluster.instances import own_container, standing_container
+from fleetrecover.cluster.instances import named_container, own_container
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.cluster.supervisors import manager_of
 from fleetrecover.diagnosis.finding import Finding
@@ -113,7 +113,7 @@ def _data_document(data: DataDir) -> dict[str, Any]:
 
 def node_document(survey: Survey, node: NodeFacts) -> dict[str, Any]:
     """Return one node of a survey as JSON. Facts that could not be collected are null."""
-    container = standing_container(survey, node) or own_container(survey, node)
+    container = named_container(survey, node) or own_container(survey, node)
     status = node.status
     return {
         "name": node.name,

@@ -12,7 +12,7 @@ from rich.markup import escape
 from fleetrecover._compat import keep_old_names
 from fleetrecover.cluster.instances import called, own_container, own_name
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.supervisors import held_by_others
+from fleetrecover.cluster.supervisors import supervised_elsewhere
 from fleetrecover.diagnosis.advice import lacking, what_to_add
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.supervisors import unit_findings
@@ -110,7 +110,7 @@ def _more(survey: Survey, node: NodeFacts) -> str:
     words = [
         problem.message for problem in (node.cli_problem, node.log_problem) if problem and problem.kind != "missing"
     ]
-    words += [f"{called(survey, node, container)} {manager.what}" for container, manager in held_by_others(node)]
+    words += [f"{called(survey, node, container)} {manager.what}" for container, manager in supervised_elsewhere(node)]
     words += [finding.message.removeprefix(f"{node.name}: ") for finding in unit_findings(survey, node)]
     words += _stands_on(node)
     kept = [f"{keep.run}{'' if keep.closed else ' (open)'}" for keep in node.keeps]

@@ -11,7 +11,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from fleetrecover import bounds
-from fleetrecover.cluster.lineage import raised
+from fleetrecover.cluster.lineage import revision_bump
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.probes import ranges
@@ -201,7 +201,7 @@ def best_of(survey: Survey, transport: Transport) -> LatestData | None:
     living = [(said.revision, node.name) for node in survey.nodes if (said := node.serves) is not None]
     if living:
         revision, name = max(living)
-        return LatestData(name, revision, datetime.now(UTC), raised(survey))
+        return LatestData(name, revision, datetime.now(UTC), revision_bump(survey))
     try:
         choice = diagnose(survey, RecoverOptions()).choice
     except FleetRecoverError:

@@ -17,10 +17,10 @@ from datetime import UTC, datetime
 from typing import Any
 
 from fleetrecover import limits
+from fleetrecover.cluster.host_names import with_local_host_names
 from fleetrecover.cluster.instances import files_on_host, own_of
 from fleetrecover.cluster.members import peer_addresses
-from fleetrecover.cluster.run_ids import as_called_here
-from fleetrecover.cluster.runs import adopted, moved_by
+from fleetrecover.cluster.run_data import adopted, evidence_backup
 from fleetrecover.commands import evidence, probes
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.etcdctl import Etcdctl
@@ -223,7 +223,7 @@ def _look(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache) -> 
             fleet, seen, lambda early: look_at([host for host in fleet.hosts if host.name in early], further)
         )
     nodes = [_row(host, second.get(host.name, first[host.name]), looked.get(host.name)) for host in fleet.hosts]
-    return as_called_here(Survey(fleet=fleet, nodes=tuple(nodes), taken_at=now()))
+    return with_local_host_names(Survey(fleet=fleet, nodes=tuple(nodes), taken_at=now()))
 
 
 def _without_other_clusters(fleet: Fleet, nodes: Sequence[NodeFacts]) -> dict[str, NodeFacts]:
@@ -492,7 +492,7 @@ def live_members(found: Iterable[Member]) -> tuple[LiveMember, ...]:
 
 def _evidence_of(node: NodeFacts, listing: probes.DataListing) -> tuple[str, Sequence[probes.WalFile]]:
     """Return the `member` directory to assess and its files: a run's backup if it moved the data, else the data in place."""
-    moved = moved_by(node)
+    moved = evidence_backup(node)
     if moved is not None:
         return _original_of(moved, listing)
     return posixpath.join(listing.data.real, "member"), listing.files
@@ -506,7 +506,7 @@ def _third_look(reader: NodeReader, node: NodeFacts, listing: probes.DataListing
     """Read the WAL and the database."""
     root, files = _evidence_of(node, listing)
     seen = _read_evidence(reader, node, root, files, memory)
-    if moved_by(node) is not None:
+    if evidence_backup(node) is not None:
         return seen
     # If the survivor's data directory does not hold the copy that its run verified, assess the backup instead.
     stranger = next(

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from fleetrecover.cluster.declared_dead import ANSWERED
-from fleetrecover.cluster.members import ClusterMember, homes_of, host_of_url, quorum, seats_of, voting
+from fleetrecover.cluster.declared_dead import SSH_RESPONDED
+from fleetrecover.cluster.members import ClusterMember, host_of_url, members_of, quorum, voter_hosts, voting
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import rebootstrapped
 from fleetrecover.facts import Survey
@@ -36,7 +36,7 @@ def unaccounted(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMem
         # member that was reset by hand.
         former_members = _former_voters(survey) if unseen and not _others_removed(survey) else names.keys()
         unseen = [
-            n for n in unseen if n.name in former_members or (n.problem is not None and n.problem.kind in ANSWERED)
+            n for n in unseen if n.name in former_members or (n.problem is not None and n.problem.kind in SSH_RESPONDED)
         ]
     missing += [node.name for node in unseen if node.name not in missing]
     return tuple(missing)
@@ -47,9 +47,9 @@ def _former_voters(survey: Survey) -> frozenset[str]:
     logs = [node.log for node in survey.nodes if node.log is not None]
     configurations = [each for log in logs for each in (log.configuration, log.configuration_at_end)]
     hosts = {
-        member.host for each in configurations for member in voting(seats_of(survey, each)) if member.host is not None
+        member.host for each in configurations for member in voting(members_of(survey, each)) if member.host is not None
     }
-    return frozenset(hosts).union(*(homes_of(survey, each) for each in configurations))
+    return frozenset(hosts).union(*(voter_hosts(survey, each) for each in configurations))
 
 
 def _others_removed(survey: Survey) -> bool:
@@ -61,7 +61,7 @@ def _others_removed(survey: Survey) -> bool:
     logs = [node.log for node in survey.nodes if node.log is not None]
     removed = {member for log in logs for member in log.configuration_at_end.removed}
     known = [
-        seat for log in logs for c in (log.configuration, log.configuration_at_end) for seat in seats_of(survey, c)
+        seat for log in logs for c in (log.configuration, log.configuration_at_end) for seat in members_of(survey, c)
     ]
     by_address = _known_by_address(survey)
     placed = {seat.id for seat in known if seat.host is not None or by_address}
@@ -89,10 +89,10 @@ def accountable(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMem
     if best is None:
         return tuple(known)
     ids = {member.id for member in known}
-    return (*known, *(member for member in seats_of(survey, best.log.configuration) if member.id not in ids))
+    return (*known, *(member for member in members_of(survey, best.log.configuration) if member.id not in ids))
 
 
-def running(survey: Survey, known: Sequence[ClusterMember]) -> tuple[str, ...]:
+def running_voters(survey: Survey, known: Sequence[ClusterMember]) -> tuple[str, ...]:
     """Return the hosts of voters whose etcd runs, unless it runs as another member or without data."""
     found = []
     for member in known:
@@ -106,7 +106,7 @@ def running(survey: Survey, known: Sequence[ClusterMember]) -> tuple[str, ...]:
     return tuple(found)
 
 
-def unasked(survey: Survey, known: Sequence[ClusterMember]) -> tuple[str, ...]:
+def unqueried_quorum(survey: Survey, known: Sequence[ClusterMember]) -> tuple[str, ...]:
     """Return the voters that run on intact data but could not be queried, if they form a quorum.
 
     A healthy cluster with a broken `etcdctl` must never be mistaken for one that has lost its quorum.

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from fleetrecover.cluster.declared_dead import resolved
 from fleetrecover.cluster.instances import own_container
-from fleetrecover.cluster.members import ClusterMember, quorum, seats_of, seats_of_list, voting
+from fleetrecover.cluster.members import ClusterMember, members_of, members_of_list, quorum, voting
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.replica import Replica, without_database
 from fleetrecover.cluster.runs import runs_of
@@ -33,7 +33,7 @@ def choose(
     return replace(choice, may_miss=may_miss(choice, survey, known))
 
 
-def beside_a_reset(survey: Survey, choice: Choice | NoChoice) -> Choice | NoChoice:
+def discount_earlier_runs(survey: Survey, choice: Choice | NoChoice) -> Choice | NoChoice:
     """Downgrade the proof if an earlier run recovered without the chosen member: later writes are in none of the old
     logs.
     """
@@ -115,12 +115,12 @@ def candidates_of(survey: Survey, wish: RecoverOptions) -> tuple[Candidate, ...]
     return tuple(found)
 
 
-def known_seats(survey: Survey, candidates: Sequence[Candidate]) -> tuple[ClusterMember, ...]:
+def known_members(survey: Survey, candidates: Sequence[Candidate]) -> tuple[ClusterMember, ...]:
     """Return the members at the end of the best log, or those of a member list if there is no candidate."""
     best = next(iter(rank(candidates)), None)
     if best is not None:
-        return seats_of(survey, best.log.configuration_at_end)
-    return seats_of_list(survey, next((node.members for node in survey.nodes if node.members), ()))
+        return members_of(survey, best.log.configuration_at_end)
+    return members_of_list(survey, next((node.members for node in survey.nodes if node.members), ()))
 
 
 def may_be_electing(survey: Survey) -> bool:
@@ -133,7 +133,7 @@ def may_be_electing(survey: Survey) -> bool:
         return False
     nodes = tuple(replace(node, db=None) if Replica.of(node).lost_wal_entries else node for node in survey.nodes)
     candidates = candidates_of(replace(survey, nodes=nodes), RecoverOptions())
-    known = known_seats(survey, candidates)
+    known = known_members(survey, candidates)
     choice = choose_survivor(candidates, {})
     aside = {found.host for found in choice.aside}
     voters = voting(known)

@@ -6,8 +6,9 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.declared_dead import living_dead, resolved, word_for
-from fleetrecover.cluster.members import ClusterMember, has_just_gone, seats_of
+from fleetrecover.cluster.declared_dead import dead_argument_for, dead_but_responding, resolved
+from fleetrecover.cluster.leaders import leader_just_stopped
+from fleetrecover.cluster.members import ClusterMember, members_of
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.reachability import check_wish, refuse_living_dead
@@ -39,8 +40,8 @@ def named(found: Log, name: str, *ids: int) -> Log:
 )
 def test_only_a_host_that_is_silent_can_be_dead(kind: str, lives: bool) -> None:
     seen, wish = survey(node(1, log(1, [(1, 3)])), away(2, kind)), RecoverOptions(frozenset({"etcd2"}))
-    assert [n.name for n in living_dead(seen, wish)] == (["etcd2"] if lives else [])
-    assert living_dead(seen, RecoverOptions()) == ()
+    assert [n.name for n in dead_but_responding(seen, wish)] == (["etcd2"] if lives else [])
+    assert dead_but_responding(seen, RecoverOptions()) == ()
     if lives:
         with pytest.raises(Refused, match="does not let us in: it said so") as refused:
             refuse_living_dead(seen, wish)
@@ -123,8 +124,8 @@ def test_a_member_that_came_back_under_its_old_name_is_called_by_it() -> None:
     newest = named(newest, "etcd3", 9)
     now = newest.configuration
     seen = survey(node(1, newest), node(2, older))
-    both = {seat.id: seat for seat in (*seats_of(seen, now), *seats_of(seen, older.configuration))}
-    assert {member: word_for(seen, both[member]) for member in (1, 3, 9)} == {1: "etcd1", 3: "3", 9: "etcd3"}
+    both = {seat.id: seat for seat in (*members_of(seen, now), *members_of(seen, older.configuration))}
+    assert {member: dead_argument_for(seen, both[member]) for member in (1, 3, 9)} == {1: "etcd1", 3: "3", 9: "etcd3"}
     assert resolved(seen, RecoverOptions(frozenset({"etcd3"}))).dead == {"9"}
 
 
@@ -142,10 +143,10 @@ def test_a_leader_that_has_just_ended_is_named_for_a_while() -> None:
     """Its data is at hand and nothing runs on it; a copy's member may live elsewhere, which a wait does not change."""
     gone = node(1, log(1, [(2, 20)]), containers=())
     others = [node(n, log(n, [(2, 20)]), status=status(n, healthy=True, leader=1)) for n in (2, 3)]
-    assert has_just_gone(survey(gone, *others))
-    assert not has_just_gone(survey(replace(gone, containers=(container(),)), *others)), "it runs"
+    assert leader_just_stopped(survey(gone, *others))
+    assert not leader_just_stopped(survey(replace(gone, containers=(container(),)), *others)), "it runs"
     elected = [replace(each, status=status(n, healthy=True, leader=3)) for n, each in zip((2, 3), others, strict=True)]
-    assert not has_just_gone(survey(gone, *elected))
+    assert not leader_just_stopped(survey(gone, *elected))
 
 
 def test_a_voter_that_no_log_names_is_accounted_for_all_the_same() -> None:
@@ -167,19 +168,21 @@ def test_of_two_members_of_one_name_the_one_is_meant_that_no_host_has() -> None:
     now = both.configuration
     seen = survey(node(1, both), node(2))
     assert resolved(seen, RecoverOptions(frozenset({"etcd7"}))).dead == {"9"}
-    by_id = {seat.id: seat for seat in seats_of(seen, now)}
-    assert (word_for(seen, by_id[2]), word_for(seen, by_id[9])) == ("etcd2", "9"), "the name is another one's, too"
+    by_id = {seat.id: seat for seat in members_of(seen, now)}
+    assert (dead_argument_for(seen, by_id[2]), dead_argument_for(seen, by_id[9])) == ("etcd2", "9"), (
+        "the name is another one's, too"
+    )
     alone = replace(seen, nodes=seen.nodes[:1])
-    apart = {seat.id: seat for seat in seats_of(alone, now)}
-    assert word_for(alone, apart[9]) == "9"
+    apart = {seat.id: seat for seat in members_of(alone, now)}
+    assert dead_argument_for(alone, apart[9]) == "9"
 
 
 def test_whose_name_is_a_hosts_is_called_by_its_id() -> None:
     """`--dead etcd2` would mean the host."""
     found = named(log(1, [(1, 3)], voters=(1, 9)), "etcd2", 9)
     seen = survey(node(1, found), node(2, log(5, [(1, 2)])))
-    seat = next(seat for seat in seats_of(seen, found.configuration) if seat.id == 9)
-    assert word_for(seen, replace(seat, host=None)) == "9"
+    seat = next(seat for seat in members_of(seen, found.configuration) if seat.id == 9)
+    assert dead_argument_for(seen, replace(seat, host=None)) == "9"
 
 
 def test_what_serves_is_believed_before_what_does_not() -> None:
@@ -236,11 +239,11 @@ def test_of_two_hosts_whose_members_have_one_name_the_silent_one_is_meant() -> N
 def test_a_member_that_has_moved_out_of_the_inventory_is_still_called_by_its_name() -> None:
     moved = LiveMember(2, "two", ("https://10.0.0.9:2380",), (), is_learner=False)
     seen = survey(node(1, named(log(1, [(2, 20)]), "two", 2), members=(*members(1), moved)), node(2))
-    assert word_for(seen, ClusterMember(2, "two", moved.peer_urls, False, None)) == "two"
+    assert dead_argument_for(seen, ClusterMember(2, "two", moved.peer_urls, False, None)) == "two"
 
 
 def test_a_member_is_not_called_by_the_name_of_a_host_that_it_is_not_on() -> None:
-    assert word_for(survey(node(1), node(2)), ClusterMember(0xAB, "etcd2", (), False, None)) == "ab"
+    assert dead_argument_for(survey(node(1), node(2)), ClusterMember(0xAB, "etcd2", (), False, None)) == "ab"
 
 
 @pytest.mark.parametrize(

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from fleetrecover.cluster.lineage import (
+    fork_points,
     last_written_term,
-    partings,
     rebootstrapped_since,
     reset_kept_all_writes,
     reset_that_lost_writes,
@@ -53,16 +53,16 @@ def more(there: NodeFacts, *keeps: RunDir, seated: frozenset[int] = SEATED) -> s
 
 def test_a_reset_is_known_by_what_its_survivor_answered() -> None:
     second = kept(SECOND, replace(AT, revision=50), undone=True)
-    found = partings(beside(away(), second, kept(FIRST), kept("r3", replace(AT, cluster_id=8))), 9)
+    found = fork_points(beside(away(), second, kept(FIRST), kept("r3", replace(AT, cluster_id=8))), 9)
     assert [(each.run, each.revision, each.index, each.ended, each.term) for each in found] == [
         (FIRST, 20, 30, 4, NEW),
         (SECOND, 50, 30, 4, NEW),
     ]
     assert [each.stands for each in found] == [True, False]
     assert [each.began for each in found] == [seconds("2026-01-01T00:00:00Z"), seconds("2026-01-02T00:00:00Z")]
-    assert not partings(beside(away(), kept(FIRST, undoing=True)), 9)[0].stands
+    assert not fork_points(beside(away(), kept(FIRST, undoing=True)), 9)[0].stands
     others = (kept("r4", kind="repair"), replace(kept("r5"), pin=None), kept("r6", None))
-    assert partings(beside(away(), *others), 9) == ()
+    assert fork_points(beside(away(), *others), 9) == ()
 
 
 def test_which_runs_have_reset() -> None:
@@ -76,7 +76,7 @@ def test_which_runs_have_reset() -> None:
 
 
 def test_data_of_which_no_term_is_known_is_not_said_to_have_gone_on_alone() -> None:
-    [parting] = partings(beside(away()), 9)
+    [parting] = fork_points(beside(away()), 9)
     assert [parting.lacks(term) for term in (None, 4, 5)] == [False, False, True]
 
 

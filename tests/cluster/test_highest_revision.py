@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fleetrecover.cluster.histories import SeenRevision, given_up
+from fleetrecover.cluster.histories import SeenRevision, discarded_by_run
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -17,7 +17,7 @@ from tests.fakes.surveys import database, node, survey
 @pytest.mark.parametrize(("kind", "hosts"), [("reset", {"etcd2"}), ("repair", set())])
 def test_only_a_reset_gives_up_what_it_sets_aside(kind: str, hosts: set[str]) -> None:
     seen = survey(node(1), node(2, keeps=(keep("r1", kind, original=True),)))
-    assert given_up(seen, find_open_run(seen)) == hosts
+    assert discarded_by_run(seen, find_open_run(seen)) == hosts
 
 
 def test_before_a_run_has_moved_data_a_poorer_survivor_is_the_operators_word() -> None:

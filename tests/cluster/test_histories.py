@@ -10,12 +10,12 @@ import pytest
 from fleetrecover.cluster.histories import (
     FOLLOWER_SLACK,
     History,
-    ahead,
-    best_side,
-    beyond,
-    empty_and_apart,
-    given_up_for,
+    ahead_of_cluster,
+    best_history,
+    discarded_for_survivor,
     histories,
+    is_empty_but_diverged,
+    possibly_ahead,
 )
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import (
@@ -50,7 +50,7 @@ def test_only_a_member_may_have_moved_on_while_we_looked() -> None:
     there = [serves(n, commit=20) for n in (1, 2)]
     for number, more in ((3, False), (4, True)):
         found = survey(*there, node(number, log(number, [(2, 25)]), status=status(number, leader=1)))
-        assert bool(beyond(found)) is more
+        assert bool(ahead_of_cluster(found)) is more
 
 
 # --- what is told of a side ---
@@ -73,16 +73,16 @@ def test_a_side_began_with_its_oldest_log_in_our_time() -> None:
 
 def test_of_two_level_sides_none_is_ahead() -> None:
     one, other = History((node(1, written(1, 5)),)), History((node(2, written(2, 5)),))
-    assert best_side((one, other)) is None
-    assert best_side((one,)) is one
+    assert best_history((one, other)) is None
+    assert best_history((one,)) is one
     more = History((node(2, written(2, 6)),))
-    assert best_side((one, more)) is more
+    assert best_history((one, more)) is more
     # the revisions decide only where both are known, and an empty side is never ahead
     told = History((node(1, written(1, 5), db=database(90)),))
-    assert best_side((told, more)) is more
-    assert best_side((told, History((node(2, written(2, 6), db=database(9)),)))) is told
+    assert best_history((told, more)) is more
+    assert best_history((told, History((node(2, written(2, 6), db=database(9)),)))) is told
     blank = History((node(3, log(3, [(1, 3), (2, 40)], writes=0)),))
-    assert best_side((one, blank)) is one
+    assert best_history((one, blank)) is one
 
 
 # --- who is beyond what serves ---
@@ -90,33 +90,39 @@ def test_of_two_level_sides_none_is_ahead() -> None:
 
 def test_one_that_does_not_answer_well_is_looked_at_again_where_it_is_ahead() -> None:
     ill = node(3, written(3, 30), db=database(5))
-    assert ahead(survey(serves(1), ill)) == {"etcd3": (33, 5)}
-    assert ahead(survey(serves(1), replace(ill, db=database(11), log=written(3, 5)))) == {"etcd3": (8, 11)}
-    assert ahead(survey(serves(1), replace(ill, log=written(3, 17), db=database(10)))) == {}, "level is not ahead"
-    assert ahead(survey(serves(1), replace(ill, containers=DOWN))) == {}, "what is at rest does not move"
-    assert ahead(survey(serves(1), replace(ill, log=log(3, [(1, 3), (2, 30)], cluster=8)))) == {}, "another cluster"
-    assert ahead(survey(node(1), ill)) == {}, "nothing serves"
+    assert possibly_ahead(survey(serves(1), ill)) == {"etcd3": (33, 5)}
+    assert possibly_ahead(survey(serves(1), replace(ill, db=database(11), log=written(3, 5)))) == {"etcd3": (8, 11)}
+    assert possibly_ahead(survey(serves(1), replace(ill, log=written(3, 17), db=database(10)))) == {}, (
+        "level is not ahead"
+    )
+    assert possibly_ahead(survey(serves(1), replace(ill, containers=DOWN))) == {}, "what is at rest does not move"
+    assert possibly_ahead(survey(serves(1), replace(ill, log=log(3, [(1, 3), (2, 30)], cluster=8)))) == {}, (
+        "another cluster"
+    )
+    assert possibly_ahead(survey(node(1), ill)) == {}, "nothing serves"
 
 
 def test_one_that_follows_may_have_moved_on_while_we_looked() -> None:
     full = serves(1, log=written(1, 17))
-    assert beyond(survey(full, node(3, written(3, 40)))) == ()
-    assert [n.name for n in beyond(survey(full, node(3, written(3, 40), containers=DOWN)))] == ["etcd3"]
-    assert [n.name for n in beyond(survey(full, node(3, written(3, 20 + FOLLOWER_SLACK))))] == ["etcd3"]
-    assert [n.name for n in beyond(survey(full, node(3, written(3, 4), db=database(11), containers=DOWN)))] == ["etcd3"]
+    assert ahead_of_cluster(survey(full, node(3, written(3, 40)))) == ()
+    assert [n.name for n in ahead_of_cluster(survey(full, node(3, written(3, 40), containers=DOWN)))] == ["etcd3"]
+    assert [n.name for n in ahead_of_cluster(survey(full, node(3, written(3, 20 + FOLLOWER_SLACK))))] == ["etcd3"]
+    assert [
+        n.name for n in ahead_of_cluster(survey(full, node(3, written(3, 4), db=database(11), containers=DOWN)))
+    ] == ["etcd3"]
 
 
 def test_who_has_writes_had_them_before_an_empty_cluster_began() -> None:
     empty = log(1, [(1, 3), (2, 17)], writes=0)
     live = replace(serves(1, log=empty), status=replace(status(1, healthy=True, leader=1), revision=1))
-    assert [n.name for n in beyond(survey(live, node(3, written(3, 40))))] == ["etcd3"]
-    assert beyond(survey(live, node(3, log(3, [(1, 3), (2, 40)], writes=0)))) == ()
+    assert [n.name for n in ahead_of_cluster(survey(live, node(3, written(3, 40))))] == ["etcd3"]
+    assert ahead_of_cluster(survey(live, node(3, log(3, [(1, 3), (2, 40)], writes=0)))) == ()
 
 
 def test_to_contradict_one_of_those_that_serve_is_enough() -> None:
     other = node(3, log(3, [(1, 3), (3, 5)]), containers=DOWN)
     full = serves(1, log=written(1, 17))
-    assert [n.name for n in beyond(survey(full, serves(2), other))] == ["etcd3"]
+    assert [n.name for n in ahead_of_cluster(survey(full, serves(2), other))] == ["etcd3"]
 
 
 # --- what leads out ---
@@ -175,14 +181,14 @@ def test_what_runs_is_stopped_before_its_data_is_moved() -> None:
 
 def test_what_was_known_a_moment_before_is_no_race_between_two_looks() -> None:
     follows = survey(serves(1, log=written(1, 17)), node(3, written(3, 40)))
-    assert beyond(follows) == ()
+    assert ahead_of_cluster(follows) == ()
     for known, names in (((21, 0), ["etcd3"]), ((20, 10), []), ((0, 11), ["etcd3"])):
-        assert [n.name for n in beyond(replace(follows, decided={"etcd3": known}))] == names
+        assert [n.name for n in ahead_of_cluster(replace(follows, decided={"etcd3": known}))] == names
 
 
 def test_level_with_what_serves_is_not_beyond_it() -> None:
     level = node(3, written(3, 17), db=database(10), containers=DOWN)
-    assert beyond(survey(serves(1, log=written(1, 17)), level)) == ()
+    assert ahead_of_cluster(survey(serves(1, log=written(1, 17)), level)) == ()
 
 
 def test_what_a_running_etcd_says_is_exact() -> None:
@@ -285,8 +291,12 @@ def test_what_is_given_up_for_the_cluster_that_serves() -> None:
         (node(3, written(3, 4)), set[str]()),
         (node(3), set[str]()),
     ):
-        assert given_up_for(survey(here, there), "etcd1") == given
-    assert given_up_for(survey(here, node(3, old)), "etcd3") == given_up_for(survey(here, node(3, old)), None) == set()
+        assert discarded_for_survivor(survey(here, there), "etcd1") == given
+    assert (
+        discarded_for_survivor(survey(here, node(3, old)), "etcd3")
+        == discarded_for_survivor(survey(here, node(3, old)), None)
+        == set()
+    )
 
 
 def test_a_node_that_is_of_neither_cluster_is_taken_out() -> None:
@@ -341,19 +351,19 @@ def test_a_log_of_which_nothing_is_decided_excludes_nobody() -> None:
 
 
 def test_the_log_or_the_database_alone_is_reason_for_a_second_look() -> None:
-    assert ahead(survey(serves(1), node(3, written(3, 30)))) == {"etcd3": (33, 0)}
-    assert ahead(survey(serves(1), node(3, status=status(3), db=database(11)))) == {"etcd3": (0, 11)}
+    assert possibly_ahead(survey(serves(1), node(3, written(3, 30)))) == {"etcd3": (33, 0)}
+    assert possibly_ahead(survey(serves(1), node(3, status=status(3), db=database(11)))) == {"etcd3": (0, 11)}
 
 
 def test_what_serves_is_neither_ahead_of_itself_nor_beyond() -> None:
     """Not by a log whose entries were not read; and where two that serve exclude each other, that is a split brain."""
-    assert ahead(survey(serves(1, log=log(1, [], snapshot=(2, 10), first=11, commit=25)))) == {}
-    assert beyond(survey(serves(1, log=written(1, 17)), serves(2, log=written(2, 17, term=3)))) == ()
+    assert possibly_ahead(survey(serves(1, log=log(1, [], snapshot=(2, 10), first=11, commit=25)))) == {}
+    assert ahead_of_cluster(survey(serves(1, log=written(1, 17)), serves(2, log=written(2, 17, term=3)))) == ()
 
 
 def test_a_member_of_another_term_has_not_moved_on_with_what_serves() -> None:
     other = node(3, written(3, 40, term=3))
-    assert beyond(survey(serves(1), other)) == (other,)
+    assert ahead_of_cluster(survey(serves(1), other)) == (other,)
 
 
 # --- beside what runs have done ---
@@ -380,17 +390,19 @@ def way_from(*nodes: NodeFacts, beside: tuple[NodeFacts, ...] = ()) -> str:
 
 def test_what_a_run_keeps_does_not_move_on_with_what_serves_on_its_host() -> None:
     chief = replace(serves(3, log=written(3, 40)), keeps=(kept("etcd3"),))
-    assert beyond(survey(serves(1), chief)) == (chief,)
+    assert ahead_of_cluster(survey(serves(1), chief)) == (chief,)
 
 
 def test_who_was_away_at_a_reset_is_held_against_what_that_went_on_from() -> None:
     """That had revision 8; what serves has 10 by now, and 20 entries."""
     chief = replace(serves(1), members=members(1), keeps=(kept("etcd1", proof=PROOF, finished=True),))
     longer = node(3, written(3, 40), db=database(8, applied=43), containers=DOWN)
-    assert beyond(survey(chief, longer)) == ()
+    assert ahead_of_cluster(survey(chief, longer)) == ()
     richer = node(3, written(3, 9), db=database(9, applied=12), containers=DOWN)
-    assert beyond(survey(chief, richer)) == (richer,)
-    assert beyond(survey(replace(chief, members=None), richer)) == (), "without a list, it may be a member that lags"
+    assert ahead_of_cluster(survey(chief, richer)) == (richer,)
+    assert ahead_of_cluster(survey(replace(chief, members=None), richer)) == (), (
+        "without a list, it may be a member that lags"
+    )
 
 
 def test_it_is_said_who_serves_and_where_the_better_data_lies() -> None:
@@ -484,9 +496,9 @@ def test_a_member_without_a_write_may_have_applied_what_the_others_will_decide_a
     said = replace(status(2, healthy=True, leader=2, commit=4), revision=1)
     serving = node(2, log(2, [(1, 3), (2, 1)], commit=3, writes=0), status=said)
     there = node(1, log(1, runs, commit=3, writes=0), db=database(1, applied=applied), containers=DOWN)
-    assert empty_and_apart(survey(there, serving), there) is apart
+    assert is_empty_but_diverged(survey(there, serving), there) is apart
     unread = node(3, status=replace(said, member_id=3))
-    assert empty_and_apart(survey(there, serving, unread), there) is apart, "one log that tells is enough"
-    assert not empty_and_apart(survey(there), there), "nothing serves"
+    assert is_empty_but_diverged(survey(there, serving, unread), there) is apart, "one log that tells is enough"
+    assert not is_empty_but_diverged(survey(there), there), "nothing serves"
     full = replace(there, db=database(2, applied=applied))
-    assert not empty_and_apart(survey(full, serving), full), "that is for a person to decide"
+    assert not is_empty_but_diverged(survey(full, serving), full), "that is for a person to decide"

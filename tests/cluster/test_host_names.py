@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.run_ids import as_called_here, naming_of
+from fleetrecover.cluster.host_names import naming_of, with_local_host_names
 from fleetrecover.facts import Proof, RunDir, RunManifest, Survey
 from tests.fakes.surveys import node, survey
 
@@ -25,7 +25,10 @@ def begun(survivor: str, *hosts: str, naming: str, dead: tuple[str, ...] = ()) -
 def pins(seen: Survey) -> set[tuple[str, tuple[str, ...]]]:
     """Survivor and dead, as the nodes tell them here."""
     return {
-        (keep.pin.survivor, keep.pin.dead) for each in as_called_here(seen).nodes for keep in each.keeps if keep.pin
+        (keep.pin.survivor, keep.pin.dead)
+        for each in with_local_host_names(seen).nodes
+        for keep in each.keeps
+        if keep.pin
     }
 
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.instances import files_on_host, own_container, own_name, standing_container, unclear
+from fleetrecover.cluster.instances import ambiguous_instances, files_on_host, named_container, own_container, own_name
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
@@ -39,14 +39,14 @@ def test_another_name_is_its_own_and_stays(name: str) -> None:
     seen = survey(one)
     assert own_container(seen, one) is one.containers[0]
     assert own_name(seen, one) == name
-    assert standing_container(seen, one) is one.containers[0]
+    assert named_container(seen, one) is one.containers[0]
 
 
 @pytest.mark.parametrize("name", ["etcd-old", "etcd_bak", "etcd.orig-2", "etcd-broken", "etcd-old-58"])
 def test_one_that_was_set_aside_by_hand_gets_the_inventorys_name_again(name: str) -> None:
     one = called(name)
     assert own_name(survey(one), one) == "etcd"
-    assert standing_container(survey(one), one) is None
+    assert named_container(survey(one), one) is None
 
 
 def test_a_host_without_one_gets_its_name_from_those_that_are_run_alike() -> None:
@@ -79,7 +79,7 @@ def test_a_joiner_in_its_place_is_not_the_own_one() -> None:
     keeps = (opened(names={aside.id: "etcd1"}),)
     one = node(1, containers=settle((aside, joiner), keeps), keeps=keeps)
     assert own_container(survey(one), one) is one.containers[0]
-    assert standing_container(survey(one), one) is one.containers[1]
+    assert named_container(survey(one), one) is one.containers[1]
 
 
 @pytest.mark.parametrize("fenced", [False, True])
@@ -126,22 +126,22 @@ def two(first: str | None = "/a", second: str | None = "/b") -> tuple[Container,
 
 def test_two_with_data_of_their_own_are_not_guessed() -> None:
     one = node(1, log(1, [(2, 20)]), containers=two())
-    assert {each.name for each in unclear(survey(one).fleet, one)} == {"blue", "green"}
+    assert {each.name for each in ambiguous_instances(survey(one).fleet, one)} == {"blue", "green"}
     judged = diagnose(survey(one), RecoverOptions())
     assert (judged.verdict, judged.remedy) == (Verdict.UNDETERMINED, Remedy.BLOCKED)
     assert judged.cause is not None
     assert judged.cause.code == "which-container"
     assert 'container = "NAME"' in judged.cause.advice
-    assert unclear(survey(one).fleet, node(1, containers=two("/a", "/a"))) == ()
-    assert unclear(survey(one).fleet, node(1, containers=two("/a", None))) != ()
+    assert ambiguous_instances(survey(one).fleet, node(1, containers=two("/a", "/a"))) == ()
+    assert ambiguous_instances(survey(one).fleet, node(1, containers=two("/a", None))) != ()
 
 
 def test_a_word_in_the_inventory_makes_it_clear() -> None:
     one = node(1, containers=two())
     said = replace(one, host=replace(one.host, container="green"))
-    assert unclear(survey(said).fleet, said) == ()
+    assert ambiguous_instances(survey(said).fleet, said) == ()
     assert own_name(survey(said), said) == "green"
-    assert unclear(survey(one).fleet, node(1, containers=(container(), *two()))) == ()
+    assert ambiguous_instances(survey(one).fleet, node(1, containers=(container(), *two()))) == ()
 
 
 def test_only_the_inventorys_name_is_taken_for_set_aside_by_hand() -> None:

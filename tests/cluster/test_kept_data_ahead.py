@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from fleetrecover.cluster.lineage import BackupLead, ahead_of_serving
-from fleetrecover.cluster.runs import adopted, backup_is_evidence
+from fleetrecover.cluster.run_data import adopted, backup_is_evidence
 from fleetrecover.diagnosis.data_advice import left_by_runs
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import KeptData, NodeFacts, RunDir

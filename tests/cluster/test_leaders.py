@@ -6,7 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.members import has_just_gone, seats_of
+from fleetrecover.cluster.leaders import leader_just_stopped
+from fleetrecover.cluster.members import members_of
 from fleetrecover.diagnosis.rules.members import led_finding, other_quorum
 from tests.fakes.logs import configuration, log
 from tests.fakes.surveys import node, status, survey
@@ -15,14 +16,14 @@ from tests.fakes.surveys import node, status, survey
 @pytest.mark.parametrize(("engine", "gone"), [("20.10", True), (None, False)])
 def test_a_leader_has_not_gone_where_nobody_sees_what_runs(engine: str | None, gone: bool) -> None:
     leader = node(2, log(2, [(2, 20)]), containers=(), cli_version=engine)
-    assert has_just_gone(survey(node(1, status=status(1, healthy=True, leader=2)), leader)) is gone
+    assert leader_just_stopped(survey(node(1, status=status(1, healthy=True, leader=2)), leader)) is gone
 
 
 @pytest.mark.parametrize(("voters", "beside"), [((1,), True), ((1, 2, 3), False), ((), False)])
 def test_only_who_is_known_to_be_no_member_tells_of_another_quorum(voters: tuple[int, ...], beside: bool) -> None:
     """A member may not have heard of the last election yet."""
     seen = survey(node(1, status=status(1, healthy=True, leader=1)), node(2, status=status(2, leader=3)))
-    assert (other_quorum(seen, seats_of(seen, configuration(voters))) is not None) is beside
+    assert (other_quorum(seen, members_of(seen, configuration(voters))) is not None) is beside
 
 
 def test_why_no_read_came_back_is_told_by_the_first_who_says_it() -> None:

@@ -10,15 +10,15 @@ import pytest
 from fleetrecover.cluster.members import (
     ClusterMember,
     addresses_of,
-    following,
     host_of_url,
+    is_following_learner,
+    locate_members,
     logs_needed,
     member_name,
+    members_of,
     peer_addresses,
     port_of_url,
     quorum,
-    seats,
-    seats_of,
 )
 from fleetrecover.etcd.membership import Configuration, Member
 from fleetrecover.model import Host
@@ -50,14 +50,14 @@ def test_urls(url: str, host: str, port: int) -> None:
 def test_a_member_is_found_by_its_id_before_its_address() -> None:
     """etcd1's disk was put into etcd2's machine: the id in the data says whose it is."""
     swapped = survey(node(1), node(2, log(1, [(1, 9)])))
-    found = seats_of(swapped, configuration((1, 2)))
+    found = members_of(swapped, configuration((1, 2)))
     assert {seat.id: seat.host for seat in found}[1] == "etcd2"
 
 
 def test_a_member_is_found_by_its_address_then_by_its_name() -> None:
     by_address = Member(7, "whoever", ("https://10.0.0.2:2380",))
     by_name = Member(8, "etcd3", ("https://192.168.0.3:2380",))
-    found = seats(survey(node(1), node(2), node(3)), (by_address, by_name), frozenset())
+    found = locate_members(survey(node(1), node(2), node(3)), (by_address, by_name), frozenset())
     assert {seat.id: seat.host for seat in found} == {7: "etcd2", 8: "etcd3"}
 
 
@@ -69,9 +69,9 @@ def test_a_member_is_found_by_the_name_that_its_container_gives_it() -> None:
     silent = replace(new, config=replace(new.config, advertise_peer_urls=()))
     for there, host in ((silent, "etcd3"), (new, None)):
         seen = survey(node(1), node(2), node(3, containers=(there,)))
-        assert [seat.host for seat in seats(seen, (elsewhere,), frozenset())] == [host]
+        assert [seat.host for seat in locate_members(seen, (elsewhere,), frozenset())] == [host]
         nowhere = replace(elsewhere, peer_urls=())
-        assert [seat.host for seat in seats(seen, (nowhere,), frozenset())] == ["etcd3"], (
+        assert [seat.host for seat in locate_members(seen, (nowhere,), frozenset())] == ["etcd3"], (
             "nobody says that it is elsewhere"
         )
 
@@ -80,7 +80,7 @@ def test_where_two_hosts_give_themselves_one_address_the_name_tells() -> None:
     """A definition was copied to another host, and not changed."""
     seen = survey(node(1), node(2, containers=(make_container(3, 3),)), node(3, containers=(make_container(3, 3),)))
     wanted = Member(8, "etcd3", ("https://10.0.0.3:2380",))
-    assert [seat.host for seat in seats(seen, (wanted,), frozenset())] == ["etcd3"]
+    assert [seat.host for seat in locate_members(seen, (wanted,), frozenset())] == ["etcd3"]
 
 
 def test_a_copy_at_rest_is_not_the_member_that_may_live_out_of_our_sight() -> None:
@@ -88,32 +88,32 @@ def test_a_copy_at_rest_is_not_the_member_that_may_live_out_of_our_sight() -> No
     leads = status(3, healthy=True, leader=1)
     copied = node(2, log(1, [(1, 9)]))
     seen = survey(node(1, reachable=False), copied, node(3, log(3, [(1, 9)]), status=leads))
-    assert {seat.id: seat.host for seat in seats_of(seen, configuration((1, 2, 3)))} == {
+    assert {seat.id: seat.host for seat in members_of(seen, configuration((1, 2, 3)))} == {
         1: "etcd1",
         2: "etcd2",
         3: "etcd3",
     }
     looked_at = survey(node(1), copied, node(3, log(3, [(1, 9)]), status=leads))
-    assert {seat.id: seat.host for seat in seats_of(looked_at, configuration((1, 2, 3)))}[1] == "etcd2"
+    assert {seat.id: seat.host for seat in members_of(looked_at, configuration((1, 2, 3)))}[1] == "etcd2"
     nobody_serves = survey(node(1, reachable=False), copied, node(3, log(3, [(1, 9)])))
-    assert {seat.id: seat.host for seat in seats_of(nobody_serves, configuration((1, 2, 3)))}[1] == "etcd2"
+    assert {seat.id: seat.host for seat in members_of(nobody_serves, configuration((1, 2, 3)))}[1] == "etcd2"
 
 
 def test_of_two_hosts_with_one_members_id_the_one_that_runs_is_it() -> None:
     runs = node(1, log(1, [(1, 9)]), status=status(1, healthy=True, leader=1))
     for order in ((runs, node(2, log(1, [(1, 9)]))), (node(2, log(1, [(1, 9)])), runs)):
-        found = seats_of(survey(*order, node(3)), configuration((1, 2, 3)))
+        found = members_of(survey(*order, node(3)), configuration((1, 2, 3)))
         assert {seat.id: seat.host for seat in found} == {1: "etcd1", 2: "etcd2", 3: "etcd3"}
 
 
 def test_a_member_that_is_no_host_keeps_its_seat() -> None:
-    found = seats_of(survey(node(1, log(1, [(1, 9)]))), Configuration(voters=frozenset({1, 99})))
+    found = members_of(survey(node(1, log(1, [(1, 9)]))), Configuration(voters=frozenset({1, 99})))
     assert [(seat.label, seat.host) for seat in found] == [("etcd1", "etcd1"), ("member 63", None)]
 
 
 def test_one_host_has_one_seat() -> None:
     twice = (Member(1, "etcd1", ("https://10.0.0.1:2380",)), Member(4, "etcd1", ("https://10.0.0.1:2380",)))
-    found = seats(survey(node(1, log(1, [(1, 9)]))), twice, frozenset())
+    found = locate_members(survey(node(1, log(1, [(1, 9)]))), twice, frozenset())
     assert sorted((seat.id, seat.host) for seat in found) == [(1, "etcd1"), (4, None)]
 
 
@@ -173,10 +173,13 @@ def test_an_address_for_etcd_alone_is_the_hosts_too() -> None:
 )
 def test_a_learner_that_has_a_leader_is_well(seat: dict[str, Any], said: dict[str, Any], follows: bool) -> None:
     learner = replace(ClusterMember(1, "etcd1", (), True, "etcd1"), **seat)
-    assert following(node(1, status=replace(status(1, leader=3), **{"is_learner": True, **said})), learner) is follows
-    assert not following(node(1), learner)
+    assert (
+        is_following_learner(node(1, status=replace(status(1, leader=3), **{"is_learner": True, **said})), learner)
+        is follows
+    )
+    assert not is_following_learner(node(1), learner)
 
 
 def test_seats_are_in_the_inventorys_order_and_those_without_a_host_last() -> None:
-    found = seats_of(survey(node(4), node(3)), configuration((1, 2, 3, 4)))
+    found = members_of(survey(node(4), node(3)), configuration((1, 2, 3, 4)))
     assert [seat.id for seat in found] == [4, 3, 1, 2]

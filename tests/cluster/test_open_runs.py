@@ -6,8 +6,9 @@ from dataclasses import replace
 
 import pytest
 
+from fleetrecover.cluster.interrupted import close_stale
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.runs import close_stale, find_open_run
+from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.quorum_lost import _pinned_choice
 from fleetrecover.diagnosis.rules.runs import run_finding, stale_findings

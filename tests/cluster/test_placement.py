@@ -6,17 +6,17 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.members import ClusterMember, seats_of
+from fleetrecover.cluster.members import ClusterMember, members_of
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.placement import (
     MisplacedMember,
     PeerUrlChange,
+    are_temporary_urls,
     can_elect,
     changes,
-    detour,
     displaced,
     misplaced,
-    on_a_detour,
+    temporary_url,
 )
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
@@ -218,8 +218,8 @@ def known(seen: Survey) -> tuple[ClusterMember, ...]:
 
 
 def test_one_url_of_several_tells_of_an_interrupted_exchange() -> None:
-    assert on_a_detour(("https://10.0.0.1:2380", "https://10.0.1.1:02380"))
-    assert not on_a_detour(("https://10.0.0.1:2380", "https://10.0.1.1:2380"))
+    assert are_temporary_urls(("https://10.0.0.1:2380", "https://10.0.1.1:02380"))
+    assert not are_temporary_urls(("https://10.0.0.1:2380", "https://10.0.1.1:2380"))
 
 
 def test_who_can_elect() -> None:
@@ -372,11 +372,11 @@ def test_one_that_is_on_its_detour_already_takes_no_other() -> None:
 
 @pytest.mark.parametrize("host", ["10.0.0.1", "[fd00::1]", "etcd.example.org"])
 def test_a_detour_leads_to_the_same_host_and_port(host: str) -> None:
-    assert detour(f"https://{host}:2380") == f"https://{host}:02380"
+    assert temporary_url(f"https://{host}:2380") == f"https://{host}:02380"
 
 
 def test_one_that_was_left_on_a_detour_to_its_own_host_is_still_to_be_set_right() -> None:
-    seat = replace(seats(1)[0], peer_urls=(detour(url(1)),))
+    seat = replace(seats(1)[0], peer_urls=(temporary_url(url(1)),))
     [found] = misplaced(FakeFleet.broken(1).survey(), [seat])
     assert (found.host, found.named, found.wanted) == ("n1", (address(1),), (url(1),))
 
@@ -420,4 +420,4 @@ def test_who_waits_for_one_that_is_blocked_is_blocked_too() -> None:
 )
 def test_two_of_three_that_hear_each_other_elect(first: Log, third: Log) -> None:
     seen = surveys.survey(surveys.node(1, first), surveys.node(2), surveys.node(3, third))
-    assert can_elect(seen, seats_of(seen, configuration((1, 2, 3))), ["etcd1", "etcd3"])
+    assert can_elect(seen, members_of(seen, configuration((1, 2, 3))), ["etcd1", "etcd3"])

@@ -8,8 +8,15 @@ from typing import Any
 
 import pytest
 
+from fleetrecover.cluster.interrupted import (
+    post_reset_membership,
+    seeded_nodes,
+    seeds_outlive_survivor,
+    survivor_lost_after_undo,
+    survivor_replaced,
+)
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.runs import ActiveRun, heirs, regrown, replaced, seeds_outlive_survivor, undone_and_lost
+from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.data_advice import without_survivor
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.etcd.seed import MARGIN
@@ -53,9 +60,9 @@ def ready(number: int = 3, **more: Any) -> NodeFacts:
 
 def test_until_others_vote_the_survivor_is_all_there_is() -> None:
     others = (node(2), node(3))
-    assert regrown(survey(chief(), *others), frozenset(), RUN, "etcd1") is not None
+    assert post_reset_membership(survey(chief(), *others), frozenset(), RUN, "etcd1") is not None
     for alone in (chief(healthy=True), chief(voters=(1,)), chief(proof=None)):
-        assert regrown(survey(alone, *others), frozenset(), RUN, "etcd1") is None
+        assert post_reset_membership(survey(alone, *others), frozenset(), RUN, "etcd1") is None
 
 
 @pytest.mark.parametrize(
@@ -71,7 +78,7 @@ def test_until_others_vote_the_survivor_is_all_there_is() -> None:
 def test_who_is_waited_for_beside_the_survivor(
     three: NodeFacts, dead: str, at_hand: list[str], away: list[int], enough: bool
 ) -> None:
-    found = regrown(survey(chief(), node(2), three), frozenset({dead} - {""}), RUN, "etcd1")
+    found = post_reset_membership(survey(chief(), node(2), three), frozenset({dead} - {""}), RUN, "etcd1")
     assert found is not None
     assert ([*found.at_hand], [seat.id for seat in found.away], found.enough) == (at_hand, away, enough)
     assert not found.lost
@@ -79,10 +86,10 @@ def test_who_is_waited_for_beside_the_survivor(
 
 def test_a_voter_that_is_on_no_host_is_away_and_without_it_the_quorum_is_lost() -> None:
     seen = survey(chief(voters=(1, 2, 98, 99)), node(2))
-    found = regrown(seen, frozenset(), RUN, "etcd1")
+    found = post_reset_membership(seen, frozenset(), RUN, "etcd1")
     assert found is not None and [seat.id for seat in found.away] == [98, 99]
     assert (found.voters, found.enough, found.lost) == (4, False, False)
-    found = regrown(seen, frozenset({"62", "63"}), RUN, "etcd1")
+    found = post_reset_membership(seen, frozenset({"62", "63"}), RUN, "etcd1")
     assert found is not None and found.lost
 
 
@@ -94,7 +101,7 @@ def test_who_was_given_the_data_and_has_it_no_more_is_no_voter_again() -> None:
         (RESEED, ready(2), ["etcd2"]),
         (RESEED, adopted(2), ["etcd2"]),
     ):
-        found = regrown(survey(chief(method=method), two), frozenset(), RUN, "etcd1")
+        found = post_reset_membership(survey(chief(method=method), two), frozenset(), RUN, "etcd1")
         assert found is not None and [*found.at_hand] == at_hand
 
 
@@ -126,7 +133,7 @@ def test_who_was_given_the_data_and_has_it_no_more_is_no_voter_again() -> None:
     ],
 )
 def test_who_has_what_a_reseed_has_given(there: NodeFacts, has: bool) -> None:
-    assert heirs(survey(node(1), there), RUN) == ((there,) if has else ())
+    assert seeded_nodes(survey(node(1), there), RUN) == ((there,) if has else ())
 
 
 def gone(**more: Any) -> NodeFacts:
@@ -168,7 +175,7 @@ KEPT: dict[str, Any] = {"original": True, "proof": PROOF}
     ],
 )
 def test_whether_the_survivors_data_was_replaced(first: NodeFacts, others: tuple[NodeFacts, ...], is_so: bool) -> None:
-    assert replaced(survey(first, *others), RESEEDS) is is_so
+    assert survivor_replaced(survey(first, *others), RESEEDS) is is_so
 
 
 def test_what_an_undo_had_put_back_and_is_gone_since() -> None:
@@ -180,7 +187,7 @@ def test_what_an_undo_had_put_back_and_is_gone_since() -> None:
         (node(1), False),
         (replace(gone(undone=True), reachable=False, cli_version=None), False),
     ):
-        assert undone_and_lost(survey(first, node(2)), RESEEDS) is lost
+        assert survivor_lost_after_undo(survey(first, node(2)), RESEEDS) is lost
 
 
 def test_a_survivor_lives_on_where_all_that_it_gave_is_in_place() -> None:
@@ -243,7 +250,7 @@ def test_what_is_to_be_done_without_the_survivor(seen: Survey, dead: frozenset[s
 
 def test_a_survivor_whose_disk_came_back_after_the_run_began_is_not_its_own_heir() -> None:
     """Its term is that of an earlier reseed."""
-    assert not replaced(survey(adopted(1, original=False, no_data=True), node(2)), RESEEDS)
+    assert not survivor_replaced(survey(adopted(1, original=False, no_data=True), node(2)), RESEEDS)
 
 
 def test_a_survivor_that_has_lost_what_an_undo_put_back_is_not_waited_for() -> None:

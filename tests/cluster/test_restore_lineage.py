@@ -7,7 +7,8 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.lineage import ahead_of_serving, beyond_served, raised, restores
+from fleetrecover.cluster.lineage import ahead_of_serving, compare_across_restores, restore_records, revision_bump
+from fleetrecover.cluster.replica import Order
 from fleetrecover.facts import KeptData, Restored, RunDir, RunManifest, Survey
 from tests.fakes import surveys
 from tests.fakes.surveys import members, survey
@@ -22,6 +23,11 @@ TWO = Restored(1070, 30, VOTERS[FIRST], BUMP, SECOND, VOTERS[SECOND])
 """Then one of what that had made, with twenty writes more."""
 AGAIN = replace(ONE, cluster=SECOND, members=VOTERS[SECOND])
 """Or the first one again."""
+
+
+def lead(seen, data):
+    found = compare_across_restores(seen, data)
+    return None if found.order is Order.UNKNOWN else (found.revisions, found.entries)
 
 
 def kept(
@@ -48,7 +54,7 @@ def test_what_was_set_aside_is_held_against_the_snapshot(revision: int, written:
     seen = serving(FIRST, 1090, kept("r1", ONE, OLD, revision, written))
     found = ahead_of_serving(seen, "r1")
     assert ((found.revisions, found.entries), found.unknown) == (ahead, ())
-    assert raised(seen) == BUMP
+    assert revision_bump(seen) == BUMP
 
 
 def test_of_two_restores_the_older_ones_data_is_followed_back() -> None:
@@ -96,9 +102,9 @@ def test_only_a_restore_that_was_finished_and_stands_has_made_what_serves(
     more: dict[str, Any], standing: int, ever: int
 ) -> None:
     seen = serving(FIRST, 1090, kept("r1", ONE, OLD, 50, 60, **more))
-    assert (len([*restores(seen)]), len([*restores(seen, standing=False)])) == (standing, ever)
-    assert raised(seen) == (BUMP if standing else 0)
-    assert raised(serving(OLD, 60, kept("r1", ONE, OLD, 50, 60, **more))) == 0
+    assert (len([*restore_records(seen)]), len([*restore_records(seen, standing=False)])) == (standing, ever)
+    assert revision_bump(seen) == (BUMP if standing else 0)
+    assert revision_bump(serving(OLD, 60, kept("r1", ONE, OLD, 50, 60, **more))) == 0
 
 
 @pytest.mark.parametrize(
@@ -119,7 +125,7 @@ def test_data_beyond_the_snapshot_that_serves(
 ) -> None:
     """What has nothing has nothing more, whosever it is."""
     [data] = kept("r0", ONE, cluster, revision, written).kept or ()
-    assert beyond_served(serving(FIRST, 1090, kept("r1", ONE, OLD, 50, 60)), data) == reach
+    assert lead(serving(FIRST, 1090, kept("r1", ONE, OLD, 50, 60)), data) == reach
 
 
 @pytest.mark.parametrize(
@@ -129,7 +135,7 @@ def test_data_of_a_restore_that_was_taken_back(revision: int, written: int, reac
     """What it had of its own; else what its snapshot had beyond what serves, which is ten revisions here."""
     undone = kept("r2", AGAIN, SECOND, revision, written, undone=True)
     assert undone.kept is not None
-    assert beyond_served(serving(OLD, 40, undone), undone.kept[0]) == reach
+    assert lead(serving(OLD, 40, undone), undone.kept[0]) == reach
 
 
 def test_what_serves_is_as_far_as_its_best_member_and_has_the_voters_that_it_lists() -> None:
@@ -141,7 +147,7 @@ def test_what_serves_is_as_far_as_its_best_member_and_has_the_voters_that_it_lis
     second = surveys.node(2, status=replace(first.status, revision=50), members=(*first.members, learner))
     both = survey(replace(first, members=None), second)
     [data] = kept("r0", ONE, OLD, 61, 0).kept or ()
-    assert beyond_served(both, data) == (1, 0)
+    assert lead(both, data) == (1, 0)
 
 
 def test_restores_are_followed_back_in_whatever_order_they_are_found() -> None:
@@ -150,4 +156,4 @@ def test_restores_are_followed_back_in_whatever_order_they_are_found() -> None:
 
 
 def test_data_on_which_nothing_was_written_is_beyond_nothing() -> None:
-    assert beyond_served(serving(FIRST, 1090), KeptData("/d/r1/original", 1, cluster_id=77, written=0)) == (0, 0)
+    assert lead(serving(FIRST, 1090), KeptData("/d/r1/original", 1, cluster_id=77, written=0)) == (0, 0)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from fleetrecover.cluster.members import ReturnedMember, armed, old_quorum, returned_members, split
 from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.cluster.returned import ReturnedMember, may_start, old_quorum, returned_members, split_brain
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.result import Verdict
@@ -88,13 +88,13 @@ def test_only_armed_members_that_count_each_other_are_an_old_quorum() -> None:
 def test_lists_that_differ_for_a_moment_are_no_split_brain() -> None:
     """One has just heard of a new member; it is one only where a member that serves is in none of the others' lists."""
     well = [surveys.node(n, status=status(n, healthy=True), members=members(1, 2, 3)) for n in (1, 2)]
-    assert split(survey(*well)) == ()
-    assert split(survey(well[0], replace(well[1], members=members(1, 2, 3, 4)))) == ()
+    assert split_brain(survey(*well)) == ()
+    assert split_brain(survey(well[0], replace(well[1], members=members(1, 2, 3, 4)))) == ()
     other = replace(well[1], members=members(2, 4))
-    assert split(survey(well[0], other)) == (("etcd1",), ("etcd2",))
-    assert split(survey(well[0], replace(other, status=status(2)))) == (), "it has a list of a moment before"
-    assert split(survey(other)) == (("etcd2",),)[:0], "one list alone contradicts nobody"
-    assert split(survey(replace(well[0], members=members(2, 3)))) == (), "one that was removed has heard of it"
+    assert split_brain(survey(well[0], other)) == (("etcd1",), ("etcd2",))
+    assert split_brain(survey(well[0], replace(other, status=status(2)))) == (), "it has a list of a moment before"
+    assert split_brain(survey(other)) == (("etcd2",),)[:0], "one list alone contradicts nobody"
+    assert split_brain(survey(replace(well[0], members=members(2, 3)))) == (), "one that was removed has heard of it"
 
 
 def beside(back: NodeFacts) -> Survey:
@@ -142,10 +142,10 @@ def test_what_may_serve_is_not_given_up_by_a_word() -> None:
 def test_what_is_cut_off_from_the_network_returns_to_nobody() -> None:
     for network, starts in (("none", False), ("host", True)):
         one = surveys.node(1, containers=(surveys.container("exited", network=network),))
-        assert armed(survey(one), one) is starts
+        assert may_start(survey(one), one) is starts
         idle = surveys.container("exited", id="i", name="idle", restart_policy="no")
         two = replace(one, containers=(*one.containers, idle))
-        assert armed(survey(two), two) is starts
+        assert may_start(survey(two), two) is starts
 
 
 def test_disarmed_ones_are_only_a_warning() -> None:

@@ -8,7 +8,7 @@ from typing import Any, cast
 
 import pytest
 
-from fleetrecover.cluster.declared_dead import resolved, word_for
+from fleetrecover.cluster.declared_dead import dead_argument_for, resolved
 from fleetrecover.cluster.members import ClusterMember, live_seats
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands.probes import parse_pin
@@ -134,7 +134,7 @@ def test_a_host_that_is_no_member_and_off_is_waited_for() -> None:
 )
 def test_the_word_for_a_member_is_one_word_that_means_it(name: str, host: str | None, word: str) -> None:
     """A label with a blank is two words, and a host's name would mean that host."""
-    assert word_for(serving(1, 2), ClusterMember(0xCA, name, (), learner=False, host=host)) == word
+    assert dead_argument_for(serving(1, 2), ClusterMember(0xCA, name, (), learner=False, host=host)) == word
 
 
 def test_a_member_without_host_is_told_with_what_removes_it() -> None:
@@ -365,7 +365,10 @@ def test_a_forced_container_beside_a_member_that_serves_is_removed_by_hand() -> 
 def test_a_name_that_one_at_hand_has_too_is_no_word_for_the_other() -> None:
     """Typed, it would mean the host that answers."""
     seen = serving(1, 2, listed=(1, 2, 3))
-    assert word_for(seen, ClusterMember(0xCA, "etcd-2", (), learner=False, host=None)) == "etcd-2"
+    assert dead_argument_for(seen, ClusterMember(0xCA, "etcd-2", (), learner=False, host=None)) == "etcd-2"
     named = replace(members(2)[0], name="old")
     first = replace(seen.nodes[0], members=(members(1)[0], named))
-    assert word_for(survey(first, *seen.nodes[1:]), ClusterMember(0xCA, "old", (), learner=False, host=None)) == "ca"
+    assert (
+        dead_argument_for(survey(first, *seen.nodes[1:]), ClusterMember(0xCA, "old", (), learner=False, host=None))
+        == "ca"
+    )

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.histories import given_up
+from fleetrecover.cluster.histories import discarded_by_run
 from fleetrecover.cluster.logs import has_extra_writes
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import ActiveRun
@@ -86,4 +86,4 @@ def test_only_what_a_run_has_set_aside_is_given_up(original: bool) -> None:
     pin = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
     keep = RunDir(RUN, f"/d/{RUN}", pin, original=original)
     run = ActiveRun(RUN, "etcd1", "reset", pinned=True, nodes=("etcd2",), started="", dead=())
-    assert given_up(survey(off(1), node(2, keeps=(keep,))), run) == ({"etcd2"} if original else set())
+    assert discarded_by_run(survey(off(1), node(2, keeps=(keep,))), run) == ({"etcd2"} if original else set())

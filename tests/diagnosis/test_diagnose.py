@@ -6,16 +6,17 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.members import seats_of
+from fleetrecover.cluster.interrupted import close_stale
+from fleetrecover.cluster.members import members_of
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.replica import Replica
-from fleetrecover.cluster.runs import close_stale, find_open_run
+from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.diagnosis.diagnose import cluster_ids, diagnose
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import Position
 from fleetrecover.facts import NodeFacts, Problem, RunDir, RunManifest, Survey
-from fleetrecover.survivor.accounting import unasked
+from fleetrecover.survivor.accounting import unqueried_quorum
 from fleetrecover.survivor.choice import ProofKind
 from fleetrecover.survivor.evidence import candidates_of
 from tests.diagnosis.builders import DOWN, blocked, off, serving
@@ -45,8 +46,8 @@ def test_fewer_than_a_quorum_that_cannot_be_asked_prove_nothing() -> None:
     """One of three serves nobody; nor does one that has no data, is stopped, or answered."""
     seen = survey(mute(1), node(2, None, containers=DOWN), node(3, None, containers=DOWN))
     assert diagnose(seen, RecoverOptions()).remedy is Remedy.RESET
-    known = seats_of(seen, configuration((1, 2, 3)))
-    assert unasked(seen, known) == ()
+    known = members_of(seen, configuration((1, 2, 3)))
+    assert unqueried_quorum(seen, known) == ()
     others = (
         replace(mute(2), log=None),
         replace(mute(2), containers=DOWN),
@@ -54,8 +55,8 @@ def test_fewer_than_a_quorum_that_cannot_be_asked_prove_nothing() -> None:
         replace(mute(2), status=status(2)),
         replace(mute(2), status_problem=None),
     )
-    assert [unasked(survey(mute(1), other, node(3)), known) for other in others] == [()] * 5
-    assert unasked(survey(mute(1), mute(2), node(3)), known) == ("etcd1", "etcd2")
+    assert [unqueried_quorum(survey(mute(1), other, node(3)), known) for other in others] == [()] * 5
+    assert unqueried_quorum(survey(mute(1), mute(2), node(3)), known) == ("etcd1", "etcd2")
 
 
 class TestLeader:
@@ -645,7 +646,7 @@ def test_five_voters_of_which_two_are_called_by_their_ids() -> None:
 
 
 def test_the_election_timeout_is_the_containers() -> None:
-    from fleetrecover.cluster.members import DEFAULT_ELECTION, election_timeout
+    from fleetrecover.cluster.leaders import DEFAULT_ELECTION, election_timeout
 
     made = make_container(1, 3)
     assert isinstance(made.config, EtcdConfig)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from fleetrecover.cluster.members import live_seats, seats_of
+from fleetrecover.cluster.members import live_seats, members_of
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis import diagnose as diagnosis
 from fleetrecover.diagnosis import quorum_held
@@ -56,7 +56,7 @@ def test_what_a_run_has_made_with_the_flag_is_not_rebuilt_for_it() -> None:
     for labels, forced in (({}, True), (made, False)):
         own = container(forced=True, labels=labels)
         there = survey(serves(1, 1, containers=(own,), keeps=(keep("r1"),)))
-        assert quorum_held._forced(there, seats_of(there, configuration((1,)))) is forced
+        assert quorum_held._forced(there, members_of(there, configuration((1,)))) is forced
 
 
 def test_one_that_serves_under_another_name_is_repaired() -> None:

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 import pytest
 
+from fleetrecover.cluster.interrupted import close_stale
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.runs import close_stale
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.planning.plan import Plan

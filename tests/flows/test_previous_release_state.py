@@ -12,7 +12,8 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.runs import adopted, find_open_run
+from fleetrecover.cluster.run_data import adopted
+from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.commands import actions, probes
 from fleetrecover.commands.base import BUSY
 from fleetrecover.commands.paths import RunPaths

@@ -13,7 +13,7 @@ import pytest
 
 from fleetrecover import limits
 from fleetrecover import steps as s
-from fleetrecover.cluster.histories import SeenRevision, best_at_rest
+from fleetrecover.cluster.histories import SeenRevision, highest_stopped_revision
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.verification import Expectation, Hashes, best_seen, judge
@@ -430,7 +430,7 @@ class TestNotBehind:
         stopped = node(2, log(2, [(2, 20)]), db=database(9, applied=20), containers=(container("exited"),))
         seen = survey(node(1, log(1, [(2, 20)]), status=status(1)), stopped, node(3, None))
         assert best_seen(seen, diagnose(seen, RecoverOptions())) == SeenRevision(10, "etcd1")
-        assert best_at_rest(seen) == SeenRevision(9, "etcd2")
+        assert highest_stopped_revision(seen) == SeenRevision(9, "etcd2")
         ahead = survey(*seen.nodes[:1], replace(stopped, db=database(30, applied=20)), node(3, None))
         assert best_seen(ahead, diagnose(ahead, RecoverOptions())) == SeenRevision(30, "etcd2")
 

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
+from fleetrecover.cluster.interrupted import close_stale
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.runs import close_stale
 from fleetrecover.diagnosis.data_advice import made_anew
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis

@@ -8,8 +8,8 @@ from typing import Any, cast
 
 import pytest
 
+from fleetrecover.cluster.interrupted import close_stale
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.runs import close_stale
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Diagnosis, Verdict

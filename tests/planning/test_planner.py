@@ -8,10 +8,11 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.instances import leftovers, true_policy
+from fleetrecover.cluster.instances import leftovers, original_restart_policy
+from fleetrecover.cluster.interrupted import close_stale
 from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.cluster.run_data import adopted
 from fleetrecover.cluster.runs import ActiveRun as UnderWay
-from fleetrecover.cluster.runs import adopted, close_stale
 from fleetrecover.diagnosis.advice import model_for
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
@@ -467,7 +468,7 @@ def policy_of(*keeps: RunDir, **container: object) -> str:
     node.container = replace(node.container, **container)  # type: ignore[arg-type]
     node.keeps = {keep.run: keep for keep in keeps}
     seen = fleet.survey().node("n1")
-    return true_policy(seen, seen.containers[0])
+    return original_restart_policy(seen, seen.containers[0])
 
 
 def kept(run: str, policy: str, **more: object) -> RunDir:

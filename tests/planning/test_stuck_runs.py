@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.declared_dead import resolved
-from fleetrecover.cluster.histories import SeenRevision, ahead, beyond
+from fleetrecover.cluster.histories import SeenRevision, ahead_of_cluster, possibly_ahead
 from fleetrecover.cluster.instances import leftovers
 from fleetrecover.cluster.members import ClusterMember, live_seats
 from fleetrecover.cluster.options import RecoverOptions, Remedy
@@ -259,12 +259,12 @@ def test_what_was_known_a_moment_before_is_held_against_what_serves_now() -> Non
     ]
     other = node(3, log(3, [(2, 25)], commit=24), status=status(3, leader=1))
     seen = survey(*live, other)
-    assert ahead(seen) == {"etcd3": (24, 0)}
-    assert beyond(seen) == (), "it may have moved on while we looked"
-    assert beyond(replace(seen, decided={"etcd3": (24, 0)})) == (other,)
-    assert beyond(replace(seen, decided={"etcd3": (20, 0)})) == ()
-    assert ahead(survey(*live, replace(other, containers=(container("exited"),)))) == {}
-    assert ahead(survey(*live, replace(other, status=status(3, healthy=True, leader=1)))) == {}
+    assert possibly_ahead(seen) == {"etcd3": (24, 0)}
+    assert ahead_of_cluster(seen) == (), "it may have moved on while we looked"
+    assert ahead_of_cluster(replace(seen, decided={"etcd3": (24, 0)})) == (other,)
+    assert ahead_of_cluster(replace(seen, decided={"etcd3": (20, 0)})) == ()
+    assert possibly_ahead(survey(*live, replace(other, containers=(container("exited"),)))) == {}
+    assert possibly_ahead(survey(*live, replace(other, status=status(3, healthy=True, leader=1)))) == {}
 
 
 def test_an_empty_cluster_has_not_moved_on() -> None:
@@ -278,5 +278,7 @@ def test_an_empty_cluster_has_not_moved_on() -> None:
         for n in (1, 2)
     ]
     other = node(3, log(3, [(2, 25)], commit=24), status=status(3, leader=1))
-    assert beyond(survey(*live, other)) == (other,)
-    assert beyond(survey(*live, replace(other, log=log(3, [(2, 25)], commit=24, writes=0), status=None))) == ()
+    assert ahead_of_cluster(survey(*live, other)) == (other,)
+    assert (
+        ahead_of_cluster(survey(*live, replace(other, log=log(3, [(2, 25)], commit=24, writes=0), status=None))) == ()
+    )

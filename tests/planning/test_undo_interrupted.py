@@ -7,8 +7,10 @@ from dataclasses import replace
 
 import pytest
 
+from fleetrecover.cluster.interrupted import close_stale
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.runs import adopted, close_stale, find_open_run
+from fleetrecover.cluster.run_data import adopted
+from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.runs import half_undone
 from fleetrecover.facts import RunManifest

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.lineage import BackupLead, UndoChange, ahead_of_serving, change_by
-from fleetrecover.cluster.runs import moves
+from fleetrecover.cluster.lineage import BackupLead, UndoChange, ahead_of_serving, undo_change
+from fleetrecover.cluster.run_data import moves
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.log import Log
@@ -69,14 +69,14 @@ def test_without_the_survivor_nobody_knows_what_was_written_since() -> None:
 
 def test_nor_without_what_the_run_has_written_down_there() -> None:
     seen = recovered().survey()
-    assert change_by(changed(seen, "n1", keeps=()), RUN, "reset", seen.nodes).revisions is None
+    assert undo_change(changed(seen, "n1", keeps=()), RUN, "reset", seen.nodes).revisions is None
     assert u.make_undo(seen, RUN).written_since is not None
 
 
 def test_without_the_original_nobody_knows_how_many_entries_are_taken_out() -> None:
     seen = recovered().survey()
-    there = change_by(kept(seen, "n1", kept=(original(9),)), RUN, "reset", seen.nodes)
-    gone = change_by(kept(seen, "n1", kept=()), RUN, "reset", seen.nodes)
+    there = undo_change(kept(seen, "n1", kept=(original(9),)), RUN, "reset", seen.nodes)
+    gone = undo_change(kept(seen, "n1", kept=()), RUN, "reset", seen.nodes)
     assert there.entries is not None
     assert (gone.revisions, gone.entries) == (there.revisions, None)
 
@@ -443,17 +443,17 @@ def test_a_repair_whose_others_serve_on_loses_nothing_and_gains_what_only_the_or
     """Those that stay are what counts, not what is taken out."""
     out = serves(1, 50, keep=its(original=True, kept=(part("withdrawn", 99), part("original", 45))))
     seen = survey(out, serves(2, 40), disk(3, 41))
-    assert change_by(seen, RUN, "repair", [out]) == UndoChange(0, 0, 5)
-    assert change_by(survey(out, serves(2, 46)), RUN, "repair", [out]) == UndoChange(0, 0, 0)
-    assert change_by(survey(bare(out), serves(2, 40)), RUN, "repair", [bare(out)]) == UndoChange(0, 0, 5)
-    assert change_by(survey(out, disk(2, 42)), RUN, "repair", [out]) == UndoChange(5, None, 0), "nobody else serves"
-    assert change_by(survey(out, disk(2, 57)), RUN, "repair", [out]) == UndoChange(0, None, 7)
+    assert undo_change(seen, RUN, "repair", [out]) == UndoChange(0, 0, 5)
+    assert undo_change(survey(out, serves(2, 46)), RUN, "repair", [out]) == UndoChange(0, 0, 0)
+    assert undo_change(survey(bare(out), serves(2, 40)), RUN, "repair", [bare(out)]) == UndoChange(0, 0, 5)
+    assert undo_change(survey(out, disk(2, 42)), RUN, "repair", [out]) == UndoChange(5, None, 0), "nobody else serves"
+    assert undo_change(survey(out, disk(2, 57)), RUN, "repair", [out]) == UndoChange(0, None, 7)
     down = disk(1, 44, keep=its(original=True, kept=(part("original", 45),)))
     aside = bare(disk(2, 99, keep=its(original=True)))
     for todo in ([down, aside], [down]):
-        assert change_by(survey(down, aside), RUN, "repair", todo) == UndoChange(0, None, 1), "99 is not in place"
+        assert undo_change(survey(down, aside), RUN, "repair", todo) == UndoChange(0, None, 1), "99 is not in place"
     gone = replace(out, keeps=(its(),))
-    assert change_by(survey(gone, serves(2, 40)), RUN, "repair", [gone]) == UndoChange(0)
+    assert undo_change(survey(gone, serves(2, 40)), RUN, "repair", [gone]) == UndoChange(0)
 
 
 PROOF = Proof(30, 7, 0, 1, 9, "3.4.23")
@@ -505,26 +505,26 @@ def test_what_was_written_since_a_reset_is_read_from_the_members_that_it_has_mad
 ) -> None:
     """Revision 30 was proven, and the log that was kept ends at 20."""
     seen = survey(chief, *others)
-    assert change_by(seen, RUN, "reset", seen.nodes) == change
+    assert undo_change(seen, RUN, "reset", seen.nodes) == change
 
 
 def test_nothing_was_written_to_a_copy_that_still_lies_ready() -> None:
     """An etcd that somebody started has begun anew in the survivor's emptied directory: that is no member that joined."""
     chief = disk(1, 1, keep=its(original=True, proof=PROOF, reset=True))
-    assert change_by(survey(chief), RUN, "reset", [chief]) == UndoChange(0)
+    assert undo_change(survey(chief), RUN, "reset", [chief]) == UndoChange(0)
 
 
 def test_a_run_that_began_as_a_repair_has_its_survivor_by_what_it_became() -> None:
     """Where quorum was lost under a repair, it goes on as a reset; who was away since says nothing of a survivor."""
     early = bare(disk(2, 1, keep=replace(its(original=True), pin=RunManifest(RUN, "prod", "", "2026-01-01", "repair"))))
-    assert change_by(survey(early, CHIEF), RUN, "reset", [early, CHIEF]) == UndoChange(5, 6)
+    assert undo_change(survey(early, CHIEF), RUN, "reset", [early, CHIEF]) == UndoChange(5, 6)
 
 
 def test_what_an_undo_has_begun_or_ended_is_not_called_nothing() -> None:
     """The proof is away: who was not reached yet may have what was written."""
     for parts, lost in (({}, 0), ({"undoing": True}, None), ({"undone": True}, None)):
         seen = survey(disk(1, 30, keep=its(original=True, **parts)), disk(2, 37, keep=its(no_data=True)))
-        assert change_by(seen, RUN, "reset", seen.nodes) == UndoChange(lost)
+        assert undo_change(seen, RUN, "reset", seen.nodes) == UndoChange(lost)
 
 
 BEHIND, BARE, EMPTY = "its log ends before", "it has no write", "it had no data"

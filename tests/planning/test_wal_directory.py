@@ -9,7 +9,7 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.runs import moves
+from fleetrecover.cluster.run_data import moves
 from fleetrecover.diagnosis.advice import set_aside
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.hosts import surroundings

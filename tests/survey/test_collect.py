@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from fleetrecover.cluster.runs import backup_is_evidence
+from fleetrecover.cluster.run_data import backup_is_evidence
 from fleetrecover.errors import RemoteError
 from fleetrecover.facts import RESET, RESTORE, NodeFacts, RunDir, RunManifest
 from fleetrecover.survey.collect import REREADS, just_started, read_again, read_early

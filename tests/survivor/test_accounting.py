@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.members import homes_of, seats_of
+from fleetrecover.cluster.members import members_of, voter_hosts
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.rules.reachability import mute_finding
 from fleetrecover.facts import NodeFacts, Problem
@@ -72,7 +72,7 @@ def test_nobody_answers_for_the_voters_of_what_was_begun_anew() -> None:
     there = survey(
         node(1, log(1, [(2, 20)]), containers=(container("exited"),)), node(2, empty, containers=(container("exited"),))
     )
-    known = seats_of(there, configuration((1, 2, 3)))
+    known = members_of(there, configuration((1, 2, 3)))
     assert [seat.id for seat in accounting.accountable(there, RecoverOptions(), known)] == [1, 2, 3]
 
 
@@ -82,7 +82,7 @@ def test_who_runs_as_the_member_that_it_is() -> None:
 
     anew = node(3, None)
     there = survey(runs(1), runs(2, containers=(container("exited"),)), anew, node(4, log(9, [(2, 20)])))
-    assert accounting.running(there, seats_of(there, configuration((1, 2, 3, 4)))) == ("etcd1",)
+    assert accounting.running_voters(there, members_of(there, configuration((1, 2, 3, 4)))) == ("etcd1",)
 
 
 def test_why_an_etcd_could_not_be_asked_is_told_of_the_first() -> None:
@@ -134,24 +134,24 @@ def test_a_removed_member_whose_disk_is_at_hand_lives_on_no_silent_host() -> Non
     there = survey(
         *(node(n, log(member, [(2, 20)], voters=(1,), removed=(7,))) for n, member in ((1, 1), (2, 7))), off(3)
     )
-    assert accounting.unaccounted(there, RecoverOptions(), seats_of(there, configuration((1,)))) == ()
+    assert accounting.unaccounted(there, RecoverOptions(), members_of(there, configuration((1,)))) == ()
 
 
 def test_nor_does_one_whose_host_is_known_though_the_inventory_has_other_addresses() -> None:
     removing = log(1, [(2, 20)], voters=(1, 2), voters_at_end=(1,), removed=(2,))
     there = survey(node(1, removing, containers=(make_container(8, 3),)), node(2), off(3))
-    assert accounting.unaccounted(there, RecoverOptions(), seats_of(there, configuration((1,)))) == ()
+    assert accounting.unaccounted(there, RecoverOptions(), members_of(there, configuration((1,)))) == ()
 
 
 def test_where_voters_belong_whose_addresses_the_inventory_has_not() -> None:
     voters = configuration((3,))
     name = voters.members[0].name
     named, other = (replace(off(3), host=Host(each, "node3.example.com")) for each in (name, "third"))
-    assert homes_of(survey(named, off(4)), voters) == {name}
+    assert voter_hosts(survey(named, off(4)), voters) == {name}
     elsewhere = (make_container(2, 3),)
     for holder, homes in (
         (node(2, log(3, [(2, 20)]), containers=elsewhere), {"third"}),
         (node(2, log(2, [(2, 20)]), containers=elsewhere), set()),  # its disk is not at hand: it is asked for by its id
         (node(2, log(3, [(2, 20)])), set()),  # nothing says that this is not its host
     ):
-        assert homes_of(survey(holder, other), voters) == homes
+        assert voter_hosts(survey(holder, other), voters) == homes

@@ -28,7 +28,7 @@ def without_data(**more: Any) -> NodeFacts:
 
 
 def beside(*nodes: NodeFacts) -> tuple[bool, tuple[str, ...]]:
-    choice = evidence.beside_a_reset(survey(*nodes), SOUND)
+    choice = evidence.discount_earlier_runs(survey(*nodes), SOUND)
     assert isinstance(choice, Choice)
     return choice.proof is ProofKind.COMPLETE, choice.may_miss
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import fleetrecover.survivor.startable as module
-from fleetrecover.cluster.members import seats_of
+from fleetrecover.cluster.members import members_of
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis import quorum_lost
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -40,7 +40,7 @@ def stopped(number: int, found: Log | None = None, **more: Any) -> NodeFacts:
 def ready(*nodes: NodeFacts, aside: Sequence[str] = (), dead: Sequence[str] = ()) -> tuple[str, ...]:
     looked = survey(*nodes)
     best = next(each.log for each in nodes if each.log is not None)
-    known = seats_of(looked, best.configuration_at_end)
+    known = members_of(looked, best.configuration_at_end)
     return startable(looked, RecoverOptions(frozenset(dead)), known, frozenset(aside))
 
 
@@ -72,7 +72,7 @@ def test_another_members_data_in_its_place_is_not_started() -> None:
     swapped = [stopped(1, log(1, [(2, 20)])), stopped(2, log(3, [(2, 20)])), stopped(3, log(2, [(2, 20)]))]
     looked = survey(*swapped)
     known = tuple(
-        replace(seat, host=f"etcd{seat.id}") for seat in seats_of(looked, log(1, [(2, 20)]).configuration_at_end)
+        replace(seat, host=f"etcd{seat.id}") for seat in members_of(looked, log(1, [(2, 20)]).configuration_at_end)
     )
     assert startable(looked, RecoverOptions(), known) == ("etcd1",)
 
@@ -114,7 +114,7 @@ def test_a_member_whose_removal_is_not_decided_is_accounted_for() -> None:
 def test_such_a_member_can_be_declared_dead_where_it_is_no_host() -> None:
     one, two = stopped(1, removing(1)), stopped(2, log(2, [(2, 19)], voters=FOUR))
     looked = survey(one, two, stopped(3))
-    known = seats_of(looked, removing(1).configuration_at_end)
+    known = members_of(looked, removing(1).configuration_at_end)
     assert unaccounted(looked, RecoverOptions(), known) == ("etcd4",)
     assert unaccounted(looked, RecoverOptions(frozenset({"4"})), known) == ()
     assert diagnose(looked, RecoverOptions(frozenset({"etcd4"}))).remedy is Remedy.RESET
@@ -131,7 +131,7 @@ def holding(voters: Sequence[int], at_end: Sequence[int]) -> Log:
 def test_whoever_alone_has_a_quorum_by_its_own_log_is_not_started_beside_others() -> None:
     """etcd1's own configuration is itself alone: it would serve its history, whatever the others elect."""
     others = [stopped(n, log(n, [(2, 22)])) for n in (2, 3)]
-    known = seats_of(survey(*others), log(2, [(2, 22)]).configuration_at_end)
+    known = members_of(survey(*others), log(2, [(2, 22)]).configuration_at_end)
     known = tuple(replace(seat, host=f"etcd{seat.id}") for seat in known)
     alone = stopped(1, holding((1,), (1,)))
     stranger = stopped(1, holding((2, 3), (1, 2, 3)))
@@ -179,5 +179,5 @@ def test_whose_files_are_waited_for(
     monkeypatch.setattr(quorum_lost, "startable", lambda *_, files=True: with_files if files else without)
     monkeypatch.setattr(quorum_lost, "blocked_by_files", lambda _, hosts, *rest: hosts)
     there = survey(*three())
-    known = seats_of(there, configuration((1, 2, 3)))
+    known = members_of(there, configuration((1, 2, 3)))
     assert waits_for_files(there, RecoverOptions(survivor=survivor), known, frozenset(), SOUND, [], None) == asked

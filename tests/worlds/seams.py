@@ -22,9 +22,9 @@ import fleetrecover.flows.undo
 import fleetrecover.report.console
 import fleetrecover.snapshots.advice
 import fleetrecover.survey.verify
+from fleetrecover.cluster.host_names import with_local_host_names
 from fleetrecover.cluster.lineage import last_written_term
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.run_ids import as_called_here
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.verification import Hashes, Verification
@@ -105,7 +105,7 @@ def held(*_: object) -> Iterator[Any]:
 
 
 def survey_of(_fleet: object, transport: World, *, logs: bool = True, **_: object) -> Survey:
-    return as_called_here(transport.survey(logs))
+    return with_local_host_names(transport.survey(logs))
 
 
 def hashes_of(_survey: Survey, transport: World, proof: Proof | None = None, _memory: object = None) -> Hashes | None:

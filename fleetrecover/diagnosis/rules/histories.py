@@ -6,15 +6,16 @@ from collections import defaultdict
 from collections.abc import Callable, Hashable, Sequence
 from itertools import combinations
 
-from fleetrecover.cluster.histories import History, as_they_serve, best_side, by_cluster
-from fleetrecover.cluster.lineage import restores
+from fleetrecover.cluster.histories import History, best_history, by_cluster, serving_nodes
+from fleetrecover.cluster.lineage import restore_records
 from fleetrecover.cluster.members import addresses_of, host_of_url, own_id
 from fleetrecover.cluster.replica import (
     By,
     Replica,
     have_diverged,
 )
-from fleetrecover.cluster.runs import last_recovery, lies_aside
+from fleetrecover.cluster.run_data import read_from_backup
+from fleetrecover.cluster.runs import last_recovery
 from fleetrecover.diagnosis.advice import on_hosts, set_aside
 from fleetrecover.diagnosis.data_advice import from_database, go_on_from, go_on_serving, move_away, way_out
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
@@ -214,10 +215,12 @@ def beyond_finding(survey: Survey, better: Sequence[NodeFacts], survivor: str | 
 
     `survivor` is the value of `--survivor`. If it is on the side that is behind, the advice says to drop it.
     """
-    live = History(as_they_serve(survey))
+    live = History(serving_nodes(survey))
     other = History(tuple(better))
-    where = f"data of {other.names}, which a run keeps," if any(map(lies_aside, better)) else f"{other.names}'s data"
-    advice, best = way_out(survey, (live, other)), best_side((live, other))
+    where = (
+        f"data of {other.names}, which a run keeps," if any(map(read_from_backup, better)) else f"{other.names}'s data"
+    )
+    advice, best = way_out(survey, (live, other)), best_history((live, other))
     # A side without a WAL is restored, which takes no --survivor. The option may still be needed for the other side.
     able = best.nodes if best is not None and from_database(survey, best) is None else ()
     if able and survivor not in {None, *(node.name for node in able)}:
@@ -257,7 +260,7 @@ def two_clusters(survey: Survey, sides: Sequence[History]) -> Finding:
     After a restore neither side counts as ahead: the restored cluster does not continue the old one, and its revision
     may have been bumped.
     """
-    restored = any(side.cluster == each.cluster for each in restores(survey) for side in sides)
+    restored = any(side.cluster == each.cluster for each in restore_records(survey) for side in sides)
     serving = [side for side in sides if side.serves]
     if len(serving) == 1 and not any(side.empty for side in sides):
         advice = go_on_serving(survey, serving[0], sides)
@@ -270,6 +273,6 @@ def two_clusters(survey: Survey, sides: Sequence[History]) -> Finding:
 
 
 def _describe_sides(sides: Sequence[History], *, cluster: bool = False, level: bool = False) -> str:
-    best = None if level else best_side(sides)
+    best = None if level else best_history(sides)
     told = "; ".join(side.told(cluster=cluster) for side in sides)
     return told + (f"; ahead: {best.names}" if best is not None else "; none is ahead of the other")

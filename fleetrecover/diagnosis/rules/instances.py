@@ -10,20 +10,20 @@ import posixpath
 from collections.abc import Iterator
 
 from fleetrecover.cluster.instances import (
+    ambiguous_instances,
     called,
     leftovers,
+    named_container,
     noun_for,
     own_container,
     own_name,
     own_of,
     renamed,
-    standing_container,
-    unclear,
     wanted_name,
 )
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import runs_of
-from fleetrecover.cluster.supervisors import made_anew
+from fleetrecover.cluster.supervisors import recreated_by_unit
 from fleetrecover.diagnosis.advice import engine_advice, no_container
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity, type_of
 from fleetrecover.diagnosis.rules.supervisors import manager_findings
@@ -166,7 +166,7 @@ SECOND_INSTANCE_SERVES = SECOND_INSTANCE.variant(
 def _second_finding(survey: Survey, node: NodeFacts, container: Container, name: str) -> Finding:
     """Return the finding for a second etcd container that runs, or would start, beside the node's own."""
     hand, other = runtime_of(survey.fleet, node.host).hand, container.name
-    standing = standing_container(survey, node)
+    standing = named_container(survey, node)
     shared = standing is not None and standing.data_path == container.data_path and container.running
     # If the second container is the healthy member, stopping it could cost the quorum: swap the names instead.
     if standing is not None and shared and node.healthy and standing.state != "running":
@@ -357,7 +357,7 @@ AMBIGUOUS_INSTANCE = FindingType(
 
 def unclear_finding(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report that several containers could be the node's etcd."""
-    several = unclear(survey.fleet, node)
+    several = ambiguous_instances(survey.fleet, node)
     if several:
         yield AMBIGUOUS_INSTANCE.on(
             node.name,
@@ -397,7 +397,7 @@ REMOVED_ON_STOP = FindingType(
 def auto_remove(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report each etcd container that a stop would destroy and that no unit recreates."""
     for container in node.containers:
-        if container.role is None and container.vanishes and not made_anew(node, container):
+        if container.role is None and container.vanishes and not recreated_by_unit(node, container):
             stop = OnHost(survey.fleet, node.host, runtime_of(survey.fleet, node.host).hand.stop(container.name))
             # Only a reset would stop a healthy member, and there is no reset while a member is healthy.
             yield REMOVED_ON_STOP.on(node.name, severity=_severity(node), name=container.name, stop=stop)
@@ -455,11 +455,11 @@ NO_RESTART_POLICY = FindingType(
 
 def policy_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report a running etcd that would not come back after a reboot."""
-    own = standing_container(survey, node)
+    own = named_container(survey, node)
     if own is None or own.role is not None or not own.running or own.restart_policy not in ("no", ""):
         return
     # An open run has removed the policy on purpose, and a unit (as with a quadlet) needs none.
-    if not any(True for _ in node.open_keeps()) and not made_anew(node, own):
+    if not any(True for _ in node.open_keeps()) and not recreated_by_unit(node, own):
         command = OnHost(survey.fleet, node.host, runtime_of(survey.fleet, node.host).hand.autostart(own.name))
         yield NO_RESTART_POLICY.on(node.name, instance=called(survey, node, own), command=command)
 

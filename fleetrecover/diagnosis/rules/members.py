@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from fleetrecover.cluster.members import ClusterMember, followers, following, leading, old_quorum, returned_members
+from fleetrecover.cluster.leaders import followers, leading
+from fleetrecover.cluster.members import ClusterMember, is_following_learner
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.placement import MisplacedMember, displaced, misplaced, on_a_detour
+from fleetrecover.cluster.placement import MisplacedMember, are_temporary_urls, displaced, misplaced
+from fleetrecover.cluster.returned import old_quorum, returned_members
 from fleetrecover.diagnosis.advice import alarm_advice, to_give_url, to_stop
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.rules.hosts import STORED_ALARM
@@ -128,7 +130,7 @@ URL_SWAP_INTERRUPTED = WRONG_HOST.variant(
 def misplaced_finding(survey: Survey, one: MisplacedMember) -> Finding:
     """Return the finding for a member that runs on another host than its peer URL names."""
     node, member = survey.node(one.host), one.seat
-    return (URL_SWAP_INTERRUPTED if on_a_detour(member.peer_urls) else WRONG_HOST).on(
+    return (URL_SWAP_INTERRUPTED if are_temporary_urls(member.peer_urls) else WRONG_HOST).on(
         one.host,
         member=member.name or hex_id(member.id),
         urls=", ".join(member.peer_urls),
@@ -165,7 +167,7 @@ def membership_findings(
             found.append(MEMBER_GONE.on(None, member=seat.called))
         elif not seat.name:
             found.append(MEMBER_UNSTARTED.on(seat.host, member=seat.label))
-        elif seat.host not in healthy and not following(survey.node(seat.host), seat):
+        elif seat.host not in healthy and not is_following_learner(survey.node(seat.host), seat):
             found.append(MEMBER_UNHEALTHY.on(seat.host, member=seat.called))
         elif seat.learner:
             found.append(STILL_LEARNER.on(seat.host, member=seat.label))

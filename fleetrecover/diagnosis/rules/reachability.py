@@ -11,8 +11,9 @@ import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from fleetrecover.cluster.declared_dead import answers, living_dead, resolved, word_for
-from fleetrecover.cluster.members import ClusterMember, leading, seats, voting
+from fleetrecover.cluster.declared_dead import dead_argument_for, dead_but_responding, resolved, ssh_responds
+from fleetrecover.cluster.leaders import leading
+from fleetrecover.cluster.members import ClusterMember, locate_members, voting
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.advice import by_etcdctl, engine_advice, to_stop
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
@@ -65,7 +66,7 @@ def away_finding(
 
 def _may_hold_member(survey: Survey, node: NodeFacts, lost: Sequence[str]) -> str:
     """Return the advice for an unreadable host that may hold a member without a host, since disks get swapped."""
-    back = _restore_access(survey, node) if answers(node) else f"bring {node.name} back"
+    back = _restore_access(survey, node) if ssh_responds(node) else f"bring {node.name} back"
     return f"{back}: {' or '.join(lost)} may be what it holds"
 
 
@@ -104,7 +105,7 @@ def missed(survey: Survey, seat: ClusterMember, dead: frozenset[str]) -> Finding
     """Return a finding if a member of the available cluster is unreachable and has not been declared dead."""
     if seat.among(dead):
         return None
-    removes = suggest("`{recover}` has it removed", recover=Rerun(("recover",), (word_for(survey, seat),)))
+    removes = suggest("`{recover}` has it removed", recover=Rerun(("recover",), (dead_argument_for(survey, seat),)))
     # The current leader is alive, so `--dead` is not offered for it.
     gone = "" if seat.id in leading(survey) else f"; or, if it is gone for good and switched off, {removes}"
     if seat.host is None:
@@ -115,7 +116,7 @@ def missed(survey: Survey, seat: ClusterMember, dead: frozenset[str]) -> Finding
     node = survey.node(seat.host)
     if node.accessible or node.healthy:
         return None
-    advice = _restore_access(survey, node) if answers(node) else f"bring {node.name} back{gone}"
+    advice = _restore_access(survey, node) if ssh_responds(node) else f"bring {node.name} back{gone}"
     if not seat.name:
         return UNSTARTED_AND_UNREACHABLE.on(node.name, member=seat.label, cause=cause(survey, node), advice=advice)
     return MEMBER_UNREACHABLE.on(node.name, member=seat.called, cause=cause(survey, node), advice=advice)
@@ -123,12 +124,12 @@ def missed(survey: Survey, seat: ClusterMember, dead: frozenset[str]) -> Finding
 
 def keeps_others_out(survey: Survey, listed: Sequence[Member]) -> str:
     """Return the advice for etcd refusing a new member while a voter is disconnected, or "" if all are reachable."""
-    found = seats(survey, tuple(listed), frozenset(member.id for member in listed if member.learner))
+    found = locate_members(survey, tuple(listed), frozenset(member.id for member in listed if member.learner))
     away = [seat for seat in voting(found) if seat.host is None or not survey.node(seat.host).accessible]
     if not away:
         return ""
     names, verb = " and ".join(seat.label for seat in away), "is" if len(away) == 1 else "are"
-    gone = Again("recover", frozenset()).with_dead(word_for(survey, seat) for seat in away)
+    gone = Again("recover", frozenset()).with_dead(dead_argument_for(survey, seat) for seat in away)
     return (
         f"etcd takes no new member before every voter is connected, and {names} {verb} on no host that answers: bring {names} "
         f"back; or, if gone for good and switched off: {gone}"
@@ -148,7 +149,7 @@ NON_MEMBER_UNREACHABLE = HOST_NOT_MEMBER.variant(
 
 def outside(survey: Survey, node: NodeFacts) -> Finding:
     """Return the finding for an unreachable host that is not a member of the available cluster."""
-    fix = _restore_access(survey, node) if answers(node) else f"bring {node.name} back (an empty disk is fine)"
+    fix = _restore_access(survey, node) if ssh_responds(node) else f"bring {node.name} back (an empty disk is fine)"
     return NON_MEMBER_UNREACHABLE.on(node.name, cause=cause(survey, node), fix=fix)
 
 
@@ -161,7 +162,11 @@ SURVIVOR_UNREACHABLE = NO_SURVIVOR.variant(
 
 def silent_survivor(survey: Survey, node: NodeFacts, otherwise: str) -> Finding:
     """Return the finding for a `--survivor` that cannot be reached. `otherwise` is the alternative to bringing it back."""
-    fix = _restore_access(survey, node) if answers(node) else f"bring {node.name} back, then run the same command again"
+    fix = (
+        _restore_access(survey, node)
+        if ssh_responds(node)
+        else f"bring {node.name} back, then run the same command again"
+    )
     return SURVIVOR_UNREACHABLE.on(node.name, cause=cause(survey, node), fix=fix, otherwise=otherwise)
 
 
@@ -208,10 +213,10 @@ def _advice(
     of: dict[str, ClusterMember | NodeFacts],
     again: Again,
 ) -> str:
-    alive = [node for node in hosts if answers(node)]
-    silent = [node for node in hosts if not answers(node)]
+    alive = [node for node in hosts if ssh_responds(node)]
+    silent = [node for node in hosts if not ssh_responds(node)]
     told = [_restore_access(survey, node) for node in alive]
-    if silent and not any(answers(node) for node in survey.nodes):
+    if silent and not any(ssh_responds(node) for node in survey.nodes):
         hints = dict.fromkeys(node.problem.hint for node in silent if node.problem and node.problem.hint)
         told.append(
             "no host answers at all, so look on this machine's side first (network, gateway, names, firewall): "
@@ -255,7 +260,7 @@ def _nobody_answers(label: str, found: ClusterMember | NodeFacts | None, alive: 
 def _word(survey: Survey, label: str, found: ClusterMember | NodeFacts | None) -> str:
     """Return the argument of `--dead` for it: the host, else the member's name, else its ID."""
     if isinstance(found, ClusterMember):
-        return word_for(survey, found)
+        return dead_argument_for(survey, found)
     return label
 
 
@@ -312,7 +317,7 @@ def check_wish(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMemb
 
 def refuse_living_dead(survey: Survey, wish: RecoverOptions) -> None:
     """Raise Refused if a host that was declared dead responds, and say how far its WAL is ahead."""
-    alive = living_dead(survey, wish)
+    alive = dead_but_responding(survey, wish)
     if not alive or wish.survivor in resolved(survey, wish).dead:
         return  # `check_wish` refuses a survivor that is also declared dead
     told = "; ".join(_signs_of_life(survey, node, wish) for node in alive)

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Sequence
 
 from fleetrecover.cluster.histories import History
 from fleetrecover.cluster.instances import noun_for, own_container
-from fleetrecover.cluster.lineage import partings
+from fleetrecover.cluster.lineage import fork_points
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import (
     By,
@@ -68,7 +68,7 @@ def _kept_by_a_run(survey: Survey, source: NodeFacts) -> Finding | None:
     revision = Replica.of(source).revision
     if source.log is None or revision is None or not History((source,)).exact:
         return None  # its WAL may hold more revisions than its database shows
-    further = {p.run: p.revision for p in partings(survey, source.log.cluster_id) if p.revision > revision}
+    further = {p.run: p.revision for p in fork_points(survey, source.log.cluster_id) if p.revision > revision}
     there = left_by_runs(survey, further)
     if not there:
         return None

@@ -18,8 +18,8 @@ import re
 from collections.abc import Sequence
 
 from fleetrecover.cluster.distributions import foreign_bootstrap
-from fleetrecover.cluster.instances import called, noun_for, own_container, standing_container, true_policy
-from fleetrecover.cluster.members import ClusterMember, quorum, seats_of
+from fleetrecover.cluster.instances import called, named_container, noun_for, original_restart_policy, own_container
+from fleetrecover.cluster.members import ClusterMember, members_of, quorum
 from fleetrecover.cluster.versions import version_of
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Definition, NodeFacts, Proof, Role
@@ -189,7 +189,7 @@ def resume_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     ready: list[NodeFacts] = []
     adopted: list[str] = []
     adopting: list[list[Step]] = []
-    for member in seats_of(ctx.survey, log.configuration_at_end):
+    for member in members_of(ctx.survey, log.configuration_at_end):
         node = ctx.survey.node(member.host) if member.host is not None else None
         if node is None or not node.accessible or ctx.is_dead(node):
             continue
@@ -371,7 +371,7 @@ def _ensure_started(ctx: PlanContext, node: NodeFacts) -> list[Step]:
     """Start a node whose new data is already in place, unless it runs."""
     if own_container(ctx.survey, node) is not None:
         return start_own_instance(ctx, node, waits_for="nothing")
-    current = standing_container(ctx.survey, node)
+    current = named_container(ctx.survey, node)
     runs = current is not None and current.made_by == ctx.run and current.state == "running"
     return [*remove_leftovers(ctx, node), *([] if runs else [_start_new(ctx, node)])]
 
@@ -390,7 +390,7 @@ def _start_member(ctx: PlanContext, node: NodeFacts, waits_for: str = "nothing")
     if own_container(ctx.survey, node) is None:
         return _start_new(ctx, node, waits_for)
     own = require_instance(ctx, node)
-    policy, replaces = true_policy(node, own), temporary_instance(ctx, node)
+    policy, replaces = original_restart_policy(node, own), temporary_instance(ctx, node)
     if own.network not in BUILTIN_NETWORKS:
         ctx.notes.append(f"{node.name}'s {called(ctx.survey, node, own)} starts on its network {own.network}")
     return StartOriginal(*ctx.where(node), own.id, ctx.instance_name(node), policy, replaces, waits_for)

@@ -24,7 +24,7 @@ from dataclasses import dataclass
 from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.distributions import missing_token, server_of
 from fleetrecover.cluster.instances import called, derived, noun_for, own_container, own_name
-from fleetrecover.cluster.members import ClusterMember, host_of_url, port_of_url, seats_of
+from fleetrecover.cluster.members import ClusterMember, host_of_url, members_of, port_of_url
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.placement import misplaced
 from fleetrecover.cluster.replica import Replica, rebootstrapped
@@ -111,7 +111,7 @@ def specify_reseed(survey: Survey, wish: RecoverOptions, survivor: str) -> Resee
     if source.log is None:
         return (Refusal(survivor, "no-log", f"{survivor}'s log cannot be read"),)
     log = source.log
-    members = seats_of(survey, log.configuration_at_end)
+    members = members_of(survey, log.configuration_at_end)
     targets = tuple(
         SeedTarget(member.host, member)
         for member in members
@@ -309,7 +309,7 @@ def derive_definition(
     Like a joiner's, it has `--initial-cluster-state=existing`, so it never bootstraps a new cluster on an empty disk.
     """
     assert survivor.log is not None
-    members, rt = seats_of(survey, survivor.log.configuration_at_end), runtime_of(survey.fleet, node.host)
+    members, rt = members_of(survey, survivor.log.configuration_at_end), runtime_of(survey.fleet, node.host)
     spec, replaced = derived(survey, members, node, model, survivor.hostname)
     mine = rt.config(spec).name
     cluster: dict[str, str] = {}

@@ -13,9 +13,9 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Mapping
 
-from fleetrecover.cluster.members import ClusterMember, seats_of
+from fleetrecover.cluster.interrupted import post_reset_membership
+from fleetrecover.cluster.members import ClusterMember, members_of
 from fleetrecover.cluster.placement import changes, misplaced
-from fleetrecover.cluster.runs import regrown
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.etcd.log import Log
@@ -127,7 +127,7 @@ def correct_survivor_url(ctx: PlanContext, survivor: NodeFacts) -> Stage | None:
     """Give the survivor its host's peer URL while it is the only member, before a joiner learns a wrong one."""
     if survivor.log is None:
         return None
-    known = seats_of(ctx.survey, survivor.log.configuration_at_end)
+    known = members_of(ctx.survey, survivor.log.configuration_at_end)
     alone = [member for member in known if member.id == survivor.log.node_id]
     wrong = misplaced(ctx.survey, alone, sole=(survivor.name,))
     made, _ = changes(wrong, alone)
@@ -141,7 +141,7 @@ def _pending_voters(ctx: PlanContext, survivor: NodeFacts) -> Mapping[str, Clust
     After a power cut the survivor waits for them; before etcd 3.4 even for one that never started. The diagnosis has
     checked that enough of them are reachable.
     """
-    grown = regrown(ctx.survey, ctx.options.dead, ctx.run, survivor.name)
+    grown = post_reset_membership(ctx.survey, ctx.options.dead, ctx.run, survivor.name)
     return grown.at_hand if grown is not None else {}
 
 

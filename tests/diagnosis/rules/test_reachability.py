@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.members import ClusterMember, seats_of
+from fleetrecover.cluster.members import ClusterMember, members_of
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding
@@ -36,7 +36,7 @@ NO_HOST_HAS = "no host has the data of etcd9: find its disk; or, if it was overw
 
 
 def seats(there: Survey, *voters: int) -> tuple[ClusterMember, ...]:
-    return seats_of(there, configuration(voters))
+    return members_of(there, configuration(voters))
 
 
 @pytest.mark.parametrize(
@@ -234,7 +234,7 @@ def test_a_disk_is_not_given_up_as_unreadable_while_its_hosts_engine_is_down() -
 def test_a_member_that_has_the_name_of_a_living_one_is_declared_dead_by_its_id() -> None:
     both = named(log(1, [(2, 20)], voters=(1, 9)), "default", 1, 9)
     there = survey(node(1, both))
-    assert away_finding(there, ["default"], seats_of(there, both.configuration)).advice.endswith("--dead 9`")
+    assert away_finding(there, ["default"], members_of(there, both.configuration)).advice.endswith("--dead 9`")
 
 
 @pytest.mark.parametrize(

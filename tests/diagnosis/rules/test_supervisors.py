@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.cluster.supervisors import held_by_others, manager_of, own_units
+from fleetrecover.cluster.supervisors import manager_of, own_units, supervised_elsewhere
 from fleetrecover.commands.supervisors import MARK, starters
 from fleetrecover.diagnosis.advice import engine_advice, on_host
 from fleetrecover.diagnosis.finding import Severity
@@ -153,7 +153,7 @@ def test_a_command_about_a_container(line: str, handles: bool) -> None:
 
 def test_one_that_was_set_aside_is_still_its_units() -> None:
     where = node(1, containers=(container(name="etcd1.fleetrecover-r1"),), starters=answered(UNIT))
-    assert held_by_others(where)
+    assert supervised_elsewhere(where)
 
 
 @pytest.mark.parametrize("change", [{"active": False, "enabled": False}])
@@ -163,7 +163,7 @@ def test_a_unit_that_neither_runs_nor_will_is_nobody(change: dict[str, bool]) ->
         where = node(
             1, containers=(container(name="etcd1"),), starters=(replace(unit, active=active, enabled=enabled),)
         )
-        assert bool(held_by_others(where)) is (active or enabled)
+        assert bool(supervised_elsewhere(where)) is (active or enabled)
 
 
 def test_a_unit_that_runs_an_etcd_counts_though_nothing_starts_it_at_boot() -> None:
@@ -188,7 +188,7 @@ def test_a_managers_labels(code: str) -> None:
     assert finding.code == f"managed-by-{code}"
     assert finding.severity is Severity.ERROR
     assert finding.advice
-    assert [manager.code for _, manager in held_by_others(where)] == [code]
+    assert [manager.code for _, manager in supervised_elsewhere(where)] == [code]
     [well] = manager_findings(survey(replace(where, status=status(1, healthy=True))))
     assert (well.severity, well.advice) == (Severity.INFO, f"should it have to be recovered: {finding.advice}")
 
@@ -197,13 +197,13 @@ def test_compose_is_noted_and_harmless() -> None:
     where = node(1, containers=(container(labels={"com.docker.compose.project": "demo"}),))
     [finding] = manager_findings(survey(where))
     assert finding.severity is Severity.INFO
-    assert held_by_others(where) == ()
+    assert supervised_elsewhere(where) == ()
 
 
 def test_nobody_manages_a_plain_container_or_ours() -> None:
     ours = container(id="q", labels={ROLE_LABEL: "quarantine", **LABELS["kubelet"]})
     assert manager_findings(survey(node(1, containers=(container(), ours)))) == []
-    assert held_by_others(node(1, containers=(container(), ours))) == ()
+    assert supervised_elsewhere(node(1, containers=(container(), ours))) == ()
 
 
 def test_an_etcd_of_the_hosts_own_beside_the_container() -> None:
@@ -261,8 +261,8 @@ def test_a_unit_that_runs_compose(line: str, manages: bool) -> None:
         SupervisorKind.UNIT, "x.service", line, active=True, enabled=True, service="oneshot", settings=True
     )
     where = node(1, containers=(replace(container(name="kv-etcd-1"), labels=COMPOSED),), starters=(unit,))
-    assert bool(held_by_others(where)) is manages
-    assert not held_by_others(replace(where, starters=(replace(unit, active=False, enabled=False),)))
+    assert bool(supervised_elsewhere(where)) is manages
+    assert not supervised_elsewhere(replace(where, starters=(replace(unit, active=False, enabled=False),)))
     if manages:
         [told] = [each for each in manager_findings(survey(where)) if each.code == "managed-by-unit"]
         assert told.severity is Severity.ERROR

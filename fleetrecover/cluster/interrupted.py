@@ -1,0 +1,184 @@
+"""What is left of an interrupted reset or reseed after further failures, and whether the run can still be resumed."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, replace
+
+from fleetrecover.cluster.declared_dead import resolved
+from fleetrecover.cluster.members import ClusterMember, members_of, quorum, voting
+from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.cluster.run_data import adopted
+from fleetrecover.cluster.runs import ActiveRun, find_open_run, runs_of
+from fleetrecover.etcd.seed import MARGIN
+from fleetrecover.facts import RESEED, NodeFacts, RunManifest, Survey, settle
+
+
+def close_stale(survey: Survey, wish: RecoverOptions) -> Survey:
+    """Return the survey with the runs that need no further work marked as finished. The next run closes them on the
+    nodes.
+
+    - a run that was killed after marking only some nodes as finished;
+    - a completed reset whose cluster has lost its quorum again, with every missing voter declared dead;
+    - a reseed whose survivor is gone, and whose data is in place on other nodes.
+    """
+    over = {run.id for run in runs_of(survey) if run.is_over}
+    run, wish = find_open_run(survey), resolved(survey, wish)
+    if run is not None and run.pinned and run.kind == Remedy.RESET:
+        survivor = survey.at_hand(run.survivor)
+        membership = post_reset_membership(survey, wish.dead, run.run, run.survivor) if survivor is not None else None
+        left = (membership is not None and membership.lost) or seeds_outlive_survivor(survey, wish.dead, run)
+        if left and not survey.healthy:  # with a quorum, the run is finished normally
+            over.add(run.run)
+        # A reset supersedes earlier repairs, which a node that was unreachable still shows as open.
+        over |= {
+            manifest.run
+            for manifest in _open_manifests(survey)
+            if manifest.kind == Remedy.REPAIR and manifest.run < run.run
+        }
+    return replace(survey, nodes=tuple(_mark_finished(node, over) for node in survey.nodes))
+
+
+def _open_manifests(survey: Survey) -> Iterator[RunManifest]:
+    return (run_dir.pin for node in survey.nodes for run_dir in node.open_keeps() if run_dir.pin is not None)
+
+
+def superseded(survey: Survey, run: str) -> Survey:
+    """Return the survey with a run marked as finished, because another run replaces it."""
+    return replace(survey, nodes=tuple(_mark_finished(node, {run}) for node in survey.nodes))
+
+
+def _mark_finished(node: NodeFacts, over: Collection[str]) -> NodeFacts:
+    if not any(run_dir.run in over for run_dir in node.open_keeps()):
+        return node
+    stale = {run_dir.run for run_dir in node.open_keeps() if run_dir.run in over and not run_dir.undoing}
+    run_dirs = tuple(
+        replace(run_dir, finished=True, stale=True) if run_dir.run in stale else run_dir for run_dir in node.keeps
+    )
+    return replace(node, keeps=run_dirs, containers=settle(node.containers, run_dirs))
+
+
+@dataclass(frozen=True)
+class PostResetMembership:
+    """The voters of a cluster that an unfinished run has reset and then added members to.
+
+    Such a cluster can lose its quorum again. If the missing voters return, the run resumes with them. If they are
+    declared dead, a new run recovers from the current data, so that writes since the reset are kept.
+
+    `at_hand` has the other voters that can be started, by host, and `away` the unreachable ones. Members declared dead
+    are in neither.
+    """
+
+    voters: int
+    at_hand: Mapping[str, ClusterMember]
+    away: tuple[ClusterMember, ...]
+
+    @property
+    def enough(self) -> bool:
+        """Whether the survivor and the reachable voters form a quorum."""
+        return len(self.at_hand) + 1 >= quorum(self.voters)
+
+    @property
+    def lost(self) -> bool:
+        """Whether there is no quorum, and no voter is left to wait for."""
+        return not self.enough and not self.away
+
+
+def _withdrawn(survey: Survey, member: ClusterMember, run: str) -> bool:
+    """Return whether an undo of the run has removed this voter's data, so that it is gone although its host is reachable."""
+    run_dir = survey.node(member.host).keep(run) if member.host is not None else None
+    return run_dir is not None and run_dir.undone
+
+
+def post_reset_membership(survey: Survey, dead: frozenset[str], run: str, survivor: str) -> PostResetMembership | None:
+    """Return the voters in the survivor's log after its reset; None if it is alone, has a quorum, or has not been
+    reset.
+
+    `dead` are the host names, member names or hexadecimal ids that the operator has declared dead.
+    """
+    chief = survey.node(survivor)
+    if not adopted(chief, run) or chief.healthy or chief.log is None:
+        return None
+    known = voting(members_of(survey, chief.log.configuration_at_end))
+    if all(member.id == chief.log.node_id for member in known):
+        return None
+    wanted = [
+        member
+        for member in known
+        if member.id != chief.log.node_id and not member.among(dead) and not _withdrawn(survey, member, run)
+    ]
+    run_dir = chief.keep(run)
+    reseeded = run_dir is not None and run_dir.pin is not None and run_dir.pin.method == RESEED
+    hosts = {
+        member.host: member for member in wanted if member.host is not None and survey.node(member.host).accessible
+    }
+    # A seeded member that has lost its data has forgotten what it acknowledged, so it must not vote again.
+    reachable = {host: member for host, member in hosts.items() if not reseeded or _has_data(survey.node(host), run)}
+    return PostResetMembership(len(known), reachable, tuple(member for member in wanted if member.host not in hosts))
+
+
+def _has_data(node: NodeFacts, run: str) -> bool:
+    return node.has_member or has_staged_seed(node, run)
+
+
+def seeded_nodes(survey: Survey, run: str) -> tuple[NodeFacts, ...]:
+    """Return the accessible nodes that have a complete copy of a reseed's data, staged or in place."""
+    return tuple(
+        node for node in survey.nodes if node.accessible and (has_staged_seed(node, run) or _seed_in_place(node, run))
+    )
+
+
+def has_staged_seed(node: NodeFacts, run: str) -> bool:
+    """Return whether an open reseed has staged its data on the node, and no member data is in place."""
+    run_dir = node.keep(run)
+    return run_dir is not None and not run_dir.closed and run_dir.work and not node.has_member
+
+
+def _seed_in_place(node: NodeFacts, run: str) -> bool:
+    """Return whether the node's data directory holds this run's seed. Only a reseed raises the term as high as MARGIN."""
+    run_dir, log = node.keep(run), node.log
+    moved = run_dir is not None and not run_dir.closed and (run_dir.original or run_dir.no_data) and not run_dir.copying
+    return moved and node.has_member and log is not None and log.hard_state.term >= MARGIN
+
+
+def survivor_replaced(survey: Survey, run: ActiveRun) -> bool:
+    """Return whether the survivor's machine or disk was replaced, so that the run has no data there any more."""
+    survivor = survey.at_hand(run.survivor)
+    if survivor is None or survivor.data is None:
+        return False
+    run_dir = survivor.keep(run.run)
+    if run_dir is None:
+        return True
+    seeded = [node for node in seeded_nodes(survey, run.run) if node is not survivor]
+    if run_dir.undone or run_dir.copying or run_dir.parted:
+        return False
+    if run_dir.original:  # the seed that replaced the original is gone, and other nodes run on it
+        return (
+            run_dir.proof is not None
+            and not survivor.has_member
+            and any(_seed_in_place(node, run.run) for node in seeded)
+        )
+    return not survivor.has_member or bool(seeded)
+
+
+def survivor_lost_after_undo(survey: Survey, run: ActiveRun) -> bool:
+    """Return whether a partial undo restored the survivor's data, and that data has since been lost."""
+    survivor = survey.at_hand(run.survivor)
+    run_dir = survivor.keep(run.run) if survivor is not None else None
+    return (
+        survivor is not None
+        and run_dir is not None
+        and run_dir.undone
+        and not run_dir.original
+        and not survivor.has_member
+    )
+
+
+def seeds_outlive_survivor(survey: Survey, dead: frozenset[str], run: ActiveRun) -> bool:
+    """Return whether a reseed's survivor is gone, and every node that was seeded has the seed in place.
+
+    The run is then over, and those nodes are ordinary members: they may form a quorum, or one may be the next survivor.
+    """
+    gone = run.survivor in dead or survivor_replaced(survey, run)
+    seeded = seeded_nodes(survey, run.run) if run.method == RESEED and gone else ()
+    return bool(seeded) and all(_seed_in_place(node, run.run) for node in seeded)

@@ -1,0 +1,45 @@
+"""What the members report about their leader."""
+
+from __future__ import annotations
+
+from fleetrecover.facts import NodeFacts, Survey
+
+DEFAULT_ELECTION = 5.0
+"""Seconds. RKE's election timeout, used if no container sets one."""
+LONGEST_ELECTION = 50.0
+"""Seconds; etcd allows no more."""
+
+
+def followers(survey: Survey) -> tuple[NodeFacts, ...]:
+    """Return the members that report a leader although no linearizable read succeeds. Such a cluster is never fenced.
+
+    With CheckQuorum, a leader without a quorum steps down after one election timeout, and followers forget it after at
+    most two. A member that keeps reporting a leader therefore proves that one is alive, whatever else is wrong.
+    """
+    if survey.healthy:
+        return ()
+    return tuple(node for node in survey.nodes if node.status is not None and node.status.leader_id != 0)
+
+
+def leading(survey: Survey) -> frozenset[int]:
+    """Return the ids that healthy members report as their leader. These are alive, even if declared dead."""
+    return frozenset(status.leader_id for status in survey.serving) - {0}
+
+
+def leader_just_stopped(survey: Survey) -> bool:
+    """Return whether healthy members still report a leader whose etcd has stopped, as they do until the next election."""
+    stopped = {
+        node.log.node_id for node in survey.nodes if node.log is not None and node.accessible and not node.living
+    }
+    return any(status.leader_id in stopped for status in survey.serving)
+
+
+def election_timeout(survey: Survey) -> float:
+    """Return the longest election timeout among the running members, in seconds."""
+    found = [
+        container.config.election / 1000
+        for node in survey.nodes
+        for container in node.containers
+        if container.config is not None and container.state == "running"
+    ]
+    return min(max(found, default=DEFAULT_ELECTION), LONGEST_ELECTION)

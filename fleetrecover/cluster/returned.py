@@ -1,0 +1,63 @@
+"""Removed members that have come back with their old data, and the split brain that they can cause."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from fleetrecover.cluster.members import quorum
+from fleetrecover.facts import NodeFacts, Survey
+
+
+@dataclass(frozen=True)
+class ReturnedMember:
+    """A host with the data of a removed member. `armed`: its etcd runs or would start by itself.
+
+    A recovered cluster keeps its cluster id, so such a member exits once it reaches a current one. Until then it runs
+    on its old data, and several of them can form the old quorum and serve the state from before the recovery.
+    """
+
+    node: str
+    member_id: int
+    electorate: frozenset[int]
+    armed: bool
+
+
+def returned_members(survey: Survey, members: frozenset[int], dead: frozenset[str]) -> tuple[ReturnedMember, ...]:
+    """Return the hosts that have this cluster's data under an id that is not in its member list."""
+    clusters = {status.cluster_id for status in survey.serving}
+    found = []
+    for node in survey.nodes:
+        log = node.log
+        if log is None or node.name in dead or log.cluster_id not in clusters or log.node_id in members:
+            continue
+        if not node.has_member:
+            continue
+        found.append(ReturnedMember(node.name, log.node_id, log.configuration_at_end.voters, may_start(survey, node)))
+    return tuple(found)
+
+
+def may_start(survey: Survey, node: NodeFacts) -> bool:
+    """Return whether an etcd with network access runs on the node, or would after a reboot."""
+    return any(not c.isolated and c.armed for c in node.theirs)
+
+
+def old_quorum(returned: Sequence[ReturnedMember]) -> tuple[str, ...]:
+    """Return the hosts of returned members that could start and form a quorum of their old configuration."""
+    for one in returned:
+        mine = [other for other in returned if other.armed and other.member_id in one.electorate]
+        if one.armed and len(mine) >= quorum(len(one.electorate)):
+            return tuple(other.node for other in mine)
+    return ()
+
+
+def split_brain(survey: Survey) -> tuple[tuple[str, ...], ...]:
+    """Return the groups of healthy nodes that disagree about the membership; empty unless there is a split brain."""
+    groups: dict[frozenset[int], list[str]] = {}
+    for node in survey.nodes:
+        if node.healthy and node.members is not None:
+            groups.setdefault(frozenset(member.id for member in node.members), []).append(node.name)
+    disjoint = {
+        ids: names for ids, names in groups.items() if any(status.member_id not in ids for status in survey.serving)
+    }
+    return tuple(tuple(names) for names in groups.values()) if len(groups) > 1 and disjoint else ()
