@@ -237,7 +237,7 @@ class Translator:
     def _matches(self, text: str) -> Iterator[Reading]:
         candidates = {at for word in set(WORD.findall(text)) for at in self._by_word.get(word, ())}
         tried = 0
-        for at in sorted(candidates, key=lambda at: self._templates[at][0].rank):
+        for at in sorted(candidates, key=lambda at: (self._templates[at][0].rank, at)):
             template, translation = self._templates[at]
             if all(part in text for part in template.constants) and (found := template.pattern.fullmatch(text)):
                 said = self._said(template, translation, found.groups(), text)
