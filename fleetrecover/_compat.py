@@ -184,7 +184,9 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "decide.certificates": {
         "cluster.certificates": "files_missing read_certificate",
-        "diagnosis.rules.certificates": "EXPIRED RENEW file_findings nobody_let_in start_blocked_by_files validity",
+        "diagnosis.rules.certificates": (
+            "EXPIRED RENEW file_findings nobody_let_in start_blocked_by_files validity=validity_findings"
+        ),
     },
     "decide.chosen": {
         "diagnosis.rules.replicas": "SKIPPING choice_findings",
@@ -228,7 +230,7 @@ MOVED: dict[str, dict[str, str]] = {
     "decide.evidence": {"survivor.evidence": "candidates_of known_seats=known_members may_be_electing"},
     "decide.excluded": {"planning.conclusion": "Excluded excluded"},
     "decide.explain": {},
-    "decide.feasible": {"planning.conclusion": "LEFT_OUT REFUSED feasible left_out refused sober"},
+    "decide.feasible": {"planning.conclusion": "LEFT_OUT REFUSED feasible left_out refused sober=without_promises"},
     "decide.finding": {"_legacy.findings": "said_again", "diagnosis.finding": "Finding Severity ranked"},
     "decide.host_names": {"cluster.host_names": "as_called_here=with_local_host_names naming_of"},
     "decide.in_place": {"cluster.run_data": "adopted evidence_moved=backup_is_evidence moved_by=evidence_backup"},
@@ -365,7 +367,9 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "decide.richer": {
         "diagnosis.data_advice": "restored",
-        "diagnosis.rules.replicas": "CODE=MORE_DATA best_database beyond_choice beyond_pinned",
+        "diagnosis.rules.replicas": (
+            "CODE=MORE_DATA best_database beyond_choice=ahead_of_survivor_finding beyond_pinned=ahead_of_run_finding"
+        ),
     },
     "decide.rights": {"diagnosis.advice": "ROOT engine_advice lacking refuse refuse_without_rights to_add what_to_add"},
     "decide.room": {"_legacy.planners": "Room", "planning.space": "JOIN_MARGIN SPACE_MARGIN"},
@@ -387,7 +391,7 @@ MOVED: dict[str, dict[str, str]] = {
         "cluster.replica": "begun_anew=rebootstrapped",
         "cluster.run_data": "lies_aside=read_from_backup",
         "diagnosis.data_advice": "go_on_from move_away way_out",
-        "diagnosis.rules.histories": "beyond_finding histories_told two_clusters two_histories",
+        "diagnosis.rules.histories": "beyond_finding histories_told=describe_histories two_clusters two_histories",
     },
     "decide.site": {"_legacy.planners": "Site"},
     "decide.situation": {
@@ -444,7 +448,7 @@ MOVED: dict[str, dict[str, str]] = {
     "decide.unlogged": {
         "_legacy.replicas": "behind_its_database unlogged",
         "diagnosis.data_advice": "KEEP everybody_from_it",
-        "diagnosis.rules.replicas": "applies_nothing unlogged_finding",
+        "diagnosis.rules.replicas": "applies_nothing=restarted_wal_finding unlogged_finding",
     },
     "decide.unread": {
         "cluster.replica": "without_database",
@@ -453,7 +457,8 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "decide.untouchable": {
         "diagnosis.rules.instances": (
-            "OTHER_RUNTIME UNWRITABLE WAL_APART WHICH WRAPPED forbidden node_kinds unclear_finding"
+            "OTHER_RUNTIME UNWRITABLE WAL_APART WHICH WRAPPED forbidden node_kinds=unmanageable_findings "
+            "unclear_finding"
         ),
         "planning.guards": "refusal=blocking_finding",
     },

@@ -17,7 +17,7 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
 from fleetrecover.diagnosis.rules.histories import beyond_finding, emptied
 from fleetrecover.diagnosis.rules.members import SPLIT_BRAIN, membership_findings, other_quorum, returned_findings
 from fleetrecover.diagnosis.rules.reachability import NO_SURVIVOR, check_wish
-from fleetrecover.diagnosis.rules.replicas import applies_nothing, unlogged_finding
+from fleetrecover.diagnosis.rules.replicas import restarted_wal_finding, unlogged_finding
 from fleetrecover.diagnosis.rules.runs import BACKUPS_REMAIN, restore_open, run_finding
 from fleetrecover.facts import NodeFacts, Survey
 
@@ -51,7 +51,7 @@ def with_quorum(
     found += ill
     if sides:
         return _split_brain(survey, sides, known, found, run)
-    stuck = applies_nothing(live)
+    stuck = restarted_wal_finding(live)
     if stuck is not None:
         return blocked(stuck, known, None, found, run)
     restoring = restore_open(run, known, found)

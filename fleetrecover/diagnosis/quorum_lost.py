@@ -28,9 +28,9 @@ from fleetrecover.diagnosis.rules.reachability import (
     silent_survivor,
 )
 from fleetrecover.diagnosis.rules.replicas import (
+    ahead_of_run_finding,
+    ahead_of_survivor_finding,
     best_database,
-    beyond_choice,
-    beyond_pinned,
     choice_findings,
     unlogged_finding,
     unread_finding,
@@ -127,7 +127,7 @@ def _with_choice(
 ) -> Diagnosis:
     """Diagnose a cluster with an eligible survivor: a start is enough, a reset is needed, or both are blocked."""
     # A disk that cannot survive may still have newer data, which the recovery would silently lose.
-    ahead = beyond_choice(survey, wish, choice)
+    ahead = ahead_of_survivor_finding(survey, wish, choice)
     if ahead is not None:
         return replace(blocked(ahead, known, choice, found, run), verdict=Verdict.QUORUM_LOST)
     aside = frozenset(found.host for found in choice.aside)
@@ -248,7 +248,7 @@ def resume(
     if adopted(survey.node(run.survivor), run.run):
         # The WAL in place belongs to the reset copy, a new cluster. It proves nothing about the old one.
         choice = _pinned_choice(run)
-    ahead = beyond_pinned(survey, wish, run)
+    ahead = ahead_of_run_finding(survey, wish, run)
     if ahead is not None:
         return blocked(ahead, known, choice if isinstance(choice, Choice) else None, found, run)
     stuck = blocked_by_files(survey, [run.survivor], known, _pinned_choice(run), found, run)

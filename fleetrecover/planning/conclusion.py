@@ -57,7 +57,7 @@ def combine(
     survey: Survey, diagnosis: Diagnosis, hashes: Hashes | None = None, wish: RecoverOptions | None = None
 ) -> Conclusion:
     """Return the conclusion for an existing diagnosis. With `wish`, a `recover` that would be refused is not suggested."""
-    diagnosis = sober(diagnosis if wish is None else feasible(survey, diagnosis, wish))
+    diagnosis = without_promises(diagnosis if wish is None else feasible(survey, diagnosis, wish))
     judgement = judge(survey, hashes, whole_fleet(survey))
     checks = tuple(check for check in judgement.checks if check.name != CONTENT or hashes is not None)
     bad = [check for check in checks if not check.ok]
@@ -240,7 +240,7 @@ def left_out(diagnosis: Diagnosis, plan: Plan) -> Diagnosis:
     return replace(diagnosis, remedy=Remedy.NONE, findings=(*diagnosis.findings, *found))
 
 
-def sober(diagnosis: Diagnosis) -> Diagnosis:
+def without_promises(diagnosis: Diagnosis) -> Diagnosis:
     """Return the diagnosis without advice that promises a fix by `recover`, if that is blocked or would do nothing."""
     blocked = diagnosis.remedy is Remedy.BLOCKED or diagnosis.refusal is not None
     if not blocked and diagnosis.remedy is not Remedy.NONE:

@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives.serialization import Encoding
 
 from fleetrecover.cluster.certificates import files_missing, read_certificate
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
-from fleetrecover.diagnosis.rules.certificates import file_findings, nobody_let_in, validity
+from fleetrecover.diagnosis.rules.certificates import file_findings, nobody_let_in, validity_findings
 from fleetrecover.facts import Certificate, FileFault
 from tests.diagnosis.builders import off
 from tests.fakes.surveys import TAKEN, node, survey
@@ -80,20 +80,20 @@ def test_no_file_is_copied_from_a_host_whose_etcd_does_not_name_it() -> None:
 
 def test_a_clock_that_is_behind_is_to_be_set_and_nothing_renewed() -> None:
     behind = node(1, certificates=(read(pem(NOW - SECOND), at=NOW - DAY),), clock_offset=-DAY.total_seconds())
-    [found] = validity(survey(behind), behind)
+    [found] = validity_findings(survey(behind), behind)
     assert found.message.endswith("is not valid before 2026-01-02T11:59:59Z")
     assert found.advice.startswith("it is 2026-01-01") and "etcd1's clock: set that" in found.advice
 
 
 def test_one_that_has_become_valid_since_it_was_read_is_accepted() -> None:
     there = node(1, certificates=(read(pem(NOW), at=NOW - SECOND),))
-    assert not list(validity(survey(there), there))
+    assert not list(validity_findings(survey(there), there))
 
 
 @pytest.mark.parametrize("begins", [NOW - DAY, NOW])
 def test_one_that_has_ended_within_the_second_of_the_survey_is_to_be_renewed(begins: datetime) -> None:
     there = node(1, certificates=(read(pem(begins, NOW), at=NOW + SECOND / 2),))
-    [found] = validity(survey(there), there)
+    [found] = validity_findings(survey(there), there)
     assert found.message.endswith("expired 2026-01-02T12:00:00Z") and found.advice.startswith("renew it")
 
 

@@ -12,7 +12,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.suggestions import recover_from, suggest, with_dead
-from fleetrecover.planning.conclusion import feasible, left_out, sober
+from fleetrecover.planning.conclusion import feasible, left_out, without_promises
 from fleetrecover.planning.plan import Plan
 from tests.planning.methods.test_reseed import changed, fleet
 
@@ -51,7 +51,7 @@ def test_nothing_is_promised_of_a_command_that_would_not_act(
     remedy: Remedy, more: tuple[Finding, ...], promised: bool
 ) -> None:
     flag = Finding(Severity.ERROR, "etcd1", "force-flag", "it has the flag", PROMISE)
-    assert (flag in sober(Diagnosis(Verdict.DEGRADED, remedy, (), (flag, *more))).findings) is promised
+    assert (flag in without_promises(Diagnosis(Verdict.DEGRADED, remedy, (), (flag, *more))).findings) is promised
 
 
 @pytest.mark.parametrize(
@@ -73,5 +73,5 @@ def test_what_is_said_instead(code: str, advice: str, instead: str) -> None:
         ActiveRun("r1", "etcd1", "reset", True, ("etcd1",), "", ()),
         Finding(Severity.WARNING, None, code, "m", advice),
     )
-    [told] = sober(Diagnosis(Verdict.UNDETERMINED, Remedy.BLOCKED, (), (found,), open_run=run)).findings
+    [told] = without_promises(Diagnosis(Verdict.UNDETERMINED, Remedy.BLOCKED, (), (found,), open_run=run)).findings
     assert told.advice == instead

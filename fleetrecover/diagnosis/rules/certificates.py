@@ -78,7 +78,7 @@ CA_EXPIRED = FindingType(
 )
 
 
-def validity(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def validity_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Yield an error for each certificate of a node that is not valid now, by the node's clock."""
     now = (seconds(survey.taken_at) or 0.0) + (node.clock_offset or 0.0)
     for found in node.certificates:
@@ -98,7 +98,7 @@ def validity(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 def nobody_let_in(survey: Survey) -> Finding | None:
     """Return a certificate error if too few reachable hosts have valid certificates to form a quorum."""
     there = [node for node in survey.nodes if node.accessible]
-    late = [finding for node in there for finding in validity(survey, node)]
+    late = [finding for node in there for finding in validity_findings(survey, node)]
     good = len(there) - len({finding.node for finding in late})
     return late[0] if late and good < quorum(len(there)) else None
 
@@ -136,7 +136,7 @@ def certificate_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Yield every finding about a node's certificates."""
     now = (seconds(survey.taken_at) or 0.0) + (node.clock_offset or 0.0)
     yield from file_findings(survey, node)
-    yield from validity(survey, node)
+    yield from validity_findings(survey, node)
     for found in node.certificates:
         where = f"{node.name}: certificate {found.path}"
         if found.hidden:

@@ -101,7 +101,7 @@ def _compared(survey: Survey, one: NodeFacts, other: NodeFacts) -> Finding | Non
         # Even an empty side has to be moved away, because both claim to be the same member.
         able = [side for side in sides if not side.empty] or sides
         return SAME_MEMBER.on(
-            other.name, problem=histories_told(sides, message), advice=go_on_from(survey, sides, able)
+            other.name, problem=describe_histories(sides, message), advice=go_on_from(survey, sides, able)
         )
     check = suggest(SAME_MACHINE.advice, names=names)
     advice = suggest("{check}; if they are two machines, {move}", check=check, move=_copy_away(survey, one, other))
@@ -240,10 +240,10 @@ DIVERGED = FindingType("contradiction", Severity.ERROR, "{problem}")
 
 def two_histories(survey: Survey, sides: Sequence[History], reason: str = "") -> Finding:
     """Return the finding for diverged histories, between which only the operator may choose."""
-    return DIVERGED.on(None, problem=histories_told(sides, reason), advice=way_out(survey, sides))
+    return DIVERGED.on(None, problem=describe_histories(sides, reason), advice=way_out(survey, sides))
 
 
-def histories_told(sides: Sequence[History], reason: str = "") -> str:
+def describe_histories(sides: Sequence[History], reason: str = "") -> str:
     """Describe diverged histories: what each side has, and which is ahead."""
     why = f" ({reason})" if reason else ""
     return f"there are {len(sides)} histories that exclude each other: {_describe_sides(sides)}{why}"

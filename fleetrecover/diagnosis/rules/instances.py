@@ -210,7 +210,7 @@ OTHER_RUNTIME = "other-runtime"
 """The code for an etcd that another runtime runs than the inventory says, or an unsupported one."""
 
 
-def node_kinds(survey: Survey) -> list[Finding]:
+def unmanageable_findings(survey: Survey) -> list[Finding]:
     """Report everything that keeps us from stopping, starting or moving a node's etcd."""
     found = manager_findings(survey)
     for node in survey.nodes:
@@ -482,4 +482,4 @@ def crash_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
         yield CRASH_LOOP.on(node.name, instance=called(survey, node, own), exit_code=code, logs=logs)
 
 
-RULES: tuple[Rule, ...] = (node_kinds,)
+RULES: tuple[Rule, ...] = (unmanageable_findings,)

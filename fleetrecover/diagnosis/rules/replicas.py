@@ -35,7 +35,7 @@ from fleetrecover.util.text import counted
 MORE_DATA = "richer-disk"
 
 
-def beyond_choice(survey: Survey, wish: RecoverOptions, choice: Choice) -> Finding | None:
+def ahead_of_survivor_finding(survey: Survey, wish: RecoverOptions, choice: Choice) -> Finding | None:
     """Return a finding if another disk has data that the survivor lacks, unless `--survivor` was given."""
     if wish.survivor is not None:
         return None
@@ -143,7 +143,7 @@ AHEAD_OF_RUN = AHEAD_OF_SURVIVOR.variant(
 )
 
 
-def beyond_pinned(survey: Survey, wish: RecoverOptions, run: ActiveRun) -> Finding | None:
+def ahead_of_run_finding(survey: Survey, wish: RecoverOptions, run: ActiveRun) -> Finding | None:
     """Return a finding if the open run's survivor is empty, or lacks entries that another host has committed.
 
     That host was unreachable when the run began, and has come back. Data that the run has backed up was considered
@@ -217,7 +217,7 @@ WAL_RESTARTED = FindingType(
 )
 
 
-def applies_nothing(live: Iterable[NodeFacts]) -> Finding | None:
+def restarted_wal_finding(live: Iterable[NodeFacts]) -> Finding | None:
     """Return a finding if a healthy member has started a new WAL beside an old database.
 
     etcd serves reads from that database and skips every entry up to its applied index, so no write takes effect until

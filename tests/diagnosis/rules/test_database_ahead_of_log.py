@@ -10,7 +10,7 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.rules.replicas import applies_nothing, unlogged_finding
+from fleetrecover.diagnosis.rules.replicas import restarted_wal_finding, unlogged_finding
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import NodeFacts
 from tests.fakes.logs import log
@@ -119,7 +119,7 @@ def test_members_that_serve_an_old_database_beside_a_new_log_apply_no_write() ->
         there = serving(9)
         assert there.status is not None
         said = replace(there.status, commit=commit)
-        found = applies_nothing([node(2), replace(there, status=said, db=database(revision, applied=applied))])
+        found = restarted_wal_finding([node(2), replace(there, status=said, db=database(revision, applied=applied))])
         if found is not None:
             assert (found.code, found.node) == ("log-begun-anew", "etcd1")
             assert "--replace-living" in found.advice

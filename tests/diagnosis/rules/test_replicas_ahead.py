@@ -14,7 +14,7 @@ from fleetrecover.diagnosis.data_advice import restored
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.diagnosis.rules.histories import same_machine, two_histories
-from fleetrecover.diagnosis.rules.replicas import MORE_DATA, beyond_choice, beyond_pinned
+from fleetrecover.diagnosis.rules.replicas import MORE_DATA, ahead_of_run_finding, ahead_of_survivor_finding
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange
 from fleetrecover.etcd.seed import MARGIN
@@ -198,7 +198,9 @@ def test_beside_a_restored_disk_only_a_database_that_has_more_counts(revision: i
     """Its log tells of no write, and its database does."""
     restored = node(2, emptied(2), containers=DOWN, db=database(7, applied=3))
     choice = Choice("etcd2", "", ProofKind.BEST, 2, 1, 3, (), ("etcd2",))
-    assert (beyond_choice(survey(damaged(revision, 3), restored), RecoverOptions(), choice) is not None) is more
+    assert (
+        ahead_of_survivor_finding(survey(damaged(revision, 3), restored), RecoverOptions(), choice) is not None
+    ) is more
 
 
 @pytest.mark.parametrize(("applied", "blocked"), [(21, True), (20, False)])
@@ -227,7 +229,7 @@ def test_a_run_does_not_go_on_with_an_emptied_disk_once_the_data_is_back() -> No
 def best(*nodes: NodeFacts, wish: RecoverOptions | None = None) -> str:
     """What is said where etcd2 would survive and no log tells that another one has more."""
     choice = Choice("etcd2", "", ProofKind.BEST, 2, 1, 3, (), ("etcd2",))
-    found = beyond_choice(survey(*nodes), wish or RecoverOptions(), choice)
+    found = ahead_of_survivor_finding(survey(*nodes), wish or RecoverOptions(), choice)
     return f"{found.message} → {found.advice}" if found is not None else ""
 
 
@@ -247,7 +249,7 @@ def test_a_database_counts_where_its_log_ends_before_what_it_has_applied() -> No
     assert "etcd3's data can only be restored" in best(there(12), chief, rich)
     learner = node(1, log(1, [(1, 3), (2, 9)], commit=12), containers=DOWN, db=database(9, applied=10))
     choice = Choice("etcd2", "", ProofKind.BEST, 2, 1, 3, (), ("etcd2",), beyond=("etcd1",))
-    found = beyond_choice(survey(chief, learner), RecoverOptions(), choice)
+    found = ahead_of_survivor_finding(survey(chief, learner), RecoverOptions(), choice)
     assert found is not None and "keep its disk" in found.advice, "its database has applied just what both logs have"
 
 
@@ -292,7 +294,7 @@ def test_what_a_reseed_has_made_is_nobodys_better_data(
     run = find_open_run(survey(chief))
     assert run is not None
     back = node(1, made, containers=DOWN, keeps=(keep(),) if seen else ())
-    assert (beyond_pinned(survey(back, chief), RecoverOptions(), run) is not None) is counts
+    assert (ahead_of_run_finding(survey(back, chief), RecoverOptions(), run) is not None) is counts
 
 
 def test_data_of_another_cluster_holds_no_run_up() -> None:
@@ -301,7 +303,7 @@ def test_data_of_another_cluster_holds_no_run_up() -> None:
     assert run is not None
     for cluster, counts in ((9, True), (8, False)):
         back = node(1, log(1, [(1, 3), (2, 20)], cluster=cluster), containers=DOWN)
-        assert (beyond_pinned(survey(back, chief), RecoverOptions(), run) is not None) is counts
+        assert (ahead_of_run_finding(survey(back, chief), RecoverOptions(), run) is not None) is counts
 
 
 def test_where_no_log_can_be_read_the_best_database_can_be_restored() -> None:
@@ -358,7 +360,7 @@ def test_only_data_that_is_beyond_the_chosen_disk_holds_a_run_up(back: Log, lack
     chief = node(3, log(3, [(1, 3), (2, 9)]), keeps=(pinned(original=True),), containers=DOWN)
 
     def told(other: NodeFacts, wish: RecoverOptions | None = None, chief: NodeFacts = chief) -> str:
-        found = beyond_pinned(survey(other, node(2), chief), wish or RecoverOptions(), run)
+        found = ahead_of_run_finding(survey(other, node(2), chief), wish or RecoverOptions(), run)
         return found.message if found is not None else ""
 
     other = node(1, back, containers=DOWN, keeps=(pinned(),))
@@ -376,7 +378,7 @@ def test_another_history_is_only_spoken_of_where_all_that_is_back_is_of_one() ->
     run = find_open_run(survey(chief))
     assert run is not None
     other, beyond = node(1, log(1, [(1, 3), (3, 5)], commit=8)), node(2, log(2, [(1, 3), (2, 10)], commit=13))
-    found = beyond_pinned(survey(other, beyond, chief), RecoverOptions(), run)
+    found = ahead_of_run_finding(survey(other, beyond, chief), RecoverOptions(), run)
     assert found is not None and "whose disk lacks what was decided" in found.message
 
 
@@ -385,7 +387,7 @@ def test_a_disk_on_which_nothing_was_written_is_said_to_be_so() -> None:
     back = node(1, log(1, [(1, 3)], writes=3), containers=DOWN)
     run = find_open_run(survey(chief))
     assert run is not None
-    found = beyond_pinned(survey(back, node(2), chief), RecoverOptions(), run)
+    found = ahead_of_run_finding(survey(back, node(2), chief), RecoverOptions(), run)
     assert found is not None and "on whose disk nothing was ever written" in found.message
 
 
@@ -485,5 +487,5 @@ def test_of_two_richer_disks_the_one_with_more_to_restore_from_is_named(second: 
     choice = choose_survivor([candidate(first)], {})
     assert isinstance(choice, Choice)
     choice = replace(choice, beyond=("etcd2",) if second.log else ())
-    found = beyond_choice(survey(node(1, first), second, third), RecoverOptions(), choice)
+    found = ahead_of_survivor_finding(survey(node(1, first), second, third), RecoverOptions(), choice)
     assert found is not None and found.node == "etcd3"

@@ -12,7 +12,7 @@ from fleetrecover.commands.paths import RunPaths
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.diagnosis.rules.instances import node_kinds
+from fleetrecover.diagnosis.rules.instances import unmanageable_findings
 from fleetrecover.docker.argv import from_argv
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.config import EtcdConfig
@@ -76,7 +76,7 @@ def test_another_engine_beside_the_hosts_own_etcd_is_no_mistake_of_the_inventory
     _, one = CASES["a container, by the inventory, which is a static pod"]
     quarantine = container(state="exited", labels={ROLE_LABEL: "quarantine"})
     for there, told in (((container(),), []), ((container("exited"),), []), ((quarantine,), ["other-runtime"])):
-        found = node_kinds(survey(replace(one, containers=there)))
+        found = unmanageable_findings(survey(replace(one, containers=there)))
         assert [each.code for each in found if each.code == "other-runtime"] == told
 
 
@@ -84,7 +84,7 @@ def test_another_engine_beside_the_hosts_own_etcd_is_no_mistake_of_the_inventory
 @pytest.mark.parametrize("case", CASES)
 def test_it_is_told_and_refused(case: str, step: str) -> None:
     code, one = CASES[case]
-    [told] = [each for each in node_kinds(survey(one)) if each.code == code]
+    [told] = [each for each in unmanageable_findings(survey(one)) if each.code == code]
     assert told.severity is Severity.ERROR
     assert told.advice
     why = blocking_finding(survey(one), [TOUCHING[step]])
@@ -103,14 +103,14 @@ def test_another_node_may_be_touched_and_a_record_be_made(case: str) -> None:
 def test_who_serves_is_told_of_for_information(case: str) -> None:
     code, one = CASES[case]
     serving = replace(one, status=status(1, healthy=True, leader=1))
-    [told] = [each for each in node_kinds(survey(serving)) if each.code == code]
+    [told] = [each for each in unmanageable_findings(survey(serving)) if each.code == code]
     assert told.severity is Severity.INFO or code == "etcd-unit"
     assert blocking_finding(survey(serving), [FENCE]) is not None, "and is not fenced all the same"
 
 
 def test_a_plain_container_is_nobodys() -> None:
     assert blocking_finding(survey(node(1)), list(TOUCHING.values())) is None
-    assert [each.code for each in node_kinds(survey(node(1)))] == []
+    assert [each.code for each in unmanageable_findings(survey(node(1)))] == []
     assert blocking_finding(survey(in_runtime("podman")), list(TOUCHING.values())) is None
 
 
@@ -118,8 +118,8 @@ def test_what_podman_runs_for_us_beside_crio_is_no_other_runtime() -> None:
     """As on a new host, whose etcd joins and has not been handed over to the kubelet."""
     joining = container(labels={ROLE_LABEL: Role.JOINING.value, RUN_LABEL: "r1"})
     one = replace(in_runtime("static-pod"), starters=(Supervisor(SupervisorKind.ENGINE, "podman", "", active=True),))
-    assert [each.code for each in node_kinds(survey(replace(one, containers=(joining,))))] == []
-    assert [each.code for each in node_kinds(survey(replace(one, containers=())))] == ["other-runtime"]
+    assert [each.code for each in unmanageable_findings(survey(replace(one, containers=(joining,))))] == []
+    assert [each.code for each in unmanageable_findings(survey(replace(one, containers=())))] == ["other-runtime"]
 
 
 def test_not_knowing_who_starts_it_is_not_nobody() -> None:
@@ -127,7 +127,7 @@ def test_not_knowing_who_starts_it_is_not_nobody() -> None:
         (node(1), Severity.WARNING),
         (node(1, status=status(1, healthy=True, leader=1)), Severity.INFO),
     ):
-        [told] = node_kinds(survey(replace(one, starters_problem=Problem("format", "exit code 124"))))
+        [told] = unmanageable_findings(survey(replace(one, starters_problem=Problem("format", "exit code 124"))))
         assert (told.code, told.severity) == ("managers-unknown", severity)
         assert "exit code 124" in told.message
 
@@ -188,5 +188,5 @@ def test_voters_are_counted_without_learners() -> None:
 
 def test_an_etcd_of_the_host_that_only_starts_at_boot_is_warned_of_and_refuses_nothing() -> None:
     seen = survey(node(1, starters=(replace(UNIT, active=False),)))
-    assert [(each.code, each.severity) for each in node_kinds(seen)] == [("etcd-unit", Severity.WARNING)]
+    assert [(each.code, each.severity) for each in unmanageable_findings(seen)] == [("etcd-unit", Severity.WARNING)]
     assert blocking_finding(seen, [FENCE]) is None
