@@ -607,7 +607,11 @@ MOVED: dict[str, dict[str, str]] = {
     "remote.ssh_says": {"remote.openssh_errors": "explain is_host_key is_refused_session shown_key"},
     "remote.tokens": {"remote.config.tokens": "Tokens home login without_tilde"},
     "report.bars": {},
-    "report.console": {"planning.conclusion": "what_next", "report.diagnosis": "print_diagnosis"},
+    "report.console": {
+        "_legacy.screens": "print_last_word print_outline",
+        "planning.conclusion": "what_next",
+        "report.diagnosis": "print_diagnosis",
+    },
     "report.document": {
         "records.documents": (
             "SCHEMA choice_document container_document diagnosis_document error_document excluded_document "
@@ -623,7 +627,7 @@ MOVED: dict[str, dict[str, str]] = {
     "report.judged": {
         "report.diagnosis": "choice_lines joined print_diagnosis print_finding print_judged print_question"
     },
-    "report.last_word": {"report.confirmation": "NAMED last_word restore_word"},
+    "report.last_word": {"_legacy.screens": "last_word", "report.confirmation": "NAMED restore_word"},
     "report.lines": {"report.events": "LinedEvents Lines SCHEMA"},
     "report.live": {"report.live": "View=LiveView"},
     "report.picture": {

@@ -199,11 +199,11 @@ def ask(cluster: str, yes: str | None) -> None:
         return
     if not sys.stdin.isatty():
         raise Refused(
-            "nobody can be asked here, since this is no terminal; nothing was changed",
-            hint=f"the same command with --yes {cluster} does it",
+            "confirmation needed, but stdin is not a terminal; nothing was changed",
+            hint=f"run the same command with --yes {cluster}",
         )
     # Bypass the console: after an interruption it would print its buffered text again.
-    asked = told(f"\nType the cluster's name ({visible(cluster)}) to do this, anything else to leave: ")
+    asked = told(f'\nType "{visible(cluster)}" to continue: ')
     print(asked, end="", file=sys.stderr)
     sys.stderr.flush()
     try:

@@ -15,7 +15,8 @@ if TYPE_CHECKING:
 
 
 Dead = Annotated[
-    list[str] | None, typer.Option("--dead", metavar="NAME", help="This host is gone for good. Repeatable.")
+    list[str] | None,
+    typer.Option("--dead", metavar="NAME", help="Declare a host permanently gone. Repeat it, or write a,b."),
 ]
 Survivor = Annotated[
     str | None, typer.Option("--survivor", metavar="NAME", help="Override the choice; what that loses is said first.")
@@ -80,4 +81,5 @@ def recover_options(
     if writable_first and (method == RESET or work_dir is not None):
         other = "--work-dir" if work_dir is not None else f"--method {method}"
         raise UsageError(f"--writable-first is of a reseed, and {other} of a reset, whose survivor serves first anyway")
-    return RecoverOptions(frozenset(dead or ()), survivor, work_dir, method=method, writable_first=writable_first)
+    names = frozenset(name.strip() for word in dead or () for name in word.split(",") if name.strip() or not word)
+    return RecoverOptions(names, survivor, work_dir, method=method, writable_first=writable_first)

@@ -9,6 +9,17 @@ from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import InputError
 from fleetrecover.facts import NodeFacts
 
+
+def short_id(run: str) -> str:
+    """Return the end of a run's id, which every command accepts in its place.
+
+    >>> short_id("r20260102T120000Z-ab12")
+    'ab12'
+    """
+    end = run.rpartition("-")[2]
+    return end if len(end) >= MIN_SUFFIX else run
+
+
 LAST = "--last"
 """Stands for the latest eligible run."""
 MIN_SUFFIX = 4
@@ -25,7 +36,7 @@ def match_run(wanted: str, runs: Collection[str], *, where: str) -> str:
     known = sorted(runs)
     if not known and wanted == LAST:
         raise InputError(
-            f"there is no run {where} that is not undone",
+            f"there is no run {where} that --last could mean",
             hint="`fleetrecover runs` lists those that this bastion has seen",
         )
     if not known:

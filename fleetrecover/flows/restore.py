@@ -327,8 +327,13 @@ class _Looker:
                     hint=f"`{on_host(survey.fleet, survey.node(name).host, get)}`, then give the same command again",
                 )
             givers[name] = (giver, there[giver][image])
-
         asked = {name: (givers[name][0] if name in givers else name, image) for name, image in wanted.items()}
+        return self.tools_in_images(survey, asked, there), givers
+
+    def tools_in_images(
+        self, survey: Survey, asked: dict[str, tuple[str, str]], there: dict[str, dict[str, str]]
+    ) -> dict[str, RestoreTool]:
+        """Return each target's restore tool. `asked` has its (host, image), and `there` each host's image ids."""
 
         def ask(host: Any) -> dict[str, RestoreTool | str]:
             reader = NodeReader(host, self.means.transport)
@@ -349,7 +354,7 @@ class _Looker:
         if bad:
             told = "; ".join(f"{name}: {why}" for name, why in bad.items())
             raise Refused(f"the snapshot cannot be restored there: {told}; nothing was changed")
-        return {name: tool for name, tool in tools.items() if isinstance(tool, RestoreTool)}, givers
+        return {name: tool for name, tool in tools.items() if isinstance(tool, RestoreTool)}
 
     def image(self, survey: Survey, situation: RestoreInputs, node: NodeFacts) -> str:
         own = own_of(survey.fleet, node)

@@ -1,34 +1,87 @@
-"""The summary just above the confirmation prompt, one line each: verdict, survivor, data loss and downtime."""
+"""The summary above the confirmation prompt: the plan, data loss, downtime, changes and rollback."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
+from rich.console import Console
+
 from fleetrecover.cluster.options import Remedy
+from fleetrecover.cluster.run_ids import short_id
 from fleetrecover.diagnosis.result import Diagnosis
-from fleetrecover.facts import Survey
+from fleetrecover.facts import RESEED, Survey
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.restore_inputs import RestorePlan
-from fleetrecover.steps import Fence, StopNeighbours, StopUnit
-from fleetrecover.survivor.choice import Choice, ProofKind
+from fleetrecover.report.data_loss import data_loss
+from fleetrecover.report.overview import COLOURS, print_labelled
+from fleetrecover.report.tables import prose
+from fleetrecover.steps import AdoptSeed, Fence, StopNeighbours, StopUnit
 from fleetrecover.util.text import counted
 
 NAMED = 3
 """The maximum number of names listed. For more, only the count is shown."""
 
 
-def last_word(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> tuple[tuple[str, str], ...]:
-    """Return a recovery's summary as (title, text) pairs. With short names, each fits in 80 columns."""
-    resets = diagnosis.remedy is Remedy.RESET and diagnosis.choice is not None
-    return (
-        ("Verdict", _verdict(survey, diagnosis)),
-        (
-            "Survivor",
-            _survivor(diagnosis.choice) if resets and diagnosis.choice else "none is needed: nothing is reset",
-        ),
-        ("May be lost", _lost(diagnosis.choice) if resets and diagnosis.choice else "nothing"),
-        ("Stops serving", _stops(survey, plan)),
-    )
+def print_summary(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
+    """Print the plan in one line, and then its consequences."""
+    verdict = diagnosis.verdict
+    headline = f"Cluster {survey.fleet.cluster}: {verdict.value}. Plan {short_id(plan.run)}: {_goal(plan)}."
+    prose(out, headline, then="  ", style=f"bold {COLOURS[verdict]}")
+    for label, lines in consequences(survey, diagnosis, plan):
+        print_labelled(out, label, lines)
+
+
+def consequences(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> list[tuple[str, list[str]]]:
+    """Return the labelled lines of the summary."""
+    return [
+        ("Data loss", data_loss(survey, diagnosis)),
+        ("Downtime", [_downtime(survey, plan)]),
+        ("Changes", [_changes(plan)]),
+        *(("Left out", [f"{name}: {why.removeprefix(f'{name}: ')}"]) for name, why in plan.left_out.items()),
+        *(("Note", [note]) for note in plan.notes),
+        ("Rollback", [_rollback(plan)]),
+    ]
+
+
+def _goal(plan: Plan) -> str:
+    if plan.resumed:
+        return "resume the unfinished run"
+    if plan.method is not None and plan.method.name == RESEED:
+        hosts = sorted({step.node for step in plan.steps if isinstance(step, AdoptSeed)})
+        return f"reseed {_names(hosts, 'member')} from {plan.survivor}"
+    if plan.method is not None:
+        return (
+            f"reset {plan.survivor}, then add {_names(plan.joins, 'member')}"
+            if plan.joins
+            else f"reset {plan.survivor}"
+        )
+    return {Remedy.START: "start the members", Remedy.FINISH: "finish the run"}.get(plan.remedy, "repair the cluster")
+
+
+def _changes(plan: Plan) -> str:
+    if plan.method is None or plan.resumed:
+        return "; ".join(stage.title for stage in (*plan.stages, *([plan.closing] if plan.closing else [])))
+    if plan.method.name == RESEED:
+        return f"stop etcd, back up its data, install the data of {plan.survivor}, start etcd"
+    return f"stop etcd, back up its data, reset a copy on {plan.survivor}, start etcd"
+
+
+def _rollback(plan: Plan) -> str:
+    if not plan.undoable:
+        return "not possible once there is a quorum (no data is deleted)"
+    return f"`fleetrecover undo {short_id(plan.run)}` (discards writes made after the recovery)"
+
+
+def _downtime(survey: Survey, plan: Plan | RestorePlan) -> str:
+    steps = [step for part in plan.stages for step in part.steps]
+    fenced = {step.node for step in steps if isinstance(step, Fence | StopUnit)}
+    serving = [node.name for node in survey.healthy if node.name in fenced]
+    dependents = sorted({name for step in steps if isinstance(step, StopNeighbours) for name in step.names})
+    stopped = [f"etcd is stopped on {_names(serving, 'host')}"] if serving else []
+    stopped += [f"{_names(dependents, 'container')} will be restarted"] if dependents else []
+    if stopped:
+        return "; ".join(stopped)
+    return "none (the cluster stays available)" if survey.healthy else "none added (the cluster is already down)"
 
 
 def restore_word(survey: Survey, plan: RestorePlan) -> tuple[tuple[str, str], ...]:
@@ -38,50 +91,15 @@ def restore_word(survey: Survey, plan: RestorePlan) -> tuple[tuple[str, str], ..
     known += [node.db.revision for node in survey.nodes if node.db is not None]
     # In a resumed restore, some nodes may already have the restored data, so their revisions prove nothing.
     behind = 0 if plan.resumed else max(known, default=0) - chosen.revision
-    lost = f"what was written after revision {chosen.revision}"
+    lost = f"all writes after revision {chosen.revision}"
     return (
         (
             "Restored",
             f"{chosen.name} from {chosen.source}, revision {chosen.revision}, on {_names(plan.targets, 'host')}",
         ),
-        ("May be lost", lost + (f": {counted(behind, 'revision')} at least" if behind > 0 else "")),
-        ("Stops serving", _stops(survey, plan)),
+        ("Data loss", lost + (f": {counted(behind, 'revision')} at least" if behind > 0 else "")),
+        ("Downtime", _downtime(survey, plan)),
     )
-
-
-def _verdict(survey: Survey, diagnosis: Diagnosis) -> str:
-    serving = sum(node.healthy for node in survey.nodes)
-    one = 1 in (serving, len(survey.nodes))
-    return (
-        f"{diagnosis.verdict.value}: {serving} of {counted(len(survey.nodes), 'host')} {'serves' if one else 'serve'}"
-    )
-
-
-def _survivor(choice: Choice) -> str:
-    how = "provably complete" if choice.proof is ProofKind.COMPLETE else "best available, not proven complete"
-    return f"{choice.survivor}, {'your own choice' if choice.overridden else how}"
-
-
-def _lost(choice: Choice) -> str:
-    if choice.loses:
-        return f"by your own choice: {choice.loses}"
-    if choice.proof is ProofKind.COMPLETE:
-        return "nothing that was acknowledged"
-    if choice.missing:
-        return f"what only {_names(choice.missing, 'member')} held, if anything"
-    return "what no log that was read tells of"
-
-
-def _stops(survey: Survey, plan: Plan | RestorePlan) -> str:
-    steps = [step for part in plan.stages for step in part.steps]
-    fenced = {step.node for step in steps if isinstance(step, Fence | StopUnit)}
-    serving = [node.name for node in survey.healthy if node.name in fenced]
-    besides = sorted({name for step in steps if isinstance(step, StopNeighbours) for name in step.names})
-    told = [f"etcd on {_names(serving, 'host')}, for a while"] if serving else []
-    told += [f"{_names(besides, 'container')} beside etcd, for a while"] if besides else []
-    if told:
-        return "; ".join(told)
-    return "nothing that serves now" if survey.healthy else "nothing: nothing serves now"
 
 
 def _names(names: Sequence[str], noun: str) -> str:

@@ -12,19 +12,24 @@ from rich.markup import escape
 from fleetrecover._compat import keep_old_names
 from fleetrecover.cluster.instances import called, own_container, own_name
 from fleetrecover.cluster.options import Remedy
+from fleetrecover.cluster.run_ids import short_id
 from fleetrecover.cluster.supervisors import supervised_elsewhere
 from fleetrecover.diagnosis.advice import lacking, what_to_add
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.supervisors import unit_findings
 from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.facts import Certificate, NodeFacts, Survey
+from fleetrecover.language import Translated
 from fleetrecover.model import Fleet
 from fleetrecover.planning.conclusion import Conclusion, absent, what_next
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.report.advice import advice_for, without_recover
+from fleetrecover.report.data_loss import after_recovery
 from fleetrecover.report.fit import Cut, fitting
 from fleetrecover.report.outcomes import MARKS, check_mark, outcome_name, shortfall
+from fleetrecover.report.overview import UNREACHABLE, print_labelled
+from fleetrecover.report.progress import StageProgress
 from fleetrecover.report.tables import Column, Row, print_table, prose
 from fleetrecover.report.timeline import Timeline
 from fleetrecover.report.waits import Waits
@@ -41,12 +46,6 @@ _COLUMNS = (
     Column("revision", 2),
     Column("data", 3, droppable=True),
 )
-_UNREACHED = {
-    "unreachable": "host does not answer",
-    "host-key": "its host key is not trusted",
-    "login": "login refused",
-    "sudo": "sudo refused",
-}
 
 
 def print_survey(out: Console, survey: Survey, *, full: bool = True, narrow: bool = False) -> None:
@@ -72,7 +71,7 @@ _UNREAD = {"missing": "none", "forbidden": "may not be read", "in-container": "i
 
 def _row(survey: Survey, node: NodeFacts) -> tuple[str, ...]:
     if not node.reachable:
-        return (node.name, _UNREACHED.get(node.problem.kind if node.problem else "", "not reached"), "", "", "", "")
+        return (node.name, UNREACHABLE.get(node.problem.kind if node.problem else "", "unreachable"), "", "", "", "")
     status, revision = node.status, node.status.revision if node.status else node.db.revision if node.db else None
     etcd = "not running"
     if status is not None:
@@ -143,11 +142,15 @@ def _bad(found: Certificate) -> bool:
 
 def print_plan(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *, commands: bool = True) -> None:
     """Print every step with its commands, its checks and how it is undone."""
-    out.print(f"\n[bold]Plan {escape(plan.run)}[/]{' (goes on with that run)' if plan.resumed else ''}")
+    out.print(f"\n[bold]Plan {escape(plan.run)}[/]{' (resumes that run)' if plan.resumed else ''}")
     if plan.method is not None:
         prose(out, f"Method: {plan.method.name}: {plan.method.why}.")
+    stages = [*plan.stages, *([plan.closing] if plan.closing else [])]
+    if commands:
+        print_stages(out, stages)
+        out.print("\n[bold]The commands[/]")
     number = 0
-    for part in [*plan.stages, *([plan.closing] if plan.closing else [])]:
+    for part in stages:
         print_stage_title(out, part)
         for step in part.steps:
             number += 1
@@ -180,35 +183,11 @@ def print_stage_title(out: Console, part: Stage) -> None:
     prose(out, part.title + (" (at the same time)" if len(part.lanes) > 1 else ""), style="bold")
 
 
-def print_outline(out: Console, plan: Plan, *, steps: bool = True) -> None:
-    """Print the plan with one line per stage, or only the titles without `steps`. `fleetrecover plan` has the commands."""
-    out.print(f"\n[bold]What will be done[/] (run {escape(plan.run)}{', which goes on' if plan.resumed else ''})")
-    if plan.method is not None and steps:
-        prose(out, f"Method: {plan.method.name}: {plan.method.why}.", first=" ")
-    stages = [*plan.stages, *([plan.closing] if plan.closing else [])]
-    print_stages(out, stages, steps=steps)
-    for name, why in plan.left_out.items():
-        prose(out, f"Left out: {name}: {_unprefixed(name, why)}", first=" ")
-    for note in plan.notes:
-        prose(out, f"Note: {note}", first=" ")
-    if plan.undoable:
-        prose(out, "Nothing is deleted: `fleetrecover undo --last` puts everything back.", first=" ")
-    else:
-        prose(out, "No data is deleted, but this run cannot be undone once there is a quorum.", first=" ")
-
-
-def print_last_word(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
-    """Print the summary that the operator reads just above the confirmation prompt."""
-    from fleetrecover.report.confirmation import last_word  # noqa: PLC0415 - only `recover` says it
-
-    print_lines(out, last_word(survey, diagnosis, plan))
-
-
 def print_lines(out: Console, words: Sequence[tuple[str, str]]) -> None:
-    """Print (title, text) pairs just above the prompt."""
+    """Print labelled lines above a confirmation prompt."""
     out.print()
-    for title, told in words:
-        prose(out, f"{title + ':':15}{told}", then=" " * 15, style="bold")
+    for label, text in words:
+        print_labelled(out, label, [text], style="bold")
 
 
 def print_steps(out: Console, title: str, steps: Sequence[Step], fleet: Fleet) -> None:
@@ -290,28 +269,44 @@ def _print_check(out: Console, mark: str, name: str, detail: str, cure: str) -> 
         prose(out, cure, first=" " * 25 + "→ ", then=" " * 27)
 
 
-def print_report(out: Console, report: RecoveryReport) -> None:
-    """Print the final report of a recovery."""
+def print_report(out: Console, report: RecoveryReport, *, whole: bool = False) -> None:
+    """Print the result of a recovery. `whole` lists the checks that passed, too."""
     if report.outcome == "healthy":
         out.print(f"Nothing to do: the cluster is healthy, at revision {report.revision_after}.")
         return
-    short = shortfall(report.hosts - len(report.missing), len(report.missing))
-    out.print(f"\n[bold]Run {report.run}: {outcome_name(report.outcome)}{short}[/]")
     if report.judgement is not None:
-        print_judgement(out, report.judgement)
-    if report.seconds_to_writable is not None:
-        out.print(f"  writable after {report.seconds_to_writable} s, whole after {report.seconds_to_whole} s")
-    before = "" if report.revision_before is None else f" (before: {report.revision_before})"
-    out.print(f"  revision {report.revision_after}{before}")
+        _print_verification(out, report.judgement, whole=whole)
+    out.print()
+    prose(out, _result(report), then="  ", style="bold")
+    if whole and report.seconds_to_writable is not None:
+        out.print(f"Writable after {report.seconds_to_writable} s, complete after {report.seconds_to_whole} s.")
+    for line in after_recovery(report.survivor if report.remedy is Remedy.RESET else None):
+        prose(out, line, then="  ")
+    run = short_id(report.run)
+    prose(out, f"{'Report:':17}`fleetrecover report {run} --html report.html`", then=" " * 17)
     if report.outcome == "recovered" and report.keeps:
-        prose(
-            out,
-            "what was there before lies kept on the nodes; when you are sure, this removes it: "
-            f"`fleetrecover clean {report.run}`",
-            first="  ",
-        )
+        prose(out, f"{'Delete backups:':17}`fleetrecover clean {run}`", then=" " * 17)
     if report.next:
-        prose(out, report.next, first="  ", then="  ", style="bold yellow")
+        prose(out, report.next, then="  ", style="bold yellow")
+
+
+def _print_verification(out: Console, verification: Verification, *, whole: bool) -> None:
+    passed = [check for check in verification.checks if check.status == "ok"]
+    prose(out, f"Verify: {len(passed)} of {len(verification.checks)} checks passed")
+    print_judgement(
+        out,
+        verification
+        if whole
+        else replace(verification, checks=tuple(check for check in verification.checks if check not in passed)),
+    )
+
+
+def _result(report: RecoveryReport) -> str:
+    members = report.hosts - len(report.missing)
+    if report.outcome != "recovered" or report.judgement is None:
+        return f"Run {report.run}: {outcome_name(report.outcome)}{shortfall(members, len(report.missing))}"
+    hashes = ", hashes match" if report.judgement.hash_equal else ""
+    return f"Recovered: {members} of {report.hosts} members healthy at revision {report.revision_after}{hashes}."
 
 
 def print_facts(out: Console, title: str, rows: Sequence[tuple[str, str]]) -> None:
@@ -328,7 +323,7 @@ def _unprefixed(node: str, message: str) -> str:
 
 
 class ConsoleEvents:
-    """Prints a run's progress to stderr."""
+    """Prints the progress of a run on stderr: one line for each stage, or with `verbose` one for each step."""
 
     def __init__(self, console: Console, fleet: Fleet, *, verbose: bool = False, waits: Waits | None = None) -> None:
         self.console = console
@@ -337,18 +332,22 @@ class ConsoleEvents:
         self._lock = threading.Lock()
         self._waits = waits if waits is not None else Waits(self.note)
         self._keys: dict[int, int] = {}
+        self._stage: StageProgress | None = None
 
     def _say(self, text: str) -> None:
         with self._lock:
             self.console.print(text, soft_wrap=True, highlight=False)
 
     def stage_begins(self, stage: Stage) -> None:
-        """Print the stage's title."""
+        """Start counting the steps of a stage."""
         self._waits.stage_begins(stage)
-        self._say(f"[bold]{escape(stage.title)}[/]")
+        if self.verbose:
+            self._say(f"[bold]{escape(stage.title)}[/]")
+        else:
+            self._stage = StageProgress(stage, self._waits.plan)
 
     def step_begins(self, step: Step) -> None:
-        """Register the step as a wait. It is printed at once with `verbose`, and otherwise only if it is slow."""
+        """Note that a step has started. Without `verbose` it is shown only if it takes long."""
         most = limit_of(step, self.fleet)
         name, limit = name_of(step), limit_text(most)
         key = self._waits.begin(step.node, f"{name}, {limit}", step=name, run=step.paths.run, limit=most)
@@ -358,17 +357,23 @@ class ConsoleEvents:
             self._say(f"   … {escape(step.node)}: {name}, {limit}")
 
     def step_ends(self, step: Step, outcome: StepResult) -> None:
-        """Print the step's result."""
+        """Print a failure at once, and a stage's line when its last step has ended."""
         with self._lock:
-            key = self._keys.pop(id(step), None)
+            key, stage = self._keys.pop(id(step), None), self._stage
+            counted_in_stage = stage is not None and stage.record(step, outcome)
+            finished = stage if counted_in_stage and stage is not None and stage.is_finished else None
+            if finished is not None:
+                self._stage = None
         if key is not None:
             self._waits.end(key, failed=outcome.error is not None)
         name = name_of(step)
-        if outcome.error is None:
+        if outcome.error is not None:
+            self._tell("✗", f"{step.node}: {name}: {_unprefixed(step.node, outcome.error.message)}", "red")
+        elif not counted_in_stage:
             detail = f": {outcome.detail}" if outcome.detail else ""
             self._tell("✓", f"{step.node}: {name} ({outcome.seconds:.1f} s){detail}", "green")
-        else:
-            self._tell("✗", f"{step.node}: {name}: {_unprefixed(step.node, outcome.error.message)}", "red")
+        if finished is not None:
+            self._say(Translated(escape(finished.line())))
 
     def note(self, message: str) -> None:
         """Print a message."""

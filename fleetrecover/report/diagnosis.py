@@ -15,71 +15,88 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.facts import Survey
 from fleetrecover.planning.conclusion import absent, what_next
 from fleetrecover.planning.plan import Plan
-from fleetrecover.report.console import print_last_word, print_outline, print_plan, print_survey
+from fleetrecover.report.confirmation import print_summary
+from fleetrecover.report.console import print_plan, print_survey
 from fleetrecover.report.fit import WHOLE, Cut, fitting, left_out, of_findings
+from fleetrecover.report.overview import COLOURS, print_choice, print_hosts, print_verdict, shows_choice
 from fleetrecover.report.tables import prose
 from fleetrecover.survivor.choice import CONDITION, Choice, ProofKind
 from fleetrecover.util.text import counted
-
-_COLOURS = {
-    Verdict.HEALTHY: "green",
-    Verdict.DEGRADED: "yellow",
-    Verdict.QUORUM_LOST: "red",
-    Verdict.UNDETERMINED: "magenta",
-}
 
 
 def print_diagnosis(
     out: Console, survey: Survey, diagnosis: Diagnosis, *, whole: bool = False, again: str = "fleetrecover diagnose"
 ) -> None:
-    """Print the node table, the verdict, the survivor, the findings and the next command.
+    """Print the verdict, the hosts, the survivor, the data loss, the findings and the next command.
 
-    Unless `whole` is set, shorten it to fit the terminal. `again` is the command that was typed, to suggest with `-v`.
+    `whole` prints every detail. Otherwise notes and warnings give way on a small terminal; errors and the data loss never do.
+    `again` is the command that was typed.
     """
-    findings = _listed(diagnosis)
+    findings = _listed(diagnosis) if whole else _beside_data_loss(diagnosis)
 
     def show(to: Console, cut: Cut) -> None:
-        print_judged(to, survey, diagnosis, findings, cut)
-        if cut.findings or cut.reasons:
-            gone = left_out(findings[len(findings) - cut.findings :]) or "the reasons"
-            prose(to, f"Left out here: {gone}; `{again}{diagnosis.options} -v` shows all.", first="  ", then="  ")
+        if whole:
+            print_judged(to, survey, diagnosis, findings, cut)
+        else:
+            print_verdict(to, survey, diagnosis)
+            _print_cause(to, diagnosis)
+            if not cut.nodes:
+                to.print()
+                print_hosts(to, survey)
+            if findings or shows_choice(diagnosis):
+                to.print()
+            print_choice(to, survey, diagnosis)
+            _print_findings(to, diagnosis, findings, cut, f"{again}{diagnosis.options} -v")
         to.print()
-        next_ = what_next(diagnosis, absent(survey), len(survey.nodes))
-        shown = {finding.advice for finding in [*findings, *_cause(diagnosis)] if finding.advice}
-        prose(
-            to,
-            next((next_.replace(f" → {act}", " (see above)") for act in shown if f" → {act}" in next_), next_),
-            then="  ",
-        )
+        prose(to, _next(survey, diagnosis, findings), then="  ")
 
     def cuts() -> Iterator[Cut]:
-        yield (narrow := Cut(columns=True))
-        yield from (fewer := [*of_findings(findings, narrow)])
-        yield (bare := replace([narrow, *fewer][-1], reasons=True))
-        yield from of_findings(findings, bare, Severity.ERROR)
+        yield from (fewer := [*of_findings(findings, WHOLE)])
+        yield replace([WHOLE, *fewer][-1], nodes=True)
 
     fitting(out, show, iter(()) if whole else cuts())
 
 
+def _next(survey: Survey, diagnosis: Diagnosis, findings: Sequence[Finding]) -> str:
+    """Return the next command, without repeating advice that a finding has given."""
+    text = what_next(diagnosis, absent(survey), len(survey.nodes))
+    shown = {finding.advice for finding in [*findings, *_cause(diagnosis)] if finding.advice}
+    return next((text.replace(f" → {act}", " (see above)") for act in shown if f" → {act}" in text), text)
+
+
 def print_judged(out: Console, survey: Survey, diagnosis: Diagnosis, findings: Sequence[Finding], cut: Cut) -> None:
-    """Print the node table, the verdict with its advice, the survivor and the findings."""
+    """Print the diagnosis in full: every column, the reasons for the survivor, and the findings."""
     if not cut.nodes:
         print_survey(out, survey, full=False, narrow=cut.columns)
         out.print()
-    verdict = diagnosis.verdict.value
-    prose(out, f"{verdict}: {diagnosis.why}", then="  ", style=f"bold {_COLOURS[diagnosis.verdict]}")
-    acts = [cause.advice for cause in _cause(diagnosis)]
-    for act in acts:
-        prose(out, act, first="  → ", then=" " * 4)
+    prose(out, f"{diagnosis.verdict.value}: {diagnosis.why}", then="  ", style=f"bold {COLOURS[diagnosis.verdict]}")
+    _print_cause(out, diagnosis)
     if diagnosis.choice is not None and diagnosis.verdict in (Verdict.QUORUM_LOST, Verdict.UNDETERMINED):
         lines = choice_lines(diagnosis.choice, diagnosis.remedy)
         for line in lines[:1] if cut.reasons else lines:
             prose(out, line, then="  ")
-    shown = findings[: len(findings) - cut.findings]
+    _print_findings(out, diagnosis, findings, cut, f"fleetrecover diagnose{diagnosis.options} -v")
+
+
+def _print_cause(out: Console, diagnosis: Diagnosis) -> None:
+    for cause in _cause(diagnosis):
+        prose(out, cause.advice, first="  → ", then=" " * 4)
+
+
+def _print_findings(out: Console, diagnosis: Diagnosis, findings: Sequence[Finding], cut: Cut, show_all: str) -> None:
+    given = [cause.advice for cause in _cause(diagnosis)]
+    shown, hidden = findings[: len(findings) - cut.findings], findings[len(findings) - cut.findings :]
     for finding, after in zip_longest(shown, shown[1:]):
-        # Consecutive findings with the same advice print it once.
-        again = after is not None and after.advice == finding.advice
-        print_finding(out, finding, advise=not again and finding.advice not in acts)
+        repeated = after is not None and after.advice == finding.advice
+        print_finding(out, finding, advise=not repeated and finding.advice not in given)
+    if hidden:
+        prose(out, f"{left_out(hidden)} hidden. To see all: `{show_all}`", then="  ")
+
+
+def _beside_data_loss(diagnosis: Diagnosis) -> list[Finding]:
+    """Return the findings, without those that the lines on data loss sum up."""
+    summed_up = diagnosis.remedy is Remedy.RESET and diagnosis.choice is not None and diagnosis.choice.missing
+    return [finding for finding in _listed(diagnosis) if not (summed_up and finding.code == "may-be-missing")]
 
 
 def _cause(diagnosis: Diagnosis) -> list[Finding]:
@@ -184,30 +201,15 @@ def _logs_read(choice: Choice) -> str:
 
 
 def print_question(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *, whole: bool = False) -> None:
-    """Print everything before the confirmation prompt: the diagnosis, the plan and the summary.
-
-    With `whole`, print every step with its commands; otherwise an outline that fits the screen.
-    """
-    findings = _listed(diagnosis)
+    """Print what the operator confirms. `whole` adds the full diagnosis and every step with its commands."""
+    if whole:
+        print_judged(out, survey, diagnosis, _listed(diagnosis), WHOLE)
+        print_plan(out, survey, diagnosis, plan)
+        out.print()
+    findings = [] if whole else [each for each in _beside_data_loss(diagnosis) if each.severity is not Severity.INFO]
 
     def show(to: Console, cut: Cut) -> None:
-        print_judged(to, survey, diagnosis, findings, cut)
-        if whole:
-            print_plan(to, survey, diagnosis, plan)
-        else:
-            print_outline(to, plan, steps=not cut.steps)
-        if cut != WHOLE:
-            more = [f"`fleetrecover diagnose{diagnosis.options} -v`"] if cut.findings or cut.reasons else []
-            more += [f"`fleetrecover plan{diagnosis.options}`"] if cut.steps else []
-            prose(to, f"All of it: {', '.join(more)}", first=" ") if more else None
-        print_last_word(to, survey, diagnosis, plan)
+        _print_findings(to, diagnosis, findings, cut, f"fleetrecover diagnose{diagnosis.options} -v")
+        print_summary(to, survey, diagnosis, plan)
 
-    def cuts() -> Iterator[Cut]:
-        yield (narrow := Cut(columns=True))
-        yield from (fewer := [*of_findings(findings, narrow, Severity.INFO)])
-        yield (titles := replace([narrow, *fewer][-1], steps=True))
-        yield from (fewest := [*of_findings(findings, titles)])
-        yield (bare := replace([titles, *fewest][-1], reasons=True))
-        yield replace(bare, nodes=True)
-
-    fitting(out, show, iter(()) if whole else cuts())
+    fitting(out, show, of_findings(findings, WHOLE))

@@ -7,6 +7,7 @@ WAL at every failed election.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 from itertools import pairwise
 
 from fleetrecover.cluster.instances import noun_for, own_container
@@ -18,6 +19,32 @@ from fleetrecover.util.text import counted
 from fleetrecover.util.timestamps import iso, seconds
 
 MIN_SPAN = 10
+
+
+@dataclass(frozen=True)
+class LossWindow:
+    """How long the `members` whose WALs are missing may have accepted writes without the survivor.
+
+    `last_write` is the survivor's, in seconds since the epoch. `seconds` is None if any of the members left no trace of
+    when it stopped. After `failed_elections` the survivor's files may be newer than its last write.
+    """
+
+    members: tuple[str, ...]
+    last_write: float | None
+    seconds: float | None
+    failed_elections: int
+
+
+def loss_window(choice: Choice, survey: Survey, members: Sequence[ClusterMember]) -> LossWindow | None:
+    """Return the window in which writes may be lost; None if the choice is proven, or no WAL is missing."""
+    if choice.proof is ProofKind.COMPLETE or not choice.missing:
+        return None
+    survivor, hosts = survey.node(choice.survivor), {member.label: member.host for member in members}
+    last_write = last_entry(survivor)
+    stopped = [sign[0] for label in choice.missing if (sign := _last_seen_on(survey, hosts.get(label))) is not None]
+    gap = max(stopped) - last_write if last_write is not None and len(stopped) == len(choice.missing) else None
+    elections = survivor.log.hard_state.term - survivor.log.last.term if survivor.log is not None else 0
+    return LossWindow(tuple(choice.missing), last_write, gap, max(0, elections))
 
 
 def may_miss(choice: Choice, survey: Survey, known: Sequence[ClusterMember]) -> tuple[str, ...]:

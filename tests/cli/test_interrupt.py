@@ -17,11 +17,13 @@ from fleetrecover.cli.interrupt import told
 from fleetrecover.report.waits import Wait, Waits
 
 ROOT = Path(__file__).parents[2]
-INVENTORY = 'cluster = "prod"\n[[hosts]]\nname = "etcd1"\naddress = "192.0.2.1"\n'
+INVENTORY = 'cluster = "prod"\n[[hosts]]\nname = "etcd1"\naddress = "127.0.0.1"\nport = 1\n'
 DRIVER = """
 import signal, sys, threading, time
 signal.signal(signal.SIGINT, signal.default_int_handler)  # whoever runs the tests may ignore it
-from fleetrecover import cli, recover, survey
+from fleetrecover.cli import context, root
+from fleetrecover.flows import observe, recover
+from fleetrecover.survey import collect
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.steps import AwaitQuorum, Promote
 
@@ -47,7 +49,7 @@ def interrupted(
 ) -> tuple[int, str]:
     """Run a command line with parts of the program replaced by `body`; press Ctrl-C when `marker` is on stderr."""
     (tmp_path / "hosts.toml").write_text(INVENTORY)
-    script = DRIVER + textwrap.dedent(body) + f"\nsys.exit(cli.run({list(words)!r}))\n"
+    script = DRIVER + textwrap.dedent(body) + f"\nsys.exit(root.run({list(words)!r}))\n"
     environment = os.environ | {"PYTHONPATH": str(ROOT), "FLEETRECOVER_STATE": str(tmp_path / "state")}
     process = subprocess.Popen(
         [sys.executable, "-c", script],
@@ -91,7 +93,7 @@ def test_steps_on_other_threads_are_named_too(tmp_path: Path) -> None:
         worker = threading.Thread(target=lambda: (means.events.step_begins(other), time.sleep(600)), daemon=True)
         means.events.step_begins(STEP)
         worker.start()
-        while len(cli.settings.waits.steps()) < 2:
+        while len(context.settings.waits.steps()) < 2:
             time.sleep(0.01)
         stay()
     recover.recover = run
@@ -105,13 +107,13 @@ def test_steps_on_other_threads_are_named_too(tmp_path: Path) -> None:
 def test_what_is_let_go_of_meanwhile_is_said_at_once(tmp_path: Path) -> None:
     """The nodes' holds are released before the last word; a step that ends meanwhile was still in the middle."""
     body = """
-    from fleetrecover.records.results import Outcome
+    from fleetrecover.records.results import StepResult
     def run(means, wish, agreed=None):
         means.events.step_begins(STEP)
         try:
             stay()
         finally:
-            means.events.step_ends(STEP, Outcome("AwaitQuorum", "etcd1", 1.0))
+            means.events.step_ends(STEP, StepResult("AwaitQuorum", "etcd1", 1.0))
             print("RELEASED", file=sys.stderr, flush=True)
     recover.recover = run
     """
@@ -122,10 +124,10 @@ def test_what_is_let_go_of_meanwhile_is_said_at_once(tmp_path: Path) -> None:
 
 @pytest.mark.long
 def test_at_the_question_there_is_a_new_line_and_nothing_was_changed(tmp_path: Path, terminal: int) -> None:
-    body = "recover.recover = lambda *_, **__: cli.ask('prod', None)"
-    code, said = interrupted(tmp_path, body, "recover", marker="anything else to leave: ", stdin=terminal)
+    body = "recover.recover = lambda *_, **__: context.ask('prod', None)"
+    code, said = interrupted(tmp_path, body, "recover", marker="to continue: ", stdin=terminal)
     assert code == 130
-    assert said.endswith("anything else to leave: \nfleetrecover: interrupted; nothing was changed\n")
+    assert said.endswith("to continue: \nfleetrecover: interrupted; nothing was changed\n")
 
 
 @pytest.mark.sampled(first=0)
@@ -133,7 +135,7 @@ def test_at_the_question_there_is_a_new_line_and_nothing_was_changed(tmp_path: P
 def test_a_look_changes_nothing(tmp_path: Path, words: tuple[str, ...]) -> None:
     body = """
     import fleetrecover.survey.verify
-    survey.take_survey = recover.take_survey = fleetrecover.survey.verify.take_survey = stay
+    collect.take_survey = observe.take_survey = fleetrecover.survey.verify.take_survey = stay
     """
     code, said = interrupted(tmp_path, body, *words)
     assert code == 130

@@ -14,9 +14,9 @@ from rich.cells import cell_len
 from tests.golden.scenes import names, scene
 from tests.golden.stage import say
 
-ASKED = "fleetrecover: nobody can be asked here"
+ASKED = "fleetrecover: confirmation needed"
 """What is said where a person would see a question, which takes an empty line and its own."""
-QUESTION = ["", "Type the cluster's name"]
+QUESTION = ["", "Type the name"]
 
 
 def size_for(hosts: int) -> tuple[int, int]:
@@ -50,7 +50,7 @@ def test_what_is_left_out_is_shown_by_the_command_that_is_named(name: str) -> No
         if not words.startswith("diagnose"):
             continue
         short, whole = (say(situation, shlex.split(typed), *size).text for typed in (words, f"{words} -v"))
-        assert "Left out here" not in whole
-        assert len(whole.splitlines()) >= len(short.splitlines())
-        if "Left out here" in short:
+        assert "hidden. To see all" not in whole
+        assert len(whole) >= len(short)
+        if "hidden. To see all" in short:
             assert f"`fleetrecover {words} -v`" in re.sub(r"\s+", " ", short)

@@ -23,7 +23,7 @@ import sys, threading
 from fleetrecover import limits
 limits.REDRAW = 3600  # drawn when we say so, never by the clock
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.report.live import View, shown
+from fleetrecover.report.live import LiveView, shown
 from fleetrecover.report.waits import Waits
 from fleetrecover.steps import AwaitQuorum, Fence, FenceTarget, stage
 PATHS = RunPaths("/keep", "r1")

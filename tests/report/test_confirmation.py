@@ -1,6 +1,4 @@
-"""Right above the prompt: verdict, survivor, what may be lost, what stops serving; one line each."""
-
-from __future__ import annotations
+"""The summary above the prompt: the plan, data loss, downtime, changes and rollback."""
 
 from dataclasses import replace
 
@@ -9,61 +7,65 @@ import pytest
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.planning.planner import make_plan
-from fleetrecover.report import console
-from fleetrecover.report.confirmation import last_word
+from fleetrecover.report.confirmation import consequences, print_summary
 from fleetrecover.steps import Fence, Stage
-from fleetrecover.survivor.choice import ProofKind
+from fleetrecover.survivor.choice import CONDITION, ProofKind
 from tests.diagnosis.test_verification import changed, whole
 from tests.report.test_console import RUN, Screen, fleet
 
 
+def summary(survey, diagnosis, plan, **choice):
+    if choice:
+        diagnosis = replace(diagnosis, choice=replace(diagnosis.choice, **choice))
+    return {label: " ".join(lines) for label, lines in consequences(survey, diagnosis, plan)}
+
+
 @pytest.mark.parametrize(("nodes", "width"), [(3, 80), (5, 80), (7, 80), (5, 100), (5, 160)])
-def test_a_line_each_at_the_end_of_the_screen(nodes: int, width: int) -> None:
+def test_data_loss_comes_first_and_rollback_last(nodes, width):
     screen = Screen(width)
-    console.print_last_word(screen.out, *fleet(nodes))
+    print_summary(screen.out, *fleet(nodes))
     screen.check()
-    titles = [line.partition(":")[0] for line in screen.lines if line]
-    assert titles == ["Verdict", "Survivor", "May be lost", "Stops serving"]
+    labels = [line.partition(":")[0] for line in screen.lines if not line.startswith(" ")]
+    assert labels[0].startswith("Cluster ")
+    assert (labels[1:4], labels[-1]) == (["Data loss", "Downtime", "Changes"], "Rollback")
 
 
-def test_where_quorum_is_lost_and_it_is_proven() -> None:
-    survey, diagnosis, plan = fleet(5)
-    assert diagnosis.choice is not None
-    told = dict(last_word(survey, diagnosis, plan))
-    assert told["Verdict"] == "quorum-lost: 0 of 5 hosts serve"
-    assert told["Survivor"].startswith(diagnosis.choice.survivor)
-    assert told["Stops serving"] == "nothing: nothing serves now"
-    proven = replace(diagnosis, choice=replace(diagnosis.choice, proof=ProofKind.COMPLETE))
-    assert dict(last_word(survey, proven, plan))["May be lost"] == "nothing that was acknowledged"
-    doubtful = replace(diagnosis.choice, proof=ProofKind.BEST, missing=("n2", "n3"))
-    said = dict(last_word(survey, replace(diagnosis, choice=doubtful), plan))
-    assert said["May be lost"] == "what only n2, n3 held, if anything"
+def test_a_proven_choice_names_the_condition_of_its_proof():
+    lines = summary(*fleet(5), proof=ProofKind.COMPLETE)
+    assert lines["Data loss"] == f"none (provably complete, {CONDITION})"
+    assert lines["Downtime"] == "none added (the cluster is already down)"
 
 
-def test_what_the_operator_himself_has_chosen_to_lose() -> None:
-    survey, diagnosis, plan = fleet(5)
-    assert diagnosis.choice is not None
-    chosen = replace(diagnosis.choice, overridden=True, loses="3 entries that n2 has")
-    told = dict(last_word(survey, replace(diagnosis, choice=chosen), plan))
-    assert told["Survivor"].endswith("your own choice")
-    assert told["May be lost"] == "by your own choice: 3 entries that n2 has"
+def test_an_unproven_choice_names_the_missing_members():
+    loss = summary(*fleet(5), proof=ProofKind.BEST, missing=("n2", "n3"))["Data loss"]
+    assert loss.startswith("possible (best available, not proven complete)")
+    assert "how long n2, n3 ran" in loss
 
 
-def test_a_repair_names_nobody_and_loses_nothing() -> None:
+def test_an_unproven_choice_with_every_wal_gives_its_reason():
+    loss = summary(*fleet(5), proof=ProofKind.BEST, missing=(), doubts=("n2 ran without fsync",))["Data loss"]
+    assert loss.endswith("Reason: n2 ran without fsync.")
+
+
+def test_a_survivor_that_the_operator_chose_says_what_it_discards():
+    loss = summary(*fleet(5), proof=ProofKind.COMPLETE, overridden=True, loses="3 entries that n2 has")["Data loss"]
+    assert loss.startswith("yes (you chose the survivor)")
+    assert "discards 3 entries that n2 has." in loss
+
+
+def test_a_repair_loses_nothing_and_promises_no_rollback():
     down = changed(whole(), "n3", status=None, containers=())
     diagnosis = diagnose(down, RecoverOptions())
     plan = make_plan(down, diagnosis, RecoverOptions(), run=RUN, started="2026-01-02T12:00:00Z")
-    told = dict(last_word(down, diagnosis, plan))
-    assert told["Verdict"] == "degraded: 2 of 3 hosts serve"
-    assert (told["Survivor"], told["May be lost"]) == ("none is needed: nothing is reset", "nothing")
-    assert told["Stops serving"] == "nothing that serves now"
+    lines = summary(down, diagnosis, plan)
+    assert (lines["Data loss"], lines["Downtime"]) == ("none", "none (the cluster stays available)")
+    assert lines["Rollback"].startswith("not possible")
 
 
-def test_a_member_that_serves_and_is_stopped_is_named() -> None:
+def test_a_healthy_member_that_is_stopped_is_named():
     survey = whole()
-    diagnosis = diagnose(survey, RecoverOptions())
     _, _, plan = fleet(5)
-    part = plan.stages[0]
-    fences = [step for step in part.steps if isinstance(step, Fence)]
-    one = replace(plan, stages=(Stage(part.name, part.title, ((replace(fences[0], node="n2"),),)),))
-    assert dict(last_word(survey, diagnosis, one))["Stops serving"] == "etcd on n2, for a while"
+    stage = plan.stages[0]
+    fence = next(step for step in stage.steps if isinstance(step, Fence))
+    plan = replace(plan, stages=(Stage(stage.name, stage.title, ((replace(fence, node="n2"),),)),))
+    assert summary(survey, diagnose(survey, RecoverOptions()), plan)["Downtime"] == "etcd is stopped on n2"

@@ -148,7 +148,8 @@ def test_nothing_is_wider_than_the_screen(nodes: int, width: int) -> None:
     screen = Screen(width)
     console.print_survey(screen.out, survey)
     judging.print_diagnosis(screen.out, survey, judged)
-    console.print_outline(screen.out, plan)
+    judging.print_question(screen.out, survey, judged, plan)
+    console.print_stages(screen.out, plan.stages)
     screen.check()
     assert not CLASS_NAMES.search(screen.text)
 
@@ -166,12 +167,13 @@ def test_the_table_of_a_diagnosis_as_it_is_at_80_columns() -> None:
     survey, judged, _ = fleet(3)
     screen = Screen(80)
     judging.print_diagnosis(screen.out, survey, judged)
-    assert screen.lines[:5] == [
-        "Cluster fake",
-        "node  container               etcd         log: term, index (commit)",
-        "n1    exited, restart always  not running  2, 1003 (1003)",
-        "n2    exited, restart always  not running  2, 1003 (1003)",
-        "n3    host does not answer",
+    table = next(at for at, line in enumerate(screen.lines) if line.startswith("NODE"))
+    assert screen.lines[0].startswith("Cluster fake: quorum-lost (")
+    assert [re.split(r"  +", line) for line in screen.lines[table : table + 4]] == [
+        ["NODE", "ETCD", "DATA", "TERM", "INDEX", "REVISION"],
+        ["n1", "exited", "1 MB", "2", "1003", "-"],
+        ["n2", "exited", "1 MB", "2", "1003", "-"],
+        ["n3", "unreachable", "-", "-", "-", "-"],
     ]
 
 
@@ -180,15 +182,15 @@ def test_nobody_is_called_survivor_where_nothing_is_reset() -> None:
     assert judged.remedy is Remedy.START
     screen = Screen(100)
     judging.print_diagnosis(screen.out, survey, judged)
-    assert "Survivor" not in screen.text and "Longest log: n1" in screen.text
+    assert "Survivor" not in screen.text and "Latest WAL: n1" in screen.text
     reset = Screen(100)
     judging.print_diagnosis(reset.out, *fleet(5)[:2])
-    assert "Survivor: n1" in reset.text
+    assert "Survivor:   n1" in reset.text
 
 
 def test_an_act_that_several_findings_call_for_is_said_once() -> None:
     screen = Screen(160)
-    judging.print_diagnosis(screen.out, *fleet(5)[:2])
+    judging.print_diagnosis(screen.out, *fleet(5)[:2], whole=True)
     assert screen.text.count("if the disk of a member whose log is missing") == 1
     assert screen.text.count("may hold more") == 1, "members without a sign of life stand together"
 
@@ -196,7 +198,7 @@ def test_an_act_that_several_findings_call_for_is_said_once() -> None:
 def test_the_outline_names_each_node_once() -> None:
     *_, plan = fleet(5)
     screen = Screen(160)
-    console.print_outline(screen.out, plan)
+    console.print_stages(screen.out, plan.stages)
     for line in screen.lines:
         for group in re.findall(r"(?:n\d, )+n\d:", line):
             names = group.rstrip(":").split(", ")
@@ -253,7 +255,7 @@ def test_nothing_is_said_to_be_kept_where_nothing_is() -> None:
     console.print_report(started.out, report("OpenRun", "StartOriginal", "AwaitQuorum"))
     console.print_report(reset.out, report("OpenRun", "Fence"))
     assert "clean" not in started.text
-    assert f"`fleetrecover clean {RUN}`" in reset.text
+    assert f"`fleetrecover clean {RUN[-4:]}`" in reset.text
 
 
 def past(run: str, **more: object) -> PastRun:

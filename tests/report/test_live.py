@@ -175,8 +175,8 @@ def test_all_that_was_said_stands_in_the_scrollback_and_nothing_of_the_view(colu
 def test_a_question_stands_alone_until_it_is_answered() -> None:
     told = seen(
         """
-from fleetrecover import cli
-cli.settings.waits = waits
+from fleetrecover.cli import context
+context.settings.waits = waits
 with shown(waits, ["etcd1"]):
     waits.begin("etcd1", "", asked="machine", limit=60.0)
     look()
@@ -188,14 +188,14 @@ with shown(waits, ["etcd1"]):
         before()
         look()
     waits.view.answered = answered
-    cli.ask("prod", None)
+    context.ask("prod", None)
     print("\\nit goes on", file=sys.stderr)
     look()
 """,
-        answer=("to leave: ", "prod"),
+        answer=("to continue: ", "prod"),
     )
     assert told.code == 0, told.screens
-    question = "Type the cluster's name (prod) to do this, anything else to leave:"
+    question = 'Type "prod" to continue:'
     asking, after, on = (screen.splitlines() for screen in told.screens[1:4])
     assert any(line.startswith(question) for line in asking)
     assert not any("etcd1" in line for line in asking)
@@ -237,23 +237,25 @@ def test_steps_are_known_to_the_view_by_the_events_alone() -> None:
     told = seen(
         """
 from fleetrecover.model import Fleet, Host
-from fleetrecover.records.results import Outcome
+from fleetrecover.records.results import StepResult
 from fleetrecover.report.console import ConsoleEvents
 from fleetrecover.report.terminal import SafeConsole
 fleet = Fleet("c", (Host("etcd1", "192.0.2.1"), Host("etcd2", "192.0.2.2")))
-events = ConsoleEvents(SafeConsole.on(stderr=True), fleet, waits=waits)
+events = ConsoleEvents(SafeConsole.on(stderr=True), fleet, verbose=True, waits=waits)
 steps = [Fence(host.name, PATHS, "/d", (FenceTarget("c", "etcd", "x"),)) for host in fleet.hosts]
 with shown(waits, ["etcd1", "etcd2"]):
     events.stage_begins(stage("fence", "Fence every node", [[step] for step in steps]))
     for step in steps:
         events.step_begins(step)
-    events.step_ends(steps[0], Outcome("Fence", "etcd1", 2.5, "x"))
+    events.step_ends(steps[0], StepResult("Fence", "etcd1", 2.5, "x"))
     look()
-    events.step_ends(steps[1], Outcome("Fence", "etcd2", 2.5, "x"))
+    events.step_ends(steps[1], StepResult("Fence", "etcd2", 2.5, "x"))
 """
     )
     assert told.screens[0].splitlines() == [
         "Fence every node",
+        "   … etcd1: stop and set aside, at most 90 s",
+        "   … etcd2: stop and set aside, at most 90 s",
         "   ✓ etcd1: stop and set aside (2.5 s): x",
         "",
         "Fence every node: 1 of 2 steps done",

@@ -14,7 +14,7 @@ pytestmark = pytest.mark.long
 PROGRAM = """
 import io
 from fleetrecover.cli.subcommands.snapshot import progress
-from fleetrecover import cli
+from fleetrecover.cli import context as cli
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.report.live import shown
 from fleetrecover.report.waits import PatientTransport

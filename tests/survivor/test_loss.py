@@ -10,8 +10,8 @@ import pytest
 from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.facts import LastWrite, NodeFacts
 from fleetrecover.survivor.choice import Choice, ProofKind
-from fleetrecover.survivor.loss import entries_per_second, last_entry, last_seen, may_miss
-from fleetrecover.util.timestamps import seconds
+from fleetrecover.survivor.loss import LossWindow, entries_per_second, last_entry, last_seen, loss_window, may_miss
+from fleetrecover.util.timestamps import iso, seconds
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, survey
 from tests.survivor.test_evidence import NOON
@@ -180,3 +180,16 @@ def test_the_last_sign_is_the_youngest_by_our_clock() -> None:
 def test_the_year_one_of_a_container_that_never_ended_is_no_moment() -> None:
     assert seconds("0001-01-01T00:00:00Z") is None
     assert seconds("2026-01-02T12:00:00.5+00:00") == NOON
+
+
+def test_the_window_ends_when_the_last_missing_member_stopped() -> None:
+    def window(*missing: NodeFacts) -> LossWindow | None:
+        names = tuple(each.name for each in missing)
+        choice = Choice("etcd1", "", ProofKind.BEST, 2, 1, 3, names, ("etcd1",))
+        members = [ClusterMember(number, name, (), False, name) for number, name in enumerate(names, 2)]
+        return loss_window(choice, survey(chief(*SIGNS, term=4), *missing), members)
+
+    early, late = ended(2, iso(NOON - 97)), ended(3, iso(NOON - 92))
+    assert window(early, late) == LossWindow(("etcd2", "etcd3"), NOON - 100, 8.0, 2)
+    assert window(early, gone(3)) == LossWindow(("etcd2", "etcd3"), NOON - 100, None, 2)
+    assert window() is None

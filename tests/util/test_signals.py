@@ -56,7 +56,9 @@ def test_a_signal_leaves_nothing_secret(tmp_path: Path, name: str, where: str) -
     # a suite that is begun in the background, or by nohup, hands on that they are ignored
     heard = "from signal import *\nsignal(SIGINT, default_int_handler)\nsignal(SIGHUP, SIG_DFL)\n"
     code = (
-        heard + "import time\nfrom fleetrecover import ending\nfrom fleetrecover.util.signals import scratch\n" + where
+        heard
+        + "import time\nfrom fleetrecover.util import signals as ending\nfrom fleetrecover.util.signals import scratch\n"
+        + where
     )
     with subprocess.Popen(
         [sys.executable, "-c", code],

@@ -167,8 +167,14 @@ def recover(
     writable_first: WritableFirst = False,
     work_dir: WorkDir = None,
     yes: Yes = None,
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Print the plan and change nothing.")] = False,
 ) -> None:
     """The main job: bring the cluster back. The same command again resumes."""
+    if dry_run:
+        if plan_file is not None:
+            raise UsageError("--dry-run prints the current plan, so it takes no --plan", hint="leave one of them out")
+        plan(dead=dead, survivor=survivor, method=method, writable_first=writable_first, work_dir=work_dir)
+        return
     agreed = None
     if plan_file:
         from fleetrecover.records.saved_plan import read_plan
@@ -193,7 +199,7 @@ def recover(
     if settings.json:
         print_json(report_document(report))
     else:
-        print_report(settings.out, report)
+        print_report(settings.out, report, whole=settings.verbose)
     raise typer.Exit(report.exit_code)
 
 

@@ -126,15 +126,17 @@ def _closed(fleet: Any, transport: Any) -> list[str]:
 
 @app.command()
 def report(
-    run: Run,
+    run: MaybeRun = None,
     html: Annotated[
         Path | None, typer.Option("--html", metavar="FILE", help="Write it as one HTML file, for the post-mortem.")
     ] = None,
     markdown: Annotated[
         Path | None, typer.Option("--markdown", metavar="FILE", help="Write it as Markdown, for a ticket.")
     ] = None,
+    last: Annotated[bool, typer.Option("--last", help="The latest run on this bastion.")] = False,
 ) -> None:
     """What one run did, from this bastion's journal: found, decided, done, checked. Asks no node."""
+    from fleetrecover.cluster.run_ids import LAST
     from fleetrecover.records.journal import find_run, read_events
     from fleetrecover.report import markdown as ticket
     from fleetrecover.report import timeline
@@ -142,7 +144,7 @@ def report(
     from fleetrecover.report.html import render
     from fleetrecover.util.files import write_private
 
-    journal = find_run(run)
+    journal = find_run(_one(run, LAST if last else None, "--last"))
     told = timeline.tell(journal.stem, journal.parent.name, read_events(journal))
     for path, text in ((html, render), (markdown, ticket.render)):
         if path is not None:

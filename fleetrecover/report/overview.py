@@ -1,0 +1,118 @@
+"""The top of a diagnosis: the verdict in one line, one row for each host, the survivor and the data loss."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from rich.console import Console
+
+from fleetrecover.cluster.instances import own_container
+from fleetrecover.cluster.options import Remedy
+from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.report.data_loss import data_loss
+from fleetrecover.report.tables import Column, Row, print_table, prose
+from fleetrecover.survivor.choice import Choice
+
+COLOURS = {
+    Verdict.HEALTHY: "green",
+    Verdict.DEGRADED: "yellow",
+    Verdict.QUORUM_LOST: "red",
+    Verdict.UNDETERMINED: "magenta",
+}
+UNREACHABLE = {
+    "unreachable": "unreachable",
+    "host-key": "host key not trusted",
+    "login": "login refused",
+    "sudo": "sudo refused",
+}
+"""What a host's row says for each kind of connection problem."""
+_WAL_PROBLEMS = {"missing": "empty", "forbidden": "no permission", "in-container": "in the container"}
+_COLUMNS = (
+    Column("NODE"),
+    Column("ETCD"),
+    Column("DATA", 1),
+    *(Column(name, 2) for name in ("TERM", "INDEX", "REVISION")),
+)
+LABEL = 12
+"""Columns for the label of a labelled line, such as `Data loss:`."""
+
+
+def print_verdict(out: Console, survey: Survey, diagnosis: Diagnosis) -> None:
+    """Print the cluster's name, the verdict and its reason."""
+    verdict, reason = diagnosis.verdict, diagnosis.why
+    voters = diagnosis.voters
+    with_data = sum(1 for voter in voters if voter.host and survey.node(voter.host).log is not None)
+    if diagnosis.remedy is Remedy.RESET and diagnosis.open_run is None and with_data < diagnosis.quorum:
+        have = "has" if with_data == 1 else "have"
+        reason = f"no leader; {with_data} of {len(voters)} members {have} data, {diagnosis.quorum} are needed"
+    prose(
+        out, f"Cluster {survey.fleet.cluster}: {verdict.value} ({reason})", then="  ", style=f"bold {COLOURS[verdict]}"
+    )
+
+
+def print_hosts(out: Console, survey: Survey) -> None:
+    """Print one row for each host."""
+    print_table(out, _COLUMNS, [Row((node.name, _etcd(survey, node), *_data(node))) for node in survey.nodes])
+
+
+def _etcd(survey: Survey, node: NodeFacts) -> str:
+    if not node.reachable:
+        return UNREACHABLE.get(node.problem.kind if node.problem else "", "unreachable")
+    if node.status is not None:
+        role = "leader" if node.status.leader else "learner" if node.status.is_learner else "follower"
+        return f"running, {role}" if node.healthy else "running, no leader"
+    if node.cli_version is None:
+        return "runtime not responding"
+    own = own_container(survey, node)
+    if own is None:
+        return "missing"
+    return {"running": "running, not responding", "restarting": "crash-looping"}.get(own.state, own.state)
+
+
+def _data(node: NodeFacts) -> tuple[str, str, str, str]:
+    """Return the cells DATA, TERM, INDEX and REVISION."""
+    revision = node.status.revision if node.status else node.db.revision if node.db else "-"
+    size = f"{node.data.size / 1e6:,.0f} MB" if node.data is not None and node.data.has_member else "-"
+    if node.log is not None:
+        return size, str(node.log.last.term), str(node.log.last.index), str(revision)
+    problem = node.log_problem
+    state = size if problem is None else _WAL_PROBLEMS.get(problem.kind, "WAL damaged")
+    return "WAL missing" if state == "empty" and node.db else state, "-", "-", str(revision)
+
+
+def shows_choice(diagnosis: Diagnosis) -> bool:
+    """Return whether it matters which member has the latest WAL: it does not while there is a quorum."""
+    return diagnosis.choice is not None and diagnosis.verdict in (Verdict.QUORUM_LOST, Verdict.UNDETERMINED)
+
+
+def print_choice(out: Console, survey: Survey, diagnosis: Diagnosis) -> None:
+    """Print the survivor and the data loss. Where nothing is reset, no member is called the survivor."""
+    choice = diagnosis.choice
+    if choice is None or not shows_choice(diagnosis):
+        return
+    if diagnosis.remedy is Remedy.RESET:
+        print_labelled(out, "Survivor", [survivor_of(choice)])
+        print_labelled(out, "Data loss", data_loss(survey, diagnosis))
+    else:
+        print_labelled(out, "Latest WAL", [choice.survivor])
+
+
+def survivor_of(choice: Choice) -> str:
+    """Return the survivor's name, and why it was chosen."""
+    if choice.overridden:
+        return f"{choice.survivor} (your choice)"
+    if not choice.logs_needed:  # a run that is resumed has chosen earlier
+        return f"{choice.survivor} ({choice.why})"
+    if choice.logs_read == 1:
+        return f"{choice.survivor} (the only readable WAL)"
+    return f"{choice.survivor} (the latest of {choice.logs_read} readable WALs)"
+
+
+def print_labelled(out: Console, label: str, lines: Sequence[str], *, style: str = "") -> None:
+    """Print a label with its first line beside it, and the other lines as one paragraph below that."""
+    first, *rest = lines
+    width = max(LABEL, len(label) + 2)
+    prose(out, f"{label + ':':{width}}{first}", then=" " * width, style=style)
+    if rest:
+        prose(out, " ".join(rest), first=" " * width, then=" " * width)
