@@ -1,9 +1,10 @@
-"""Findings about the hosts that etcd runs on: clocks, alarms, disk space and peer ports."""
+"""Findings about the hosts that etcd runs on: clocks, alarms, disk space, the database quota and peer ports."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
+from fleetrecover.cluster.instances import own_container
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.rules.certificates import certificate_findings
 from fleetrecover.diagnosis.rules.instances import crash_findings, policy_findings, stray_container_findings
@@ -13,6 +14,8 @@ from fleetrecover.facts import NodeFacts, Survey
 CLOCK_WARNING = 1.0
 CLOCK_ERROR = 30.0
 SPACE_MARGIN = 64 * 1024 * 1024
+DEFAULT_QUOTA = 2 * 1024**3
+QUOTA_WARNING = 0.9
 
 
 def surroundings(survey: Survey) -> Iterator[Finding]:
@@ -94,6 +97,25 @@ def _space(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
         yield NO_SPACE_FOR_COPY.on(node.name, free=data.free / 1e6, needed=need / 1e6, path=data.real, missing=missing)
 
 
+NEAR_QUOTA = FindingType(
+    "near-quota",
+    Severity.WARNING,
+    "{node}: the database uses {percent}% of its {quota:,.0f} MB quota. At 100% etcd rejects writes",
+    "compact and defragment it, or raise --quota-backend-bytes",
+    check="space",
+    degrades=False,
+)
+
+
+def _quota(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+    own = own_container(survey, node)
+    if own is None or own.config is None or node.db is None:
+        return
+    quota = own.config.quota_backend_bytes or DEFAULT_QUOTA  # a negative value switches the quota off
+    if 0 < quota * QUOTA_WARNING <= node.db.size:
+        yield NEAR_QUOTA.on(node.name, percent=100 * node.db.size // quota, quota=quota / 1e6)
+
+
 PEER_PORT_SILENT = FindingType(
     "peer-port",
     Severity.WARNING,
@@ -126,6 +148,7 @@ NODE_RULES = (
     certificate_findings,
     _alarms,
     _space,
+    _quota,
     _ports,
     stray_container_findings,
     policy_findings,

@@ -9,7 +9,9 @@ from typing import Any
 import pytest
 
 from fleetrecover.diagnosis.rules.hosts import SPACE_MARGIN, surroundings
+from fleetrecover.docker.argv import from_argv
 from fleetrecover.etcd.bbolt import Alarm
+from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import (
     ROLE_LABEL,
     RUN_LABEL,
@@ -276,3 +278,19 @@ def test_what_runs_that_are_over_keep_is_one_line(
 
 def test_a_host_that_is_away_is_not_judged() -> None:
     only(told(node(1, reachable=False, clock_offset=99.0, keeps=(kept("r1"),))), None)
+
+
+@pytest.mark.parametrize(
+    ("quota", "size", "says"),
+    [
+        (0, 1_900_000_000, ""),
+        (0, 2_000_000_000, "93% of its 2,147 MB quota"),
+        (8_000_000_000, 2_000_000_000, ""),
+        (8_000_000_000, 7_200_000_000, "90% of its 8,000 MB quota"),
+        (-1, 9_000_000_000, ""),
+    ],
+)
+def test_a_database_near_its_quota_is_reported(quota, size, says):
+    config = EtcdConfig.of(from_argv(["docker", "run", "etcd:v3.4", "etcd", f"--quota-backend-bytes={quota}"]))
+    seen = node(1, containers=(container(config=config),), db=replace(database(1), size=size))
+    only(told(seen), "near-quota" if says else None, says)
