@@ -24,7 +24,7 @@ def said(fleet: UndoFleet, *words: str, height: int = ENDLESS) -> str:
 @pytest.mark.parametrize(("wal", "method"), [(False, "reseed"), (True, "reset")])
 def test_diagnose_names_the_method_that_recover_uses(wal: bool, method: str) -> None:
     assert f"Next: `fleetrecover recover` will {method} " in said(lost(wal=wal), "diagnose")
-    assert f"Method: {method}:" in said(lost(wal=wal), "recover")
+    assert f"Plan ab12: {method} " in said(lost(wal=wal), "recover")
 
 
 @pytest.mark.parametrize(

@@ -262,4 +262,4 @@ with shown(waits, ["etcd1", "etcd2"]):
         "  etcd1  done",
         "  etcd2  stop and set aside  0 s of at most 90 s",
     ]
-    assert told.screens[1].splitlines()[2:] == ["   ✓ etcd2: stop and set aside (2.5 s): x"]
+    assert told.screens[1].splitlines()[4:] == ["   ✓ etcd2: stop and set aside (2.5 s): x"]

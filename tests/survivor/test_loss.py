@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from datetime import UTC, datetime
 from typing import Any
 
 import pytest
@@ -11,7 +12,7 @@ from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.facts import LastWrite, NodeFacts
 from fleetrecover.survivor.choice import Choice, ProofKind
 from fleetrecover.survivor.loss import LossWindow, entries_per_second, last_entry, last_seen, loss_window, may_miss
-from fleetrecover.util.timestamps import iso, seconds
+from fleetrecover.util.timestamps import seconds
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, survey
 from tests.survivor.test_evidence import NOON
@@ -189,7 +190,7 @@ def test_the_window_ends_when_the_last_missing_member_stopped() -> None:
         members = [ClusterMember(number, name, (), False, name) for number, name in enumerate(names, 2)]
         return loss_window(choice, survey(chief(*SIGNS, term=4), *missing), members)
 
-    early, late = ended(2, iso(NOON - 97)), ended(3, iso(NOON - 92))
+    early, late = (ended(n, datetime.fromtimestamp(NOON - ago, UTC).isoformat()) for n, ago in ((2, 97), (3, 92)))
     assert window(early, late) == LossWindow(("etcd2", "etcd3"), NOON - 100, 8.0, 2)
     assert window(early, gone(3)) == LossWindow(("etcd2", "etcd3"), NOON - 100, None, 2)
     assert window() is None
