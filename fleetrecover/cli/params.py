@@ -18,6 +18,15 @@ Dead = Annotated[
     list[str] | None,
     typer.Option("--dead", metavar="NAME", help="Declare a host permanently gone. Repeat it, or write a,b."),
 ]
+KubernetesVersion = Annotated[
+    str,
+    typer.Option(
+        "--kubernetes-version",
+        metavar="VERSION",
+        show_default=False,
+        help="Run a real API server and controller manager: 1.34.3 or 1.20.3.",
+    ),
+]
 Survivor = Annotated[
     str | None, typer.Option("--survivor", metavar="NAME", help="Override the choice; what that loses is said first.")
 ]

@@ -122,6 +122,11 @@ class Client:
         body = {**_range_of(prefix), "count_only": True, "serializable": serializable}
         return int(self._ask(host, "/kv/range", body).get("count", 0))
 
+    def keys(self, prefix: str, host: str | None = None) -> list[str]:
+        """Return the keys that start with `prefix`, without reading their values."""
+        answer = self._ask(host, "/kv/range", {**_range_of(prefix), "keys_only": True})
+        return [decode(entry["key"]) for entry in answer.get("kvs") or []]
+
     def read(self, prefix: str = "", host: str | None = None, *, serializable: bool = False) -> dict[str, str]:
         """Every key and value below `prefix`, page by page at one revision."""
         connection = self._connection(host)

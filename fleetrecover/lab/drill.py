@@ -10,12 +10,13 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from shlex import quote
 
 from fleetrecover.errors import CheckFailed, FleetRecoverError, UsageError
-from fleetrecover.lab import Lab
+from fleetrecover.lab import Lab, control_plane, workload
+from fleetrecover.lab.api_client import Watcher
 from fleetrecover.lab.layout import PODS
 from fleetrecover.records.results import RecoveryReport
 
@@ -35,6 +36,7 @@ class DrillResult:
     wrong: int
     new_writes: bool
     report: RecoveryReport
+    kubernetes: workload.KubernetesProof | None = None
 
     @property
     def ok(self) -> bool:
@@ -42,7 +44,8 @@ class DrillResult:
         # emptied members may have been given everything by the others before anybody looked: then nothing was to be done
         judged = self.report.judgement is not None and self.report.judgement.ok
         whole = judged or self.report.outcome == "healthy"
-        return self.found == self.acknowledged and self.wrong == 0 and self.new_writes and whole
+        works = self.kubernetes is None or self.kubernetes.ok
+        return self.found == self.acknowledged and self.wrong == 0 and self.new_writes and whole and works
 
     @property
     def rows(self) -> tuple[tuple[str, str], ...]:
@@ -61,6 +64,7 @@ class DrillResult:
             ("takes new writes", "yes" if self.new_writes else "no"),
             ("seconds until writable", f"{self.report.seconds_to_writable}"),
             ("seconds until whole", f"{self.report.seconds_to_whole}"),
+            *(self.kubernetes.rows if self.kubernetes else ()),
         )
 
     @property
@@ -78,6 +82,7 @@ class DrillResult:
             "run": self.report.run,
             "seconds_to_writable": self.report.seconds_to_writable,
             "seconds_to_whole": self.report.seconds_to_whole,
+            **({"kubernetes": asdict(self.kubernetes)} if self.kubernetes else {}),
         }
 
 
@@ -92,6 +97,7 @@ def drill(
     keys: int = 2000,
     name: str = "drill",
     runtime: str = "docker",
+    kubernetes_version: str = "",
 ) -> DrillResult:
     """Run one drill. `recover` brings the cluster of an inventory back. Raises CheckFailed if anything is missing."""
     lose = nodes // 2 + 1 if lose is None else lose
@@ -101,10 +107,12 @@ def drill(
         )
     engine = "dockerd" if runtime == "docker" else runtime
     say(f"Building {nodes} hosts, each with its own sshd, {engine} and etcd {version} with TLS")
+    if kubernetes_version:
+        say(f"The first host also runs the API server and the controller manager of Kubernetes {kubernetes_version}")
     Lab.clear(name)
-    lab = Lab.up(name, nodes=nodes, etcd=version, runtime=runtime)
+    lab = Lab.up(name, nodes=nodes, etcd=version, runtime=runtime, kubernetes_version=kubernetes_version)
     try:
-        proof = _rehearse(lab, recover, say, lose, keys)
+        proof = (_rehearse_with_kubernetes if kubernetes_version else _rehearse)(lab, recover, say, lose, keys)
     finally:
         if keep:
             say(
@@ -114,12 +122,24 @@ def drill(
         else:
             lab.down()
             say("The practice hosts are removed. Next: `fleetrecover lab up` builds one to practise on")
+    if proof.kubernetes is not None and not proof.kubernetes.ok:
+        found = "; ".join(f"{title}: {value}" for title, value in proof.kubernetes.rows[1:])
+        raise CheckFailed(f"the drill failed: Kubernetes does not work after the recovery ({found})")
     if not proof.ok:
         raise CheckFailed(
             f"the drill failed: of {proof.acknowledged} acknowledged keys {proof.acknowledged - proof.found} are missing "
             f"and {proof.wrong} are wrong"
         )
     return proof
+
+
+def _rehearse_with_kubernetes(lab: Lab, recover: Recover, say: Say, lose: int, keys: int) -> DrillResult:
+    say("Creating a deployment, and starting a watcher")
+    workload.deploy(lab, "before")
+    with Watcher(control_plane.client(lab.state)) as watcher:
+        result = _rehearse(lab, recover, say, lose, keys)
+        say("Creating another deployment to see whether Kubernetes works")
+        return replace(result, kubernetes=workload.prove(lab, watcher))
 
 
 def _rehearse(lab: Lab, recover: Recover, say: Say, lose: int, keys: int) -> DrillResult:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from fleetrecover._compat import keep_old_names
 from fleetrecover.errors import InputError, Refused
-from fleetrecover.lab import files, host, image, kinds, layout, packages, pki, rke, system
+from fleetrecover.lab import control_plane, files, host, image, kinds, layout, packages, pki, rke, system
 from fleetrecover.lab.breakable import Breakable
 from fleetrecover.lab.client import Client
 from fleetrecover.lab.host import HostIdentity
@@ -71,12 +71,13 @@ class Lab(Breakable):
         internal: bool = False,
         election: int = layout.RKE_ELECTION,
         runtime: str = "docker",
+        kubernetes_version: str = "",
     ) -> Lab:
         """Build the hosts and a healthy cluster on them. What an earlier, unfinished `up` left is cleared first.
 
         `internal`: etcd listens on the host's address alone, as RKE does on hosts with an internal address. `election`:
         etcd's election timeout in milliseconds. `runtime`: what runs etcd, one word for all hosts, or one for each with commas
-        between (`lab/kinds.py`).
+        between (`lab/kinds.py`). `kubernetes_version` runs a real control plane on the first host; `kubernetes` runs mocks.
         """
         chosen = kinds.runtimes(runtime, nodes)
         system.require_tools()
@@ -86,11 +87,14 @@ class Lab(Breakable):
             _refuse_if_alive(path, name)
             for kind in dict.fromkeys(chosen):
                 KINDS[kind].fetch(etcd, progress)  # first: a version that is not to be had changes nothing
+            if kubernetes_version:
+                control_plane.fetch(kubernetes_version, chosen, progress)
             clear(path)
             tag = layout.tag_of(path)
             subnet = layout.choose_subnet(tag, _taken(base))
             hosts = layout.make_hosts(subnet, nodes, chosen)
-            state = LabState(name, str(path), subnet, etcd, kubernetes, internal, False, election, hosts)
+            mocks = kubernetes and not kubernetes_version
+            state = LabState(name, str(path), subnet, etcd, mocks, internal, False, election, hosts, kubernetes_version)
             lab = cls(state, progress)
             try:
                 lab._build()
@@ -145,6 +149,7 @@ class Lab(Breakable):
         self._fetch()
         self._each(self._start_etcd)
         self.wait_healthy()
+        self._start_kubernetes()
         self._state = replace(state, complete=True)
         self._save()
         self._progress(f"lab {state.name} is up: {self.inventory}")
@@ -219,6 +224,7 @@ class Lab(Breakable):
             self._each(lambda spec: self._repair(spec, certificates))
             self._each(self._start_etcd)
             self.wait_healthy()
+            self._start_kubernetes()
 
     def upgrade_etcd(self, name: str, version: str, *, start: bool = True) -> None:
         """Make the host's etcd anew in another version, on the data that it has: a step of a rolling upgrade."""
@@ -248,6 +254,11 @@ class Lab(Breakable):
         kinds.fetch(self._state, self._progress)
         if self._state.kubernetes:
             image.busybox_image()
+
+    def _start_kubernetes(self) -> None:
+        if self._state.kubernetes_version:
+            self._progress(f"starting Kubernetes {self._state.kubernetes_version} on {self._state.hosts[0].name}")
+            control_plane.start(self)
 
     def _start_etcd(self, spec: HostSpec) -> None:
         kind_of(spec).make(self, spec, self._state.etcd)

@@ -40,6 +40,16 @@ def etcd_image(version: str, progress: Progress) -> Path:
     return target
 
 
+def program_image(program: Path, version: str) -> Path:
+    """Return the tar of an image that has one program and its libraries."""
+    target = cache_directory() / f"image-{program.name}-{version}-r{RECIPE}.tar"
+    if not target.is_file():
+        # ldd lists nothing for a program that needs only the dynamic loader; the shell's libraries include it.
+        libraries = _libraries(program, None) or _libraries(Path("/bin/sh"), None)
+        _write(target, {f"usr/local/bin/{program.name}": program, **libraries}, applets=())
+    return target
+
+
 def busybox_image() -> Path:
     """The tar of an image that only has busybox."""
     target = cache_directory() / f"image-busybox-r{RECIPE}.tar"

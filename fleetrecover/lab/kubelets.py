@@ -1,6 +1,6 @@
 """Which kubelet a host of the lab has: the STAND-IN of `lab/kubelet.py`, or a real one where $FLEETRECOVER_LAB_KUBELET names it.
 
-A real one is built from Kubernetes' Go modules, which takes a quarter of an hour: docs/lab.md says how. It runs as it
+A lab with `--kubernetes-version` has the real kubelet of that version. A real one runs as it
 does alone on a machine; where ALONE is on the host, it has an apiserver that never answers.
 """
 
@@ -15,6 +15,7 @@ import yaml
 from fleetrecover.commands.pods import MANIFESTS
 from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.layout import BINDS
+from fleetrecover.lab.packages import kubernetes_programs
 from fleetrecover.lab.system import LabError
 
 HOME = "/usr/local/lib/lab-kubelet"
@@ -67,15 +68,17 @@ _NOBODY = {
 }
 
 
-def real() -> Path | None:
-    """The real one that was named."""
+def real(kubernetes_version: str = "") -> Path | None:
+    """Return the kubelet of the lab's Kubernetes, else the one in $FLEETRECOVER_LAB_KUBELET; None means the mock."""
+    if kubernetes_version:
+        return kubernetes_programs(kubernetes_version) / "kubelet"
     named = os.environ.get("FLEETRECOVER_LAB_KUBELET")
     return Path(named) if named else None
 
 
 def install(lab: HostAccess, name: str, socket: str) -> str:
     """Put its files on a host, whose engine listens on `socket`; the command that its service runs."""
-    program = real()
+    program = real(lab.state.kubernetes_version)
     if program is not None:
         lab.write(name, "/usr/local/bin/kubelet", program.read_bytes(), "755")
         config = {**_CONFIG, "containerRuntimeEndpoint": f"unix://{socket}"}

@@ -108,6 +108,7 @@ class LabState:
     complete: bool = False
     election: int = RKE_ELECTION
     hosts: tuple[HostSpec, ...] = field(default_factory=tuple)
+    kubernetes_version: str = ""  # of the real control plane; `kubernetes` alone means mocks
 
     @property
     def path(self) -> Path:

@@ -35,6 +35,10 @@ DEBIAN_SUITES = ("bullseye", "bookworm", "trixie", "forky", "sid")
 #: versions that RKE1 ran (or the nearest to them) and that no supported distribution has
 FROM_CONDA = ("3.2.21", "3.3.10", "3.4.3")
 
+#: versions of conda-forge's kubernetes-server that the lab runs, newest first
+KUBERNETES_VERSIONS = ("1.34.3", "1.20.3")
+KUBERNETES_PROGRAMS = ("kube-apiserver", "kube-controller-manager", "kubelet", "kubeadm")
+
 _POOL = "pool/main/e/etcd"
 
 #: known to exist in the pool for amd64: fetched without reading any index
@@ -120,12 +124,26 @@ def etcd_programs(version: str, progress: Progress) -> Programs:
         gobuild.build(version, target, progress)
     elif not target.is_dir() and version in FROM_CONDA:
         progress(f"fetching etcd {version} from {conda.CHANNEL}")
-        _copy_from_conda(version, target)
+        _copy_from_conda(f"etcd=={version}", ("etcd", "etcdctl"), target)
     elif not target.is_dir():
         progress(f"fetching etcd {version} from this machine's package mirror")
         _unpack_into(target, _fetch_version(version))
     files = tuple(sorted((target / "usr/bin").glob("etcd*")))
     return Programs(version, files, _newer_libc(files, progress))
+
+
+def kubernetes_programs(version: str, progress: Progress = lambda _: None) -> Path:
+    """Return the directory with KUBERNETES_PROGRAMS, downloading them first if needed. Raises InputError."""
+    if version not in KUBERNETES_VERSIONS:
+        raise InputError(
+            f"the lab has no Kubernetes {version!r}",
+            hint=f"use --kubernetes-version {' or '.join(KUBERNETES_VERSIONS)}",
+        )
+    target = cache_directory() / f"kubernetes-{version}-{apt.architecture()}"
+    if not target.is_dir():
+        progress(f"fetching Kubernetes {version} from {conda.CHANNEL}")
+        _copy_from_conda(f"kubernetes-server=={version}", KUBERNETES_PROGRAMS, target)
+    return target / "usr/bin"
 
 
 def _home(version: str) -> Path:
@@ -163,12 +181,12 @@ def adopt(directory: Path) -> str:
     return label
 
 
-def _copy_from_conda(version: str, target: Path) -> None:
+def _copy_from_conda(package: str, programs: Sequence[str], target: Path) -> None:
     with _renamed_into(target) as tree:
         prefix = tree.with_name("prefix")
-        conda.install([f"etcd=={version}"], prefix)
+        conda.install([package], prefix)
         (tree / "usr/bin").mkdir(parents=True)
-        for name in ("etcd", "etcdctl"):
+        for name in programs:
             shutil.copy(prefix / "bin" / name, tree / "usr/bin" / name)
 
 

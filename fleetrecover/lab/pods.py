@@ -17,7 +17,7 @@ from pathlib import Path
 import yaml
 
 from fleetrecover.commands import pods
-from fleetrecover.lab import image, kubelets, systemd
+from fleetrecover.lab import image, kubeadm, kubelets, systemd
 from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.kubelets import ALONE, GROUPS_SEEN
 from fleetrecover.lab.layout import HostSpec, LabState
@@ -27,6 +27,8 @@ from fleetrecover.lab.system import LabError, wait_until
 
 PKI = "/etc/kubernetes/pki/etcd"
 MANIFEST = f"{pods.MANIFESTS}/etcd.yaml"
+LAB_FLAGS = ("initial-cluster", "initial-cluster-state", "election-timeout", "heartbeat-interval")
+"""The flags in which the lab's etcd differs from that of `kubeadm init`."""
 
 GROUPS = """\
 # every hierarchy of control groups that the machine has begins for this host at its own group, as containerd needs it
@@ -221,7 +223,11 @@ class StaticPod:
         state = lab.state
         if start and not (lab.host(spec.name).path("/var/lib/etcd") / "member").exists():
             self.begin(lab, spec, version)
-        lab.write(spec.name, MANIFEST, manifest(spec, state.hosts, version, state.election).encode(), "600")
+        if state.kubernetes_version:
+            given = flags(spec, state.hosts, version, state.election)
+            kubeadm.write_etcd_manifest(lab, spec, version, {name: given[name] for name in LAB_FLAGS if name in given})
+        else:
+            lab.write(spec.name, MANIFEST, manifest(spec, state.hosts, version, state.election).encode(), "600")
         if start:
             lab.shell(spec.name, "systemctl start kubelet")
 
@@ -234,7 +240,7 @@ class StaticPod:
             self.engine: (f"/usr/local/sbin/lab-{self.engine}", "process", ""),
             "kubelet": (
                 kubelets.install(lab, spec.name, self.socket),
-                "process" if kubelets.real() else "control-group",
+                "process" if kubelets.real(lab.state.kubernetes_version) else "control-group",
                 f"After={self.engine}.service\n",
             ),
         }
@@ -254,16 +260,20 @@ class StaticPod:
 
     def import_image(self, lab: HostAccess, spec: HostSpec, version: str) -> None:
         """Give the engine the image, if it has none of that name."""
-        images: dict[str, tuple[Path, tuple[str, ...]]] = {reference(version): (image.etcd_image(version, print), ())}
-        if kubelets.real():
-            images[kubelets.PAUSE] = (image.busybox_image(), ("/bin/sleep", "1000000000"))
-        for name, (layer, entrypoint) in images.items():
-            there, take = self.images(name)
-            if lab.exec(spec.name, there).stdout.strip():
-                continue
-            done = lab.exec(spec.name, take, _archive(layer, name, entrypoint).read_bytes())
-            if done.returncode != 0:
-                raise LabError(f"{spec.name}: {self.engine} does not take {name}: {done.stderr.decode()[-300:]}")
+        self.import_layer(lab, spec, reference(version), image.etcd_image(version, print))
+        if kubelets.real(lab.state.kubernetes_version):
+            self.import_layer(lab, spec, kubelets.PAUSE, image.busybox_image(), ("/bin/sleep", "1000000000"))
+
+    def import_layer(
+        self, lab: HostAccess, spec: HostSpec, name: str, layer: Path, entrypoint: Sequence[str] = ()
+    ) -> None:
+        """Import a tar as the image `name`, unless the host has that image."""
+        there, take = self.images(name)
+        if lab.exec(spec.name, there).stdout.strip():
+            return
+        done = lab.exec(spec.name, take, _archive(layer, name, entrypoint).read_bytes())
+        if done.returncode != 0:
+            raise LabError(f"{spec.name}: {self.engine} does not take {name}: {done.stderr.decode()[-300:]}")
 
     def images(self, name: str) -> tuple[Sequence[str], Sequence[str]]:
         """What says whether the engine has an image, and what takes one from standard input."""

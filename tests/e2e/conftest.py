@@ -53,7 +53,12 @@ def fleet(labs: dict[str, Lab], tmp_path: Path) -> Iterator[Fleet]:
     """`fleet(nodes, etcd)`: a lab with a fresh, healthy cluster, and the program on its inventory."""
 
     def make(
-        nodes: int = 3, etcd: str = "3.4.23", *, kubernetes: bool = False, runtime: str = "docker"
+        nodes: int = 3,
+        etcd: str = "3.4.23",
+        *,
+        kubernetes: bool = False,
+        runtime: str = "docker",
+        kubernetes_version: str = "",
     ) -> tuple[Lab, Tool]:
         try:
             etcd_image(etcd, lambda _: None)
@@ -62,6 +67,7 @@ def fleet(labs: dict[str, Lab], tmp_path: Path) -> Iterator[Fleet]:
         kind = f"{'k' if kubernetes else 't'}{nodes}"
         if runtime != "docker":
             kind = f"{''.join(word[0] for word in runtime.split(','))}{nodes}"
+        kind += kubernetes_version.replace(".", "-")
         for other, unused in labs.items():
             running = [host.name for host in unused.hosts if host.running]
             if other != kind and running:  # twenty etcds that nobody looks at take as much of two cores as a recovery
@@ -74,6 +80,7 @@ def fleet(labs: dict[str, Lab], tmp_path: Path) -> Iterator[Fleet]:
                 kubernetes=kubernetes,
                 election=ELECTION,
                 runtime=runtime,
+                kubernetes_version=kubernetes_version,
             )
             (labs[kind].directory / OWNER).write_text(process(os.getpid()))
         else:

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
 from fleetrecover.cli.context import environment, open_fleet, print_json, say, settings
-from fleetrecover.cli.params import Binaries, Interactive, Method, Seed, recover_options
+from fleetrecover.cli.params import Binaries, Interactive, KubernetesVersion, Method, Seed, recover_options
 from fleetrecover.errors import UsageError
+
+if TYPE_CHECKING:
+    from fleetrecover.lab.drill import DrillResult
 
 app = typer.Typer()
 
@@ -30,6 +33,7 @@ def drill(
     ] = "docker",
     interactive: Interactive = False,
     seed: Seed = None,
+    kubernetes_version: KubernetesVersion = "",
 ) -> None:
     """The rehearsal: builds a real fleet here, breaks it, recovers it, shows the proof."""
     from fleetrecover.flows.recover import recover as run
@@ -37,10 +41,9 @@ def drill(
     from fleetrecover.lab.packages import version_of
     from fleetrecover.records.results import RecoveryReport
 
-    if seed is not None and not interactive:
-        raise UsageError("--seed says what breaks, and is for --interactive", hint="fleetrecover drill --interactive")
+    _check_options(seed, kubernetes_version, interactive=interactive)
+    rehearsal.check_root()
     if interactive:
-        rehearsal.check_root()
         practise(seed, nodes=nodes, version=version_of(etcd, etcd_binaries), name=name, keep=keep)
 
     def bring_back(inventory: Path, cluster: str) -> RecoveryReport:
@@ -48,7 +51,6 @@ def drill(
         with open_fleet() as (fleet, transport):
             return run(environment(fleet, transport, cluster, "drill"), recover_options(None, None, None, method))
 
-    rehearsal.check_root()
     proof = rehearsal.drill(
         bring_back,
         say,
@@ -58,12 +60,24 @@ def drill(
         keep=keep,
         name=name,
         runtime=runtime,
+        kubernetes_version=kubernetes_version,
     )
+    _print_proof(proof)
+
+
+def _check_options(seed: int | None, kubernetes_version: str, *, interactive: bool) -> None:
+    if seed is not None and not interactive:
+        raise UsageError("--seed says what breaks, and is for --interactive", hint="fleetrecover drill --interactive")
+    if interactive and kubernetes_version:
+        raise UsageError("--kubernetes-version does not work with --interactive", hint="leave one of them out")
+
+
+def _print_proof(proof: DrillResult) -> None:
+    from fleetrecover.report.console import print_facts
+
     if settings.json:
         print_json(proof.document)
     else:
-        from fleetrecover.report.console import print_facts
-
         print_facts(settings.out, "The proof", proof.rows)
 
 

@@ -15,6 +15,7 @@ from rich.cells import cell_len, set_cell_size
 
 import fleetrecover.lab as rehearsal
 from fleetrecover.cli.group import CommandGroup
+from fleetrecover.cli.params import KubernetesVersion
 from fleetrecover.errors import UsageError
 from fleetrecover.lab.breaks import BREAKAGES
 from fleetrecover.lab.layout import MAX_NODES
@@ -57,10 +58,19 @@ def up(
             "--runtime", metavar="KIND", help="What runs etcd: docker, systemd or static-pod; or KIND,KIND,… by host."
         ),
     ] = "docker",
+    kubernetes_version: KubernetesVersion = "",
 ) -> None:
     """Build hosts and a healthy cluster; print the path of its hosts.toml."""
     version = version_of(etcd, etcd_binaries)
-    lab = rehearsal.Lab.up(name, nodes, version, progress=_tell, kubernetes=kubernetes, runtime=runtime)
+    lab = rehearsal.Lab.up(
+        name,
+        nodes,
+        version,
+        progress=_tell,
+        kubernetes=kubernetes,
+        runtime=runtime,
+        kubernetes_version=kubernetes_version,
+    )
     print(lab.inventory)
     for line in (
         "next:",

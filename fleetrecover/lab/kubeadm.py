@@ -1,0 +1,50 @@
+"""Static pod manifests, written on a lab host by the real kubeadm."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+import yaml
+
+from fleetrecover.lab.access import HostAccess
+from fleetrecover.lab.layout import HostSpec
+from fleetrecover.lab.packages import kubernetes_programs
+
+PROGRAM = "/usr/local/bin/kubeadm"
+CONFIG = "/etc/kubernetes/kubeadm.yaml"
+API_VERSION = "kubeadm.k8s.io/v1beta4"
+
+
+def write_etcd_manifest(lab: HostAccess, spec: HostSpec, version: str, flags: Mapping[str, str]) -> None:
+    """Write the manifest of etcd `version`, with `flags` in addition to kubeadm's own."""
+    local = {"imageTag": f"{version.partition('+')[0]}-0", "extraArgs": _arguments(flags)}
+    _run(lab, spec, {"etcd": {"local": local}}, "etcd local")
+
+
+def write_control_plane_manifests(lab: HostAccess, spec: HostSpec) -> None:
+    """Write the manifests of the API server and the controller manager."""
+    # A lab host has no default route from which the API server could choose an address.
+    cluster = {"apiServer": {"extraArgs": _arguments({"bind-address": spec.address})}}
+    _run(lab, spec, cluster, "control-plane apiserver", "control-plane controller-manager")
+
+
+def _arguments(flags: Mapping[str, str]) -> list[dict[str, str]]:
+    return [{"name": name, "value": value} for name, value in flags.items()]
+
+
+def _run(lab: HostAccess, spec: HostSpec, cluster: Mapping[str, object], *phases: str) -> None:
+    version = lab.state.kubernetes_version
+    if lab.exec(spec.name, ["test", "-x", PROGRAM]).returncode != 0:
+        lab.write(spec.name, PROGRAM, (kubernetes_programs(version) / "kubeadm").read_bytes(), "755")
+    documents = [
+        {
+            "apiVersion": API_VERSION,
+            "kind": "InitConfiguration",
+            "localAPIEndpoint": {"advertiseAddress": spec.address},
+            "nodeRegistration": {"name": spec.hostname, "criSocket": "unix:///run/containerd/containerd.sock"},
+        },
+        {"apiVersion": API_VERSION, "kind": "ClusterConfiguration", "kubernetesVersion": f"v{version}", **cluster},
+    ]
+    lab.write(spec.name, CONFIG, yaml.safe_dump_all(documents).encode())
+    for phase in phases:
+        lab.shell(spec.name, f"{PROGRAM} init phase {phase} --config {CONFIG}")
