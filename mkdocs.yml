@@ -51,7 +51,7 @@ nav:
   - Outage: [recover.md, troubleshooting.md, runbook.md, snapshots.md]
   - Setup: [install.md, inventory.md, ssh.md]
   - Preparation: [check.md, lab.md]
-  - Support: [runtimes.md, versions.md]
+  - Support: [kubernetes.md, runtimes.md, versions.md]
   - Background: [data-loss.md, how-it-works.md, design.md, testing.md, comparison.md]
   - Reference:
       - Overview: reference.md

@@ -39,6 +39,21 @@ SNAP = 64 * MIB
 STORE = 32 * MIB
 """The v2 store's JSON in a `.snap` file. See SNAP."""
 
+# --- Kubernetes ---
+
+API_SERVER = 64 * 1024
+"""Bytes of what a host reports about its API server: one flag and a few numbers."""
+COMPARED_DATABASE = 2 * GIB
+"""Bytes of a stopped member's database that is copied to a temporary file to list losses: etcd's default quota."""
+COMPARED_KEYS = 5_000_000
+"""Key revisions of one database that are compared. They are held in a temporary file, not in memory."""
+LOSS_NAMES = 50_000
+"""Names in a list of losses. Further objects are only counted."""
+LOSS_GROUPS = 10_000
+"""Combinations of kind and namespace in a list of losses. Further ones are counted together."""
+KEY_NAME = 512
+"""Bytes of a key that are shown. Kubernetes allows 253 for a name and 63 for a namespace."""
+
 # --- JSON ---
 
 JSON = 8 * MIB

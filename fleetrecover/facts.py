@@ -581,6 +581,7 @@ class NodeFacts:
     starters_problem: Problem | None = None  # why the supervisors of etcd could not be listed
     moved: bool = False  # the log grew during the survey: etcd is running and writing
     raw_inspect: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
+    api_server: bool = False  # a kube-apiserver runs on the host, or has a manifest there
 
     @property
     def name(self) -> str:

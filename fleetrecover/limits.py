@@ -119,6 +119,8 @@ HASH_KEYS = 900.0
 """Hashing all keys on etcd 3.2, which reads them in pages at about 20 MB a second. Each page has the limit HASH."""
 COUNT = 60
 """Counting the keys, which etcd does one by one."""
+API_REQUEST = 10
+"""One request to a Kubernetes API server."""
 ETCDCTL_MORE = 10.0
 """How long after etcdctl's own timeout the node kills it."""
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from fleetrecover.checks import cluster, engine, image, login, snapshots, supervisors, upgrade, versions
+from fleetrecover.checks import cluster, engine, image, kubernetes, login, snapshots, supervisors, upgrade, versions
 from fleetrecover.checks.base import Check, Observed, of_codes
 from fleetrecover.checks.without import Without
 from fleetrecover.diagnosis.finding import Finding, Severity, ranked
@@ -43,7 +43,7 @@ _OF_HOSTS = (
     versions.CHECK,
     upgrade.CHECK,
 )
-CLUSTER = cluster.rest(_OF_HOSTS)
+CLUSTER = cluster.rest((*_OF_HOSTS, kubernetes.CHECK))
 ALL: tuple[Check, ...] = (CLUSTER, *_OF_HOSTS)
 SOMETHING_WRONG = Verdict.DEGRADED.exit_code
 
@@ -113,6 +113,6 @@ def check_all(observed: Observed, without: Without | None = None) -> CheckReport
         Checked(check, ranked(check.find(observed)))
         if check in (CLUSTER, login.CHECK)  # these two cover unreachable hosts as well
         else Checked(check, ranked(check.find(observed)), away, len(away) == len(nodes))
-        for check in ALL
+        for check in (*ALL, *([kubernetes.CHECK] if kubernetes.is_applicable(observed.conclusion) else []))
     )
     return CheckReport(observed, checked, without)

@@ -9,13 +9,14 @@ containers have those variables, and etcdctl 3.4 and later dies of one that an o
 from __future__ import annotations
 
 import re
+from base64 import b64decode
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Protocol
 
 from fleetrecover import limits
 from fleetrecover.commands.base import Action, Probe
-from fleetrecover.commands.shell import join, quote
+from fleetrecover.commands.shell import join, printf, quote
 from fleetrecover.etcd import etcdctl as answers
 from fleetrecover.etcd.membership import Member, hex_id
 from fleetrecover.model import Command, Result
@@ -57,6 +58,9 @@ ALARMED = "Active Alarm(s)"
 
 NO_HASHKV = ("unknown flag: --rev", "unknown method HashKV")
 """What etcdctl 3.2, and etcd 3.2 through a newer etcdctl, answer to `endpoint hashkv`."""
+
+KEY_PAGE = 5000
+"""Keys in one page of a listing without values: about 1 MB of JSON."""
 
 KEYS_PER_PAGE = 500
 """As many as Kubernetes' own clients list at once: etcd and etcdctl hold one page in memory."""
@@ -263,6 +267,26 @@ class Etcdctl:
         """How many keys there are, which etcd counts whatever the limit is; linearizable."""
         words = ["get", "", "--prefix", "--limit=1", "--keys-only"]
         return Probe(self.question("key-count", words, timeout=limits.COUNT), lambda r: answers.parse_count(r.text))
+
+    def revision(self) -> Probe[int]:
+        """The cluster's revision, by a linearizable read."""
+        asked = self.question("revision", ["get", "health", "--keys-only"])
+        return Probe(asked, lambda r: answers.parse_get(r.text).header.revision)
+
+    def keys_from(self, start: bytes, revision: int) -> Probe[tuple[int, list[tuple[bytes, int]]]]:
+        """The member's revision, and up to KEY_PAGE keys at `revision` (0: the current one), each with its mod_revision.
+
+        It needs no quorum and reads no values. An argument cannot hold a NUL, so the page may begin before `start`.
+        """
+        words = ["get", "--from-key", "--keys-only", "--consistency=s", f"--limit={KEY_PAGE}", f"--rev={revision}"]
+        get, first = join(self.words(words, timeout=limits.COUNT)), printf(start.partition(b"\0")[0])
+
+        def parse(result: Result) -> tuple[int, list[tuple[bytes, int]]]:
+            page = answers.parse_get(result.text)
+            return page.header.revision, list(zip(map(b64decode, page.keys), page.mod_revisions, strict=True))
+
+        timeout = limits.COUNT + limits.ETCDCTL_MORE
+        return Probe(Command("key-page", f'{get} -- "$({first})"\n', timeout=timeout, shown=f"{get} KEY\n"), parse)
 
     def add(self, name: str, peer_urls: Sequence[str], *, learner: bool) -> Action:
         """Add a member, as a learner where etcd knows them (3.4 and later)."""

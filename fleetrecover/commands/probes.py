@@ -14,6 +14,7 @@ from typing import Any
 
 from fleetrecover import bounds, limits
 from fleetrecover._compat import keep_old_names
+from fleetrecover.commands import kubernetes
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.environment import THROUGH, WHO
 from fleetrecover.commands.inspect import inspected, is_up, restart_policy
@@ -37,6 +38,7 @@ class Machine:
     uid: int
     boot: str = ""
     through: str = ""
+    api_server: bool = False
 
 
 def machine() -> Probe[Machine]:
@@ -45,7 +47,7 @@ def machine() -> Probe[Machine]:
         'say() { x=; [ ! -r "$2" ] || read -r x < "$2" || :; printf \'%s\\n\' "$1=$x"; }\n'
         "say hostname /proc/sys/kernel/hostname\nsay machine /etc/machine-id\nsay boot /proc/sys/kernel/random/boot_id\n"
         "echo clock=$(date +%s.%N)\necho uid=$(id -u)\n"
-        f"echo through=${THROUGH}\n"
+        f"echo through=${THROUGH}\n{kubernetes.DETECT}"
     )
 
     def parse(result: Result) -> Machine:
@@ -58,6 +60,7 @@ def machine() -> Probe[Machine]:
             int(_number(values.get("uid", "0"))),
             values.get("boot", ""),
             values.get("through", ""),
+            "api-server" in values,
         )
 
     return Probe(Command("machine", script, timeout=limits.PEEK), parse)

@@ -525,6 +525,18 @@ def walk_buckets(read: ReadPages, source: str = "db") -> Iterator[tuple[bytes, I
         yield name, _contents(tree, read, tree.bucket(value))
 
 
+def key_revisions(read: ReadPages, source: str = "db") -> Iterator[tuple[bytes, int | None]]:
+    """Yield the key and the revision of every stored write, oldest first. A deletion has the revision None.
+
+    The values of the bucket `key` are mvccpb.KeyValue {1 key, …}. Raises FormatError.
+    """
+    for name, rows in walk_buckets(read, source):
+        for revision, value in rows if name == b"key" else ():
+            key = next((field.data for field in protobuf.fields(value, source=source) if field.number == 1), b"")
+            main = _revision(revision, "a key of the bucket `key`", source)
+            yield key, None if len(revision) == 18 else main
+
+
 def _contents(tree: _Tree, read: ReadPages, bucket: _Bucket) -> Iterator[tuple[bytes, bytes]]:
     for page in tree.leaves(read, bucket):
         for flags, key, value in tree.pairs(page):

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 
 from fleetrecover import __version__
 from fleetrecover.apply.events import Events
+from fleetrecover.checks.kubernetes import with_kubernetes
 from fleetrecover.cluster.declared_dead import resolved, ssh_responds
 from fleetrecover.cluster.histories import possibly_ahead
 from fleetrecover.cluster.interrupted import close_stale
@@ -16,6 +17,7 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.commands import probes
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.kubernetes import judge_kubernetes
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
 from fleetrecover.errors import Refused, Undetermined
@@ -27,6 +29,7 @@ from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.snapshots import advice
 from fleetrecover.survey.collect import take_survey
+from fleetrecover.survey.kubernetes import query_control_plane
 from fleetrecover.survey.reader import NodeReader, ReadCache
 from fleetrecover.survey.verify import take_hashes
 from fleetrecover.util.clock import now
@@ -178,4 +181,5 @@ def concluded(
     With `wish`, also check that `recover` would do what the diagnosis promises.
     """
     hashes = take_hashes(survey, transport) if diagnosis.verdict is Verdict.HEALTHY else None
-    return combine(survey, diagnosis, hashes, wish)
+    health = judge_kubernetes(survey, query_control_plane(survey, transport))
+    return with_kubernetes(combine(survey, diagnosis, hashes, wish), health)

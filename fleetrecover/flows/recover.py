@@ -14,17 +14,21 @@ from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.handlers import RECOVER
 from fleetrecover.apply.membership import remove_failed_learner
 from fleetrecover.apply.start import let_go
+from fleetrecover.checks.kubernetes import with_kubernetes
 from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.histories import SeenRevision
 from fleetrecover.cluster.interrupted import close_stale
 from fleetrecover.cluster.leaders import leading
+from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.diagnosis.kubernetes import judge_kubernetes
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.reachability import Again
 from fleetrecover.diagnosis.verification import Expectation, Verification, best_seen, expectation
 from fleetrecover.errors import CheckFailed, Degraded, FleetRecoverError, Held, Refused, StoppedPartWay, Undetermined
 from fleetrecover.facts import RESEED, NodeFacts, Proof, Survey, settle
+from fleetrecover.flows.losses import losses_of_choice
 from fleetrecover.flows.observe import RecoverEnvironment, concluded, look
 from fleetrecover.flows.session import Flow, NothingToDo, Observation, RunHandle, carry_out, hold_nodes
 from fleetrecover.planning.agreement import check_agreement
@@ -37,6 +41,7 @@ from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.records.saved_plan import SavedPlan
 from fleetrecover.steps import FinishRun, Stage
 from fleetrecover.survey.collect import take_survey
+from fleetrecover.survey.kubernetes import query_control_plane
 from fleetrecover.survey.reader import ReadCache
 from fleetrecover.survey.verify import foretell, reads_all, verify
 from fleetrecover.survivor.choice import Choice, ProofKind
@@ -86,8 +91,15 @@ class _Recover(Flow[Planned, RecoveryReport]):
             refuse_other(survey, plan, self.saved)
         return Observation(survey, plan.run, (diagnosis, plan))
 
+    def list_losses(self, seen: Observation[Planned]) -> Losses | None:
+        diagnosis, plan = seen.plan
+        if plan.resumed:
+            return None
+        return losses_of_choice(seen.survey, self.means.transport, diagnosis.choice, self.wish.survivor)
+
     def confirm(self, seen: Observation[Planned]) -> None:
-        self.means.confirm(seen.survey, *seen.plan)
+        diagnosis, plan = seen.plan
+        self.means.confirm(seen.survey, diagnosis, replace(plan, lost_objects=seen.losses))
 
     def compare(self, agreed: Observation[Planned], fresh: Observation[Planned]) -> None:
         refuse_changed(agreed.survey, agreed.plan[1], fresh.survey, fresh.plan[1])
@@ -105,7 +117,7 @@ class _Recover(Flow[Planned, RecoveryReport]):
         }
 
     def work(self, seen: Observation[Planned], grip: RunHandle) -> RecoveryReport:
-        return _Run(self.means, self.wish, grip).go(seen.survey, *seen.plan)
+        return replace(_Run(self.means, self.wish, grip).go(seen.survey, *seen.plan), losses=seen.losses)
 
     def ended(self, result: RecoveryReport) -> Mapping[str, Any]:
         return {"outcome": result.outcome, "report": report_document(result)}
@@ -315,7 +327,8 @@ class _Run:
         if closed and plan.closing is not None:
             applier.stage(noting(plan.closing, proof_of(seen, plan)))
             seen = as_closed(seen, plan.run)
-        told = as_diagnosed(seen, self.wish.dead)
+        kubernetes = judge_kubernetes(seen, query_control_plane(seen, self.means.transport), just_recovered=True)
+        told = with_kubernetes(as_diagnosed(seen, self.wish.dead), kubernetes)
         proof = proof_of(seen, plan)
         revisions = [*([proof.revision] if proof else []), *([self.seen.revision] if self.seen else [])]
         return RecoveryReport(
@@ -325,7 +338,7 @@ class _Run:
             survivor=choice,
             revision_before=max(revisions, default=None),
             revision_after=judgement.revision,
-            judgement=judgement,
+            judgement=replace(judgement, checks=(*judgement.checks, *kubernetes.checks)),
             seconds_to_writable=None if self.writable is None else round(self.writable - begun, 1),
             seconds_to_whole=round(whole - begun, 1),
             outcomes=tuple(self.outcomes),
@@ -399,7 +412,7 @@ def judged(report: RecoveryReport) -> RecoveryReport:
             f"{stands}, {worth(report.survivor)}; what remains: {rest}" + (f" (the check says: {bad})" if bad else ""),
             hint=report.again,
         )
-    elif judgement is not None and not judgement.ok:
+    elif judgement is not None and not judgement.ok and report.outcome != "recovered":  # else only Kubernetes failed
         again = "`fleetrecover verify` looks again; the same command again goes on where something is missing"
         cure = next((check.cure for check in judgement.checks if not check.ok and check.cure), again)
         error = CheckFailed(f"everything was done, but the final check failed: {bad}", hint=cure)

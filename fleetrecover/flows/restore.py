@@ -25,6 +25,7 @@ from fleetrecover.apply.restore import send_snapshot
 from fleetrecover.apply.start import let_go
 from fleetrecover.cluster.declared_dead import resolved
 from fleetrecover.cluster.instances import noun_for, own_of
+from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.cluster.runs import find_open_run
@@ -46,6 +47,7 @@ from fleetrecover.errors import (
     Undetermined,
 )
 from fleetrecover.facts import Definition, NodeFacts, Proof, Survey
+from fleetrecover.flows.losses import losses_of_restore
 from fleetrecover.flows.session import CHANGED, Flow, Observation, RunHandle, carry_out, new_run, unless_held
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning import restore as r
@@ -108,6 +110,7 @@ class RestoreReport:
     seconds_to_whole: float
     outcomes: tuple[StepResult, ...] = ()
     failures: Mapping[str, FleetRecoverError] = field(default_factory=dict)
+    losses: Losses | None = None
 
 
 def restore(means: RestoreEnvironment, wanted: RestoreOptions) -> RestoreReport:
@@ -127,8 +130,14 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
         survey, plan = self.looker.look(run, token)
         return Observation(survey, plan.run, plan)
 
+    def list_losses(self, seen: Observation[RestorePlan]) -> Losses | None:
+        # In a resumed restore, the data in place may already be the snapshot's.
+        if seen.plan.resumed or self.looker.file is None:
+            return None
+        return losses_of_restore(seen.survey, self.means.transport, seen.plan.chosen.name, self.looker.file.path)
+
     def confirm(self, seen: Observation[RestorePlan]) -> None:
-        self.means.confirm(seen.survey, seen.plan)
+        self.means.confirm(seen.survey, replace(seen.plan, lost_objects=seen.losses))
 
     def compare(self, agreed: Observation[RestorePlan], fresh: Observation[RestorePlan]) -> None:
         if r.fingerprint(fresh.survey, fresh.plan) != r.fingerprint(agreed.survey, agreed.plan):
@@ -148,7 +157,7 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
         }
 
     def work(self, seen: Observation[RestorePlan], grip: RunHandle) -> RestoreReport:
-        return _Run(self.means, self.looker, grip).work(seen.survey, seen.plan)
+        return replace(_Run(self.means, self.looker, grip).work(seen.survey, seen.plan), losses=seen.losses)
 
     def ended(self, result: RestoreReport) -> Mapping[str, Any]:
         return {

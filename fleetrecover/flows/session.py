@@ -16,17 +16,19 @@ import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from typing import Any, Generic, Protocol, TypeVar
 
 from fleetrecover import limits
 from fleetrecover.apply.events import Events
 from fleetrecover.apply.lease import NodeLease, make_holder
+from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.errors import Refused, Undetermined, changing
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.model import Fleet, Transport
+from fleetrecover.records.documents import losses_field
 from fleetrecover.records.journal import Journal
 from fleetrecover.survey.reader import ReadCache
 
@@ -67,6 +69,7 @@ class Observation(Generic[P]):
     survey: Survey
     run: str
     plan: P
+    losses: Losses | None = None
 
 
 @dataclass(frozen=True)
@@ -99,6 +102,10 @@ class Flow(ABC, Generic[P, R]):
     @abstractmethod
     def look(self, agreed: Observation[P] | None) -> Observation[P] | NothingToDo[R]:
         """Survey the nodes and plan. The second call gets the confirmed observation. Raises Refused, Undetermined."""
+
+    def list_losses(self, seen: Observation[P]) -> Losses | None:
+        """Return the objects that the plan gives up, if it gives up data. It is called once, before the prompt."""
+        return None
 
     @abstractmethod
     def confirm(self, seen: Observation[P]) -> None:
@@ -134,6 +141,7 @@ def carry_out(flow: Flow[P, R], means: Environment) -> R:
     agreed = flow.look(None)
     if isinstance(agreed, NothingToDo):
         return agreed.result
+    agreed = replace(agreed, losses=flow.list_losses(agreed))
     flow.confirm(agreed)
 
     def just_seen() -> bool:
@@ -149,7 +157,9 @@ def carry_out(flow: Flow[P, R], means: Environment) -> R:
         if isinstance(fresh, NothingToDo):
             return fresh.result
         flow.compare(agreed, fresh)
-        with recorded(means.fleet.cluster, fresh.run, flow.command, flow.begun(fresh), flow.stopped) as journal:
+        fresh = replace(fresh, losses=agreed.losses)
+        record = {**flow.begun(fresh), **losses_field(fresh.losses)}
+        with recorded(means.fleet.cluster, fresh.run, flow.command, record, flow.stopped) as journal:
             with changing():
                 result = flow.work(fresh, RunHandle(journal, held.token))
             journal.write("end", **flow.ended(result))

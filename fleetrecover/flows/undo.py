@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.events import Events
 from fleetrecover.apply.handlers import UNDO
+from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.cluster.runs import find_run
 from fleetrecover.commands.restore import RestoreState, restore_state
@@ -29,6 +30,7 @@ from fleetrecover.errors import (
     Undetermined,
 )
 from fleetrecover.facts import RESTORE, Survey
+from fleetrecover.flows.losses import losses_of_undo
 from fleetrecover.flows.session import Flow, NothingToDo, Observation, RunHandle, carry_out, unless_held
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning import undo as u
@@ -67,6 +69,7 @@ class UndoReport:
     written_since: int | None = 0
     outcomes: tuple[StepResult, ...] = ()
     notes: tuple[str, ...] = ()
+    losses: Losses | None = None
 
 
 def undo(means: UndoEnvironment, wanted: str, accepted: AcceptedLoss | None = None) -> UndoReport:
@@ -97,8 +100,13 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
             _refuse_blind(plan, self.accepted)
             return Observation(survey, run, plan)
 
+    def list_losses(self, seen: Observation[u.UndoPlan]) -> Losses | None:
+        if seen.plan.agreed or seen.plan.written_since == 0:
+            return None
+        return losses_of_undo(seen.survey, self.means.transport, seen.run)
+
     def confirm(self, seen: Observation[u.UndoPlan]) -> None:
-        self.means.confirm(seen.survey, seen.plan)
+        self.means.confirm(seen.survey, replace(seen.plan, lost_objects=seen.losses))
 
     def compare(self, agreed: Observation[u.UndoPlan], fresh: Observation[u.UndoPlan]) -> None:
         if not _same(agreed.plan, fresh.plan):
@@ -112,7 +120,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
     def work(self, seen: Observation[u.UndoPlan], grip: RunHandle) -> UndoReport:
         worker = _worker(self.means, seen.survey, grip.token, grip.journal)
         failed = worker.run_past_failures(seen.plan.stages)
-        return _judge_undo(self.means, seen.plan, worker, failed)
+        return replace(_judge_undo(self.means, seen.plan, worker, failed), losses=seen.losses)
 
     def ended(self, result: UndoReport) -> Mapping[str, Any]:
         return {"outcome": result.outcome, "written_since": result.written_since}

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum, auto
 
+from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.steps import Stage, Step
 
@@ -52,6 +53,7 @@ class Plan:
     method: Method | None = None
     undoable: bool = True
     left_out_reasons: Mapping[str, LeftOutReason] = field(default_factory=dict)
+    lost_objects: Losses | None = None  # set for the prompt only
 
     @property
     def postponed(self) -> dict[str, str]:

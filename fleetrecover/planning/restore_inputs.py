@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.members import ClusterMember, host_of_url
 from fleetrecover.cluster.runs import ActiveRun as RunUnderWay
 from fleetrecover.commands.restore import RestoreState, RestoreTool
@@ -80,6 +81,7 @@ class RestorePlan:
     left_out: Mapping[str, str] = field(default_factory=dict)
     notes: tuple[str, ...] = ()
     resumed: bool = False
+    lost_objects: Losses | None = None  # set for the prompt only
 
     @property
     def steps(self) -> tuple[Step, ...]:

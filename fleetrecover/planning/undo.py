@@ -15,6 +15,7 @@ from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.distributions import server_directory
 from fleetrecover.cluster.instances import called, noun_for
 from fleetrecover.cluster.lineage import undo_change
+from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.run_data import moves
 from fleetrecover.cluster.runs import kind_of, run_of
@@ -83,6 +84,7 @@ class UndoPlan:
     silent: tuple[str, ...] = ()
     hides: str = ""
     instead: str = ""
+    lost_objects: Losses | None = None  # set for the prompt only
 
     @property
     def blind(self) -> bool:
@@ -204,6 +206,7 @@ def make_undo(survey: Survey, run: str, states: Mapping[str, RestoreState] | Non
         serves_on=names,
         serving=bool(survey.healthy),
         silent=tuple(node.name for node in survey.nodes if not ssh_responds(node) and any(n.log for n in survey.nodes)),
+        lost_objects=None,
         **left_behind(survey, run),
     )
 

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from fleetrecover.cluster.instances import named_container, own_container
+from fleetrecover.cluster.losses import Effect, Losses
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.cluster.supervisors import manager_of
 from fleetrecover.diagnosis.finding import Finding
@@ -275,6 +276,38 @@ def report_document(report: RecoveryReport) -> dict[str, Any]:
         "missing": list(report.missing),
         "next": report.next or None,
         "steps": [outcome_document(outcome) for outcome in report.outcomes],
+        **losses_field(report.losses),
+    }
+
+
+def losses_field(losses: Losses | None) -> dict[str, Any]:
+    """Return the key `losses` of a document, or nothing if no data is given up."""
+    return {} if losses is None else {"losses": losses_document(losses)}
+
+
+def losses_document(losses: Losses) -> dict[str, Any]:
+    """Return the objects that a run gives up, by effect, namespace and kind."""
+    return {
+        "source": losses.source,
+        "target": losses.target,
+        "totals": {
+            effect.value: sum(count for group, count in losses.counts.items() if group.effect is effect)
+            for effect in Effect
+        },
+        "groups": [
+            {
+                "effect": group.effect.value,
+                "kind": group.kind,
+                "namespace": group.namespace or None,
+                "prefix": group.prefix or None,
+                "count": count,
+                "names": list(losses.names.get(group, ())),
+            }
+            for group, count in losses.counts.items()
+        ],
+        "heartbeats": losses.heartbeats,
+        "notes": list(losses.notes),
+        "problem": losses.problem or None,
     }
 
 

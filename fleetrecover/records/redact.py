@@ -119,6 +119,17 @@ def redacted(survey: Survey, redactor: Redactor) -> Survey:
     return made
 
 
+def without_object_names(document: Any) -> Any:
+    """Return a JSON document whose lists of losses keep only their totals. Namespaces and custom kinds are names too."""
+    if isinstance(document, list):
+        return [without_object_names(each) for each in document]
+    if not isinstance(document, dict):
+        return document
+    if "groups" in document and "totals" in document:
+        return {**document, "groups": [], "problem": "(hidden)" if document.get("problem") else None}
+    return {key: without_object_names(value) for key, value in document.items()}
+
+
 def _no_keys(ssh: SshSettings) -> SshSettings:
     return replace(ssh, key=None, known_hosts=None, gateway=None, gateway_key=None)
 

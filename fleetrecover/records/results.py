@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.errors import FleetRecoverError
@@ -58,6 +59,7 @@ class RecoveryReport:
     method: str | None = None
     excluded: tuple[Excluded, ...] = ()
     again: str = "when that is mended, run the same command again"
+    losses: Losses | None = None
 
     @property
     def keeps(self) -> bool:

@@ -13,6 +13,7 @@ from fleetrecover.facts import RESEED, Survey
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.restore_inputs import RestorePlan
 from fleetrecover.report.data_loss import data_loss
+from fleetrecover.report.losses import prompt_rows
 from fleetrecover.report.overview import COLOURS, print_labelled
 from fleetrecover.report.tables import prose
 from fleetrecover.steps import AdoptSeed, Fence, StopNeighbours, StopUnit
@@ -35,6 +36,7 @@ def consequences(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> list[tuple
     """Return the labelled lines of the summary."""
     return [
         ("Data loss", data_loss(survey, diagnosis)),
+        *((label, [text]) for label, text in prompt_rows(plan.lost_objects)),
         ("Downtime", [_downtime(survey, plan)]),
         ("Changes", [_changes(plan)]),
         *(("Left out", [f"{name}: {why.removeprefix(f'{name}: ')}"]) for name, why in plan.left_out.items()),
@@ -98,6 +100,7 @@ def restore_word(survey: Survey, plan: RestorePlan) -> tuple[tuple[str, str], ..
             f"{chosen.name} from {chosen.source}, revision {chosen.revision}, on {_names(plan.targets, 'host')}",
         ),
         ("Data loss", lost + (f": {counted(behind, 'revision')} at least" if behind > 0 else "")),
+        *prompt_rows(plan.lost_objects),
         ("Downtime", _downtime(survey, plan)),
     )
 

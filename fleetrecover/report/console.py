@@ -27,6 +27,7 @@ from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.report.advice import advice_for, without_recover
 from fleetrecover.report.data_loss import after_recovery
 from fleetrecover.report.fit import Cut, fitting
+from fleetrecover.report.losses import print_all, print_objects
 from fleetrecover.report.outcomes import MARKS, check_mark, outcome_name, shortfall
 from fleetrecover.report.overview import UNREACHABLE, print_labelled
 from fleetrecover.report.progress import StageProgress
@@ -168,6 +169,7 @@ def print_plan(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *
         prose(out, f"Left out: {name}: {_unprefixed(name, why)}")
     for note in plan.notes:
         prose(out, f"Note: {note}")
+    print_all(out, plan.lost_objects)
 
 
 def print_nothing_to_do(out: Console, survey: Survey, diagnosis: Diagnosis) -> None:
@@ -405,6 +407,7 @@ def print_story(out: Console, story: Timeline) -> None:
                 prose(out, f"survivor: {choice.get('name')}: {choice.get('why')}", first="  ")
                 read = f"{choice.get('logs_read')} of {choice.get('logs_needed')} logs needed"
                 prose(out, f"proof: {choice.get('proof')}, {read}", first="  ")
+        print_objects(out, session.losses)
         stage = None
         for act in session.acts:
             if act.stage != stage:

@@ -10,6 +10,7 @@ from typing import Any
 from xml.etree.ElementTree import Element, SubElement, tostring
 
 from fleetrecover.language.pages import told_page
+from fleetrecover.report import losses
 from fleetrecover.report.outcomes import check_mark, outcome_name
 from fleetrecover.report.summary import kept, summary
 from fleetrecover.report.svg import before_and_after, timeline
@@ -107,6 +108,11 @@ def _session(body: Element, session: Session, number: int, of: int) -> None:
     )
     if session.diagnosis:
         _diagnosis(body, session.diagnosis)
+    if session.losses:
+        SubElement(body, "h3").text = losses.heading(session.losses)
+        _facts(body, losses.summary_rows(session.losses))
+        if objects := losses.object_rows(session.losses):
+            _table(body, losses.COLUMNS, objects)
     if session.report.get("checks"):
         SubElement(body, "h3").text = "The final check"
         rows = [(check_mark(c), c.get("name"), c.get("detail")) for c in session.report["checks"]]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
+from fleetrecover.report import losses
 from fleetrecover.report.outcomes import check_mark
 from fleetrecover.report.summary import kept, summary
 from fleetrecover.report.timeline import Session, Timeline
@@ -47,6 +48,11 @@ def _session(session: Session, number: int, of: int) -> Iterator[str]:
     yield f"begun {plain(session.begun)}" + (f", ended {plain(session.ended)}" if session.ended else "")
     if session.error:
         yield from ("", f"**{plain(session.error)}**")
+    if session.losses:
+        yield from ("", f"### {plain(losses.heading(session.losses))}", "")
+        yield from (f"- **{title}**: {plain(text)}" for title, text in losses.summary_rows(session.losses))
+        if objects := losses.object_rows(session.losses):
+            yield from ("", *_table(losses.COLUMNS, objects))
     if session.acts:
         rows = [
             (act.node, name_of(act.step), "" if act.seconds is None else f"{act.seconds:.1f}", act.result)

@@ -8,10 +8,11 @@ from typing import TYPE_CHECKING, Any
 from rich.console import Console
 from rich.markup import escape
 
-from fleetrecover.records.documents import SCHEMA, checks_document
+from fleetrecover.records.documents import SCHEMA, checks_document, losses_field
 from fleetrecover.report.confirmation import restore_word
 from fleetrecover.report.console import print_judgement, print_lines, print_stages
 from fleetrecover.report.fit import Cut, fitting
+from fleetrecover.report.losses import print_all
 from fleetrecover.report.outcomes import outcome_name, shortfall
 from fleetrecover.report.tables import Column, print_table, prose
 from fleetrecover.report.tables import Row as TableRow
@@ -188,6 +189,8 @@ def print_restore_plan(out: Console, survey: Survey, plan: RestorePlan, *, comma
             prose(to, f"Left out: {name}: {why}", first=" ")
         for note in plan.notes:
             prose(to, f"Note: {note}", first=" ")
+        if commands:
+            print_all(to, plan.lost_objects)
         print_lines(to, restore_word(survey, plan))
 
     fitting(out, show, iter(()) if commands else iter((Cut(steps=True),)))
@@ -232,6 +235,7 @@ def restored_document(cluster: str, report: RestoreReport) -> dict[str, Any]:
         "seconds_to_writable": report.seconds_to_writable,
         "seconds_to_whole": report.seconds_to_whole,
         "checks": checks_document(report.judgement),
+        **losses_field(report.losses),
         "steps": [
             {
                 "step": outcome.step,

@@ -15,7 +15,7 @@ from typing import Any
 
 from fleetrecover import __version__
 from fleetrecover.records.journal import read_events
-from fleetrecover.records.redact import Redactor, changed
+from fleetrecover.records.redact import Redactor, changed, without_object_names
 from fleetrecover.report import timeline
 from fleetrecover.report.html import render
 from fleetrecover.util.text import dumps
@@ -27,7 +27,7 @@ addresses, are replaced, the same by the same everywhere. Paths, versions, times
 
 def files_of(journal: Path) -> dict[str, str]:
     """Return the archive's redacted files by name. Raises InputError if the journal cannot be read."""
-    events, cluster = read_events(journal), journal.parent.name
+    events, cluster = without_object_names(read_events(journal)), journal.parent.name
     redactor = Redactor.of_documents(cluster, events)
     shown: list[dict[str, Any]] = changed(events, redactor)
     told = timeline.tell(journal.stem, redactor(cluster), shown)

@@ -54,6 +54,7 @@ class Session:
     diagnosis: Mapping[str, Any] = field(default_factory=dict)
     plan: Mapping[str, Any] = field(default_factory=dict)
     report: Mapping[str, Any] = field(default_factory=dict)
+    losses: Mapping[str, Any] = field(default_factory=dict)
 
     @property
     def told(self) -> str:
@@ -109,6 +110,7 @@ def _session(events: list[Mapping[str, Any]]) -> Session:
         diagnosis=begun.get("diagnosis") or {},
         plan=begun.get("plan") or {},
         report=end.get("report") or {},
+        losses=begun.get("losses") or {},
     )
 
 
@@ -177,6 +179,7 @@ def document(story: Timeline) -> dict[str, Any]:
                 "diagnosis": dict(session.diagnosis) or None,
                 "plan": dict(session.plan) or None,
                 "report": dict(session.report) or None,
+                **({"losses": dict(session.losses)} if session.losses else {}),
                 "steps": [
                     {
                         "at": act.at,

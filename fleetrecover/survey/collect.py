@@ -327,6 +327,7 @@ def _first_look(fleet: Fleet, reader: NodeReader, memory: ReadCache, *, logs: bo
         containers=containers or (),
         images=frozenset(i for c in containers or () for i in (c.image, c.image_id)),
         helpers=rt.helpers(listed),
+        api_server=who is not None and who.api_server,
     )
 
 

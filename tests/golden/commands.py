@@ -18,6 +18,7 @@ from fleetrecover.commands import (
     etcdctl,
     evidence,
     inspect,
+    kubernetes,
     pods,
     probes,
     restore,
@@ -188,6 +189,7 @@ def _probes() -> Iterator[Made]:
     yield "file_bytes", p.file_bytes(SHELL_ODD)
     yield "file_bytes bounded", p.file_bytes("/f", 100)
     yield "machine", p.machine()
+    yield "api_server", kubernetes.api_server()
     yield "missing_files", p.missing_files(["/a", SHELL_ODD])
     yield "ranges", p.ranges("/f", [(0, 1000), (4096, 5)])
     yield (

@@ -16,6 +16,7 @@ from unittest import mock
 
 import fleetrecover.cli.subcommands.snapshot
 import fleetrecover.flows.check
+import fleetrecover.flows.losses
 import fleetrecover.flows.observe
 import fleetrecover.flows.recover
 import fleetrecover.flows.restore
@@ -30,6 +31,7 @@ import fleetrecover.survey.verify
 from fleetrecover.checks.base import Observed, SnapshotSeen
 from fleetrecover.cli import context, root
 from fleetrecover.cli.context import settings
+from fleetrecover.cluster.losses import Effect, Losses, summarize
 from fleetrecover.commands.restore import RestoreState, RestoreTool
 from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.facts import Survey, WorkDir
@@ -113,6 +115,12 @@ def _observed(situation: Situation) -> Callable[..., Observed]:
     return observe
 
 
+def _compared(_survey: Survey, _transport: object, source: Any, target: Any) -> Losses:
+    """The same two objects, whichever databases are compared."""
+    keys = (b"/registry/deployments/shop/web", b"/registry/secrets/shop/key")
+    return summarize(source.label, target.label, [(key, Effect.REMOVED) for key in keys])
+
+
 def _exchanged(situation: Situation) -> Iterator[tuple[Any, str, Any]]:
     """Module, name and what stands there instead."""
 
@@ -136,6 +144,7 @@ def _exchanged(situation: Situation) -> Iterator[tuple[Any, str, Any]]:
     yield observe, "settled_survey", lambda fleet, transport, *_: settled(fleet, transport, lambda _s: None)
     yield observe, "look_at_work_dir", lambda *_: situation.work_dir
     yield undo, "look_at_kept", lambda found, *_: found
+    yield fleetrecover.flows.losses, "_compare", _compared
     yield undo, "NodeReader", type("States", (_States,), {"situation": situation})
     yield secrets, "token_hex", lambda _n=8: "70ce"
     yield restore._Looker, "states", lambda *_: dict(situation.states)

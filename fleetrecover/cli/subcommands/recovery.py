@@ -117,10 +117,11 @@ def plan(
     origin: From = None,
 ) -> None:
     """Every step with its exact commands; read only."""
+    from fleetrecover.flows.losses import losses_of_choice
     from fleetrecover.flows.observe import look
-    from fleetrecover.records.documents import plan_document
+    from fleetrecover.records.documents import losses_field, plan_document
     from fleetrecover.records.saved_plan import plan_text
-    from fleetrecover.report.console import print_nothing_to_do, print_plan
+    from fleetrecover.report.console import print_plan
     from fleetrecover.util.files import write_private
 
     wish = recover_options(dead, survivor, work_dir, method, writable_first=writable_first)
@@ -131,20 +132,17 @@ def plan(
     else:
         with open_fleet() as (fleet, transport):
             found, diagnosis, made = look(environment(fleet, transport, None), wish)
+            if made is not None and not made.resumed:
+                made = replace(made, lost_objects=losses_of_choice(found, transport, diagnosis.choice, wish.survivor))
     if made is None:
-        if settings.json:
-            nothing: list[str] = []
-            base = {"schema": 1, "cluster": found.fleet.cluster, "remedy": diagnosis.remedy.value, "method": None}
-            print_json(base | {"excluded": nothing, "stages": nothing})
-        else:
-            print_nothing_to_do(settings.out, found, diagnosis)
+        _print_empty_plan(found, diagnosis)
         return
     document = plan_document(found, diagnosis, made)
     if output is not None:
         write_private(output, plan_text(document))
         say(f"saved to {output}; `fleetrecover recover --plan {shlex.quote(str(output))}` does just this or nothing")
     if settings.json:
-        print_json(document)
+        print_json(document | losses_field(made.lost_objects))
     else:
         from fleetrecover.report.terminal import paged
 
@@ -154,6 +152,16 @@ def plan(
 
         first = re.sub(r"`(fab [\w-]+)`", rf"`\1{settings.by_hand}`", what_next(made, ()))
         say(first)
+
+
+def _print_empty_plan(found: Survey, diagnosis: Diagnosis) -> None:
+    from fleetrecover.report.console import print_nothing_to_do
+
+    if settings.json:
+        base = {"schema": 1, "cluster": found.fleet.cluster, "remedy": diagnosis.remedy.value, "method": None}
+        print_json({**base, "excluded": [], "stages": []})
+    else:
+        print_nothing_to_do(settings.out, found, diagnosis)
 
 
 @app.command()

@@ -194,14 +194,18 @@ def _means(fleet: Any, transport: Any, yes: str | None, of: Sequence[str] = ()) 
 
 def _show_undo(survey: Any, plan: Any) -> None:
     """Print the undo plan, with the warnings last."""
-    from fleetrecover.report.console import print_stages
+    from fleetrecover.report.console import print_lines, print_stages
     from fleetrecover.report.fit import Cut, fitting
+    from fleetrecover.report.losses import print_all, prompt_rows
     from fleetrecover.report.tables import prose
 
     def show(to: Any, cut: Cut) -> None:
         print_stages(to, plan.stages, steps=not cut.steps, commands_of=survey.fleet if settings.verbose else None)
         for warning in plan.warnings:
             prose(to, f"WARNING: {warning}", style="bold red")
+        if plan.lost_objects is not None:
+            print_all(to, plan.lost_objects if settings.verbose else None)
+            print_lines(to, prompt_rows(plan.lost_objects))
 
     fitting(settings.err, show, iter(()) if settings.verbose else iter((Cut(steps=True),)))
 
@@ -233,6 +237,8 @@ def _show_clean(survey: Any, plans: Sequence[Any]) -> None:
 
 
 def _document(done: Any) -> dict[str, Any]:
+    from fleetrecover.records.documents import losses_field
+
     return {
         "schema": 1,
         "run": done.run,
@@ -241,6 +247,7 @@ def _document(done: Any) -> dict[str, Any]:
         "bytes": done.bytes,
         "written_since": done.written_since,
         "notes": list(done.notes),
+        **losses_field(done.losses),
         "steps": [
             {"step": o.step, "node": o.node, "seconds": o.seconds, "detail": o.detail, "ok": o.ok}
             for o in done.outcomes

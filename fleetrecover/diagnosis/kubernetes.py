@@ -1,0 +1,149 @@
+"""Judge the Kubernetes API servers that use this etcd cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from fleetrecover.cluster.members import addresses_of, host_of_url, port_of_url
+from fleetrecover.commands.kubernetes import MANIFEST, ApiServer
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
+from fleetrecover.diagnosis.verification import CheckResult
+from fleetrecover.facts import LiveMember, NodeFacts, Survey
+
+CHECK = "kubernetes"
+READY, LISTS, SERVERS = "API server ready", "API server lists", "--etcd-servers"
+"""The names of the three checks of `verify`."""
+LOOPBACK = frozenset({"127.0.0.1", "localhost", "::1"})
+
+NOT_READY = FindingType(
+    "api-server-not-ready",
+    Severity.WARNING,
+    "the API server on {node} is not ready: {reason}",
+    "read the log of kube-apiserver on {node}; it can take a minute to reconnect after a recovery",
+    check=CHECK,
+)
+AHEAD = FindingType(
+    "api-server-ahead",
+    Severity.ERROR,
+    "the API server on {node} serves lists at version {version}, but etcd is at revision {revision}",
+    "restart kube-apiserver on {node}, then every kubelet, controller and operator that watches it",
+    check=CHECK,
+)
+STALE = FindingType(
+    "etcd-servers-stale",
+    Severity.WARNING,
+    "--etcd-servers of the API server on {node} is {given}, but the members are {members}",
+    "set --etcd-servers={members} for kube-apiserver on {node} and restart it",
+    check=CHECK,
+)
+_STALE_BY_INSTALLER = {
+    "rke": STALE.variant(
+        STALE.message,
+        "in cluster.yml give the role etcd to exactly the nodes {addresses}, then run `rke up` "
+        "(in Rancher, edit the cluster's nodes); the flag becomes --etcd-servers={members}",
+    ),
+    "kubeadm": STALE.variant(
+        STALE.message,
+        "set --etcd-servers={members} in {manifest} on {node}, and the same URLs as etcd.external.endpoints with "
+        "`kubectl -n kube-system edit configmap kubeadm-config`, so that an upgrade keeps them",
+    ),
+}
+NOT_QUERIED = FindingType(
+    "api-server-unknown", Severity.INFO, "the API server on {node} could not be queried: {reason}", check=CHECK
+)
+
+
+@dataclass(frozen=True)
+class ControlPlane:
+    """The API servers by host, and etcd's revision read after their lists (None if that read failed)."""
+
+    servers: Mapping[str, ApiServer] = field(default_factory=dict)
+    revision: int | None = None
+
+
+@dataclass(frozen=True)
+class KubernetesHealth:
+    """The rows for `verify` and the findings behind them. Both are empty if no API server uses this cluster."""
+
+    checks: tuple[CheckResult, ...] = ()
+    findings: tuple[Finding, ...] = ()
+
+
+def judge_kubernetes(survey: Survey, plane: ControlPlane, *, just_recovered: bool = False) -> KubernetesHealth:
+    """Judge the API servers of an available cluster.
+
+    With `just_recovered` an API server that is not ready is reported as unknown, because it needs time to reconnect.
+    """
+    members = next(([m for m in node.members if not m.is_learner] for node in survey.healthy if node.members), [])
+    servers = {name: each for name, each in plane.servers.items() if _uses(survey, name, each, members)}
+    if not servers or not members:
+        return KubernetesHealth()
+    down = [NOT_READY.on(name, reason=each.reason) for name, each in servers.items() if each.ready is False]
+    unknown = [NOT_QUERIED.on(name, reason=each.reason) for name, each in servers.items() if each.ready is None]
+    ahead = [
+        AHEAD.on(name, version=each.list_version, revision=plane.revision)
+        for name, each in servers.items()
+        if plane.revision is not None and (each.list_version or 0) > plane.revision
+    ]
+    stale = [found for name, each in servers.items() for found in _stale(survey, name, each, members)]
+    unlisted = [name for name, each in servers.items() if each.list_version is None or plane.revision is None]
+    flagless = [name for name, each in servers.items() if not each.etcd_servers]
+    waiting, down = (down, []) if just_recovered else ([], down)
+    later = ["run `fleetrecover verify` in a minute"] if waiting else []
+    checks = (
+        _check(READY, down, [*(each.message for each in (*waiting, *unknown)), *later], f"on {', '.join(servers)}"),
+        _check(LISTS, ahead, _not_read(unlisted), f"not ahead of etcd's revision {plane.revision}"),
+        _check(SERVERS, stale, _not_read(flagless), "names the current members"),
+    )
+    return KubernetesHealth(checks, (*ahead, *stale, *down, *unknown))
+
+
+def _not_read(hosts: Sequence[str]) -> list[str]:
+    return [f"could not be checked on {', '.join(hosts)}"] if hosts else []
+
+
+def _check(name: str, failed: Sequence[Finding], unknown: Sequence[str], passed: str) -> CheckResult:
+    if failed:
+        cures = dict.fromkeys(each.advice for each in failed)
+        return CheckResult(name, False, "; ".join(each.message for each in failed), "; ".join(cures))
+    return CheckResult(name, True, "; ".join(unknown) or passed, unknown=bool(unknown))
+
+
+def _uses(survey: Survey, host: str, server: ApiServer, members: Sequence[LiveMember]) -> bool:
+    """Whether the API server may use this cluster. One that is ready and names no member has another etcd, or a proxy."""
+    node = survey.node(host)
+    return not server.ready or any(_names(survey, node, url, each) for url in server.etcd_servers for each in members)
+
+
+def _names(survey: Survey, on: NodeFacts, url: str, member: LiveMember) -> bool:
+    """Whether a URL, used on the host `on`, reaches the member."""
+    home = next((node for node in survey.healthy if node.status and node.status.member_id == member.id), None)
+    hosts = {host_of_url(each) for each in (*member.client_urls, *member.peer_urls)} - LOOPBACK
+    if home is not None:
+        hosts |= _aliases(home) | (LOOPBACK if home.name == on.name else set())
+    return host_of_url(url) in hosts and port_of_url(url) in {port_of_url(each) for each in member.client_urls}
+
+
+def _aliases(node: NodeFacts) -> set[str]:
+    return {*addresses_of(node), node.hostname, node.name} - LOOPBACK
+
+
+def _stale(survey: Survey, host: str, server: ApiServer, members: Sequence[LiveMember]) -> Iterator[Finding]:
+    node, given = survey.node(host), server.etcd_servers
+    started = [member for member in members if member.client_urls]
+    named = {url: [each for each in started if _names(survey, node, url, each)] for url in given}
+    if not given or all(named[url] and host_of_url(url) in LOOPBACK for url in given):
+        return  # kubeadm's stacked topology: each API server uses the member on its own host
+    # A host of the inventory that is not a member now becomes one again at the next `recover`.
+    returning = {alias for each in survey.nodes if not each.healthy for alias in _aliases(each)}
+    gone = [url for url in given if not named[url] and host_of_url(url) not in returning]
+    if gone or any(all(member not in found for found in named.values()) for member in started):
+        urls = sorted(member.client_urls[0] for member in started)
+        yield _STALE_BY_INSTALLER.get(server.installer, STALE).on(
+            host,
+            given=",".join(given),
+            members=",".join(urls),
+            addresses=", ".join(map(host_of_url, urls)),
+            manifest=MANIFEST,
+        )

@@ -1,0 +1,108 @@
+"""Losses in the terms of Kubernetes, as text. It is made from the JSON document, which the journal has too."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from rich.console import Console
+
+from fleetrecover.cluster.losses import OTHER, Losses
+from fleetrecover.records.documents import losses_document
+from fleetrecover.report.tables import prose
+from fleetrecover.util.text import counted
+
+TITLES = {"removed": "Removed", "reverted": "Reverted", "restored": "Comes back"}
+SHOWN = 4
+"""The number of groups that a summary line names."""
+_DERIVED = ("pods", "replicasets", "endpoints", "endpointslices", "controllerrevisions")
+"""Kinds that controllers recreate. A summary names the others first."""
+
+COLUMNS = ("effect", "kind", "namespace or prefix", "names")
+
+Document = Mapping[str, Any]
+
+
+def summary_rows(losses: Document) -> list[tuple[str, str]]:
+    """Return a title and a line for each effect, such as ("Removed", "3 deployments, 1 secret in shop")."""
+    if losses["problem"]:
+        return [("Objects", f"unknown: {losses['problem']}")]
+    rows = [
+        (title, _sentence([group for group in losses["groups"] if group["effect"] == effect], total))
+        for effect, title in TITLES.items()
+        if (total := losses["totals"][effect])
+    ]
+    rows = rows or [("Objects", "none lost, apart from heartbeats" if losses["heartbeats"] else "none lost")]
+    return rows + [("Note", note) for note in losses["notes"]]
+
+
+def object_rows(losses: Document) -> list[tuple[str, str, str, str]]:
+    """Return effect, kind, namespace or prefix, and names for each group."""
+    rows = []
+    for group in losses["groups"]:
+        more = group["count"] - len(group["names"])
+        names = ", ".join([*group["names"], *([f"{more:,} not named"] if more else [])])
+        rows.append((group["effect"], group["kind"], group["namespace"] or group["prefix"] or "", names))
+    return rows
+
+
+def prompt_rows(losses: Losses | None) -> list[tuple[str, str]]:
+    """Return the summary for a prompt, which is empty if no data is given up."""
+    return [] if losses is None else summary_rows(losses_document(losses))
+
+
+def print_objects(out: Console, losses: Document | None) -> None:
+    """Print every object by name."""
+    if not losses or not losses["groups"]:
+        return
+    out.print()
+    prose(out, heading(losses), style="bold")
+    for effect, kind, place, names in object_rows(losses):
+        prose(out, f"{effect} {kind}{f' in {place}' if place else ''}: {names}", first="  ", then=" " * 6)
+
+
+def print_all(out: Console, losses: Losses | None) -> None:
+    """Print every object that a plan gives up."""
+    print_objects(out, None if losses is None else losses_document(losses))
+
+
+def heading(losses: Document) -> str:
+    """Return the title of the full list."""
+    return f"Objects that change when the data of {losses['target']} replaces that of {losses['source']}"
+
+
+def _sentence(groups: Sequence[Document], total: int) -> str:
+    shown = sorted(groups, key=lambda group: (group["kind"] in _DERIVED, -group["count"]))[:SHOWN]
+    places: dict[str, list[str]] = {}
+    for group in shown:
+        place = (
+            f" in {group['namespace']}"
+            if group["namespace"]
+            else f" under {group['prefix']}"
+            if group["prefix"]
+            else ""
+        )
+        places.setdefault(place, []).append(_amount(group["count"], group["kind"]))
+    parts = [", ".join(amounts) + place for place, amounts in places.items()]
+    if more := total - sum(group["count"] for group in shown):
+        parts.append(f"{more:,} more (-v lists them)" if parts else counted(more, "object"))
+    return "; ".join(parts)
+
+
+def _amount(count: int, kind: str) -> str:
+    """Count objects by the plural name of their kind.
+
+    >>> _amount(1, "networkpolicies"), _amount(1, "ingresses"), _amount(1, "widgets.lab.test"), _amount(2, "secrets")
+    ('1 networkpolicy', '1 ingress', '1 widget.lab.test', '2 secrets')
+    """
+    plural, dot, group = kind.partition(".")
+    if count != 1 or kind in ("endpoints", OTHER):
+        return f"{count:,} {kind}"
+    singular = (
+        f"{plural[:-3]}y"
+        if plural.endswith("ies")
+        else plural[:-2]
+        if plural.endswith("sses")
+        else plural.removesuffix("s")
+    )
+    return f"1 {singular}{dot}{group}"

@@ -1,0 +1,21 @@
+"""Listing losses from database files, with the commands run on this machine."""
+
+from fleetrecover.flows.losses import losses_of_restore
+from tests.fakes.local import LocalTransport
+from tests.fakes.surveys import database, node, survey
+
+
+def stopped_member(tmp_path, content):
+    (tmp_path / "member/snap").mkdir(parents=True)
+    (tmp_path / "member/snap/db").write_bytes(content)
+    return survey(node(1, db=database(20), log_path=str(tmp_path / "member")))
+
+
+def test_a_damaged_database_gives_a_reason_and_does_not_block(tmp_path):
+    found = losses_of_restore(stopped_member(tmp_path, b"x" * 8192), LocalTransport(), "s", tmp_path / "unread")
+    assert "not a meta page" in found.problem
+    assert not found.counts
+
+
+def test_no_member_with_data_loses_nothing(tmp_path):
+    assert losses_of_restore(survey(node(1)), LocalTransport(), "s", tmp_path / "unread") is None
