@@ -688,6 +688,7 @@ MOVED: dict[str, dict[str, str]] = {
             "Best=LatestData Found=SnapshotCopy Loss=RestoreLoss Row=SnapshotRow State=SnapshotState"
         )
     },
+    "snapshots.listing": {"snapshots.store": "COUNTED OLD_PART list_local"},
     "snapshots.of_member": {"snapshots.from_member": "END OfMembers=MemberFetcher named_member"},
     "snapshots.restore": {
         "_legacy.appliers": "RestoreApplier",
@@ -696,6 +697,7 @@ MOVED: dict[str, dict[str, str]] = {
     "snapshots.rights": {"snapshots.permissions": "may_not_read refuse_without_snapshots"},
     "snapshots.save": {"snapshots.save": "Saved=SavedSnapshot"},
     "snapshots.schedule": {"snapshots.schedule": "Row=ScheduleRow"},
+    "snapshots.transfer": {"snapshots.store": "obtain obtain_local"},
     "start": {"cli.entry": "GARBAGE GREETINGS collect_seldom greet main"},
     "steps": {"steps.base": "Deeds=ActionStep"},
     "steps.base": {"steps.base": "Deeds=ActionStep"},

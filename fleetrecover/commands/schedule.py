@@ -45,6 +45,11 @@ class SchedulePaths:
         return posixpath.join(self.home, "state")
 
     @property
+    def members(self) -> str:
+        """The members' definitions, which the script copies next to each snapshot."""
+        return posixpath.join(self.home, "members.json")
+
+    @property
     def pid(self) -> str:
         """The number and start time of the loop's process, where there is neither systemd nor cron."""
         return posixpath.join(self.home, "loop.pid")
@@ -129,6 +134,11 @@ once() {
   mv "$onhost" "$dir/.$prefix.part" && chmod 600 "$dir/.$prefix.part" || fail "cannot write to $dir"
   sync
   whole "$dir/.$prefix.part" || fail "it did not read back as it was written"
+  if [ -s "$home/members.json" ]; then # the image is read now: it may have been upgraded since the schedule was installed
+    image=$(@IMAGE@ 2>/dev/null) || image=
+    { printf '{"image":"%s",' "$image"; tail -c +2 "$home/members.json"; } > "$dir/.$file@MEMBERS@" \
+      || { rm -f "$dir/.$file@MEMBERS@"; fail "cannot write to $dir"; }
+  fi
   mv "$dir/.$prefix.part" "$dir/$file" || fail "cannot write to $dir"
   sync
   note saved "$(stat -c %s "$dir/$file") bytes"
@@ -152,7 +162,7 @@ prune() { # only ever after a good one, which counts as the first
   others | while read -r rank f at; do
     n=$((n + 1))
     age=$((now - at))
-    if [ "$n" -gt "$keep" ] || { [ "$for" -gt 0 ] && [ "$age" -gt "$for" ]; }; then rm -f -- "$dir/$f"; fi
+    if [ "$n" -gt "$keep" ] || { [ "$for" -gt 0 ] && [ "$age" -gt "$for" ]; }; then rm -f -- "$dir/$f" "$dir/.$f@MEMBERS@"; fi
   done
 }
 
@@ -166,6 +176,19 @@ esac
 
 PREFIX = "fleetrecover-r_"
 """Names of scheduled snapshots begin so: retention touches no others. A time in RFC 3339 follows."""
+
+
+_MEMBERS = ".members.json"
+
+
+def sidecar_path(snapshot: str) -> str:
+    """Return the file that holds a bare snapshot's member definitions. It is hidden, so no glob takes it for a snapshot.
+
+    >>> sidecar_path("/backups/nightly")
+    '/backups/.nightly.members.json'
+    """
+    directory, name = posixpath.split(snapshot)
+    return posixpath.join(directory, f".{name}{_MEMBERS}")
 
 
 @dataclass(frozen=True)
@@ -202,6 +225,8 @@ def schedule_script(
         "@ONHOST@": quote(on_host),
         "@PREFIX@": quote(PREFIX),
         "@CTL@": means,
+        "@MEMBERS@": _MEMBERS,
+        "@IMAGE@": "true" if cli == ON_HOST else '"$cli" inspect --type container -f "{{.Config.Image}}" "$container"',
         "@TICK@": str(max(1, min(60, wanted.every))),
     }
     # all at once: a value may hold what looks like another mark
@@ -223,12 +248,13 @@ def systemd_units(paths: SchedulePaths, tick: int) -> Mapping[str, str]:
     }
 
 
-def install_schedule(paths: SchedulePaths, script: str, means: str, tick: int) -> Action:
+def install_schedule(paths: SchedulePaths, script: str, means: str, tick: int, members: bytes = b"") -> Action:
     """Put the script on the node and have it run: every minute it looks whether it is due, which survives any reboot."""
     lines = [
         f"mkdir -p {quote(paths.home)} {quote(paths.snapshots)}",
         f"chmod 700 {quote(paths.home)}",
         write_file(paths.script, script.encode(), 0o700),
+        *([write_file(paths.members, members, 0o600)] if members else []),
         # whoever gives it again has seen what there is
         f"if [ -f {quote(paths.state)} ]; then sed -i /^most=/d {quote(paths.state)}; fi",
         *_remove_means(paths),
@@ -268,7 +294,7 @@ def _remove_means(paths: SchedulePaths) -> list[str]:
 
 def remove_schedule(paths: SchedulePaths) -> Action:
     """Take the schedule away. The snapshots stay."""
-    lines = [*_remove_means(paths), f"rm -f {quote(paths.script)}"]
+    lines = [*_remove_means(paths), f"rm -f {quote(paths.script)} {quote(paths.members)}"]
     return snapshot_action(
         "remove-schedule", lines, undo="snapshot schedule", shown=f"remove {paths.script} and what runs it"
     )

@@ -7,16 +7,15 @@ journal and the backup directory with `recover`, so `undo` and `clean` also work
 from __future__ import annotations
 
 import json
-import posixpath
 import secrets
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
 
-from fleetrecover import __version__, bounds, limits
+from fleetrecover import __version__, limits
 from fleetrecover import steps as s
 from fleetrecover.apply.driver import REFUSALS, Driver
 from fleetrecover.apply.events import Events
@@ -24,13 +23,15 @@ from fleetrecover.apply.handlers import RESTORE
 from fleetrecover.apply.restore import send_snapshot
 from fleetrecover.apply.start import let_go
 from fleetrecover.cluster.declared_dead import resolved
-from fleetrecover.cluster.instances import noun_for, own_of
+from fleetrecover.cluster.instances import own_of
 from fleetrecover.cluster.losses import Losses
+from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.commands import probes
 from fleetrecover.commands import snapshots as commands
+from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.restore import RestoreState, RestoreTool, restore_state
 from fleetrecover.diagnosis.advice import on_host, refuse_without_rights
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -46,28 +47,30 @@ from fleetrecover.errors import (
     StoppedPartWay,
     Undetermined,
 )
-from fleetrecover.facts import Definition, NodeFacts, Proof, Survey
+from fleetrecover.facts import NodeFacts, Proof, Survey
 from fleetrecover.flows.losses import losses_of_restore
+from fleetrecover.flows.new_hosts import DefinitionFinder, check_ready
 from fleetrecover.flows.session import CHANGED, Flow, Observation, RunHandle, carry_out, new_run, unless_held
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning import restore as r
+from fleetrecover.planning.new_hosts import Made, data_places
 from fleetrecover.planning.restore_inputs import KIND, ChosenSnapshot, RestoreInputs, RestorePlan
 from fleetrecover.planning.restore_preflight import check_accounted
 from fleetrecover.planning.units import HOLD, TOUCHING
 from fleetrecover.records.documents import stages_document
 from fleetrecover.records.results import StepResult
 from fleetrecover.remote import look_at
-from fleetrecover.runtime import Runtime, runtime_of
+from fleetrecover.runtime import runtime_of
+from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.snapshots.catalogue import select
 from fleetrecover.snapshots.from_member import MemberFetcher, named_member
 from fleetrecover.snapshots.listing import hosts_by_name, list_snapshots, local_file, named_by_path
-from fleetrecover.snapshots.transfer import Obtained, Progress, obtain, obtain_local, silent
+from fleetrecover.snapshots.store import obtain, obtain_local
+from fleetrecover.snapshots.transfer import Obtained, Progress, silent
 from fleetrecover.survey.collect import take_survey
-from fleetrecover.survey.reader import NodeReader
+from fleetrecover.survey.reader import NodeReader, ReadCache
 from fleetrecover.survey.verify import verify
 from fleetrecover.util.clock import now
-from fleetrecover.util.files import read_bytes
-from fleetrecover.util.parsing import load_json
 from fleetrecover.util.signals import scratch
 from fleetrecover.util.text import by_host, counted
 
@@ -95,6 +98,7 @@ class RestoreOptions:
     replace_living: bool = False
     like: Path | None = None
     other_cluster: bool = False
+    image: str = ""
 
 
 @dataclass(frozen=True)
@@ -200,16 +204,23 @@ class _Looker:
     file: Obtained | None = None
     chosen: ChosenSnapshot | None = None
     known: dict[str, RestoreTool] = field(default_factory=dict)
-    recorded: _Like | None = None
+    finder: DefinitionFinder | None = None
+    places: Mapping[str, tuple[str, str]] = field(default_factory=dict)
 
     def look(self, run: str, token: str) -> tuple[Survey, RestorePlan]:
-        survey = take_survey(self.means.fleet, self.means.transport)
+        survey = take_survey(self.means.fleet, self.means.transport, memory=ReadCache(places=self.places))
         refuse_without_rights(survey.nodes)
         with unless_held(self.means, survey):
-            return survey, self.plan(survey, run or new_run(survey), token)
+            fresh = run or new_run(survey)
+            situation = self.inputs(survey, fresh)
+            places = data_places(survey, situation.definitions)
+            if places != self.places and any(place != (DEFAULT_DATA, "") for place in places.values()):
+                self.places = places  # The survey read the default data directory, which these definitions do not use.
+                return self.look(run, token)
+            return survey, self.plan(survey, situation, fresh, token)
 
-    def plan(self, survey: Survey, run: str, token: str) -> RestorePlan:
-        """Make the restore plan for a survey. Raises Refused, Undetermined."""
+    def inputs(self, survey: Survey, run: str) -> RestoreInputs:
+        """Gather everything that the plan needs except the restore tools. Raises Refused, Undetermined."""
         under_way = find_open_run(survey)
         mine = under_way if under_way is not None and under_way.kind == KIND else None
         states = self.states(survey, mine.run) if mine else {}
@@ -229,9 +240,14 @@ class _Looker:
             open_run=under_way,
             replace_living=self.wanted.replace_living,
             other_cluster=self.wanted.other_cluster,
-            **self.like(survey),
         )
         check_accounted(survey, situation)
+        return replace(situation, definitions=self.new_definitions(survey, diagnosis.seats, dead))
+
+    def plan(self, survey: Survey, situation: RestoreInputs, run: str, token: str) -> RestorePlan:
+        """Make the restore plan for a survey. Raises Refused, Undetermined."""
+        if situation.definitions:
+            check_ready(survey, self.means.transport, situation.definitions)
         tools, givers = self.tools(survey, situation)
         situation = replace(situation, tools=tools, givers=givers)
         tool = f"fleetrecover {__version__}"
@@ -266,22 +282,12 @@ class _Looker:
         if path is None and note is not None and note.get("snapshot") == name:
             # Prefer the copy already on the nodes: the bastion or host that had the original may be gone.
             sent = members.sent(run, states, note)
-        if path is not None:
-            name = str(path)
-            self.file = obtain_local(path, self.directory)
-        elif sent is not None:
+        if sent is not None:
             self.file = sent
-        elif member is not None:
+        elif path is None and member is not None:
             self.file = members.database(*member)
         else:
-            found = list_snapshots(
-                self.means.fleet, self.means.transport, self.wanted.local, progress=self.means.progress
-            )
-            name = named_by_path(found, self.wanted.snapshot, self.means.fleet.etcd.snapshots)
-            noted = note is not None and note.get("snapshot") == name
-            row = select(found, str(note["identity"]) if noted and note else name)
-            hosts = hosts_by_name(self.means.fleet.hosts)
-            self.file = obtain(row, hosts, self.means.transport, self.directory, self.means.progress)
+            name, self.file = self.from_stores(note, self.directory)
         content = self.file.content
         self.chosen = ChosenSnapshot(
             name,
@@ -296,6 +302,17 @@ class _Looker:
             content.index,
         )
         return self.chosen
+
+    def from_stores(self, note: Mapping[str, Any] | None, directory: Path) -> tuple[str, Obtained]:
+        """Fetch the snapshot that the argument names. Also return the name under which the run records it."""
+        fleet, transport, progress = self.means.fleet, self.means.transport, self.means.progress
+        if (path := local_file(self.wanted.snapshot)) is not None:
+            return str(path), obtain_local(path, directory)
+        found = list_snapshots(fleet, transport, self.wanted.local, progress=progress)
+        name = named_by_path(found, self.wanted.snapshot, fleet.etcd.snapshots)
+        noted = note is not None and note.get("snapshot") == name
+        row = select(found, str(note["identity"]) if noted and note else name)
+        return name, obtain(row, hosts_by_name(fleet.hosts), transport, directory, progress)
 
     def neighbours(self, survey: Survey) -> dict[str, tuple[str, ...]]:
         names = (s.ROLLING, *self.means.fleet.kubernetes.restart)
@@ -366,87 +383,31 @@ class _Looker:
         return {name: tool for name, tool in tools.items() if isinstance(tool, RestoreTool)}
 
     def image(self, survey: Survey, situation: RestoreInputs, node: NodeFacts) -> str:
-        own = own_of(survey.fleet, node)
-        if own is not None:
-            return own.image
-        for other in survey.nodes:
-            model = own_of(survey.fleet, other)
-            if model is not None:
-                return model.image
-        if situation.like is not None:
-            return situation.like.image
-        typed = runtime_of(survey.fleet).hand.definition()
-        raise Refused(
-            f"no node has an etcd {noun_for(survey)}, so its command is not known; nothing was changed",
-            hint=f"give {typed} as --like FILE: every run of fleetrecover keeps it on its nodes "
-            "as DATA.fleetrecover/RUN/containers.json, and none was found there",
-        )
+        if node.name in situation.definitions:
+            return situation.definitions[node.name][0].image
+        return next(own.image for each in (node, *survey.nodes) if (own := own_of(survey.fleet, each)) is not None)
 
-    def like(self, survey: Survey) -> dict[str, Any]:
-        """Return the RestoreInputs fields for the model definition from `--like`, or else from a run's record on a node."""
-        if self.wanted.like is not None:
-            return _fields(self.given(self.wanted.like))
-        if any(own_of(survey.fleet, node) is not None for node in survey.nodes):
+    def new_definitions(self, survey: Survey, seats: Sequence[ClusterMember], dead: frozenset[str]) -> dict[str, Made]:
+        """Return each target's definition if no node has an etcd to copy one from; otherwise nothing."""
+        targets = [node for node in survey.nodes if node.accessible and node.name not in dead]
+        if not targets or any(own_of(survey.fleet, node) is not None for node in survey.nodes):
             return {}
-        if self.recorded is None:
-            self.recorded = self.left_by_a_run(survey)
-        return _fields(self.recorded) if self.recorded is not None else {}
+        if self.finder is None:
+            means, wanted = self.means, self.wanted
+            self.finder = DefinitionFinder(means.fleet, means.transport, means.events, wanted.like, wanted.image)
+        return self.finder.definitions(survey, seats, targets, lambda: self.attachments(survey))
 
-    def given(self, path: Path) -> _Like:
-        """Read the definition from the `--like` file."""
+    def attachments(self, survey: Survey) -> Attachments:
+        """Return what is stored with the snapshot. The copy that a resumed restore takes from a node has none."""
+        if self.file is not None and self.file.attachments is not None:
+            return self.file.attachments
+        if named_member(survey, self.wanted.snapshot) is not None:
+            return Attachments()
         try:
-            found = _like(runtime_of(self.means.fleet), load_json(read_bytes(path, bounds.JSON), str(path)), str(path))
-        except OSError as error:
-            raise InputError(f"--like {path}: {error.strerror or error}") from error
-        if found is None:
-            raise InputError(f"--like {path}: it lists no container")
-        return found
-
-    def left_by_a_run(self, survey: Survey) -> _Like | None:
-        """Return the etcd definition from the latest run that recorded one; None if none did. Raises Refused."""
-        kept = [(keep, node) for node in survey.nodes for keep in node.keeps if keep.containers]
-        bad: list[str] = []
-        for keep, node in sorted(kept, key=lambda pair: pair[0].run, reverse=True):
-            path = posixpath.join(keep.path, "containers.json")
-            probe = probes.file_bytes(path, bounds.JSON)
-            try:
-                value = load_json(NodeReader(node.host, self.means.transport).read(probe), path)
-                found = _like(runtime_of(self.means.fleet, node.host), value, path)
-            except (FormatError, Refused) as error:
-                bad.append(f"{node.name}:{path}: {error.message}")
-                continue
-            if found is not None:
-                self.means.events.note(
-                    f"no node has an etcd {noun_for(survey)}: its command is taken from {node.name}:{path}, "
-                    f"as run {keep.run} found it"
-                )
-                return found
-        if bad:
-            raise Refused(
-                f"no node has an etcd {noun_for(survey)}, and what runs have kept of one will not do: {'; '.join(bad)}; "
-                "nothing was changed",
-                hint="copy one here, mend it, and give it as --like FILE",
-            )
-        return None
-
-
-@dataclass(frozen=True)
-class _Like:
-    """A definition that serves as the model for new instances, and the name of its host."""
-
-    like: Definition
-    like_hostname: str
-
-
-def _fields(found: _Like | None) -> dict[str, Any]:
-    """Return the model as keyword arguments of RestoreInputs."""
-    return {} if found is None else {"like": found.like, "like_hostname": found.like_hostname}
-
-
-def _like(rt: Runtime, value: Any, source: str) -> _Like | None:
-    """Parse the etcd definition in a run's record; None if it has none. Raises FormatError, Refused."""
-    found = rt.recorded(value, source)
-    return None if found is None else _Like(*found)
+            with scratch() as directory:
+                return self.from_stores(None, directory)[1].attachments or Attachments()
+        except (InputError, Refused) as error:
+            return Attachments(problem=error.message)
 
 
 def _good(found: Mapping[str, Any]) -> dict[str, Any]:

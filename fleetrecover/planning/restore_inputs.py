@@ -61,6 +61,8 @@ class RestoreInputs:
     like_hostname: str = ""
     givers: Mapping[str, tuple[str, str]] = field(default_factory=dict)
     other_cluster: bool = False
+    definitions: Mapping[str, tuple[Definition, tuple[str, ...]]] = field(default_factory=dict)
+    """If no host has an etcd: each target's new definition, and the values that were replaced in it."""
 
 
 @dataclass(frozen=True)
@@ -100,6 +102,8 @@ class RestorePlan:
 
 def is_from_other_cluster(survey: Survey, situation: RestoreInputs) -> bool:
     """Return whether no member id or peer address in the snapshot is known here. False if the snapshot lists no members."""
+    if situation.definitions and not any(node.has_member for node in survey.nodes):
+        return False  # Empty hosts belong to no cluster, and a restore replaces nothing on them.
     ids = {seat.id for seat in situation.seats}
     places = {host_of_url(url) for seat in situation.seats for url in seat.peer_urls}
     for node in survey.nodes:

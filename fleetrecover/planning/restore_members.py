@@ -44,6 +44,8 @@ def member_definition(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> tup
     own = own_container(ctx.survey, node)
     if own is not None:
         return reproducible_definition(ctx, node, own), ()
+    if node.name in job.inputs.definitions:
+        return job.inputs.definitions[node.name]
     return derived(ctx.survey, ctx.members, node, *_model_definition(ctx, job))
 
 

@@ -2,8 +2,10 @@
 
 from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.supervisors import starters
+from fleetrecover.docker.rke import RkeEtcd, rke_container
 from fleetrecover.runtime.base import LOOPBACK, Defined, InstanceState, Listed, MemberIdentity, Runtime
 from fleetrecover.runtime.one_cluster import across_hosts
+from fleetrecover.runtime.portable import with_flags, with_image, without_secrets
 from fleetrecover.runtime.registry import FENCES_FROM, KINDS, kind_of, named_by_unit, runtime_of, wanted_name
 from fleetrecover.runtime.supervisors import (
     MANAGERS,
@@ -25,6 +27,7 @@ __all__ = [
     "Listed",
     "Manager",
     "MemberIdentity",
+    "RkeEtcd",
     "Runtime",
     "across_hosts",
     "kind_of",
@@ -33,10 +36,14 @@ __all__ = [
     "named_by_unit",
     "on_again",
     "remakes",
+    "rke_container",
     "runtime_of",
     "starters",
     "starts_a_program",
     "wanted_name",
+    "with_flags",
+    "with_image",
+    "without_secrets",
 ]
 
 

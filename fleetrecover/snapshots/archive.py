@@ -17,10 +17,11 @@ import struct
 import zipfile
 import zlib
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import IO
 
+from fleetrecover import bounds
 from fleetrecover._compat import keep_old_names
 from fleetrecover.errors import FormatError, InputError
 from fleetrecover.etcd import bbolt
@@ -260,8 +261,42 @@ def _zip_notes(entry: zipfile.ZipInfo, name: str) -> tuple[str, ...]:
     return (f"its entry is {entry.orig_filename}, not {wanted}: RKE's own restore would not find it",)
 
 
+@dataclass(frozen=True)
+class Attachments:
+    """The data stored with a snapshot: the members' definitions, and RKE's state file, which holds secrets.
+
+    `problem` says why one could not be read. That matters only to a restore that needs it.
+    """
+
+    members: bytes = b""
+    rke_state: bytes = field(default=b"", repr=False)
+    problem: str = ""
+
+
+def attachments(file: IO[bytes]) -> Attachments | None:
+    """Read the attachments of a zip that `unpack` has accepted. Return None for any other kind of snapshot."""
+    file.seek(0)
+    if file.read(4) != b"PK\x03\x04":
+        return None
+    with zipfile.ZipFile(file) as archive:
+        entry = next((each for each in archive.infolist() if each.orig_filename.endswith(".rkestate")), None)
+        if entry is None:
+            return Attachments(archive.comment)
+        try:
+            _check_sizes(entry, entry.orig_filename, bounds.JSON)
+            with archive.open(entry) as stream:
+                return Attachments(archive.comment, stream.read(bounds.JSON))
+        except (FormatError, zipfile.BadZipFile, zlib.error, EOFError) as error:
+            return Attachments(archive.comment, problem=f"its RKE state file is unreadable: {error}")
+
+
 def pack(
-    source: IO[bytes], sink: IO[bytes], name: str, size: int, progress: Callable[[int], None] | None = None
+    source: IO[bytes],
+    sink: IO[bytes],
+    name: str,
+    size: int,
+    progress: Callable[[int], None] | None = None,
+    comment: bytes = b"",
 ) -> None:
     """Write the zip that RKE's own restore accepts as `NAME.zip`: one entry `/backup/NAME`, deflated, of `size` bytes."""
     entry = zipfile.ZipInfo(f"/backup/{name}", date_time=(1980, 1, 1, 0, 0, 0))
@@ -273,6 +308,7 @@ def pack(
         zipfile.ZipFile(sink, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as archive,
         archive.open(entry, "w", force_zip64=size >= (1 << 31)) as target,
     ):
+        archive.comment = comment
         for chunk in _chunks(source):
             target.write(chunk)
             if progress is not None:

@@ -7,15 +7,15 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
-from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.schedule import PREFIX
-from fleetrecover.errors import CommandFailed, Refused, RemoteError, StoppedPartWay
+from fleetrecover.errors import Refused, RemoteError, StoppedPartWay
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import fan_out
 from fleetrecover.snapshots import schedule
-from fleetrecover.snapshots.catalogue import Catalogue, SnapshotRow, SnapshotState, by_age
+from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState, by_age
 from fleetrecover.snapshots.listing import list_snapshots, time_there
 from fleetrecover.snapshots.permissions import refuse_without_snapshots
+from fleetrecover.snapshots.store import HostStore
 from fleetrecover.snapshots.transfer import Progress
 from fleetrecover.survey.collect import take_survey
 
@@ -129,16 +129,14 @@ def plan(fleet: Fleet, transport: Transport, keep: int, keep_for: int, progress:
 
 def apply(fleet: Fleet, transport: Transport, pruning: Pruning) -> None:
     """Delete the selected snapshots. Raises StoppedPartWay."""
-    paths: dict[str, list[str]] = {}
+    paths: dict[str, list[SnapshotCopy]] = {}
     for row in pruning.rows:
         for file in row.files:
             if file.node is not None:
-                paths.setdefault(file.node, []).append(file.path)
+                paths.setdefault(file.node, []).append(file)
 
     def one(host: Host) -> None:
-        [result] = transport.batch(host, [commands.prune_files(paths[host.name]).command])
-        if not result.ok:
-            raise CommandFailed(host.name, result.error_text[-300:], exit_code=result.exit_code)
+        HostStore(host, transport, fleet.etcd.snapshots).remove(paths[host.name])
 
     found = fan_out([host for host in fleet.hosts if host.name in paths], one)
     failed = [value.message for value in found.values() if isinstance(value, RemoteError)]

@@ -7,7 +7,6 @@ and on every node after the upload.
 from __future__ import annotations
 
 import posixpath
-import shutil
 from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -29,15 +28,15 @@ from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import fan_out
 from fleetrecover.runtime import runtime_of
-from fleetrecover.snapshots import archive
+from fleetrecover.snapshots import archive, definitions
 from fleetrecover.snapshots.catalogue import SnapshotState
 from fleetrecover.snapshots.permissions import refuse_without_snapshots
+from fleetrecover.snapshots.store import HostStore, LocalStore, StoreError
 from fleetrecover.snapshots.transfer import (
     Content,
     Progress,
     fetch,
     look_inside,
-    push,
     sha256_of,
     silent,
 )
@@ -115,17 +114,21 @@ def save(
         if content.state is not SnapshotState.WHOLE:
             raise CommandFailed(node.name, f"what etcdctl wrote is {content.state.value}", exit_code=0)
         with raw.open("rb") as source, packed.open("wb") as sink:
-            archive.pack(source, sink, bare, content.size)
+            archive.pack(source, sink, bare, content.size, comment=recorded_members(survey, events))
         check_packed(packed, content, plain)
         size, digest = packed.stat().st_size, sha256_of(packed)
+        fetched = Path(LocalStore(fetch_to).put(packed, digest)) if fetch_to is not None else None
         placed = place(fleet, transport, survey, packed, digest, progress)
-        fetched = None
-        if fetch_to is not None:
-            fetched = fetch_to / packed.name
-            shutil.copyfile(packed, fetched)
-            fetched.chmod(0o600)
         path = posixpath.join(fleet.etcd.snapshots, packed.name)
     return SavedSnapshot(bare, node.name, node.healthy, content, size, digest, placed, fetched, path)
+
+
+def recorded_members(survey: Survey, events: Events) -> bytes:
+    """Return the members' definitions to store with a snapshot, and report those that cannot be stored."""
+    document, skipped = definitions.record(survey.fleet, survey.nodes)
+    for host, reason in skipped.items():
+        events.note(f"{host}: its etcd definition is not stored with the snapshot: {reason}")
+    return document
 
 
 def take(fleet: Fleet, transport: Transport, node: NodeFacts, name: str, target: Path, progress: Progress) -> None:
@@ -171,18 +174,14 @@ def place(
     fleet: Fleet, transport: Transport, survey: Survey, packed: Path, sha256: str, progress: Progress
 ) -> dict[str, str]:
     """Upload the zip to every reachable node and verify it there. Return, by node, "" or the reason for a failure."""
-    path = posixpath.join(fleet.etcd.snapshots, packed.name)
-    size = packed.stat().st_size
-    action = commands.receive(path, size, sha256)
     hosts = [node.host for node in survey.nodes if node.reachable]
 
     def one(host: Host) -> str:
         try:
-            push(host, transport, action, packed, progress)
-            found = NodeReader(host, transport).read(commands.digest(path, size, checksum=False))
-        except (CommandFailed, FormatError) as error:
+            HostStore(host, transport, fleet.etcd.snapshots, progress).put(packed, sha256)
+        except (CommandFailed, FormatError, StoreError) as error:
             return error.message
-        return "" if found.body == sha256 else "it did not read back as it was written"
+        return ""
 
     done = fan_out(hosts, one)
     placed = {name: value.reason if isinstance(value, RemoteError) else value for name, value in done.items()}

@@ -26,6 +26,7 @@ from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import fan_out, look_at
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.permissions import refuse_without_snapshots
+from fleetrecover.snapshots.save import recorded_members
 from fleetrecover.steps import ROLLING
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader
@@ -53,10 +54,10 @@ def schedule(fleet: Fleet, transport: Transport, events: Events, wanted: Schedul
     if not nodes:
         raise Refused("no node can be reached; nothing was changed", hint="`fleetrecover survey` shows why")
     refuse_without_snapshots(fleet, transport)
-    paths = SchedulePaths(fleet.etcd.snapshots)
+    paths, members = SchedulePaths(fleet.etcd.snapshots), recorded_members(survey, events)
 
     def one(host: Host) -> str:
-        return install(fleet, transport, nodes[host.name], paths, wanted)
+        return install(fleet, transport, nodes[host.name], paths, wanted, members)
 
     found = fan_out([node.host for node in nodes.values()], one)
     failed = {name: value.message for name, value in found.items() if isinstance(value, RemoteError)}
@@ -77,7 +78,9 @@ def schedule(fleet: Fleet, transport: Transport, events: Events, wanted: Schedul
     return rows
 
 
-def install(fleet: Fleet, transport: Transport, node: NodeFacts, paths: SchedulePaths, wanted: Schedule) -> str:
+def install(
+    fleet: Fleet, transport: Transport, node: NodeFacts, paths: SchedulePaths, wanted: Schedule, members: bytes = b""
+) -> str:
     """Install the schedule on one node, and return the scheduler that runs it. Raises CommandFailed."""
     own = own_of(fleet, node)
     if own is None or own.config is None or not own.config.data_dir or not own.data_path:
@@ -93,7 +96,7 @@ def install(fleet: Fleet, transport: Transport, node: NodeFacts, paths: Schedule
     ctl = rt.ctl(own)
     script = rt.schedule_script(ctl, own.given_name, inside, outside, paths, wanted)
     means = NodeReader(node.host, transport).read(rt.scheduler())
-    action = install_schedule(paths, script, means, wanted.every)
+    action = install_schedule(paths, script, means, wanted.every, members)
     _run(transport, node.host, action)
     return means
 

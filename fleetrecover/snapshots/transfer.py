@@ -11,16 +11,17 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import IO
 
+from fleetrecover._compat import keep_old_names
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.base import MAY_RUN_STILL, Action
-from fleetrecover.errors import CommandFailed, FormatError, InputError, OutcomeUnknown, Refused
+from fleetrecover.errors import CommandFailed, FormatError, OutcomeUnknown, Refused
 from fleetrecover.etcd import bbolt, snapshot
 from fleetrecover.etcd.membership import Member
 from fleetrecover.model import Host, Result, Transport
 from fleetrecover.remote import READ_POLICY, RECONNECT_POLICY
 from fleetrecover.snapshots import archive
 from fleetrecover.snapshots.archive import ArchiveKind
-from fleetrecover.snapshots.catalogue import LOCAL, SnapshotCopy, SnapshotRow, SnapshotState
+from fleetrecover.snapshots.catalogue import SnapshotCopy, SnapshotState
 from fleetrecover.util.signals import scratch
 
 Progress = Callable[[str, int, int], None]
@@ -33,8 +34,6 @@ __all__ = [
     "accepted",
     "fetch",
     "look_inside",
-    "obtain",
-    "obtain_local",
     "push",
     "scratch",
     "sha256_of",
@@ -74,6 +73,7 @@ class Obtained:
     sha256: str
     content: Content
     source: str
+    attachments: archive.Attachments | None = None
 
 
 def silent(_what: str, _done: int, _all: int) -> None:
@@ -204,41 +204,6 @@ def push(host: Host, transport: Transport, action: Action, source: Path, progres
     return result
 
 
-# --- obtaining a snapshot to restore ---
-
-
-def obtain_local(path: Path, directory: Path) -> Obtained:
-    """Prepare a local snapshot for a restore. Raises InputError, FormatError, Refused."""
-    if not path.is_file():
-        raise InputError(f"{path}: there is no such file")
-    plain = directory / "snapshot.db"
-    content = look_inside(path, path.name, plain)
-    return accepted(Obtained(plain, path.name, plain.stat().st_size, sha256_of(plain), content, LOCAL))
-
-
-def obtain(
-    row: SnapshotRow, hosts: dict[str, Host], transport: Transport, directory: Path, progress: Progress
-) -> Obtained:
-    """Fetch a row's snapshot from the first place where it is unchanged. Raises Refused with every place's reason."""
-    packed, plain = directory / "fetched", directory / "snapshot.db"
-    reasons = []
-    for file in row.files:
-        try:
-            if file.node is None:
-                content = look_inside(Path(file.path), file.name, plain)
-            else:
-                fetch(hosts[file.node], transport, file.path, file.size, "", packed, progress)
-                content = look_inside(packed, file.name, plain)
-                packed.unlink()
-            if content.identity != row.first.identity:
-                raise FormatError("it is not what was listed a moment ago", source=file.path)
-        except FormatError as error:
-            reasons.append(f"{file.where}: {error.message}")
-            continue
-        return accepted(Obtained(plain, file.name, plain.stat().st_size, sha256_of(plain), content, file.where))
-    raise Refused(f"{row.names[0]} could not be read: {'; '.join(reasons)}; nothing was changed")
-
-
 def accepted(found: Obtained) -> Obtained:
     """Return the snapshot if it can be restored. Raises Refused if it is damaged or has no checksum."""
     if found.content.state is not SnapshotState.WHOLE:
@@ -247,3 +212,6 @@ def accepted(found: Obtained) -> Obtained:
             hint="choose another: `fleetrecover snapshot list` shows which are whole",
         )
     return found
+
+
+keep_old_names(__name__)

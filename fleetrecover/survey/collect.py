@@ -205,7 +205,7 @@ def _look(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache) -> 
         reader = readers.pop(host.name, None)
         if reader is None:  # a node that is read again gets a new reader, without cached results
             reader = NodeReader(host, transport)
-        places = _places(fleet, node) or default
+        places = _places(fleet, node) or memory.places.get(node.name, default)
         if logs:
             soon = (*memory.probes(node.name), *_outside(fleet, node, peers), *memory.along)
             reader.foresee([*soon, *_soon(fleet, reader, node, places)])

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
@@ -122,6 +122,8 @@ class ReadCache:
     _data: dict[str, tuple[str, str, bytes, NodeFacts]] = field(default_factory=dict)
     _images: dict[tuple[str, Command], Result] = field(default_factory=dict)
     _lock: threading.Lock = field(default_factory=threading.Lock)
+    places: Mapping[str, tuple[str, str]] = field(default_factory=dict)
+    """The data and WAL directories of hosts that have no etcd definition to name them."""
 
     def likely(self, name: str, *, logs: bool) -> tuple[Command, ...]:
         """Return the commands that the next survey will send to an unchanged node, with or without logs."""

@@ -33,6 +33,14 @@ def destroy(lab: Lab, *names: str) -> None:
         lab.shell(name, "docker kill etcd >/dev/null; rm -rf /var/lib/etcd/member")
 
 
+def empty_hosts(lab: Lab) -> None:
+    """Leave the hosts as new ones would be: with the image and certificates, but no etcd, data or snapshots."""
+    for host in lab.hosts:
+        lab.shell(
+            host.name, "docker rm -f etcd >/dev/null 2>&1; rm -rf /var/lib/etcd /var/lib/etcd.fleetrecover /opt/rke/*"
+        )
+
+
 def saved(tool: Tool, name: str, *more: str) -> dict[str, Any]:
     """`snapshot save`, which must be good."""
     ran = tool.run("snapshot", "save", name, "--json", *more)

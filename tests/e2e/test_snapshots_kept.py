@@ -108,9 +108,6 @@ def test_onto_hosts_that_have_nothing(fleet: Fleet, tmp_path: Path) -> None:
     for helper in ("etcd-restore", "etcd-checksum-checker"):
         lab.shell("etcd1", f"docker create --name {helper} {image} etcdctl snapshot restore x >/dev/null")
     lab.shell("etcd1", f"mv {DIRECTORY} /opt/rke/elsewhere && ln -s /opt/rke/elsewhere {DIRECTORY}")
-    ran = tool.run("snapshot", "restore", "snap", "--yes", lab.name)
-    assert ran.code == 20, ran.err
-    assert "--like" in ran.err
     done = restored(tool, lab, "snap", "--like", str(like))
     assert sorted(done["members"]) == ["etcd1", "etcd2", "etcd3"]
     assert {step["node"] for step in done["steps"] if step["step"] == "EnsureImage"} == {"etcd2", "etcd3"}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import io
+import json
 import zipfile
 
 from tests.etcd.writers import etcd_db
@@ -29,3 +30,14 @@ def zip_of(*entries: tuple[str, bytes], method: int = zipfile.ZIP_DEFLATED) -> b
 def rke_zip(name: str, data: bytes) -> bytes:
     """As rke-tools writes it."""
     return zip_of((f"/backup/{name}", data), (f"/etc/kubernetes/{name}.rkestate", b"secrets"))
+
+
+def rke_state(image: str, nodes: dict[str, str], prefix: str = "/") -> bytes:
+    """RKE's state file for etcd nodes, given as address and hostname override."""
+    config = {
+        "nodes": [{"address": at, "hostnameOverride": name, "role": ["etcd"]} for at, name in nodes.items()],
+        "services": {"etcd": {"image": image, "extraArgs": {"election-timeout": "2000", "heartbeat-interval": "200"}}},
+        "prefixPath": prefix,
+    }
+    state = {"rkeConfig": config, "certificatesBundle": {"kube-ca": {"keyPEM": "-----BEGIN RSA PRIVATE KEY-----"}}}
+    return json.dumps({"desiredState": state, "currentState": state}).encode()

@@ -20,8 +20,8 @@ from fleetrecover.snapshots.catalogue import (
     select,
     snapshot_finding,
 )
-from fleetrecover.snapshots.listing import list_local
 from fleetrecover.snapshots.prune import superfluous
+from fleetrecover.snapshots.store import list_local
 from tests.snapshots.files import rke_zip, snapshot
 
 

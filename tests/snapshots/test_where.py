@@ -2,25 +2,19 @@
 
 from __future__ import annotations
 
-import json
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from fleetrecover.errors import FormatError, InputError, Refused
-from fleetrecover.facts import RunDir, Survey
-from fleetrecover.flows.restore import RestoreEnvironment, RestoreOptions, _Looker
+from fleetrecover.errors import InputError
 from fleetrecover.report.snapshots import print_saved, saved_document
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.snapshots.catalogue import make_catalogue, named_time, select
 from fleetrecover.snapshots.listing import local_file, named_by_path
 from fleetrecover.snapshots.save import SavedSnapshot
-from tests.fakes.surveys import node, survey
-from tests.fakes.transport import FakeTransport
 from tests.snapshots.test_prune import file
-from tests.survey.builders import INSPECT
 
 DIRECTORY = "/opt/rke/etcd-snapshots"
 ZIP, BARE = "2022-11-16T03:42:54Z_etcd.zip", "16.12.2019_backup"
@@ -113,84 +107,3 @@ def test_a_save_says_host_and_path(capsys: pytest.CaptureFixture[str]) -> None:
     assert f"etcd1:{DIRECTORY}/sn.zip" in out
     assert "etcd2: not there: no room" in out
     assert saved_document("prod", saved)["path"] == f"{DIRECTORY}/sn.zip"
-
-
-# --- the command of a container that is gone ---
-
-
-class Notes:
-    """Remembers what was noted."""
-
-    def __init__(self) -> None:
-        self.notes: list[str] = []
-
-    def note(self, text: str) -> None:
-        self.notes.append(text)
-
-
-def looker(files: dict[str, str], like: Path | None = None) -> tuple[_Looker, Notes]:
-    """One that finds these contents of containers.json by node."""
-    notes: Any = Notes()
-    transport = FakeTransport({name: {"file": text} for name, text in files.items()})
-    means = RestoreEnvironment(survey().fleet, transport, notes, lambda *_: None)
-    return _Looker(means, RestoreOptions("x", like=like), Path("/nowhere")), notes
-
-
-def kept(number: int, *runs: str) -> Any:
-    """A node without containers where these runs have kept what they found."""
-    keeps = tuple(RunDir(run, f"/var/lib/etcd.fleetrecover/{run}", None, containers=True) for run in runs)
-    return node(number, containers=(), keeps=keeps)
-
-
-def all_lost(*runs: str) -> Survey:
-    return survey(node(1, containers=()), kept(2, *runs))
-
-
-def test_what_a_run_has_kept_on_a_node_is_found() -> None:
-    found, notes = looker({"etcd2": INSPECT})
-    like = found.like(all_lost("r20260101T000000Z-aaaa"))
-    assert like["like"].image == "etcd:v3.4.23"
-    assert "etcd2:/var/lib/etcd.fleetrecover/r20260101T000000Z-aaaa/containers.json" in notes.notes[0]
-    assert found.like(all_lost("r20260101T000000Z-aaaa")) == like
-    assert len(notes.notes) == 1, "it is read once, and both looks are of the same"
-
-
-def test_the_youngest_that_saw_one() -> None:
-    nothing = looker({"etcd2": "[]"})[0]
-    assert nothing.like(all_lost("r1", "r2")) == {}
-    several, notes = looker({"etcd2": INSPECT})
-    several.like(all_lost("r20260101T000000Z-aaaa", "r20260301T000000Z-cccc", "r20260201T000000Z-bbbb"))
-    assert "cccc" in notes.notes[0]
-
-
-def test_the_etcd_among_several() -> None:
-    other = json.loads(INSPECT)[0] | {"Name": "/nginx", "Config": {"Image": "nginx", "Cmd": ["nginx"]}}
-    found, _ = looker({"etcd2": json.dumps([other, *json.loads(INSPECT)])})
-    assert found.like(all_lost("r1"))["like"].image == "etcd:v3.4.23"
-
-
-def test_nothing_is_looked_for_where_a_container_is_there_or_one_was_given(tmp_path: Path) -> None:
-    found, notes = looker({})
-    assert found.like(survey(node(1), kept(2, "r1"))) == {}
-    (tmp_path / "like.json").write_text(INSPECT)
-    given, _ = looker({}, like=tmp_path / "like.json")
-    assert given.like(all_lost("r1"))["like"].image == "etcd:v3.4.23"
-    assert not notes.notes
-
-
-@pytest.mark.parametrize("text", ["{", "[5]", '[{"Config": [1]}]', "[" * 999])
-def test_what_cannot_be_read_names_its_place(text: str, tmp_path: Path) -> None:
-    with pytest.raises(Refused, match=r"etcd2:/var/lib/etcd.fleetrecover/r1/containers.json") as caught:
-        looker({"etcd2": text})[0].like(all_lost("r1"))
-    assert "nothing was changed" in caught.value.message
-    (tmp_path / "like.json").write_text(text)
-    with pytest.raises(FormatError):
-        looker({}, like=tmp_path / "like.json")[0].like(all_lost("r1"))
-
-
-@pytest.mark.parametrize("text", [None, "[]"])
-def test_a_file_that_is_given_and_has_nothing(text: str | None, tmp_path: Path) -> None:
-    if text is not None:
-        (tmp_path / "like.json").write_text(text)
-    with pytest.raises(InputError, match=r"--like .*like\.json"):
-        looker({}, like=tmp_path / "like.json")[0].like(all_lost("r1"))

@@ -114,8 +114,19 @@ def restore(
     ] = False,
     like: Annotated[
         Path | None,
-        typer.Option("--like", metavar="FILE", help="`docker inspect` of an etcd container, where no node has one."),
+        typer.Option(
+            "--like", metavar="FILE", help="If no node has an etcd: `docker inspect` of one, or RKE's cluster.rkestate."
+        ),
     ] = None,
+    image: Annotated[
+        str,
+        typer.Option(
+            "--image",
+            metavar="IMAGE",
+            help="If no node has an etcd: the image of the new containers.",
+            show_default=False,
+        ),
+    ] = "",
 ) -> None:
     """Restore a snapshot on all nodes, proven first in quarantine. The same command again resumes."""
     from fleetrecover.flows.restore import RestoreEnvironment, RestoreOptions
@@ -130,7 +141,9 @@ def restore(
             ask(fleet.cluster, yes)
 
         means = RestoreEnvironment(fleet, transport, settings.events(fleet), confirm, progress)
-        report = run(means, RestoreOptions(snapshot, frozenset(dead or ()), local, replace_living, like, other_cluster))
+        report = run(
+            means, RestoreOptions(snapshot, frozenset(dead or ()), local, replace_living, like, other_cluster, image)
+        )
     if settings.json:
         print_json(restored_document(fleet.cluster, report))
     else:

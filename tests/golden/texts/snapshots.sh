@@ -205,6 +205,11 @@ once() {
   mv "$onhost" "$dir/.$prefix.part" && chmod 600 "$dir/.$prefix.part" || fail "cannot write to $dir"
   sync
   whole "$dir/.$prefix.part" || fail "it did not read back as it was written"
+  if [ -s "$home/members.json" ]; then # the image is read now: it may have been upgraded since the schedule was installed
+    image=$("$cli" inspect --type container -f "{{.Config.Image}}" "$container" 2>/dev/null) || image=
+    { printf '{"image":"%s",' "$image"; tail -c +2 "$home/members.json"; } > "$dir/.$file.members.json" \
+      || { rm -f "$dir/.$file.members.json"; fail "cannot write to $dir"; }
+  fi
   mv "$dir/.$prefix.part" "$dir/$file" || fail "cannot write to $dir"
   sync
   note saved "$(stat -c %s "$dir/$file") bytes"
@@ -228,7 +233,7 @@ prune() { # only ever after a good one, which counts as the first
   others | while read -r rank f at; do
     n=$((n + 1))
     age=$((now - at))
-    if [ "$n" -gt "$keep" ] || { [ "$for" -gt 0 ] && [ "$age" -gt "$for" ]; }; then rm -f -- "$dir/$f"; fi
+    if [ "$n" -gt "$keep" ] || { [ "$for" -gt 0 ] && [ "$age" -gt "$for" ]; }; then rm -f -- "$dir/$f" "$dir/.$f.members.json"; fi
   done
 }
 
@@ -302,6 +307,11 @@ once() {
   mv "$onhost" "$dir/.$prefix.part" && chmod 600 "$dir/.$prefix.part" || fail "cannot write to $dir"
   sync
   whole "$dir/.$prefix.part" || fail "it did not read back as it was written"
+  if [ -s "$home/members.json" ]; then # the image is read now: it may have been upgraded since the schedule was installed
+    image=$("$cli" inspect --type container -f "{{.Config.Image}}" "$container" 2>/dev/null) || image=
+    { printf '{"image":"%s",' "$image"; tail -c +2 "$home/members.json"; } > "$dir/.$file.members.json" \
+      || { rm -f "$dir/.$file.members.json"; fail "cannot write to $dir"; }
+  fi
   mv "$dir/.$prefix.part" "$dir/$file" || fail "cannot write to $dir"
   sync
   note saved "$(stat -c %s "$dir/$file") bytes"
@@ -325,7 +335,7 @@ prune() { # only ever after a good one, which counts as the first
   others | while read -r rank f at; do
     n=$((n + 1))
     age=$((now - at))
-    if [ "$n" -gt "$keep" ] || { [ "$for" -gt 0 ] && [ "$age" -gt "$for" ]; }; then rm -f -- "$dir/$f"; fi
+    if [ "$n" -gt "$keep" ] || { [ "$for" -gt 0 ] && [ "$age" -gt "$for" ]; }; then rm -f -- "$dir/$f" "$dir/.$f.members.json"; fi
   done
 }
 
@@ -501,7 +511,7 @@ rm -f /etc/cron.d/fleetrecover-snapshot
 other=$(cat /opt/rke/fleetrecover/loop.pid 2>/dev/null) || other=""
 if [ -n "$other" ] && [ "$(sed -e "s/.*) //" "/proc/${other%%-*}/stat" 2>/dev/null | cut -d" " -f20)" = "${other##*-}" ]; then kill "${other%%-*}"; fi
 rm -f /opt/rke/fleetrecover/loop.pid
-rm -f /opt/rke/fleetrecover/snapshot.sh
+rm -f /opt/rke/fleetrecover/snapshot.sh /opt/rke/fleetrecover/members.json
 undo: snapshot schedule
 
 === restore_tool

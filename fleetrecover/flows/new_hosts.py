@@ -1,0 +1,180 @@
+"""Find etcd's definition for a restore onto hosts of which none has an etcd, and check that the hosts can run it."""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from fleetrecover import bounds
+from fleetrecover.apply.events import Events
+from fleetrecover.cluster.instances import noun_for
+from fleetrecover.cluster.members import ClusterMember
+from fleetrecover.commands import probes
+from fleetrecover.diagnosis.advice import on_host
+from fleetrecover.errors import FormatError, InputError, Refused, RemoteError, Undetermined
+from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.inventory.rke_state import etcd_settings
+from fleetrecover.model import Fleet, Host, Transport
+from fleetrecover.planning.new_hosts import Made, OldMember, data_places, from_rke_settings, from_templates
+from fleetrecover.remote import look_at
+from fleetrecover.runtime import RkeEtcd, kind_of, named_by_unit, runtime_of, with_image
+from fleetrecover.snapshots import definitions
+from fleetrecover.snapshots.archive import Attachments
+from fleetrecover.survey.reader import NodeReader
+from fleetrecover.util.files import read_bytes
+from fleetrecover.util.parsing import load_json
+
+Source = tuple[OldMember, ...] | RkeEtcd
+"""What the new definitions are made from."""
+
+
+@dataclass
+class DefinitionFinder:
+    """Finds the source of the definitions once, and reports which one it used. `like` and `image` are the options."""
+
+    fleet: Fleet
+    transport: Transport
+    events: Events
+    like: Path | None = None
+    image: str = ""
+    source: Source | None = None
+
+    def definitions(
+        self,
+        survey: Survey,
+        seats: Sequence[ClusterMember],
+        targets: Sequence[NodeFacts],
+        attached: Callable[[], Attachments],
+    ) -> dict[str, Made]:
+        """Return a definition for each target. `attached` returns the snapshot's attachments. Raises InputError, Refused."""
+        if self.source is None:
+            self.source = self._given() or self._left_by_a_run(survey) or self._from_snapshot(survey, attached())
+        if isinstance(self.source, RkeEtcd):
+            settings = replace(self.source, image=self.image or self.source.image)
+            self._check_rke(settings, targets)
+            return from_rke_settings(survey, seats, targets, settings)
+        templates = [
+            replace(each, definition=with_image(each.definition, self.image)) if self.image else each
+            for each in self.source
+        ]
+        return from_templates(survey, seats, targets, templates)
+
+    def _check_rke(self, settings: RkeEtcd, targets: Sequence[NodeFacts]) -> None:
+        if services := [node.name for node in targets if named_by_unit(self.fleet, node.host)]:
+            raise Refused(
+                f"RKE runs etcd in a container, but the inventory has a service on {', '.join(services)}; nothing was changed",
+                hint="install etcd's unit on one of the hosts, then run the same command again",
+            )
+        if not settings.image:
+            raise Refused("RKE's configuration names no etcd image; nothing was changed", hint="add --image IMAGE")
+
+    def _given(self) -> Source | None:
+        if self.like is None:
+            return None
+        try:
+            document = load_json(read_bytes(self.like, bounds.JSON), str(self.like))
+        except OSError as error:
+            raise InputError(f"--like {self.like}: {error.strerror or error}") from error
+        if (settings := etcd_settings(document, str(self.like))) is not None:
+            return settings
+        found = runtime_of(self.fleet).recorded(document, str(self.like))
+        if found is None:
+            raise InputError(f"--like {self.like}: it lists no container")
+        return (OldMember(*found),)
+
+    def _left_by_a_run(self, survey: Survey) -> Source | None:
+        """Return the definition from the latest run that recorded one on a node; None if none did. Raises Refused."""
+        kept = [(keep, node) for node in survey.nodes for keep in node.keeps if keep.containers]
+        bad: list[str] = []
+        for keep, node in sorted(kept, key=lambda pair: pair[0].run, reverse=True):
+            path = posixpath.join(keep.path, "containers.json")
+            try:
+                data = NodeReader(node.host, self.transport).read(probes.file_bytes(path, bounds.JSON))
+                found = runtime_of(self.fleet, node.host).recorded(load_json(data, path), path)
+            except (FormatError, Refused) as error:
+                bad.append(f"{node.name}:{path}: {error.message}")
+                continue
+            if found is not None:
+                self.events.note(
+                    f"no node has an etcd {noun_for(survey)}: its command is taken from {node.name}:{path}, "
+                    f"as run {keep.run} found it"
+                )
+                return (OldMember(*found),)
+        if bad:
+            raise Refused(
+                f"no node has an etcd {noun_for(survey)}, and what runs have kept of one will not do: {'; '.join(bad)}; "
+                "nothing was changed",
+                hint="copy one here, mend it, and give it as --like FILE",
+            )
+        return None
+
+    def _from_snapshot(self, survey: Survey, attached: Attachments) -> Source:
+        """Use our own record, or else RKE's state file, or else RKE's standard container if `--image` was given."""
+        noun, problem = noun_for(survey), attached.problem
+        try:
+            stored = definitions.parse(attached.members, "the snapshot")
+            if members := [each for each in stored if each.runtime == kind_of(self.fleet)]:
+                self.events.note(f"no host has an etcd {noun}; using the definitions stored with the snapshot")
+                if omitted := dict.fromkeys(name for each in members for name in each.omitted):
+                    self.events.note(f"not stored because they may hold secrets, so not restored: {', '.join(omitted)}")
+                return tuple(OldMember(each.definition, each.hostname, each.host) for each in members)
+            if stored:
+                problem = f"the snapshot's members ran under {stored[0].runtime}, not {kind_of(self.fleet)}"
+            source = "the snapshot's RKE state file"
+            if attached.rke_state and (settings := etcd_settings(load_json(attached.rke_state, source), source)):
+                self.events.note(f"no host has an etcd {noun}; using the RKE state file in the snapshot")
+                return settings
+        except FormatError as error:
+            problem = error.message
+        problem = problem or "the snapshot does not say how its members were started"
+        if self.image:
+            self.events.note(f"{problem}; using RKE1's standard container")
+            return RkeEtcd(self.image)
+        raise Refused(
+            f"no host has an etcd {noun}, and {problem}; nothing was changed",
+            hint="for RKE1, add --like cluster.rkestate, or --image IMAGE for its standard container. Otherwise give "
+            f"{runtime_of(self.fleet).hand.definition()} as --like FILE",
+        )
+
+
+def check_ready(survey: Survey, transport: Transport, made: Mapping[str, Made]) -> None:
+    """Raise Refused that names, for each host, every missing file and an image that no host could supply."""
+    images = sorted({definition.image for definition, _ in made.values()})
+    places = data_places(survey, made)
+
+    def look(host: Host) -> tuple[tuple[str, ...], set[str]]:
+        reader, rt = NodeReader(host, transport), runtime_of(survey.fleet, host)
+        files = sorted(set(rt.files(made[host.name][0])) - set(places.get(host.name, ())))
+        return reader.read(probes.missing_files(files)), {each for each in images if reader.read(rt.has_image(each))}
+
+    found: dict[str, tuple[tuple[str, ...], set[str]]] = {}
+    for name, value in look_at([survey.node(name).host for name in made], look).items():
+        if isinstance(value, RemoteError):
+            raise Undetermined(f"{value.message}; nothing was changed", hint="run the same command again") from value
+        found[name] = value
+    lacking = set(images).difference(*(there for _, there in found.values()))
+    missing = {
+        name: [*files, *(f"the image {image}" for image in lacking & {made[name][0].image})]
+        for name, (files, _) in found.items()
+    }
+    if not any(missing.values()):
+        return
+    host = survey.node(next(iter(made))).host
+    pulls = (
+        on_host(survey.fleet, host, runtime_of(survey.fleet, host).hand.get_image(each)) for each in sorted(lacking)
+    )
+    steps = [
+        *(
+            ["install the files (each certificate must name its host's address)"]
+            if any(f for f, _ in found.values())
+            else []
+        ),
+        *(f"run `{pull}` (the image is copied to the other hosts)" for pull in pulls),
+    ]
+    listed = "; ".join(f"{name} lacks {', '.join(items)}" for name, items in missing.items() if items)
+    raise Refused(
+        f"etcd could not start on the new hosts: {listed}; nothing was changed",
+        hint=f"{' and '.join(steps)}, then run the same command again",
+    )

@@ -1,0 +1,39 @@
+"""Read the settings of the etcd containers from RKE's state file (rancher/rke, types/rke_types.go)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from fleetrecover.inventory.from_rke import config_of, get
+from fleetrecover.runtime import RkeEtcd
+from fleetrecover.util.parsing import understood
+
+
+def etcd_settings(document: Any, source: str) -> RkeEtcd | None:
+    """Return the etcd settings of a parsed `cluster.rkestate`, or None for any other document. Raises FormatError.
+
+    The state file also holds private keys and S3 credentials. They are not read.
+    """
+    config = config_of(document) if isinstance(document, Mapping) else None
+    return None if config is None else understood(source, lambda: _settings(config))
+
+
+def _settings(config: Mapping[str, Any]) -> RkeEtcd:
+    etcd = (config.get("services") or {}).get("etcd") or {}
+    nodes = [node for node in config["nodes"] if "etcd" in (node.get("role") or ())]
+    return RkeEtcd(
+        image=str(etcd.get("image") or (config.get("systemImages") or {}).get("etcd") or ""),
+        prefix=str(config.get("prefixPath") or "/"),
+        user=f"{etcd['uid']}:{etcd['gid']}" if etcd.get("uid") and etcd.get("gid") else "",
+        extra_args=tuple((str(name), str(value)) for name, value in (etcd.get("extraArgs") or {}).items()),
+        extra_binds=tuple(map(str, etcd.get("extraBinds") or ())),
+        extra_env=tuple(map(str, etcd.get("extraEnv") or ())),
+        names=tuple(
+            (
+                str(get(node, "internal_address") or node["address"]),
+                str(get(node, "hostname_override") or node["address"]),
+            )
+            for node in nodes
+        ),
+    )

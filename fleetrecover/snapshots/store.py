@@ -1,0 +1,320 @@
+"""The places that hold snapshots, behind one interface: a node's directory, a local directory, and (`bucket`) S3."""
+
+from __future__ import annotations
+
+import posixpath
+import shutil
+import threading
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Protocol
+
+from fleetrecover import bounds
+from fleetrecover.commands import snapshots as commands
+from fleetrecover.commands.probes import file_bytes, ranges
+from fleetrecover.commands.schedule import sidecar_path
+from fleetrecover.errors import CommandFailed, FormatError, InputError, Refused
+from fleetrecover.etcd import bbolt, snapshot
+from fleetrecover.model import Host, Transport
+from fleetrecover.snapshots import archive
+from fleetrecover.snapshots.archive import ArchiveKind, Attachments
+from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, SnapshotCopy, SnapshotRow, SnapshotState
+from fleetrecover.snapshots.permissions import may_not_read
+from fleetrecover.snapshots.transfer import (
+    Content,
+    Obtained,
+    Progress,
+    accepted,
+    fetch,
+    look_inside,
+    push,
+    sha256_of,
+    silent,
+    with_content,
+)
+from fleetrecover.survey.reader import NodeReader, ReadCache
+from fleetrecover.util.files import read_bytes
+from fleetrecover.util.signals import scratch
+
+COUNTED = 64 << 20
+"""Bare files up to this many bytes are fetched so that their keys can be counted. Of larger files, only a few pages are."""
+OLD_PART = ".part"
+
+
+class StoreError(InputError):
+    """A place that holds snapshots could not be listed, read or written."""
+
+
+class SnapshotStore(Protocol):
+    """A place that holds snapshots. Every method raises a FleetRecoverError if it fails."""
+
+    def files(self, newest: int | None = None) -> list[SnapshotCopy]:
+        """Return the snapshots, including unreadable ones. With `newest`, inspect only that many of the latest."""
+        ...
+
+    def fetch(self, file: SnapshotCopy, target: Path) -> Path:
+        """Return a local path with the file's bytes: `target` if they had to be copied."""
+        ...
+
+    def sidecar(self, file: SnapshotCopy) -> bytes:
+        """Return the members' definitions that are stored next to a bare snapshot, or nothing."""
+        ...
+
+    def put(self, source: Path, sha256: str) -> str:
+        """Store a local file under its name and return its path there. A failure leaves no partial snapshot."""
+        ...
+
+    def remove(self, files: Sequence[SnapshotCopy]) -> None:
+        """Delete snapshots."""
+        ...
+
+
+def is_snapshot_name(name: str) -> bool:
+    """Return whether a file with this name belongs in a list of snapshots."""
+    return not name.startswith(".") and name not in NOT_SNAPSHOTS
+
+
+def obtain_copy(store: SnapshotStore, file: SnapshotCopy, directory: Path) -> Obtained:
+    """Fetch one file and unpack it into `directory`, ready for a restore. Raises FormatError, StoreError, Refused."""
+    packed, plain = directory / "fetched", directory / "snapshot.db"
+    path = store.fetch(file, packed)
+    content = look_inside(path, file.name, plain)
+    with path.open("rb") as opened:
+        attached = archive.attachments(opened)
+    packed.unlink(missing_ok=True)
+    if file.identity and content.identity != file.identity:
+        raise FormatError("it is not what was listed a moment ago", source=file.path)
+    try:
+        attached = attached or Attachments(store.sidecar(file))
+    except InputError as error:
+        attached = Attachments(problem=error.message)
+    return accepted(Obtained(plain, file.name, plain.stat().st_size, sha256_of(plain), content, file.where, attached))
+
+
+def obtain_local(path: Path, directory: Path) -> Obtained:
+    """Prepare a local snapshot for a restore. Raises InputError, FormatError, Refused."""
+    if not path.is_file():
+        raise InputError(f"{path}: there is no such file")
+    return obtain_copy(LocalStore(path.parent), _local_copy(path), directory)
+
+
+def obtain(
+    row: SnapshotRow,
+    hosts: dict[str, Host],
+    transport: Transport,
+    directory: Path,
+    progress: Progress,
+) -> Obtained:
+    """Fetch a row's snapshot from the first place where it is unchanged. Raises Refused with every place's reason."""
+    reasons = []
+    for file in row.files:
+        store: SnapshotStore = LocalStore(Path(file.path).parent)
+        if file.node is not None:
+            store = HostStore(hosts[file.node], transport, posixpath.dirname(file.path), progress)
+        try:
+            return obtain_copy(store, file, directory)
+        except (FormatError, StoreError) as error:
+            reasons.append(f"{file.where}: {error.message}")
+    raise Refused(f"{row.names[0]} could not be read: {'; '.join(reasons)}; nothing was changed")
+
+
+# --- a local directory ---
+
+
+@dataclass(frozen=True)
+class LocalStore:
+    """A directory on the bastion."""
+
+    directory: Path
+
+    def files(self, newest: int | None = None) -> list[SnapshotCopy]:
+        """See SnapshotStore."""
+        paths = [path for path in sorted(self.directory.iterdir()) if is_snapshot_name(path.name) and path.is_file()]
+        if newest is not None:
+            paths = sorted(paths, key=lambda path: path.stat().st_mtime, reverse=True)[:newest]
+        return [inspected(self, _local_copy(path)) for path in paths]
+
+    def fetch(self, file: SnapshotCopy, target: Path) -> Path:
+        """See SnapshotStore."""
+        return Path(file.path)
+
+    def sidecar(self, file: SnapshotCopy) -> bytes:
+        """See SnapshotStore."""
+        path = Path(sidecar_path(file.path))
+        try:
+            return read_bytes(path, bounds.JSON) if path.is_file() else b""
+        except OSError as error:
+            raise StoreError(f"{path}: {error.strerror}") from error
+
+    def put(self, source: Path, sha256: str) -> str:
+        """See SnapshotStore."""
+        target, part = self.directory / source.name, self.directory / f".{source.name}.part"
+        try:
+            part.touch(0o600)
+            shutil.copyfile(source, part)
+            part.replace(target)
+        finally:
+            part.unlink(missing_ok=True)
+        return str(target)
+
+    def remove(self, files: Sequence[SnapshotCopy]) -> None:
+        """See SnapshotStore."""
+        for file in files:
+            Path(file.path).unlink(missing_ok=True)
+            Path(sidecar_path(file.path)).unlink(missing_ok=True)
+
+
+def list_local(directory: Path) -> list[SnapshotCopy]:
+    """Return the snapshots in a local directory, including unreadable ones. Raises InputError."""
+    if not directory.is_dir():
+        raise InputError(f"--local {directory}: there is no such directory")
+    return LocalStore(directory).files()
+
+
+def _local_copy(path: Path) -> SnapshotCopy:
+    status = path.stat()
+    return SnapshotCopy(None, str(path), path.name, status.st_size, status.st_mtime, SnapshotState.UNREADABLE)
+
+
+def inspected(store: SnapshotStore, file: SnapshotCopy) -> SnapshotCopy:
+    """Fetch a file and add its contents to the row, or the reason why it is no readable snapshot."""
+    with scratch() as directory:
+        try:
+            return with_content(file, look_inside(store.fetch(file, directory / "file"), file.name, directory / "db"))
+        except (FormatError, OSError) as error:
+            reason = error.reason if isinstance(error, FormatError) else str(error)
+            return replace(file, state=SnapshotState.UNREADABLE, reason=reason)
+
+
+# --- a node's directory ---
+
+
+@dataclass
+class ContentCache:
+    """Caches contents by file hash and size, so that a file on several nodes is fetched once. Thread-safe."""
+
+    _seen: dict[tuple[str, int], Content | FormatError] = field(default_factory=dict)
+    _lock: threading.Lock = field(default_factory=threading.Lock)
+    _busy: dict[tuple[str, int], threading.Lock] = field(default_factory=dict)
+
+    def get(self, key: tuple[str, int], read: Callable[[], Content | FormatError]) -> Content | FormatError:
+        """Return the cached value, calling `read` only the first time."""
+        with self._lock:
+            busy = self._busy.setdefault(key, threading.Lock())
+        with busy:
+            if key not in self._seen:
+                self._seen[key] = read()
+        return self._seen[key]
+
+
+@dataclass(frozen=True)
+class HostStore:
+    """The snapshot directory of one node."""
+
+    host: Host
+    transport: Transport
+    directory: str
+    progress: Progress = silent
+    memory: ReadCache = field(default_factory=ReadCache)
+    contents: ContentCache = field(default_factory=ContentCache)
+
+    def files(self, newest: int | None = None) -> list[SnapshotCopy]:
+        """See SnapshotStore."""
+        reader = NodeReader(self.host, self.transport, self.memory.by_the_way(self.host.name))
+        try:
+            directory = reader.read(commands.listing(self.directory))
+        except FormatError as error:
+            raise StoreError(error.message) from error
+        if why := may_not_read(directory):
+            raise StoreError(f"{self.host.name}: {why}")
+        wanted = [file for file in directory.files if is_snapshot_name(file.name)]
+        if newest is not None:
+            wanted = sorted(wanted, key=lambda file: file.mtime, reverse=True)[:newest]
+        return [self._inspect(reader, file) for file in wanted]
+
+    def fetch(self, file: SnapshotCopy, target: Path) -> Path:
+        """See SnapshotStore."""
+        fetch(self.host, self.transport, file.path, file.size, "", target, self.progress)
+        return target
+
+    def sidecar(self, file: SnapshotCopy) -> bytes:
+        """See SnapshotStore."""
+        reader, path = NodeReader(self.host, self.transport), sidecar_path(file.path)
+        return reader.read(file_bytes(path, bounds.JSON)) if reader.read(commands.file_size(path)) else b""
+
+    def put(self, source: Path, sha256: str) -> str:
+        """See SnapshotStore."""
+        path, size = posixpath.join(self.directory, source.name), source.stat().st_size
+        push(self.host, self.transport, commands.receive(path, size, sha256), source, self.progress)
+        if NodeReader(self.host, self.transport).read(commands.digest(path, size, checksum=False)).body != sha256:
+            raise StoreError("it did not read back as it was written")
+        return path
+
+    def remove(self, files: Sequence[SnapshotCopy]) -> None:
+        """See SnapshotStore."""
+        paths = [path for file in files for path in (file.path, sidecar_path(file.path))]
+        [result] = self.transport.batch(self.host, [commands.prune_files(paths).command])
+        if not result.ok:
+            raise CommandFailed(self.host.name, result.error_text[-300:], exit_code=result.exit_code)
+
+    def _inspect(self, reader: NodeReader, file: commands.SnapshotFile) -> SnapshotCopy:
+        """Inspect one file. It is hashed on the node and fetched if compressed or small; otherwise a few pages are read."""
+        row = SnapshotCopy(reader.host.name, file.path, file.name, file.size, file.mtime, SnapshotState.UNREADABLE)
+        if not file.readable:
+            return replace(row, reason="it may not be read by the login user")
+        if file.name.endswith(OLD_PART):
+            return replace(row, reason="left over from a save that did not come to its end")
+        try:
+            kind = archive.recognise(file.head, file.size, file.name)
+            row = replace(row, kind=kind)
+            if kind.packed or file.size <= COUNTED:
+                return with_content(row, self._content(reader, file))
+            return self._from_pages(reader, file, row, kind)
+        except FormatError as error:
+            return replace(row, reason=error.reason)
+
+    def _content(self, reader: NodeReader, file: commands.SnapshotFile) -> Content:
+        """Return a file's contents, fetching it unless an identical file was fetched from another node."""
+        digest = reader.read(commands.digest(file.path, file.size, checksum=False))
+        content = self.contents.get((digest.body, file.size), lambda: self._fetched(reader, file, digest.body))
+        if isinstance(content, FormatError):
+            raise content
+        return content
+
+    def _fetched(self, reader: NodeReader, file: commands.SnapshotFile, sha256: str) -> Content | FormatError:
+        with scratch() as directory:
+            try:
+                fetch(reader.host, self.transport, file.path, file.size, sha256, directory / "file", self.progress)
+                return look_inside(directory / "file", file.name, directory / "db")
+            except FormatError as error:
+                return error
+
+    def _from_pages(
+        self, reader: NodeReader, file: commands.SnapshotFile, row: SnapshotCopy, kind: ArchiveKind
+    ) -> SnapshotCopy:
+        """Inspect a large bare snapshot: verify its checksum on the node, and read its facts from a few pages."""
+        digest = reader.read(commands.digest(file.path, file.size))
+        trailing = snapshot.has_trailer(file.size)
+        state = SnapshotState.WHOLE if digest.sound else SnapshotState.DAMAGED if trailing else SnapshotState.UNCHECKED
+        body = file.size - snapshot.TRAILER if trailing else file.size
+        db = bbolt.read_facts(
+            lambda wanted: reader.read(ranges(file.path, wanted)), source=file.name, size=body, attempts=1
+        )
+        reasons = {
+            SnapshotState.DAMAGED: "its SHA-256 does not match: the file was cut or changed after it was written",
+            SnapshotState.UNCHECKED: "it has no checksum: a copied database, or a snapshot that was cut",
+        }
+        content = Content(
+            kind,
+            state,
+            digest.body,
+            file.size,
+            db.revision,
+            db.compact_revision,
+            None,
+            db.cluster_version,
+            db.auth_enabled,
+            reasons.get(state, ""),
+        )
+        return with_content(row, content)

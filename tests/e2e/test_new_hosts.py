@@ -1,0 +1,71 @@
+"""A snapshot alone brings a cluster back on real hosts that have no etcd."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import zipfile
+from pathlib import Path
+
+import pytest
+
+from fleetrecover.lab import rke
+from tests.e2e.snapshots import DIRECTORY, content, empty_hosts, restored, wait
+from tests.e2e.tool import original_containers
+from tests.snapshots.files import rke_state, zip_of
+
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
+
+STORED = Path(__file__).parents[1] / "compat" / "stored"
+
+
+def test_a_scheduled_snapshot_recreates_the_same_containers(fleet, tmp_path):
+    lab, tool = fleet(3, "3.5.16")
+    lab.client().fill("/k/", 30, 30)
+    keys, before = content(lab, "etcd1"), original_containers(lab)
+    assert tool.run("snapshot", "schedule", "--every", "1h").code == 0
+    wait(lambda: "saved" in lab.shell("etcd2", "cat /opt/rke/fleetrecover/state || true"), 90)
+    assert tool.run("snapshot", "unschedule").code == 0
+    copies = shutil.copytree(lab.host("etcd2").path(DIRECTORY), tmp_path / "copies")
+    [file] = copies.glob("fleetrecover-r_*")
+    empty_hosts(lab)
+    key = f"/etc/kubernetes/ssl/{lab.state.hosts[2].certificate}-key.pem"
+    lab.shell("etcd3", f"mv {key} /root/key")
+    refused = tool.run("snapshot", "restore", str(file), "--yes", lab.name, "--json")
+    assert (refused.code, f"etcd3 lacks {key}" in refused.out) == (20, True), refused.err
+    assert lab.shell("etcd1", "ls -d /var/lib/etcd* 2>/dev/null || true") == ""
+    lab.shell("etcd3", f"mv /root/key {key}")
+    restored(tool, lab, str(file))
+    assert [content(lab, host.name) for host in lab.hosts] == [keys] * 3
+    assert original_containers(lab) == before
+
+
+def test_rkes_prefix_path_decides_where_the_data_goes(fleet, tmp_path):
+    lab, tool = fleet(3, "3.5.16")
+    with zipfile.ZipFile(STORED / "8c61c399" / "snapshot.zip") as packed:
+        database = packed.read(packed.namelist()[0])
+    state = rke_state(rke.image_name("3.5.16"), {}, prefix="/opt/rke")
+    (tmp_path / "s.zip").write_bytes(zip_of(("/backup/s", database), ("/etc/kubernetes/s.rkestate", state)))
+    empty_hosts(lab)
+    for host in lab.hosts:
+        lab.shell(host.name, "mkdir -p /opt/rke/etc && cp -a /etc/kubernetes /opt/rke/etc/")
+    try:
+        assert restored(tool, lab, str(tmp_path / "s.zip"))["snapshot"]["revision"] == 21
+        assert lab.shell("etcd2", "ls -d /opt/rke/var/lib/etcd/member /var/lib/etcd* || true").split() == [
+            "/opt/rke/var/lib/etcd/member"
+        ]
+    finally:
+        empty_hosts(lab)
+
+
+@pytest.mark.parametrize("release", ["2ededf37", "8c61c399"])
+def test_a_snapshot_of_an_earlier_release_lists_and_restores(fleet, tmp_path, release):
+    lab, tool = fleet(3, "3.4.23")
+    shutil.copy(STORED / release / "snapshot.zip", tmp_path)
+    empty_hosts(lab)
+    [row] = tool.run("snapshot", "list", "--local", str(tmp_path), "--json").document["snapshots"]
+    assert (row["state"], row["revision"]) == ("whole", 21)
+    done = restored(tool, lab, "snapshot", "--local", str(tmp_path), "--image", rke.image_name("3.4.23"))
+    assert (len(done["members"]), len(content(lab, "etcd3"))) == (3, row["keys"])
+    members = json.loads(lab.etcdctl("etcd1", "member", "list", "-w", "json").stdout)["members"]
+    assert sorted(member["name"] for member in members) == ["etcd-etcd1", "etcd-etcd2", "etcd-etcd3"]

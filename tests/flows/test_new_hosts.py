@@ -1,0 +1,161 @@
+"""Where the definitions come from when no host has an etcd, and what is checked before they are used."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from fleetrecover.errors import FormatError, InputError, Refused
+from fleetrecover.etcd.config import EtcdConfig
+from fleetrecover.facts import RunDir
+from fleetrecover.flows.new_hosts import DefinitionFinder, check_ready
+from fleetrecover.planning.new_hosts import data_places
+from fleetrecover.snapshots.archive import Attachments
+from tests.fakes.local import LocalTransport
+from tests.fakes.surveys import node, survey
+from tests.fakes.transport import FakeTransport
+from tests.snapshots.files import rke_state
+
+MEMBERS = (Path(__file__).parents[1] / "snapshots" / "members-1.json").read_bytes()
+FLAGS = ["--name=old", "--data-dir=/data", "--initial-advertise-peer-urls=http://10.9.9.9:2380"]
+INSPECT = json.dumps(
+    [
+        {
+            "Name": "/etcd",
+            "Config": {"Image": "etcd:v3.4.23", "Cmd": ["etcd", *FLAGS]},
+            "HostConfig": {"NetworkMode": "host"},
+        }
+    ]
+)
+
+
+class Notes(list):
+    def note(self, text):
+        self.append(text)
+
+
+def new_hosts(*runs, count=2):
+    """Hosts at 192.0.2.N without containers. The last one has the records of these runs."""
+    keeps = tuple(RunDir(run, f"/var/lib/etcd.fleetrecover/{run}", None, containers=True) for run in runs)
+    nodes = [node(n, containers=(), hostname=f"new{n}", keeps=keeps if n == count else ()) for n in range(1, count + 1)]
+    return survey(*(replace(each, host=replace(each.host, address=f"192.0.2.{n}")) for n, each in enumerate(nodes, 1)))
+
+
+def find(seen, attached=None, record="", **options):
+    notes = Notes()
+    finder = DefinitionFinder(seen.fleet, FakeTransport({"etcd2": {"file": record}}), notes, **options)
+    made = finder.definitions(seen, (), seen.nodes, lambda: attached or Attachments())
+    assert finder.definitions(seen, (), seen.nodes, Attachments) == made, "the second survey uses the same source"
+    return made, notes
+
+
+def config(made, host):
+    return EtcdConfig.of(made[host][0])
+
+
+def test_stored_definitions_are_rewritten_for_the_new_addresses():
+    made, notes = find(new_hosts(), Attachments(MEMBERS))
+    second = config(made, "etcd2")
+    assert second.advertise_peer_urls == ("https://192.0.2.2:2380",)
+    assert second.initial_cluster == {config(made, f"etcd{n}").name: (f"https://192.0.2.{n}:2380",) for n in (1, 2)}
+    assert len(notes) == 1 and "stored with the snapshot" in notes[0]
+
+
+def test_a_host_at_an_old_address_gets_that_members_definition():
+    seen = new_hosts(count=1)
+    old = json.loads(MEMBERS)["members"][2]["definition"]["command"]
+    address = next(word for word in old if "initial-advertise" in word).split("//")[1].split(":")[0]
+    seen = survey(replace(seen.nodes[0], host=replace(seen.nodes[0].host, address=address)))
+    assert config(find(seen, Attachments(MEMBERS))[0], "etcd1").name == "etcd-n3"
+
+
+@pytest.mark.parametrize("in_zip", [True, False])
+def test_rkes_state_file_gives_its_settings_and_none_of_its_secrets(in_zip, tmp_path):
+    state, seen = rke_state("etcd:v3.5.9", {"192.0.2.2": "kept"}, prefix="/opt/rke"), new_hosts()
+    (tmp_path / "cluster.rkestate").write_bytes(state)
+    made, _ = find(seen, Attachments(rke_state=state)) if in_zip else find(seen, like=tmp_path / "cluster.rkestate")
+    assert list(config(made, "etcd1").initial_cluster) == ["etcd-etcd1", "etcd-kept"]
+    spec = made["etcd1"][0]
+    assert spec.image == "etcd:v3.5.9"
+    assert {"--election-timeout=2000", "--cert-file=/etc/kubernetes/ssl/kube-etcd-192-0-2-1.pem"} <= set(spec.argv)
+    assert data_places(seen, made)["etcd1"] == ("/opt/rke/var/lib/etcd", "")
+    assert "PRIVATE" not in repr(made)
+
+
+def test_image_alone_gives_rkes_standard_container():
+    made, notes = find(new_hosts(), image="etcd:v3.4.23")
+    assert (made["etcd2"][0].image, config(made, "etcd2").name) == ("etcd:v3.4.23", "etcd-etcd2")
+    assert "RKE1's standard container" in notes[0]
+
+
+def test_image_replaces_the_stored_one():
+    assert find(new_hosts(), Attachments(MEMBERS), image="mirror/etcd")[0]["etcd1"][0].image == "mirror/etcd"
+
+
+@pytest.mark.parametrize(
+    ("attached", "reason"),
+    [
+        (Attachments(b"another program's comment"), "does not say how"),
+        (Attachments(rke_state=b"{"), "RKE state file"),
+        (Attachments(MEMBERS.replace(b'"docker"', b'"systemd"')), "ran under systemd"),
+    ],
+)
+def test_without_a_source_the_options_are_named(attached, reason):
+    with pytest.raises(Refused, match=reason) as caught:
+        find(new_hosts(), attached)
+    assert "--like cluster.rkestate" in caught.value.hint and "--image" in caught.value.hint
+
+
+def test_the_latest_runs_record_comes_before_the_snapshots():
+    runs = ("r20260101T000000Z-aaaa", "r20260301T000000Z-cccc", "r20260201T000000Z-bbbb")
+    other = json.loads(INSPECT)[0] | {"Name": "/nginx", "Config": {"Image": "nginx", "Cmd": ["nginx"]}}
+    made, notes = find(new_hosts(*runs), Attachments(MEMBERS), json.dumps([other, *json.loads(INSPECT)]))
+    assert made["etcd1"][0].image == "etcd:v3.4.23"
+    assert len(notes) == 1 and f"etcd2:/var/lib/etcd.fleetrecover/{runs[1]}/containers.json" in notes[0]
+
+
+def test_a_run_that_found_no_container_is_skipped():
+    assert "stored with the snapshot" in find(new_hosts("r1", "r2"), Attachments(MEMBERS), "[]")[1][0]
+
+
+def test_like_comes_before_everything(tmp_path):
+    (tmp_path / "like.json").write_text(INSPECT)
+    made, notes = find(new_hosts("r1"), Attachments(MEMBERS), like=tmp_path / "like.json")
+    assert (made["etcd1"][0].image, notes) == ("etcd:v3.4.23", [])
+
+
+@pytest.mark.parametrize("text", ["{", "[5]", '[{"Config": [1]}]', "[" * 999])
+def test_an_unreadable_record_is_named(text, tmp_path):
+    with pytest.raises(Refused, match=r"etcd2:/var/lib/etcd.fleetrecover/r1/containers.json.*nothing was changed"):
+        find(new_hosts("r1"), record=text)
+    (tmp_path / "like.json").write_text(text)
+    with pytest.raises(FormatError):
+        find(new_hosts(), like=tmp_path / "like.json")
+
+
+@pytest.mark.parametrize("text", [None, "[]"])
+def test_a_missing_or_empty_like_file(text, tmp_path):
+    if text is not None:
+        (tmp_path / "like.json").write_text(text)
+    with pytest.raises(InputError, match=r"--like .*like\.json"):
+        find(new_hosts(), like=tmp_path / "like.json")
+
+
+def test_missing_certificates_and_images_are_named_for_each_host(tmp_path):
+    seen, ssl = new_hosts(), tmp_path / "etc/kubernetes/ssl"
+    made, _ = find(seen, Attachments(rke_state=rke_state("etcd:v3.5.9", {}, prefix=str(tmp_path))))
+    ssl.mkdir(parents=True)
+    for name in ("kube-ca.pem", "kube-etcd-192-0-2-1.pem", "kube-etcd-192-0-2-1-key.pem", "kube-etcd-192-0-2-2.pem"):
+        (ssl / name).write_text("pem")
+    (tmp_path / "docker").write_text('#!/bin/sh\necho "Error: No such image" >&2; exit 1\n')
+    (tmp_path / "docker").chmod(0o755)
+    with pytest.raises(Refused) as caught:
+        check_ready(seen, LocalTransport(path=f"{tmp_path}:/usr/bin:/bin"), made)
+    assert (
+        f"etcd1 lacks the image etcd:v3.5.9; etcd2 lacks {ssl}/kube-etcd-192-0-2-2-key.pem, the image etcd:v3.5.9; nothing"
+        in caught.value.message
+    )
+    assert "docker pull etcd:v3.5.9" in caught.value.hint
