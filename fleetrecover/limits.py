@@ -165,6 +165,13 @@ BYTES_A_SECOND = 20_000_000
 LINE = 1_000_000
 """The slowest assumed connection to this machine, which may be a workstation behind a VPN."""
 
+# --- S3 ---
+
+S3_SILENCE = 30.0
+"""How long an S3 server may send nothing during a request."""
+S3_ATTEMPTS = 3
+"""How often an S3 request is sent, or a download is started or resumed, before it fails."""
+
 
 def for_line(size: float) -> float:
     """Return the timeout for a command that sends `size` bytes to this machine. A receiving command gets RUN more."""

@@ -57,6 +57,23 @@ class KubernetesSettings:
 
 
 @dataclass(frozen=True)
+class S3Settings:
+    """`[snapshots.s3]` of the inventory. It never holds credentials. None leaves a setting to boto3's defaults."""
+
+    bucket: str
+    endpoint: str | None = None
+    folder: str | None = None
+    region: str | None = None
+    ca_file: Path | None = None
+    path_style: bool | None = None
+
+    @property
+    def url(self) -> str | None:
+        """The endpoint as a URL. RKE and k3s write it without a scheme, and mean HTTPS."""
+        return self.endpoint if self.endpoint is None or "://" in self.endpoint else f"https://{self.endpoint}"
+
+
+@dataclass(frozen=True)
 class Host:
     """One `[[hosts]]` table: an etcd node. The per-host values win over `[ssh]`."""
 
@@ -83,6 +100,7 @@ class Fleet:
     etcd: EtcdSettings = field(default_factory=EtcdSettings)
     kubernetes: KubernetesSettings = field(default_factory=KubernetesSettings)
     source: Path | None = None
+    s3: S3Settings | None = None
 
     def host(self, name: str) -> Host:
         """Return the host called `name`; KeyError if there is none."""

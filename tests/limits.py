@@ -17,6 +17,7 @@ Generated from `fleetrecover/limits.py` and `fleetrecover/bounds.py` by `python 
 UNITS = {1 << 30: "GiB", 1 << 20: "MiB"}
 OTHER_UNITS = {
     "VERIFY_LOOKS": "looks",
+    "S3_ATTEMPTS": "attempts",
     "CRASHES": "crashes",
     "ELECTIONS": "election timeouts",
     "BYTES_A_SECOND": "bytes a second",

@@ -26,8 +26,8 @@ from fleetrecover.remote import look_at
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots import schedule
 from fleetrecover.snapshots.advice import reachable
-from fleetrecover.snapshots.catalogue import Catalogue, SnapshotState
-from fleetrecover.snapshots.listing import list_snapshots
+from fleetrecover.snapshots.catalogue import S3, Catalogue, SnapshotState
+from fleetrecover.snapshots.listing import bucket_problem, list_snapshots
 from fleetrecover.survey.reader import NodeReader
 
 AT_ONCE = 8
@@ -81,16 +81,17 @@ def _snapshots(fleet: Fleet, transport: Transport) -> tuple[tuple[SnapshotSeen, 
         return (), error.message
     seen = _newest(found)
     rows = [replace(seen.get(h.name, SnapshotSeen(h.name)), late=late.get(h.name, "")) for h in fleet.hosts]
+    rows += [row for place, row in seen.items() if place.startswith(S3)]
     unread = "; ".join(why for _, why in found.problems)
-    return tuple(rows), "" if seen else unread
+    return tuple(rows), bucket_problem(found) if seen else unread
 
 
 def _newest(catalogue: Catalogue) -> dict[str, SnapshotSeen]:
-    """Return the latest snapshot of each host."""
-    files = [file for row in catalogue.rows for file in row.files if file.node is not None]
+    """Return the latest snapshot of each host and of the bucket."""
+    files = [file for row in catalogue.rows for file in row.files]
     files.sort(key=lambda file: file.time)
     whole = SnapshotState.WHOLE
-    return {f.node or "": SnapshotSeen(f.node or "", f.name, f.time.timestamp(), f.state is whole) for f in files}
+    return {f.where: SnapshotSeen(f.where, f.name, f.time.timestamp(), f.state is whole) for f in files}
 
 
 @dataclass(frozen=True)

@@ -7,6 +7,7 @@ journal and the backup directory with `recover`, so `undo` and `clean` also work
 from __future__ import annotations
 
 import json
+import re
 import secrets
 import time
 from collections.abc import Callable, Mapping, Sequence
@@ -62,9 +63,10 @@ from fleetrecover.records.results import StepResult
 from fleetrecover.remote import look_at
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.archive import Attachments
-from fleetrecover.snapshots.catalogue import select
+from fleetrecover.snapshots.bucket import DOWNLOADS, BucketStore, obtain_url
+from fleetrecover.snapshots.catalogue import S3, select
 from fleetrecover.snapshots.from_member import MemberFetcher, named_member
-from fleetrecover.snapshots.listing import hosts_by_name, list_snapshots, local_file, named_by_path
+from fleetrecover.snapshots.listing import bucket_problem, hosts_by_name, list_snapshots, local_file, named_by_path
 from fleetrecover.snapshots.store import obtain, obtain_local
 from fleetrecover.snapshots.transfer import Obtained, Progress, silent
 from fleetrecover.survey.collect import take_survey
@@ -308,11 +310,19 @@ class _Looker:
         fleet, transport, progress = self.means.fleet, self.means.transport, self.means.progress
         if (path := local_file(self.wanted.snapshot)) is not None:
             return str(path), obtain_local(path, directory)
-        found = list_snapshots(fleet, transport, self.wanted.local, progress=progress)
+        if self.wanted.snapshot.startswith(S3):
+            return self.wanted.snapshot, obtain_url(fleet, transport, self.wanted.snapshot, directory, progress)
+        by_hash = re.fullmatch("[0-9a-f]{8,64}", self.wanted.snapshot)  # only a download tells an object's hash
+        found = list_snapshots(
+            fleet, transport, self.wanted.local, progress=progress, downloads=DOWNLOADS if by_hash else 0
+        )
+        if problem := bucket_problem(found):
+            self.means.events.note(f"the bucket is not searched: {problem}")
         name = named_by_path(found, self.wanted.snapshot, fleet.etcd.snapshots)
-        noted = note is not None and note.get("snapshot") == name
-        row = select(found, str(note["identity"]) if noted and note else name)
-        return name, obtain(row, hosts_by_name(fleet.hosts), transport, directory, progress)
+        noted = str(note["identity"]) if note is not None and note.get("snapshot") == name else None
+        row = select(found, noted if noted and any(row.first.identity == noted for row in found.rows) else name)
+        bucket = BucketStore(fleet.s3, progress, transport) if fleet.s3 else None
+        return name, obtain(row, hosts_by_name(fleet.hosts), transport, directory, progress, bucket)
 
     def neighbours(self, survey: Survey) -> dict[str, tuple[str, ...]]:
         names = (s.ROLLING, *self.means.fleet.kubernetes.restart)

@@ -39,6 +39,7 @@ class Draft:
     ssh: Mapping[str, Any] = field(default_factory=dict)
     etcd: Mapping[str, Any] = field(default_factory=dict)
     notes: tuple[str, ...] = ()
+    s3: Mapping[str, Any] = field(default_factory=dict)
 
 
 def shared(draft: Draft) -> Draft:
@@ -71,7 +72,7 @@ def render(draft: Draft, source: Path) -> str:
     """The inventory's text, checked by reading it as every command will. Raises InputError where it would not be taken."""
     lines = [f"# {visible(' '.join(note.split()))}" for note in draft.notes]
     lines += ["# every key and its default: hosts.example.toml", f"cluster = {_quoted(draft.cluster)}", ""]
-    for title, table in (("ssh", draft.ssh), ("etcd", draft.etcd)):
+    for title, table in (("ssh", draft.ssh), ("etcd", draft.etcd), ("snapshots.s3", draft.s3)):
         if table:
             lines += [f"[{title}]", *(f"{key} = {_value(value)}" for key, value in table.items()), ""]
     for row in draft.rows:

@@ -150,7 +150,32 @@ def from_rke(data: Table, source: Path, cluster: str | None) -> Draft:
     ssh: dict[str, Any] = {"key": shared_key} if shared_key else {}
     gateway, told = _gateway(get(data, "bastion_host"), source)
     name, changed = cluster_name(cluster or text_of(get(data, "cluster_name")), "local")
-    return Draft(name, tuple(rows), ssh=ssh | gateway, notes=(*notes, *told, *changed))
+    s3, about_s3 = _s3(data)
+    return Draft(name, tuple(rows), ssh=ssh | gateway, notes=(*notes, *told, *changed, *about_s3), s3=s3)
+
+
+def _s3(data: Table) -> tuple[dict[str, str], list[str]]:
+    """Return `[snapshots.s3]` from `services.etcd.backup_config.s3backupconfig`, and notes. The keys are not copied."""
+    table: Any = data
+    for wanted in ("services", "etcd", "backupconfig", "s3backupconfig"):
+        table = _folded(table).get(wanted)
+    found = _folded(table)
+    if not found.get("bucketname"):
+        return {}, []
+    names = {"bucket": "bucketname", "endpoint": "endpoint", "folder": "folder", "region": "region"}
+    notes = [
+        "S3 credentials are not copied: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use ~/.aws/credentials"
+    ]
+    if found.get("customca"):
+        notes.append("the bucket has a custom_ca: save it in a file and set ca_file under [snapshots.s3]")
+    return {key: str(found[name]) for key, name in names.items() if found.get(name)}, notes
+
+
+def _folded(table: Any) -> Table:
+    """Return a table with keys in lower case and without underscores. RKE, its state file and Rancher spell them differently."""
+    return (
+        {str(key).lower().replace("_", ""): value for key, value in table.items()} if isinstance(table, Mapping) else {}
+    )
 
 
 def _spelt(words: Sequence[str]) -> list[str]:

@@ -20,7 +20,7 @@ from typing import Any
 
 from fleetrecover import bounds
 from fleetrecover.errors import InputError
-from fleetrecover.model import EtcdSettings, Fleet, Host, KubernetesSettings, SshSettings
+from fleetrecover.model import EtcdSettings, Fleet, Host, KubernetesSettings, S3Settings, SshSettings
 from fleetrecover.util.documents import parse_toml
 from fleetrecover.util.files import read_text, unreadable
 from fleetrecover.util.text import invisible
@@ -45,6 +45,8 @@ _UNIT_NAME = re.compile(r"[A-Za-z0-9:_][A-Za-z0-9:_.@-]*")
 _HOST_NAME = re.compile(r"[A-Za-z0-9_]([A-Za-z0-9._-]*[A-Za-z0-9_.])?")
 _DOTTED_NUMBERS = re.compile(r"[0-9]*\.[0-9.]*")
 _ZONE = re.compile(r"[A-Za-z0-9._-]+")
+_CREDENTIAL = re.compile("access|secret|token|password", re.IGNORECASE)
+_ENDPOINT = re.compile(r"https?://([A-Za-z0-9._-]+|\[[0-9A-Fa-f:.]+\])(:\d{1,5})?(/[\w./-]*)?")
 _BRACKETED = re.compile(r"\[([^\[\]]*)\](?::(.*))?", re.DOTALL)
 CHOICES: Mapping[str, tuple[str, ...]] = {
     "client": ("paramiko", "openssh"),
@@ -94,12 +96,12 @@ def parse_fleet(text: str, source: Path) -> Fleet:
     except ValueError as error:  # over a limit, or a number that Python cannot hold
         raise InputError(f"{source}: {error}") from error
     top = _Table(source, "the top of the file", data)
-    top.refuse_unknown(["cluster", "hosts", *SECTIONS])
+    top.refuse_unknown(["cluster", "hosts", "snapshots", *SECTIONS])
     cluster = top.name("cluster", "the name that the operator types to confirm")
     sections = {key: _section(top, key, kind) for key, kind in SECTIONS.items()}
     hosts = _hosts(top)
     _refuse_duplicates(source, hosts, sections["ssh"].port or 22)
-    return Fleet(cluster=cluster, hosts=hosts, source=source, **sections)
+    return Fleet(cluster=cluster, hosts=hosts, source=source, s3=_s3(top), **sections)
 
 
 def _section(top: _Table, key: str, kind: type) -> Any:
@@ -107,6 +109,29 @@ def _section(top: _Table, key: str, kind: type) -> Any:
     if not isinstance(value, dict):
         raise top.error(key, f"is {_describe(value)}, but it is a table", f"write [{key}] on a line of its own")
     return _Table(top.source, f"[{key}]", value).build(kind)
+
+
+def _s3(top: _Table) -> S3Settings | None:
+    """Read `[snapshots.s3]`. Errors never quote a value that may be a credential."""
+    outer = top.data.get("snapshots", {})
+    if not isinstance(outer, dict) or not isinstance(outer.get("s3", {}), dict):
+        raise top.error(
+            "snapshots", "is not a table", "the nodes' directory belongs under [etcd], a bucket under [snapshots.s3]"
+        )
+    _Table(top.source, "[snapshots]", outer).refuse_unknown(["s3"])
+    if "s3" not in outer:
+        return None
+    table = _Table(top.source, "[snapshots.s3]", outer["s3"])
+    for key in filter(_CREDENTIAL.search, table.data):
+        hint = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use ~/.aws/credentials"
+        raise table.error(key, "is a credential, which does not belong in the inventory", hint)
+    table.name("bucket", "the bucket's name, without s3://")
+    settings: S3Settings = table.build(S3Settings)
+    if settings.url is not None and not _ENDPOINT.fullmatch(settings.url):
+        raise table.error(
+            "endpoint", "is not a server's address", 'write it as endpoint = "https://s3.example.net:9000"'
+        )
+    return settings
 
 
 def _hosts(top: _Table) -> tuple[Host, ...]:

@@ -112,7 +112,7 @@ class Redactor:
 def redacted(survey: Survey, redactor: Redactor) -> Survey:
     """Return the survey in a form that can be shared."""
     fleet = replace(
-        survey.fleet, source=None, ssh=_no_keys(survey.fleet.ssh), hosts=tuple(map(_bare, survey.fleet.hosts))
+        survey.fleet, source=None, s3=None, ssh=_no_keys(survey.fleet.ssh), hosts=tuple(map(_bare, survey.fleet.hosts))
     )
     bare: Survey = replace(survey, fleet=fleet, nodes=tuple(map(_without_subjects, survey.nodes)))
     made: Survey = changed(bare, redactor)
@@ -145,6 +145,8 @@ def _without_subjects(node: NodeFacts) -> NodeFacts:
 
 def _names(survey: Survey) -> Iterator[str]:
     """Yield the names of hosts and members, from every field that can hold one."""
+    if survey.fleet.s3 is not None:
+        yield from (survey.fleet.s3.bucket, *(survey.fleet.s3.folder or "").split("/"))
     for node in survey.nodes:
         host = node.host
         yield from (host.name, host.address, host.etcd_address or "", node.hostname, *node.hostname.split(".")[:1])

@@ -33,6 +33,8 @@ NARROWEST = 20
 LOWEST = 4
 """The minimum columns and rows for drawing the view."""
 GAP = "  "
+BAR = 10
+"""The columns inside a transfer's progress bar."""
 LEAST_WORDS = 16
 """The minimum columns for a node's activity. The timing next to it is shortened to make room."""
 
@@ -67,7 +69,9 @@ def frame(hosts: Sequence[str], found: Picture, now: float, size: tuple[int, int
     if not found.open or width < NARROWEST or height < LOWEST - 2:
         return []
     stepping = any(wait.step for wait in found.open)
-    lines = [_line(name, found, now, stepping=stepping) for name in hosts]
+    lines = [
+        _line(name, found, now, stepping=stepping) for name in dict.fromkeys([*hosts, *(w.node for w in found.open)])
+    ]
     head = [_cut(heard(_headline(found, found.stage)), width)] if found.stage is not None and stepping else []
     room = height - len(head)
     if len(lines) > room:  # show the nodes that have been busy longest, and count the others
@@ -120,7 +124,12 @@ def _bytes(wait: Wait, seconds: float) -> tuple[str, ...]:
     """Return the forms of a transfer's progress, longest first."""
     moved = _size(wait.moved)
     of = f"{moved} of {_size(wait.whole)}" if wait.whole else moved
-    return (f"{of}, {_duration(seconds)}", of, moved, "")
+    bar = (
+        [f"[{'#' * (BAR * min(wait.moved, wait.whole) // wait.whole):{BAR}}] {of}, {_duration(seconds)}"]
+        if wait.whole
+        else []
+    )
+    return (*bar, f"{of}, {_duration(seconds)}", of, moved, "")
 
 
 def _duration(seconds: float) -> str:

@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 _COLOURS = {
     SnapshotState.WHOLE: "green",
     SnapshotState.UNCHECKED: "yellow",
+    SnapshotState.NOT_READ: "yellow",
     SnapshotState.DAMAGED: "red",
     SnapshotState.UNREADABLE: "red",
 }
@@ -156,6 +157,8 @@ def print_saved(out: Console, saved: SavedSnapshot) -> None:
     for node, why in saved.placed.items():
         told = f"{node}: not there: {why}" if why else f"{node}:{saved.path} (read back as written)"
         prose(out, told, first="  ")
+    if saved.uploaded:
+        prose(out, f"{saved.uploaded} (read back as written)", first="  ")
     if saved.fetched is not None:
         prose(out, f"here: {saved.fetched}", first="  ")
 
@@ -176,6 +179,8 @@ def saved_document(cluster: str, saved: SavedSnapshot) -> dict[str, Any]:
         "path": saved.path,
         "nodes": [{"node": node, "there": not why, "error": why or None} for node, why in saved.placed.items()],
         "fetched": str(saved.fetched) if saved.fetched else None,
+        "uploaded": saved.uploaded or None,
+        "upload_error": saved.upload_error or None,
     }
 
 

@@ -30,6 +30,8 @@ def advised(
 
 def youngest(fleet: Fleet, transport: Transport, survey: Survey, memory: ReadCache | None = None) -> Catalogue:
     """List the snapshots on the reachable hosts, opening only the latest. Raises FleetRecoverError."""
+    if readable_log(survey):
+        fleet = replace(fleet, s3=None)  # A download must not delay a recovery that does not need a snapshot.
     return list_snapshots(reachable(fleet, survey), transport, survey=survey, newest=NEWEST, memory=memory)
 
 

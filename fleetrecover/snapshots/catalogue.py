@@ -17,6 +17,7 @@ from fleetrecover.errors import InputError, Refused
 from fleetrecover.snapshots.archive import ArchiveKind, base_name
 
 LOCAL = "(here)"
+S3 = "s3://"
 NOT_SNAPSHOTS = ("pki.bundle.tar.gz",)
 """Other files that RKE keeps in the snapshot directory."""
 
@@ -36,6 +37,7 @@ class SnapshotState(StrEnum):
     UNCHECKED = "no checksum"  # a raw database: restore needs --skip-hash-check, and it may lag behind its log
     DAMAGED = "damaged"
     UNREADABLE = "unreadable"
+    NOT_READ = "not checked"  # an object in a bucket that was not downloaded
 
 
 @dataclass(frozen=True)
@@ -64,8 +66,13 @@ class SnapshotCopy:
 
     @property
     def where(self) -> str:
-        """The node's name, or LOCAL."""
-        return self.node or LOCAL
+        """The node's name, the bucket's URL, or LOCAL."""
+        return self.node or (S3 + self.path.split("/")[2] if self.in_bucket else LOCAL)
+
+    @property
+    def in_bucket(self) -> bool:
+        """Whether it is an object in S3. Its `path` is then its URL."""
+        return self.path.startswith(S3)
 
     @property
     def time(self) -> datetime:
@@ -224,6 +231,7 @@ def select(catalogue: Catalogue, wanted: str) -> SnapshotRow:
     if not matching:
         raise InputError(f"there is no snapshot called {wanted}", hint=_near(catalogue, name))
     whole = [row for row in matching if row.state is SnapshotState.WHOLE]
+    whole = whole or [row for row in matching if row.state is SnapshotState.NOT_READ]  # verified after its download
     if not whole:
         row = matching[0]
         raise Refused(

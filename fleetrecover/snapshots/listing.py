@@ -19,7 +19,9 @@ from fleetrecover.facts import Survey
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import look_at
 from fleetrecover.snapshots.archive import base_name
+from fleetrecover.snapshots.bucket import DOWNLOADS, BucketStore
 from fleetrecover.snapshots.catalogue import (
+    S3,
     Catalogue,
     LatestData,
     SnapshotCopy,
@@ -40,11 +42,12 @@ def list_snapshots(
     progress: Progress = silent,
     newest: int | None = None,
     memory: ReadCache | None = None,
+    downloads: int = DOWNLOADS,
 ) -> Catalogue:
-    """List the snapshots of all nodes in parallel. A node that fails is recorded in the catalogue's `problems`.
+    """List the snapshots of all nodes and the bucket. A place that fails is recorded in the catalogue's `problems`.
 
     With `survey`, each row says what a restore would lose; `memory` is that survey's cache. With `newest`, only that
-    many of each node's latest files are inspected.
+    many of each node's latest files are inspected. Of the bucket's, at most `downloads` are.
     """
     reads, contents = memory or ReadCache(), ContentCache()
 
@@ -64,11 +67,22 @@ def list_snapshots(
             problems.append((name, value))
         else:
             files += value
+    if fleet.s3 is not None:
+        bucket = BucketStore(fleet.s3, progress, transport, downloads=downloads)
+        try:
+            files += bucket.files(newest)
+        except StoreError as error:
+            problems.append((bucket.name, error.summary))
     if local is not None:
         files += list_local(local)
     # With `newest` and no snapshots, there is nothing to compare the latest data with.
     best = best_of(survey, transport) if survey is not None and (files or newest is None) else None
     return make_catalogue(files, best, problems, time_there(survey) if survey is not None else None)
+
+
+def bucket_problem(catalogue: Catalogue) -> str:
+    """Return why the bucket could not be listed, or "" if it could or there is none."""
+    return next((why for place, why in catalogue.problems if place.startswith(S3)), "")
 
 
 def time_there(survey: Survey) -> datetime:

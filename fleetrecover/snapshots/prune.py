@@ -12,10 +12,11 @@ from fleetrecover.errors import Refused, RemoteError, StoppedPartWay
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import fan_out
 from fleetrecover.snapshots import schedule
-from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState, by_age
+from fleetrecover.snapshots.bucket import BucketStore
+from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState, by_age, make_catalogue
 from fleetrecover.snapshots.listing import list_snapshots, time_there
 from fleetrecover.snapshots.permissions import refuse_without_snapshots
-from fleetrecover.snapshots.store import HostStore
+from fleetrecover.snapshots.store import HostStore, StoreError, inspected
 from fleetrecover.snapshots.transfer import Progress
 from fleetrecover.survey.collect import take_survey
 
@@ -117,14 +118,41 @@ def plan(fleet: Fleet, transport: Transport, keep: int, keep_for: int, progress:
     if away:
         raise Refused(f"{', '.join(away)} cannot be looked at, so it is not known what is newest; nothing was removed")
     refuse_without_snapshots(fleet, transport)
-    found = list_snapshots(fleet, transport, progress=progress)
+    found = list_snapshots(replace(fleet, s3=None), transport, progress=progress)
     # With an incomplete listing, retention could delete a snapshot that should be kept.
     if found.problems:
         told = "; ".join(f"{name}: {why}" for name, why in found.problems)
         raise Refused(f"it is not known what is newest; nothing was removed ({told})")
     every = [row.status.every for row in schedule.status(fleet, transport) if row.status and row.status.installed]
     revision = max(said.revision for said in survey.serving)
-    return superfluous(found, keep, keep_for, time_there(survey), max([*every, 0]) or PERIOD, revision)
+    nodes = superfluous(found, keep, keep_for, time_there(survey), max([*every, 0]) or PERIOD, revision)
+    if fleet.s3 is None:
+        return nodes
+    more = superfluous_in_bucket(
+        BucketStore(fleet.s3, progress, transport), fleet.cluster, keep, keep_for, time_there(survey), revision
+    )
+    return Pruning(
+        nodes.rows + more.rows, nodes.kept + more.kept, nodes.by_hand + more.by_hand, nodes.ahead + more.ahead
+    )
+
+
+def superfluous_in_bucket(
+    bucket: BucketStore, cluster: str, keep: int, keep_for: int, now: datetime, revision: int
+) -> Pruning:
+    """Apply the retention to our own uploads for this cluster. Raises Refused if the latest of them is damaged.
+
+    They are counted apart from the nodes' files, or frequent snapshots on the nodes would displace every off-site copy.
+    """
+    ours = make_catalogue(bucket.written_for(cluster), now=now)
+    pruning = superfluous(ours, keep, keep_for, now, revision=revision)
+    if ours.newest is not None and (pruning.rows or pruning.by_hand):
+        latest = inspected(bucket, ours.newest.first)
+        if latest.state is not SnapshotState.WHOLE:
+            raise Refused(
+                f"the latest upload, {latest.path}, is {latest.state.value}; nothing was removed",
+                hint="upload a new one first: `fleetrecover snapshot save`",
+            )
+    return pruning
 
 
 def apply(fleet: Fleet, transport: Transport, pruning: Pruning) -> None:
@@ -140,5 +168,10 @@ def apply(fleet: Fleet, transport: Transport, pruning: Pruning) -> None:
 
     found = fan_out([host for host in fleet.hosts if host.name in paths], one)
     failed = [value.message for value in found.values() if isinstance(value, RemoteError)]
+    if fleet.s3 is not None:
+        try:
+            BucketStore(fleet.s3).remove([file for row in pruning.rows for file in row.files if file.in_bucket])
+        except StoreError as error:
+            failed.append(error.message)
     if failed:
         raise StoppedPartWay(f"some could not be removed: {'; '.join(failed)}", hint="the same command again goes on")

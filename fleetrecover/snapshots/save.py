@@ -29,6 +29,7 @@ from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import fan_out
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots import archive, definitions
+from fleetrecover.snapshots.bucket import BucketStore, upload_metadata
 from fleetrecover.snapshots.catalogue import SnapshotState
 from fleetrecover.snapshots.permissions import refuse_without_snapshots
 from fleetrecover.snapshots.store import HostStore, LocalStore, StoreError
@@ -58,6 +59,8 @@ class SavedSnapshot:
     placed: Mapping[str, str]
     fetched: Path | None = None
     path: str = ""
+    uploaded: str = ""  # its URL in the bucket
+    upload_error: str = ""
 
 
 def default_name(now: datetime | None = None) -> str:
@@ -118,9 +121,26 @@ def save(
         check_packed(packed, content, plain)
         size, digest = packed.stat().st_size, sha256_of(packed)
         fetched = Path(LocalStore(fetch_to).put(packed, digest)) if fetch_to is not None else None
+        uploaded, upload_error = upload(fleet, transport, packed, digest, content, progress)
         placed = place(fleet, transport, survey, packed, digest, progress)
         path = posixpath.join(fleet.etcd.snapshots, packed.name)
-    return SavedSnapshot(bare, node.name, node.healthy, content, size, digest, placed, fetched, path)
+    return SavedSnapshot(
+        bare, node.name, node.healthy, content, size, digest, placed, fetched, path, uploaded, upload_error
+    )
+
+
+def upload(
+    fleet: Fleet, transport: Transport, packed: Path, sha256: str, content: Content, progress: Progress
+) -> tuple[str, str]:
+    """Upload the zip if the inventory has a bucket. Return its URL and the error, which must not keep it from the nodes."""
+    if fleet.s3 is None:
+        return "", ""
+    try:
+        return BucketStore(fleet.s3, progress, transport, upload_metadata(fleet.cluster, content)).put(
+            packed, sha256
+        ), ""
+    except StoreError as error:
+        return "", error.summary
 
 
 def recorded_members(survey: Survey, events: Events) -> bytes:

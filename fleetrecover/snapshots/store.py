@@ -45,6 +45,11 @@ OLD_PART = ".part"
 class StoreError(InputError):
     """A place that holds snapshots could not be listed, read or written."""
 
+    @property
+    def summary(self) -> str:
+        """The message and the hint in one line, for a report that continues after the error."""
+        return f"{self.message}; {self.hint}" if self.hint else self.message
+
 
 class SnapshotStore(Protocol):
     """A place that holds snapshots. Every method raises a FleetRecoverError if it fails."""
@@ -105,11 +110,12 @@ def obtain(
     transport: Transport,
     directory: Path,
     progress: Progress,
+    bucket: SnapshotStore | None = None,
 ) -> Obtained:
     """Fetch a row's snapshot from the first place where it is unchanged. Raises Refused with every place's reason."""
     reasons = []
     for file in row.files:
-        store: SnapshotStore = LocalStore(Path(file.path).parent)
+        store = bucket if bucket is not None and file.in_bucket else LocalStore(Path(file.path).parent)
         if file.node is not None:
             store = HostStore(hosts[file.node], transport, posixpath.dirname(file.path), progress)
         try:
@@ -182,6 +188,8 @@ def inspected(store: SnapshotStore, file: SnapshotCopy) -> SnapshotCopy:
     with scratch() as directory:
         try:
             return with_content(file, look_inside(store.fetch(file, directory / "file"), file.name, directory / "db"))
+        except StoreError as error:
+            return replace(file, state=SnapshotState.NOT_READ, reason=error.message)
         except (FormatError, OSError) as error:
             reason = error.reason if isinstance(error, FormatError) else str(error)
             return replace(file, state=SnapshotState.UNREADABLE, reason=reason)

@@ -185,9 +185,9 @@ def test_the_example_loads() -> None:
 
 
 def test_the_example_loads_with_every_key_in_use(tmp_path: Path) -> None:
-    text = re.sub(r"^# (?=\w+ = )", "", EXAMPLE.read_text(), flags=re.MULTILINE)
+    text = re.sub(r"^# (?=\w+ = |\[)", "", EXAMPLE.read_text(), flags=re.MULTILINE)
     fleet = load(tmp_path, text)
-    for kind in (fleet.ssh, fleet.hosts[0]):
+    for kind in (fleet.ssh, fleet.hosts[0], fleet.s3):
         assert all(getattr(kind, field.name) is not None for field in fields(kind))
 
 

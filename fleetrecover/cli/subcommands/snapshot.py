@@ -12,7 +12,7 @@ import typer
 from fleetrecover.cli.context import ask, open_fleet, planned, print_json, say, settings
 from fleetrecover.cli.group import CommandGroup
 from fleetrecover.cli.params import Dead, Yes
-from fleetrecover.errors import Degraded, Refused, Undetermined, UsageError
+from fleetrecover.errors import Degraded, InputError, Refused, Undetermined, UsageError
 from fleetrecover.util.text import counted
 
 if TYPE_CHECKING:
@@ -56,7 +56,7 @@ def list_(
     """Every snapshot on every node: one row for each distinct content; read only."""
     from fleetrecover.report.snapshots import catalogue_document, print_catalogue
     from fleetrecover.report.tables import prose
-    from fleetrecover.snapshots.listing import list_snapshots
+    from fleetrecover.snapshots.listing import bucket_problem, list_snapshots
     from fleetrecover.survey.collect import take_survey
 
     with open_fleet() as (fleet, transport):
@@ -72,6 +72,8 @@ def list_(
             "no node could be looked at, so it is not known what there is: `fleetrecover diagnose` says more",
         )
         raise typer.Exit(Undetermined.code)
+    if bucket_problem(found):
+        raise typer.Exit(InputError.code)
 
 
 @app.command()
@@ -91,6 +93,11 @@ def save(
         print_json(saved_document(fleet.cluster, saved))
     else:
         print_saved(settings.out, saved)
+    if saved.upload_error:
+        raise StoppedPartWay(
+            f"the snapshot {saved.name} was saved, but the upload failed: {saved.upload_error}",
+            hint="after fixing that, take another: `fleetrecover snapshot save`",
+        )
     missing = {node: why for node, why in saved.placed.items() if why}
     if missing:
         told = "; ".join(f"{node}: {why}" for node, why in missing.items())
@@ -102,7 +109,9 @@ def save(
 
 @app.command()
 def restore(
-    snapshot: Annotated[str, typer.Argument(metavar="NAME-OR-FILE", help="A name from the list, or a file here.")],
+    snapshot: Annotated[
+        str, typer.Argument(metavar="NAME-OR-FILE", help="A name from the list, a local file, or s3://BUCKET/KEY.")
+    ],
     dead: Dead = None,
     yes: Yes = None,
     local: Local = None,

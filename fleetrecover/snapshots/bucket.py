@@ -1,0 +1,276 @@
+"""Snapshots in an S3 bucket. This is the only module that imports boto3, which is the optional extra `s3`.
+
+Only the bastion talks to the bucket. Credentials come from the environment or the shared credentials file. boto3's other
+sources (instance metadata, container endpoints, SSO, external programs) are never consulted.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import posixpath
+import shutil
+import sys
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+from fleetrecover import bounds, limits
+from fleetrecover.commands.schedule import sidecar_path
+from fleetrecover.errors import InputError
+from fleetrecover.model import Fleet, ReportingTransport, S3Settings, Transport
+from fleetrecover.snapshots.archive import MAX_SIZE
+from fleetrecover.snapshots.catalogue import S3, SnapshotCopy, SnapshotState
+from fleetrecover.snapshots.store import StoreError, inspected, is_snapshot_name, obtain_copy
+from fleetrecover.snapshots.transfer import Content, Obtained, Progress, silent
+
+DOWNLOADS = 3
+"""A listing downloads and verifies this many of the latest objects. The others are verified when they are restored."""
+PART = 16 * bounds.MIB
+"""Bytes in one part of an upload. S3 allows 10,000 parts of at least 5 MiB, so this is enough for any etcd database."""
+_KEYS = "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the AWS_PROFILE section of ~/.aws/credentials"
+_SETTINGS = "check [snapshots.s3] in the inventory"
+_ERRORS = {
+    "InvalidAccessKeyId": ("the server does not know the access key", _KEYS),
+    "SignatureDoesNotMatch": ("the secret key is wrong", _KEYS),
+    "ExpiredToken": ("the session token has expired", _KEYS),
+    "AccessDenied": ("access is denied", f"{_KEYS}, and the bucket's policy"),
+    "403": ("access is denied", f"{_KEYS}, and the bucket's policy"),
+    "NoSuchBucket": ("the bucket does not exist", _SETTINGS),
+    "NoSuchKey": ("there is no such object", "`fleetrecover snapshot list` shows the bucket's snapshots"),
+    "RequestTimeTooSkewed": ("the server rejects this machine's time", "set the clock"),
+}
+"""The cause and the hint for an S3 error code. The server's own text is never shown, because it can quote credentials."""
+
+
+@dataclass
+class BucketStore:
+    """One folder of a bucket. `metadata` is stored with every upload, and `transport` shows transfers in the live view."""
+
+    settings: S3Settings
+    progress: Progress = silent
+    transport: Transport | None = None
+    metadata: Mapping[str, str] = field(default_factory=dict)
+    downloads: int = DOWNLOADS
+
+    @property
+    def name(self) -> str:
+        """The bucket's URL."""
+        return f"{S3}{self.settings.bucket}"
+
+    def files(self, newest: int | None = None) -> list[SnapshotCopy]:
+        """See SnapshotStore."""
+        found = self._objects()[:newest]
+        return [*(inspected(self, file) for file in found[: self.downloads]), *found[self.downloads :]]
+
+    def fetch(self, file: SnapshotCopy, target: Path) -> Path:
+        """See SnapshotStore."""
+        room = min(MAX_SIZE, shutil.disk_usage(target.parent).free)
+        target.touch(0o600)
+        try:
+            with target.open("wb") as sink:
+                self._download(file.path, sink.write, room)
+        except BaseException:
+            target.unlink()
+            raise
+        return target
+
+    def sidecar(self, file: SnapshotCopy) -> bytes:
+        """See SnapshotStore."""
+        url, chunks = sidecar_path(file.path), list[bytes]()
+        if self._head(url) is not None:
+            self._download(url, chunks.append, bounds.JSON)
+        return b"".join(chunks)
+
+    def put(self, source: Path, sha256: str) -> str:
+        """See SnapshotStore. An existing object is never replaced, and the new one is read back."""
+        url, size, sent = f"{self.name}/{self._prefix}{source.name}", source.stat().st_size, 0
+        if self._head(url) is not None:
+            raise StoreError(f"{url} already exists", hint="save the snapshot under another name")
+
+        def count(more: int) -> None:
+            nonlocal sent
+            sent += more
+            self.progress(url, sent, size)
+
+        with self._errors(url), self._shown(f"upload of {source.name}", size), source.open("rb") as file:
+            from boto3.s3.transfer import TransferConfig  # noqa: PLC0415 - optional
+
+            # Without threads, one part is in memory at a time. boto3 aborts a multipart upload that fails.
+            config = TransferConfig(
+                PART, multipart_chunksize=PART, use_threads=False, preferred_transfer_client="classic"
+            )
+            self._client.upload_fileobj(
+                file, self.settings.bucket, self._key(url), {"Metadata": dict(self.metadata)}, count, config
+            )
+        digest = hashlib.sha256()
+        self._download(url, digest.update, MAX_SIZE)
+        if digest.hexdigest() != sha256:
+            self._delete(url)
+            raise StoreError(f"{url} did not read back as it was written, and was deleted")
+        return url
+
+    def remove(self, files: Sequence[SnapshotCopy]) -> None:
+        """See SnapshotStore."""
+        for file in files:
+            self._delete(file.path)
+
+    def written_for(self, cluster: str) -> list[SnapshotCopy]:
+        """Return the objects that `snapshot save` uploaded for a cluster, as their metadata describes them."""
+        objects = [file for file in self._objects() if file.name.endswith(".zip")]
+        with ThreadPoolExecutor(8) as pool:
+            heads = list(pool.map(lambda file: self._head(file.path) or {}, objects))
+        return [
+            replace(
+                file, state=SnapshotState.WHOLE, identity=head.get("fleetrecover-sha256", ""), revision=int(revision)
+            )
+            for file, head in zip(objects, heads, strict=True)
+            if head.get("fleetrecover-cluster") == cluster
+            and (revision := head.get("fleetrecover-revision", "")).isdecimal()
+        ]
+
+    @property
+    def _prefix(self) -> str:
+        folder = (self.settings.folder or "").strip("/")
+        return f"{folder}/" if folder else ""
+
+    def _key(self, url: str) -> str:
+        return url.removeprefix(f"{self.name}/")
+
+    def _objects(self) -> list[SnapshotCopy]:
+        """List the folder without its subfolders, latest first. S3 returns at most 1,000 keys per request."""
+        found = []
+        with self._errors(self.name), self._shown("the list of objects", 0):
+            pages = self._client.get_paginator("list_objects_v2")
+            for page in pages.paginate(Bucket=self.settings.bucket, Prefix=self._prefix, Delimiter="/"):
+                for each in page.get("Contents", ()):
+                    url, name = f"{self.name}/{each['Key']}", posixpath.basename(each["Key"])
+                    if name and is_snapshot_name(name):
+                        at = each["LastModified"].timestamp()
+                        found.append(SnapshotCopy(None, url, name, each["Size"], at, SnapshotState.NOT_READ))
+        return sorted(found, key=lambda file: file.time, reverse=True)
+
+    def _head(self, url: str) -> dict[str, str] | None:
+        """Return an object's metadata, or None if it does not exist."""
+        with self._errors(url):
+            try:
+                answer = self._client.head_object(Bucket=self.settings.bucket, Key=self._key(url))
+            except self._client.exceptions.ClientError as error:
+                if error.response["ResponseMetadata"]["HTTPStatusCode"] == 404:
+                    return None
+                raise
+        return {name.lower(): value for name, value in answer.get("Metadata", {}).items()}
+
+    def _delete(self, url: str) -> None:
+        with self._errors(url):
+            self._client.delete_object(Bucket=self.settings.bucket, Key=self._key(url))
+
+    def _download(self, url: str, write: Callable[[bytes], object], room: int) -> None:
+        """Stream an object of at most `room` bytes. boto3 does not retry a body that breaks off, so that is resumed here."""
+        with self._errors(url):
+            from botocore.exceptions import HTTPClientError, IncompleteReadError  # noqa: PLC0415 - optional
+
+            request = {"Bucket": self.settings.bucket, "Key": self._key(url)}
+            answer = self._client.get_object(**request)
+            size, version, done = answer["ContentLength"], answer.get("ETag"), 0
+            if size > room:
+                raise StoreError(f"{url} has {size:,} bytes, and only {room:,} fit", hint="set TMPDIR to a larger disk")
+            with self._shown(f"download of {posixpath.basename(url)}", size):
+                for attempt in range(1, limits.S3_ATTEMPTS + 1):
+                    try:
+                        for chunk in answer["Body"].iter_chunks(bounds.MIB):
+                            write(chunk)
+                            done += len(chunk)
+                            self.progress(url, done, size)
+                        return
+                    except (HTTPClientError, IncompleteReadError) as error:
+                        if attempt == limits.S3_ATTEMPTS:
+                            cut = f"{url}: the download broke off after {done:,} of {size:,} bytes"
+                            raise StoreError(cut, hint="run the same command again") from error
+                    answer = self._client.get_object(**request, Range=f"bytes={done}-")
+                    if (answer.get("ETag"), answer["ContentLength"]) != (version, size - done):
+                        raise StoreError(f"{url} changed during the download", hint="run the same command again")
+
+    def _shown(self, what: str, size: int) -> AbstractContextManager[None]:
+        if isinstance(self.transport, ReportingTransport):
+            return self.transport.pausing([self.name], what, limits.for_line(size))
+        return nullcontext()
+
+    @cached_property
+    def _client(self) -> Any:
+        return _connect(self.settings)
+
+    @contextmanager
+    def _errors(self, url: str) -> Iterator[None]:
+        """Turn boto3's exceptions, and its absence, into StoreError."""
+        try:
+            from botocore import exceptions  # noqa: PLC0415 - optional
+        except ImportError as error:
+            hint = f"{sys.executable} -m pip install boto3, or install fleetrecover with the extra [s3]"
+            raise StoreError(f"{url}: S3 support is not installed", hint=hint) from error
+        try:
+            yield
+        except exceptions.ClientError as error:
+            code = str(error.response.get("Error", {}).get("Code"))[:60]
+            cause, hint = _ERRORS.get(code, ("the server refused the request", _SETTINGS))
+            raise StoreError(f"{url}: {cause} ({code})", hint=hint) from None
+        except exceptions.SSLError as error:
+            hint = "if the server's certificate is from a private CA, set ca_file in [snapshots.s3]"
+            raise StoreError(f"{url}: {error}", hint=hint) from None
+        except (exceptions.ConnectionError, exceptions.ConnectionClosedError, exceptions.ReadTimeoutError) as error:
+            raise StoreError(f"{url}: {error}", hint=f"{_SETTINGS}, then run the same command again") from None
+        except (exceptions.BotoCoreError, ValueError) as error:  # These can quote a header or a credentials file.
+            raise StoreError(
+                f"{url}: the request failed ({type(error).__name__})", hint=f"{_SETTINGS}; {_KEYS}"
+            ) from None
+
+
+def _connect(settings: S3Settings) -> Any:
+    """Create the client. Raises StoreError, and botocore's errors."""
+    import boto3  # noqa: PLC0415 - optional
+    from botocore.config import Config  # noqa: PLC0415
+    from botocore.credentials import EnvProvider, SharedCredentialProvider  # noqa: PLC0415
+
+    file = os.environ.get("AWS_SHARED_CREDENTIALS_FILE") or "~/.aws/credentials"
+    keys = EnvProvider().load() or SharedCredentialProvider(file, os.environ.get("AWS_PROFILE") or "default").load()
+    if keys is None:
+        raise StoreError(f"{S3}{settings.bucket}: no S3 credentials were found", hint=_KEYS)
+    if settings.ca_file is not None and not settings.ca_file.is_file():
+        raise StoreError(f"ca_file {settings.ca_file}: there is no such file", hint=_SETTINGS)
+    config = Config(
+        defaults_mode="legacy",  # "auto" would ask the instance metadata service for the region
+        connect_timeout=limits.CONNECT,
+        read_timeout=limits.S3_SILENCE,
+        retries={"mode": "standard", "total_max_attempts": limits.S3_ATTEMPTS},
+        # Since 1.36, boto3 sends CRC trailers by default, which many S3-compatible servers reject.
+        request_checksum_calculation="when_required",
+        response_checksum_validation="when_required",
+        s3={"addressing_style": {None: "auto", True: "path", False: "virtual"}[settings.path_style]},
+    )
+    session = boto3.Session(keys.access_key, keys.secret_key, keys.token, settings.region)
+    verify = str(settings.ca_file) if settings.ca_file else None
+    return session.client(
+        "s3", session.region_name or "us-east-1", endpoint_url=settings.url, verify=verify, config=config
+    )
+
+
+def upload_metadata(cluster: str, content: Content) -> dict[str, str]:
+    """Return the metadata by which `written_for` recognises an upload."""
+    return {
+        "fleetrecover-cluster": cluster,
+        "fleetrecover-revision": str(content.revision),
+        "fleetrecover-sha256": content.identity,
+    }
+
+
+def obtain_url(fleet: Fleet, transport: Transport, url: str, directory: Path, progress: Progress = silent) -> Obtained:
+    """Prepare `s3://BUCKET/KEY` for a restore, through the inventory's endpoint if it has one. Raises InputError, Refused."""
+    bucket, _, key = url.removeprefix(S3).partition("/")
+    if not bucket or not posixpath.basename(key):
+        raise InputError(f"{url} does not name an object", hint="write it as s3://BUCKET/KEY")
+    store = BucketStore(replace(fleet.s3 or S3Settings(bucket), bucket=bucket), progress, transport)
+    return obtain_copy(store, SnapshotCopy(None, url, posixpath.basename(key), 0, 0, SnapshotState.NOT_READ), directory)
