@@ -53,13 +53,13 @@ def step(name: str, inventory: Text, host: Text, dead: Text, survivor: Text, yes
 
 
 HELP = {
-    "inventory": "The hosts.toml; else it is looked for as fleetrecover does.",
+    "inventory": "The hosts.toml. Default: as for fleetrecover.",
     "host": "Only on this host.",
-    "dead": "Hosts that are gone for good, with commas between them.",
-    "survivor": "Go on from this host's data, whatever its log says.",
-    "yes": "The cluster's name, in place of the question.",
-    "container": "Another container; also one that is stopped.",
-    "run": "The run's id, or enough of it.",
+    "dead": "Hosts that are permanently gone, separated by commas.",
+    "survivor": "Recover from this host's data, even if another has more.",
+    "yes": "Confirm with the cluster's name instead of a prompt.",
+    "container": "Use this container instead of etcd's. It may be stopped.",
+    "run": "The run's id, or its last four characters.",
 }
 speak(of_locale(os.environ))
 
@@ -75,26 +75,26 @@ def runbook_task(body: Callable[..., None]) -> Any:
 
 @runbook_task
 def survey(_: Any, inventory: Text = None) -> None:
-    """1. Every fact about every node; read only."""
+    """1. Show the state of every node (read only)."""
     program(inventory, "survey", then="diagnose")
 
 
 @runbook_task
 def diagnose(_: Any, inventory: Text = None, dead: Text = None, survivor: Text = None) -> None:
-    """2. The verdict, the survivor that would be chosen and why; read only."""
+    """2. Show the verdict, the survivor and the possible data loss (read only)."""
     program(inventory, "diagnose", *named(dead, survivor), then=f"plan{again(dead, survivor)}")
 
 
 @runbook_task
 def plan(_: Any, inventory: Text = None, dead: Text = None, survivor: Text = None) -> None:
-    """3. Every step with its exact commands; read only."""
+    """3. Show every step of the recovery with its exact commands (read only)."""
     settings.by_hand = again(dead, survivor)
     program(inventory, "plan", "--method", "reset", *named(dead, survivor))  # a reseed cannot be run step by step
 
 
 @runbook_task
 def run_config(_: Any, host: str, container: Text = None, inventory: Text = None) -> None:
-    """4. The docker run command that recreates a host's container; read only."""
+    """4. Print the docker run command that recreates a host's container (read only)."""
     program(inventory, "run-config", host, *(["--container", container] if container else []))
 
 
@@ -102,7 +102,7 @@ def run_config(_: Any, host: str, container: Text = None, inventory: Text = None
 def fence(
     _: Any, inventory: Text = None, host: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None
 ) -> None:
-    """5. Stop every etcd gently, take its restart policy away, set it aside."""
+    """5. Stop every etcd gracefully, remove its restart policy and rename it."""
     step("fence", inventory, host, dead, survivor, yes)
 
 
@@ -110,13 +110,13 @@ def fence(
 def keep_data(
     _: Any, inventory: Text = None, host: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None
 ) -> None:
-    """6. Move the data of each node aside, whole."""
+    """6. Back up each node's data directory."""
     step("keep-data", inventory, host, dead, survivor, yes)
 
 
 @runbook_task
 def reset(_: Any, inventory: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None) -> None:
-    """7. Reset a checked copy of the survivor's data in quarantine, and put it in place."""
+    """7. Reset a copy of the survivor's data in isolation, and install it."""
     step("reset", inventory, None, dead, survivor, yes)
 
 
@@ -124,7 +124,7 @@ def reset(_: Any, inventory: Text = None, dead: Text = None, survivor: Text = No
 def start(
     _: Any, inventory: Text = None, host: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None
 ) -> None:
-    """8. Start the survivor's own container; at the end, each member's own again."""
+    """8. Start the survivor's container. At the end, start each member's original container."""
     step("start", inventory, host, dead, survivor, yes)
 
 
@@ -132,7 +132,7 @@ def start(
 def member_add(
     _: Any, inventory: Text = None, host: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None
 ) -> None:
-    """9. Add the next member, once all that could stop its start was checked."""
+    """9. Check that the next member can start, then add it."""
     step("member-add", inventory, host, dead, survivor, yes)
 
 
@@ -148,19 +148,19 @@ def join(
 def promote(
     _: Any, inventory: Text = None, host: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None
 ) -> None:
-    """11. Make the learner a voter when it has caught up; then 9 again, for the next one."""
+    """11. Promote the learner when it has caught up. Repeat from 9 for the next member."""
     step("promote", inventory, host, dead, survivor, yes)
 
 
 @runbook_task
 def verify(_: Any, inventory: Text = None) -> None:
-    """12. Is the cluster whole, and is nothing left over that will hurt later; read only."""
+    """12. Check that the cluster is healthy and has no harmful leftovers (read only)."""
     program(inventory, "verify")
 
 
 @runbook_task
 def undo(_: Any, run: str, inventory: Text = None, yes: Text = None) -> None:
-    """13. Put everything back as it was before a run: its id, or the last four characters of it."""
+    """13. Roll back a run, named by its id or the last four characters."""
     program(inventory, "undo", run, *(["--yes", yes] if yes else []))
 
 

@@ -46,10 +46,10 @@ def ours(modules: set[str]) -> set[str]:
     [
         (("--version",), "fleetrecover 0."),
         (("-V",), "fleetrecover 0."),
-        (("--help",), "The rehearsal fleet, kept, to practise on."),
+        (("--help",), "Manage a local practice cluster."),
         (("diagnose", "--help"), "--dead"),
         (("recover", "--help"), "--survivor"),
-        (("snapshot", "--help"), "Snapshots: list"),
+        (("snapshot", "--help"), "List, save"),
     ],
 )
 def test_help_imports_nothing_that_works(tmp_path: Path, words: tuple[str, ...], said: str) -> None:
@@ -89,7 +89,7 @@ def test_a_terminal_hears_of_us_before_anything_is_imported() -> None:
         )
         said, modules = json.loads(done.stdout)
         assert said
-        assert os.read(mine, 100) == b"fleetrecover begins ...\r"
+        assert os.read(mine, 100) == b"fleetrecover is starting ...\r"
     finally:
         os.close(mine)
         os.close(theirs)

@@ -127,7 +127,7 @@ def open_fleet(only: str | None = None) -> Iterator[tuple[Fleet, Transport]]:
     fleet = load_fleet(settings.inventory)
     names = [host.name for host in fleet.hosts if only in (None, host.name)]
     if names:
-        say_wait(f"asking {counted(len(names), 'node')}: {', '.join(names)} …")
+        say_wait(f"querying {counted(len(names), 'node')}: {', '.join(names)} …")
     with connected(fleet, names) as transport:
         yield fleet, transport
 
@@ -195,7 +195,7 @@ def ask(cluster: str, yes: str | None) -> None:
     """Raise Refused unless the cluster's name was given."""
     if yes is not None:
         if yes != cluster:
-            raise Refused(f"--yes {yes}: the cluster is called {cluster}; nothing was changed")
+            raise Refused(f"--yes {yes}: the cluster is named {cluster}; nothing was changed")
         return
     if not sys.stdin.isatty():
         raise Refused(

@@ -19,7 +19,7 @@ def collect_seldom() -> None:
     atexit.register(gc.freeze)
 
 
-GREETINGS = ("fleetrecover begins ...\r", "fleetrecover 正在启动 ...\r")
+GREETINGS = ("fleetrecover is starting ...\r", "fleetrecover 正在启动 ...\r")
 
 
 def greet(words: list[str]) -> bool:

@@ -33,7 +33,7 @@ class Interruption:
         if not self.pressed:
             self.pressed = True
             self.steps = self.waits.steps()
-            held = "interrupted; letting go of the nodes: some seconds (Ctrl-C again ends at once)\n"
+            held = "interrupted; unlocking the nodes takes a few seconds (press Ctrl-C again to exit now)\n"
             cleared = self.waits.view.leave() if self.waits.view is not None else ""
             # Use neither the console nor a lock, because a signal handler can interrupt any code.
             os.write(2, (f"{cleared}\n" + (held if self.waits.run else "")).encode())
@@ -68,22 +68,24 @@ def told(command: str, steps: tuple[Wait, ...], ended: int, run: str, *, undoabl
     if steps:
         what = "; ".join(f"{wait.node}: {wait.step}" for wait in steps)
         where = ", ".join(dict.fromkeys(wait.node for wait in steps))
-        message = f"interrupted in the middle of {what}. It may still run on {where}; the next look waits for it"
+        message = (
+            f"interrupted in the middle of {what}. It may still run on {where}, and the next command will wait for it"
+        )
         return Interrupted(message, hint=_next(command, run, undoable=undoable))
     if ended:
         return Interrupted(
-            f"interrupted between two steps of run {run}; what was done stands",
+            f"interrupted between two steps of run {run}; the finished steps remain in effect",
             hint=_next(command, run, undoable=undoable),
         )
     if command in READS | ASKS:
         return Interrupted("interrupted; nothing was changed", hint=None)
-    return Interrupted("interrupted", hint="the same command again goes on")
+    return Interrupted("interrupted", hint="run the same command again to resume")
 
 
 def _next(command: str, run: str, *, undoable: bool) -> str:
     if command in ("undo", "clean"):
-        return f"`fleetrecover {command} {run}` goes on"
+        return f"`fleetrecover {command} {run}` resumes it"
     if command == "drill":  # the drill's lab has already been removed
-        return "`fleetrecover drill` begins anew"
-    again = "the same command again goes on" if command == "restore" else "`fleetrecover recover` goes on"
-    return f"{again}, `fleetrecover undo {run}` takes it back" if undoable else again
+        return "`fleetrecover drill` starts again"
+    again = "run the same command again to resume" if command == "restore" else "`fleetrecover recover` resumes it"
+    return f"{again}, `fleetrecover undo {run}` rolls it back" if undoable else again

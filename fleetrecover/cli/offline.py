@@ -32,8 +32,10 @@ def save(fleet: Fleet, transport: Transport, target: Path, *, redact: bool) -> S
         found, called = offline.redacted(found)
     write_private(target, offline.text_of(found, redacted=redact))
     for name, other in called.items():
-        prose(settings.err, f"in the file, {name} is called {other}")
-    prose(settings.err, f"saved to {target}; elsewhere: `fleetrecover diagnose --from {quote(target.name)}`")
+        prose(settings.err, f"in the file, {name} is named {other}")
+    prose(
+        settings.err, f"saved to {target}. On another machine, run `fleetrecover diagnose --from {quote(target.name)}`"
+    )
     return found.survey
 
 
@@ -46,7 +48,7 @@ def diagnose_file(origin: Path, wish: RecoverOptions) -> int:
     if settings.json:
         print_json(diagnosis_document(found, told.diagnosis))
     else:
-        say(f"as it was at {found.taken_at}, by {origin}")
+        say(f"state at {found.taken_at}, from {origin}")
         again = f"fleetrecover diagnose --from {quote(str(origin))}"
         print_diagnosis(settings.out, found, told.diagnosis, whole=settings.verbose, again=again)
     return told.exit_code
@@ -55,5 +57,7 @@ def diagnose_file(origin: Path, wish: RecoverOptions) -> int:
 def plan_file(origin: Path, wish: RecoverOptions) -> tuple[Survey, Diagnosis, Plan | None]:
     """Return the plan for a saved survey. Raises UsageError for `--work-dir`, which needs access to the node."""
     if wish.work_dir is not None:
-        raise UsageError("--work-dir is looked at on its node, and --from asks no node", hint="leave one of them out")
+        raise UsageError(
+            "--work-dir must be checked on its node, but --from connects to no node", hint="leave one of them out"
+        )
     return offline.plan_of(offline.read(origin), wish, run=new_run(), started=now())

@@ -28,23 +28,25 @@ KubernetesVersion = Annotated[
     ),
 ]
 Survivor = Annotated[
-    str | None, typer.Option("--survivor", metavar="NAME", help="Override the choice; what that loses is said first.")
+    str | None,
+    typer.Option("--survivor", metavar="NAME", help="Recover from this host. Shows what that loses before it asks."),
 ]
 Binaries = Annotated[
-    Path | None, typer.Option("--etcd-binaries", metavar="DIR", help="In place of --etcd: where etcd and etcdctl lie.")
+    Path | None,
+    typer.Option("--etcd-binaries", metavar="DIR", help="Use the etcd and etcdctl in DIR instead of --etcd."),
 ]
 Interactive = Annotated[
-    bool, typer.Option("--interactive", help="You recover it: what breaks is not told; the recovery is scored.")
+    bool, typer.Option("--interactive", help="Recover an undisclosed failure yourself, and get a score.")
 ]
 Seed = Annotated[
-    int | None, typer.Option("--seed", metavar="N", help="With --interactive: the same kind of break again.")
+    int | None, typer.Option("--seed", metavar="N", help="With --interactive: repeat the same kind of failure.")
 ]
 WorkDir = Annotated[
     str | None,
     typer.Option(
         "--work-dir",
         metavar="DIR",
-        help="A directory of the survivor's node, on another filesystem, to keep its data in where a copy has no space.",
+        help="Back up the survivor's data here, on another filesystem of its host, if there is no space for a copy.",
     ),
 ]
 Method = Annotated[
@@ -52,20 +54,20 @@ Method = Annotated[
     typer.Option(
         "--method",
         metavar="METHOD",
-        help="How a lost quorum is brought back: reset (the survivor alone, the others join it), reseed (every host gets the "
-        "survivor's data under its own member id, and all start), or auto.",
+        help="How to recover from quorum loss: reset (start the survivor alone, then add the others), reseed (give "
+        "every host the survivor's data and start them all), or auto.",
     ),
 ]
 WritableFirst = Annotated[
     bool,
     typer.Option(
         "--writable-first",
-        help="Of a reseed: start as soon as a quorum has the data, and give it to the others while these serve.",
+        help="With reseed: start as soon as a quorum has the data, and copy it to the other members afterwards.",
     ),
 ]
 From = Annotated[
     Path | None,
-    typer.Option("--from", metavar="FILE", help="Judge what `survey --save` saved, and ask no node."),
+    typer.Option("--from", metavar="FILE", help="Use a file from `survey --save` instead of connecting to the nodes."),
 ]
 Yes = Annotated[str | None, typer.Option("--yes", metavar="CLUSTER", help="Confirm with the cluster's name.")]
 
@@ -84,11 +86,11 @@ def recover_options(
     from fleetrecover.planning.methods.registry import METHODS
 
     if method not in METHODS:
-        raise UsageError(f"--method {method}: there is no such method", hint=f"one of: {', '.join(METHODS)}")
+        raise UsageError(f"--method {method}: unknown method", hint=f"one of: {', '.join(METHODS)}")
     if work_dir is not None and not work_dir.startswith("/"):
-        raise UsageError(f"--work-dir {work_dir}: a path on the node is meant, which begins with /")
+        raise UsageError(f"--work-dir {work_dir}: must be an absolute path on the node")
     if writable_first and (method == RESET or work_dir is not None):
         other = "--work-dir" if work_dir is not None else f"--method {method}"
-        raise UsageError(f"--writable-first is of a reseed, and {other} of a reset, whose survivor serves first anyway")
+        raise UsageError(f"--writable-first applies to a reseed, but {other} selects a reset")
     names = frozenset(name.strip() for word in dead or () for name in word.split(",") if name.strip() or not word)
     return RecoverOptions(names, survivor, work_dir, method=method, writable_first=writable_first)

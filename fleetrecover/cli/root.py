@@ -27,7 +27,7 @@ from fleetrecover.util.signals import Terminated, heed_signals
 app = typer.Typer(
     name="fleetrecover",
     cls=CommandGroup,
-    help="Bring an etcd cluster back from permanent quorum loss, and prove that nothing was lost.",
+    help="Recover an etcd cluster from permanent quorum loss, and report exactly what may have been lost.",
     no_args_is_help=True,
     add_completion=False,
     rich_markup_mode=None,
@@ -49,39 +49,41 @@ def options(
         typer.Option(
             "--inventory",
             metavar="FILE",
-            help="hosts.toml; else $FLEETRECOVER_INVENTORY, ./hosts.toml, and in ~/.config/fleetrecover, /etc/fleetrecover.",
+            help="Default: $FLEETRECOVER_INVENTORY, or hosts.toml in ./, ~/.config/fleetrecover or /etc/fleetrecover.",
         ),
     ] = None,
-    as_json: Annotated[bool, typer.Option("--json", help="One JSON document on stdout, nothing else there.")] = False,
-    verbose: Annotated[
-        bool, typer.Option("--verbose", "-v", help="Say more, and all that an answer leaves out on a small terminal.")
+    as_json: Annotated[
+        bool, typer.Option("--json", help="Print one JSON document on stdout, and nothing else.")
     ] = False,
+    verbose: Annotated[bool, typer.Option("--verbose", "-v", help="Show every step, finding, path and id.")] = False,
     no_color: Annotated[
-        bool, typer.Option("--no-color", help="No colours; $NO_COLOR, set to anything, does the same.")
+        bool, typer.Option("--no-color", help="Disable colours. Setting $NO_COLOR does the same.")
     ] = False,
     log: Annotated[
-        Path | None, typer.Option("--log", metavar="FILE", help="Append what happens to FILE, as JSON lines.")
+        Path | None, typer.Option("--log", metavar="FILE", help="Append events to FILE, as JSON lines.")
     ] = None,
     events: Annotated[
         int | None,
-        typer.Option("--events", metavar="FD", help="The same to an open descriptor, as it happens: 3 with `3>FILE`."),
+        typer.Option(
+            "--events", metavar="FD", help="Stream the same events to an open file descriptor, such as 3 with `3>FILE`."
+        ),
     ] = None,
     lang: Annotated[
         str | None,
-        typer.Option("--lang", metavar="en|zh", help="The language of what a person reads; else the locale's."),
+        typer.Option("--lang", metavar="en|zh", help="Language of the messages. Default: from the locale."),
     ] = None,
     version: Annotated[
         bool,
         typer.Option("--version", "-V", help="Show the version and exit.", is_eager=True, callback=_version),
     ] = False,
 ) -> None:
-    """Bring an etcd cluster back from permanent quorum loss, and prove that nothing was lost.
+    """Recover an etcd cluster from permanent quorum loss, and report exactly what may have been lost.
 
-    These options stand before or after any command. The answer goes to stdout, progress to stderr.
+    These options can go before or after any command. Results go to stdout, progress to stderr.
     """
     settings.inventory, settings.json, settings.verbose, settings.no_color = inventory, as_json, verbose, no_color
     if lang not in (None, *LANGUAGES):
-        raise UsageError(f"--lang {lang}: this language is not spoken here", hint=f"one of: {', '.join(LANGUAGES)}")
+        raise UsageError(f"--lang {lang}: unsupported language", hint=f"one of: {', '.join(LANGUAGES)}")
     if log is not None:
         settings.lines.to_file(log)
     if events is not None:
@@ -141,10 +143,10 @@ for _commands in (
 ):
     app.add_typer(_commands)
 app.add_typer(
-    part("fleetrecover.cli.subcommands.snapshot", "Snapshots: list, save, restore, and take them regularly."),
+    part("fleetrecover.cli.subcommands.snapshot", "List, save, restore and schedule snapshots."),
     name="snapshot",
 )
-app.add_typer(part("fleetrecover.cli.subcommands.lab", "The rehearsal fleet, kept, to practise on."), name="lab")
+app.add_typer(part("fleetrecover.cli.subcommands.lab", "Manage a local practice cluster."), name="lab")
 
 
 def program() -> Any:

@@ -7,14 +7,14 @@ from collections.abc import Mapping
 LOOK = "`fleetrecover diagnose` says what to do"
 
 _BY_CHECK: Mapping[str, str] = {
-    "members": "`fleetrecover recover` brings in who is missing; `fleetrecover diagnose` says more",
-    "healthy": "`fleetrecover diagnose` says why; `fleetrecover recover` mends what can be mended",
+    "members": "`fleetrecover recover` adds the missing members; `fleetrecover diagnose` shows details",
+    "healthy": "`fleetrecover diagnose` shows the cause; `fleetrecover recover` repairs what it can",
     "same content": "`fleetrecover verify` once more",
-    "revision": "write nothing more to the cluster; `fleetrecover diagnose` says which side knows more",
-    "no force flag": "`fleetrecover recover` takes it away",
-    "restart policies": "`fleetrecover recover` gives them back",
-    "no second container": "`fleetrecover recover` removes what a reset has left",
-    "no returned member": "`fleetrecover recover` fences it, and brings it in as a new member",
+    "revision": "stop writing to the cluster; `fleetrecover diagnose` shows which side has more data",
+    "no force flag": "`fleetrecover recover` removes the flag",
+    "restart policies": "`fleetrecover recover` restores them",
+    "no second container": "`fleetrecover recover` removes the leftover container",
+    "no returned member": "`fleetrecover recover` fences it and adds it as a new member",
 }
 
 
@@ -22,7 +22,7 @@ def advice_for(check: str) -> str:
     """Return the advice for the check of that name.
 
     >>> advice_for("no force flag")
-    '`fleetrecover recover` takes it away'
+    '`fleetrecover recover` removes the flag'
     """
     return _BY_CHECK.get(check, LOOK)
 

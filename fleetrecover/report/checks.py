@@ -38,10 +38,10 @@ def print_check(out: Console, report: CheckReport, *, whole: bool = False) -> No
         quiet = [each for each in report.checked if not each.findings]
         if quiet and not seen:
             titles = ", ".join(each.check.title for each in quiet)
-            prose(to, f"Not known, since no host was reached: {titles}", then=" " * 4)
+            prose(to, f"Unknown, because no host was reachable: {titles}", then=" " * 4)
         for status in ("unknown", "ok") if seen and together else ():
             if titles := ", ".join(each.check.title for each in quiet if each.status == status):
-                prose(to, titles, first=f"{status:3} ", then=" " * 4)
+                prose(to, titles, first=f"{status:4} ", then=" " * 5)
         if report.without is not None:
             prose(to, report.without.sentence, style="" if report.without.allowed else "bold red")
         prose(to, summary(report), style="" if report.ok else "bold")
@@ -51,7 +51,7 @@ def print_check(out: Console, report: CheckReport, *, whole: bool = False) -> No
 
 def _print_checked(out: Console, each: Checked) -> None:
     unseen = f" (not checked on {', '.join(each.unseen)})" if each.status == "unknown" and not each.blind else ""
-    prose(out, f"{MARKS[each.status]:3} {each.check.title}{unseen}", then=" " * 4, style="bold" if each.bad else "")
+    prose(out, f"{MARKS[each.status]:4} {each.check.title}{unseen}", then=" " * 5, style="bold" if each.bad else "")
     findings = joined(each.findings)
     for found, after in zip_longest(findings, findings[1:]):
         mark, style = _MARK[found.severity]
@@ -62,12 +62,10 @@ def _print_checked(out: Console, each: Checked) -> None:
 
 def summary(report: CheckReport) -> str:
     """Return the result in one line."""
-    bad = [found for found in report.findings if found.severity is not Severity.INFO]
-    hosts = counted(len(report.observed.survey.nodes), "host")
-    if not bad:
-        return f"{report.verdict.value}: nothing on {hosts} would stop a recovery"
-    verb = "stands" if len(bad) == 1 else "stand"
-    return f"{report.verdict.value}: {counted(len(bad), 'thing')} on {hosts} {verb} in a recovery's way"
+    failed = sum(1 for each in report.checked if not each.ok)
+    if not failed:
+        return f"Cluster is {report.verdict.value}. No check failed."
+    return f"Cluster is {report.verdict.value}. {failed} of {len(report.checked)} checks failed."
 
 
 def check_document(report: CheckReport) -> dict[str, Any]:
@@ -101,14 +99,14 @@ def print_clusters(out: Console, rows: Sequence[ClusterRow]) -> None:
     columns = (Column("cluster"), Column("verdict"), Column("errors", 1), Column("warnings", 1), Column("first", 2))
     table = [
         Row(
-            (row.cluster, row.verdict or "not judged", str(row.errors), str(row.warnings), row.error or row.first),
+            (row.cluster, row.verdict or "not checked", str(row.errors), str(row.warnings), row.error or row.first),
             {1: "red"} if row.exit_code else {},
         )
         for row in rows
     ]
     print_table(out, columns, table)
     well = sum(row.exit_code == 0 for row in rows)
-    prose(out, f"{well} of {counted(len(rows), 'cluster')}: nothing would stop a recovery")
+    prose(out, f"{well} of {counted(len(rows), 'cluster')} passed")
 
 
 def clusters_document(rows: Sequence[ClusterRow]) -> dict[str, Any]:

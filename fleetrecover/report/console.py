@@ -67,7 +67,7 @@ def print_survey(out: Console, survey: Survey, *, full: bool = True, narrow: boo
         prose(out, f"→ {what_to_add(who, ', '.join(names), engine)}")
 
 
-_UNREAD = {"missing": "none", "forbidden": "may not be read", "in-container": "in the container"}
+_UNREAD = {"missing": "none", "forbidden": "no permission", "in-container": "in the container"}
 
 
 def _row(survey: Survey, node: NodeFacts) -> tuple[str, ...]:
@@ -79,7 +79,7 @@ def _row(survey: Survey, node: NodeFacts) -> tuple[str, ...]:
         role = "leader" if status.leader else "learner" if status.is_learner else "follower"
         etcd = f"{status.version}, {role if node.healthy else 'no leader'}"
     elif node.up:
-        etcd = "does not answer"
+        etcd = "not responding"
     log = "" if node.log_problem is None else _UNREAD.get(node.log_problem.kind, "damaged")
     if node.log is not None:
         log = f"{node.log.last.term}, {node.log.last.index} ({node.log.commit})"
@@ -87,14 +87,14 @@ def _row(survey: Survey, node: NodeFacts) -> tuple[str, ...]:
     if node.data is not None:
         free = f"{node.data.free / 1e9:,.1f} GB free"
         data = f"{node.data.size / 1e6:,.0f} MB, {free}" if node.data.has_member else f"none, {free}"
-        data = f"may not be read, {free}" if node.data.forbidden else data
+        data = f"no permission, {free}" if node.data.forbidden else data
     return (node.name, _container(survey, node), etcd, log, "" if revision is None else str(revision), data)
 
 
 def _container(survey: Survey, node: NodeFacts) -> str:
     """Describe the state and restart policy of the node's own container, with its name if it was renamed."""
     if node.cli_version is None:
-        return "engine does not answer"
+        return "runtime not responding"
     name = own_name(survey, node)
     found = node.named(name) or own_container(survey, node)
     if found is None:
@@ -114,7 +114,7 @@ def _more(survey: Survey, node: NodeFacts) -> str:
     words += [finding.message.removeprefix(f"{node.name}: ") for finding in unit_findings(survey, node)]
     words += _stands_on(node)
     kept = [f"{keep.run}{'' if keep.closed else ' (open)'}" for keep in node.keeps]
-    return "; ".join([*words, *([f"keeps {', '.join(kept)}"] if kept else [])])
+    return "; ".join([*words, *([f"backups of {', '.join(kept)}"] if kept else [])])
 
 
 def _stands_on(node: NodeFacts) -> list[str]:
@@ -125,11 +125,11 @@ def _stands_on(node: NodeFacts) -> list[str]:
     bad = sum(1 for c in node.certificates if _bad(c))
     hidden = sum(1 for c in node.certificates if c.hidden)
     if hidden:
-        words.append(f"{counted(hidden, 'certificate')} not to be read")
+        words.append(f"{counted(hidden, 'certificate')} not readable")
     if bad:
         words.append(f"{bad} of {counted(len(node.certificates), 'certificate')} bad")
     elif ends:
-        words.append(f"certificates to {min(ends)[:10]}")
+        words.append(f"certificates valid until {min(ends)[:10]}")
     if node.ports:
         silent = sorted(port.name for port in node.ports if port.answer == "silent")
         words.append(f"no answer from {', '.join(silent)}" if silent else "peer hosts reachable")
@@ -249,7 +249,7 @@ def print_judgement(out: Console, judgement: Verification, *, brief: bool = Fals
             _print_check(out, MARKS[check.status], check.name, check.detail, cure)
     for status in ("unknown", "ok") if brief else ():
         if names := [check.name for check in judgement.checks if check.ok and check.status == status]:
-            prose(out, ", ".join(names), first=f"  {status:3} ", then=" " * 6)
+            prose(out, ", ".join(names), first=f"{status:>7} ", then=" " * 8)
 
 
 def print_verified(out: Console, told: Conclusion, *, whole: bool = False) -> None:
@@ -265,10 +265,10 @@ def print_verified(out: Console, told: Conclusion, *, whole: bool = False) -> No
 
 
 def _print_check(out: Console, mark: str, name: str, detail: str, cure: str) -> None:
-    style, width = {"ok": "", "unknown": "yellow"}.get(mark, "red"), 23 - max(3, len(mark))
-    prose(out, f"{name:{width}} {detail}", first=f"  {mark:3} ", then=" " * 27, style=style)
+    style = {"ok": "", "unknown": "yellow"}.get(mark, "red")
+    prose(out, f"{name:19} {detail}", first=f"{mark:>7} ", then=" " * 28, style=style)
     if cure:
-        prose(out, cure, first=" " * 25 + "→ ", then=" " * 27)
+        prose(out, cure, first=" " * 26 + "→ ", then=" " * 28)
 
 
 def print_report(out: Console, report: RecoveryReport, *, whole: bool = False) -> None:
@@ -418,7 +418,7 @@ def print_story(out: Console, story: Timeline) -> None:
             told = f"{act.node}: {name_of(act.step)}{took}: {act.result}"
             prose(out, told, first=f"   {sign[0]} ", then=" " * 7, sign=sign)
             for doubt in act.doubts:
-                prose(out, f"outcome unknown for a while: {doubt}", first=" " * 7, then=" " * 9)
+                prose(out, f"result was temporarily unknown: {doubt}", first=" " * 7, then=" " * 9)
         for check in session.report.get("checks") or ():
             name = str(check.get("name"))
             cure = "" if check.get("ok") else advice_for(name)

@@ -169,7 +169,7 @@ def print_finding(out: Console, finding: Finding, *, advise: bool = True) -> Non
 
 def choice_lines(choice: Choice, remedy: Remedy) -> list[str]:
     """Return the lines on the survivor, the reason and the proof. The word "survivor" is used only for a reset."""
-    who = "Survivor" if remedy is Remedy.RESET else "Longest log"
+    who = "Survivor" if remedy is Remedy.RESET else "Latest WAL"
     lines = [f"{who}: {choice.survivor}: {choice.why}."]
     if choice.proof is ProofKind.COMPLETE:
         lines.append(
@@ -185,11 +185,11 @@ def choice_lines(choice: Choice, remedy: Remedy) -> list[str]:
     if choice.uncertain:
         many = choice.uncertain != 1
         lines[-1] += (
-            f" {counted(choice.uncertain, 'entry')} above the commit may have been acknowledged; "
+            f" {counted(choice.uncertain, 'entry')} above the commit index may have been acknowledged; "
             f"{'they are' if many else 'it is'} kept."
         )
     if choice.loses:
-        lines.append(f"This choice was made by you and loses data: {choice.loses}.")
+        lines.append(f"Your choice loses data: {choice.loses}.")
     return [*lines, *(f"Doubt: {doubt}." for doubt in choice.doubts)]
 
 
@@ -197,7 +197,7 @@ def _logs_read(choice: Choice) -> str:
     """Describe how many logs were read. If they were enough, say that the doubt has another cause."""
     if choice.logs_read < choice.logs_needed:
         return f"{choice.logs_read} of the {counted(choice.logs_needed, 'log')} needed could be read"
-    return f"as many logs could be read as are needed ({choice.logs_needed}), but not all that they say is beyond doubt"
+    return f"enough WALs were readable ({choice.logs_needed}), but their contents leave a doubt"
 
 
 def print_question(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *, whole: bool = False) -> None:

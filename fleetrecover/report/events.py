@@ -51,7 +51,7 @@ class Lines:
         """Write to an inherited descriptor, which is made non-blocking. Raises UsageError."""
         hint = "open one for it: fleetrecover --events 3 … 3>events.jsonl"
         if fd < 3:
-            raise UsageError(f"--events {fd}: the answer and the story have that one", hint=hint)
+            raise UsageError(f"--events {fd}: that descriptor is used for normal output", hint=hint)
         try:
             os.write(fd, b"")
             os.set_blocking(fd, False)

@@ -77,7 +77,7 @@ def _summary(body: Element, story: Timeline) -> None:
     _facts(body, [(title, text) for title, text in summary(story) if title != "outcome"])
     before_and_after(body, story)
     if any(session.acts for session in story.sessions):
-        SubElement(body, "h2").text = "The run in time"
+        SubElement(body, "h2").text = "Timeline"
         key = SubElement(body, "p")
         key.text = (
             "A lane for each node, a bar for each step: hatched where it waits, red where it failed or has no result."
@@ -87,12 +87,12 @@ def _summary(body: Element, story: Timeline) -> None:
         timeline(body, story)
     lying = kept(story)
     if lying:
-        SubElement(body, "h2").text = "What is kept, and where"
+        SubElement(body, "h2").text = "Backups"
         _table(body, ("node", "what"), lying)
 
 
 def _session(body: Element, session: Session, number: int, of: int) -> None:
-    title = f"fleetrecover {session.command}" if session.command else "Without a beginning"
+    title = f"fleetrecover {session.command}" if session.command else "Incomplete session"
     SubElement(body, "h2").text = title + (f" (session {number} of {of})" if of > 1 else "")
     _facts(
         body,
@@ -116,7 +116,7 @@ def _session(body: Element, session: Session, number: int, of: int) -> None:
     if session.report.get("checks"):
         SubElement(body, "h3").text = "The final check"
         rows = [(check_mark(c), c.get("name"), c.get("detail")) for c in session.report["checks"]]
-        _table(body, ("", "check", "what was found"), rows)
+        _table(body, ("", "check", "result"), rows)
     if session.acts:
         SubElement(body, "h3").text = "What was done"
         _acts(body, session.acts)
@@ -129,7 +129,7 @@ def _figures(report: Mapping[str, Any]) -> list[tuple[str, str]]:
         "revision_before": "revision before",
         "revision_after": "revision after",
         "seconds_to_writable": "seconds until writable",
-        "seconds_to_whole": "seconds until whole",
+        "seconds_to_whole": "seconds until complete",
         "hash_equal": "equal hash on all members",
     }
     words = {True: "yes", False: "no"}
@@ -139,7 +139,7 @@ def _figures(report: Mapping[str, Any]) -> list[tuple[str, str]]:
 
 
 def _diagnosis(body: Element, found: Mapping[str, Any]) -> None:
-    SubElement(body, "h3").text = "What was found before anything was changed"
+    SubElement(body, "h3").text = "State before the first change"
     SubElement(body, "p").text = f"{found.get('verdict')}: {found.get('why')}"
     choice = found.get("survivor")
     if choice:
@@ -151,7 +151,7 @@ def _diagnosis(body: Element, found: Mapping[str, Any]) -> None:
                 ("proof", choice.get("proof")),
                 ("logs read", f"{choice.get('logs_read')} of {choice.get('logs_needed')} needed"),
                 ("logs missing", ", ".join(choice.get("missing") or ())),
-                ("may miss", "; ".join(choice.get("may_miss") or ())),
+                ("may be missing", "; ".join(choice.get("may_miss") or ())),
                 ("doubts", "; ".join(choice.get("doubts") or ())),
                 ("what this choice loses", choice.get("loses") or ""),
             ],
@@ -182,7 +182,7 @@ def _node(node: Mapping[str, Any]) -> tuple[str, ...]:
 
 
 def _acts(body: Element, acts: Sequence[StepRecord]) -> None:
-    table = _head(body, ("begun", "stage", "node", "step", "seconds", "what came of it"))
+    table = _head(body, ("begun", "stage", "node", "step", "seconds", "result"))
     stage = None
     for act in acts:
         row = SubElement(table, "tr")
@@ -193,7 +193,7 @@ def _acts(body: Element, acts: Sequence[StepRecord]) -> None:
         told = SubElement(row, "td", {"class": "ok" if act.ended and act.error is None else "bad"})
         told.text = act.result
         for doubt in act.doubts:
-            SubElement(told, "div", {"class": "doubt"}).text = f"outcome unknown for a while: {doubt}"
+            SubElement(told, "div", {"class": "doubt"}).text = f"result was temporarily unknown: {doubt}"
         if act.commands:
             more = SubElement(told, "details")
             SubElement(more, "summary").text = counted(len(act.commands), "command")

@@ -38,7 +38,7 @@ def _lines(story: Timeline) -> Iterator[str]:
         yield from _session(session, number, len(story.sessions))
     lying = kept(story)
     if lying:
-        yield from ("", "## What is kept", "")
+        yield from ("", "## Backups", "")
         yield from _table(("node", "what"), lying)
 
 
@@ -59,12 +59,12 @@ def _session(session: Session, number: int, of: int) -> Iterator[str]:
             for act in session.acts
         ]
         yield ""
-        yield from _table(("node", "step", "seconds", "what came of it"), rows)
+        yield from _table(("node", "step", "seconds", "result"), rows)
     checks = session.report.get("checks") or ()
     if checks:
         yield ""
         rows_of = [(check_mark(c), str(c.get("name")), str(c.get("detail"))) for c in checks]
-        yield from _table(("", "check", "what was found"), rows_of)
+        yield from _table(("", "check", "result"), rows_of)
 
 
 def _table(names: Sequence[str], rows: Sequence[Sequence[str]]) -> Iterator[str]:

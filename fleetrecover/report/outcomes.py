@@ -6,13 +6,13 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-MARKS = {"ok": "ok", "failed": "BAD", "unknown": "unknown"}
+MARKS = {"ok": "ok", "failed": "FAIL", "unknown": "unknown"}
 """The mark in front of a check, by its status."""
 _WORDS = {
-    "step done": "one step done, goes on",
+    "step done": "one step done, unfinished",
     "stopped": "stopped part-way",
     "undo-stopped": "undo stopped part-way",
-    "partial": "in part; goes on",
+    "partial": "partial, unfinished",
     "check-failed": "done, check failed",
 }
 
@@ -21,7 +21,7 @@ def outcome_name(outcome: str) -> str:
     """Return the display text of an outcome.
 
     >>> outcome_name("partial"), outcome_name("recovered")
-    ('in part; goes on', 'recovered')
+    ('partial, unfinished', 'recovered')
     """
     return _WORDS.get(outcome, outcome)
 

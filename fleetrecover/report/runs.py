@@ -32,7 +32,7 @@ def print_runs(out: Console, runs: Sequence[PastRun]) -> None:
     ]
     print_table(out, _RUN_COLUMNS, rows)
     if not rows:
-        out.print("No run is known on this bastion.")
+        out.print("This bastion has no runs.")
 
 
 def moment(at: str) -> str:

@@ -80,7 +80,7 @@ def print_catalogue(out: Console, catalogue: Catalogue) -> None:
         for note in row.first.notes:
             prose(out, f"Note: {row.names[0]}: {note}")
     for node, why in catalogue.problems:
-        out.print(f"[red]{escape(node)} could not be looked at:[/] {escape(why)}")
+        out.print(f"[red]{escape(node)} could not be queried:[/] {escape(why)}")
 
 
 def _catalogue_row(row: SnapshotRow) -> TableRow:
@@ -209,10 +209,10 @@ def print_restored(out: Console, report: RestoreReport) -> None:
     if report.trial is not None:
         out.print(f"  in its trial the snapshot had revision {report.trial.revision}, hash {report.trial.hash}")
     writable = f"writable after {report.seconds_to_writable} s, " if report.seconds_to_writable is not None else ""
-    out.print(f"  {writable}whole after {report.seconds_to_whole} s, revision {report.judgement.revision}")
+    out.print(f"  {writable}complete after {report.seconds_to_whole} s, revision {report.judgement.revision}")
     prose(
         out,
-        f"the old data lies kept on the nodes; when you are sure, this removes it: `fleetrecover clean {report.run}`",
+        f"Backups remain on the nodes. Delete them with: `fleetrecover clean {report.run}`",
         first="  ",
     )
 

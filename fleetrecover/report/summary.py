@@ -31,7 +31,7 @@ def summary(story: Timeline) -> list[tuple[str, str]]:
         ("outcome", outcome_name(story.outcome) + story.shortfall),
         ("survivor", f"{choice['name']}: {choice.get('why') or ''}" if choice.get("name") else ""),
         ("what may be lost", _lost(choice, str(first.diagnosis.get("remedy") or "")) if first is not None else ""),
-        ("did not serve", _outage(story)),
+        ("downtime", _outage(story)),
         ("revision", _revisions(story)),
         ("content", _content(story)),
     ]
@@ -62,9 +62,9 @@ def _outage(story: Timeline) -> str:
         if begun is None or found != "quorum-lost":
             continue
         writable = next((end for each in story.sessions if (end := _writable(each)) is not None), None)
-        since = f"at {_clock(begun)}, when the run began, nothing was served"
+        since = f"at {_clock(begun)}, when the run began, the cluster was down"
         if writable is None:
-            return f"{since}; the journal has no moment from which it was writable again"
+            return f"{since}; the journal does not show it writable again"
         return f"{since}; writable again at {_clock(writable)}, {(writable - begun).total_seconds():,.0f} s later"
     return ""
 
@@ -124,9 +124,9 @@ def members(story: Timeline) -> tuple[list[tuple[str, str, bool]], list[tuple[st
 def _state(node: Mapping[str, Any]) -> tuple[str, bool]:
     etcd, log = node.get("etcd") or {}, node.get("log")
     if not node.get("reachable"):
-        return "away", False
+        return "unreachable", False
     if etcd.get("healthy"):
         return "healthy", True
     if etcd.get("version"):
         return "no leader", False
-    return ("stopped, has its data" if log else "no data", False)
+    return ("stopped, has data" if log else "no data", False)

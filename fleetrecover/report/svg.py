@@ -73,7 +73,7 @@ def timeline(parent: Element, story: Timeline) -> None:
     about = (
         f"{counted(len(bars), 'step')} on {counted(len(nodes), 'node')} in {length:,.0f} s; the table below has each"
     )
-    words = {"role": "img", "aria-label": f"The run in time: {about}", "class": "timeline"}
+    words = {"role": "img", "aria-label": f"Timeline: {about}", "class": "timeline"}
     svg = SubElement(parent, "svg", {"width": "100%", "height": str(height), **words})
     _hatching(svg)
     _axis(svg, length, height)

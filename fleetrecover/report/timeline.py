@@ -35,7 +35,7 @@ class StepRecord:
     def result(self) -> str:
         """The step's result as text."""
         if not self.ended:
-            return "no result: the run ended in the middle of it"
+            return "no result: the run was interrupted here"
         return self.error or self.detail or "done"
 
 
@@ -75,7 +75,7 @@ class Timeline:
     @property
     def outcome(self) -> str:
         """The outcome of the last session."""
-        return self.sessions[-1].told if self.sessions else "nothing is written down"
+        return self.sessions[-1].told if self.sessions else "nothing is recorded"
 
     @property
     def shortfall(self) -> str:

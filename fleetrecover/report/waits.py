@@ -201,14 +201,14 @@ class PatientTransport:
         if all(command.name in QUIET for command in commands):
             return self._inner.batch(host, commands)
         limit = sum(command.timeout for command in commands)
-        with self._waiting(host, f"{_names(commands)}, given up after {limit:.0f} s", _names(commands), limit):
+        with self._waiting(host, f"{_names(commands)}, timeout {limit:.0f} s", _names(commands), limit):
             return self._inner.batch(host, commands)
 
     def upload(
         self, host: Host, command: Command, source: IO[bytes], progress: Callable[[int], None] | None = None
     ) -> Result:
         """See Transport."""
-        what = f"what is sent there ({command.name}), at most {command.timeout:.0f} s"
+        what = f"the upload ({command.name}), at most {command.timeout:.0f} s"
         with self._waiting(host, what, command.name, command.timeout):
             return self._inner.upload(host, command, source, self._counted(progress))
 
@@ -216,7 +216,7 @@ class PatientTransport:
         self, host: Host, command: Command, sink: IO[bytes], progress: Callable[[int], None] | None = None
     ) -> Result:
         """See Transport."""
-        what = f"what comes from there ({command.name}), at most {command.timeout:.0f} s"
+        what = f"the download ({command.name}), at most {command.timeout:.0f} s"
         with self._waiting(host, what, command.name, command.timeout):
             return self._inner.download(host, command, sink, self._counted(progress))
 
@@ -229,7 +229,7 @@ class PatientTransport:
         progress: Callable[[int], None] | None = None,
     ) -> tuple[Result, Result]:
         """See Transport."""
-        what = f"what {source.name} sends it, for as long as anything moves"
+        what = f"data from {source.name}, for as long as the transfer progresses"
         with self._waiting(destination, what, f"{write.name} from {source.name}", None):
             return self._inner.relay(source, read, destination, write, self._counted(progress))
 
@@ -263,7 +263,7 @@ class PatientTransport:
         text = f"no answer yet; waiting for {what} ({connect})"
         most = None if limit is None else limit + self._connect
         key = self._waits.begin(host.name, text, asked=asked, limit=most, connect=self._connect)
-        how = "it gave no answer"
+        how = "no response"
         try:
             yield
             how = ANSWERED

@@ -81,7 +81,7 @@ def test_in_the_middle_of_a_step_it_says_which_and_what_to_type(tmp_path: Path) 
     code, said = interrupted(tmp_path, body, "recover", "--yes", "prod")
     assert code == 130
     assert "interrupted in the middle of etcd1: wait for a leader. It may still run on etcd1" in said
-    assert "`fleetrecover recover` goes on, `fleetrecover undo r1` takes it back" in said
+    assert "`fleetrecover recover` resumes it, `fleetrecover undo r1` rolls it back" in said
     assert "AwaitQuorum" not in said and "Traceback" not in said
 
 
@@ -119,7 +119,7 @@ def test_what_is_let_go_of_meanwhile_is_said_at_once(tmp_path: Path) -> None:
     """
     code, said = interrupted(tmp_path, body, "recover", "--yes", "prod")
     assert code == 130
-    assert said.index("letting go of the nodes") < said.index("RELEASED") < said.index("in the middle of etcd1")
+    assert said.index("unlocking the nodes") < said.index("RELEASED") < said.index("in the middle of etcd1")
 
 
 @pytest.mark.long
@@ -152,12 +152,12 @@ def steps(*names: str) -> tuple[Wait, ...]:
 @pytest.mark.parametrize(
     ("command", "hint"),
     [
-        ("recover", "`fleetrecover recover` goes on, `fleetrecover undo r1` takes it back"),
-        ("step", "`fleetrecover recover` goes on, `fleetrecover undo r1` takes it back"),
-        ("restore", "the same command again goes on, `fleetrecover undo r1` takes it back"),
-        ("undo", "`fleetrecover undo r1` goes on"),
-        ("drill", "`fleetrecover drill` begins anew"),
-        ("clean", "`fleetrecover clean r1` goes on"),
+        ("recover", "`fleetrecover recover` resumes it, `fleetrecover undo r1` rolls it back"),
+        ("step", "`fleetrecover recover` resumes it, `fleetrecover undo r1` rolls it back"),
+        ("restore", "run the same command again to resume, `fleetrecover undo r1` rolls it back"),
+        ("undo", "`fleetrecover undo r1` resumes it"),
+        ("drill", "`fleetrecover drill` starts again"),
+        ("clean", "`fleetrecover clean r1` resumes it"),
     ],
 )
 def test_what_to_type_depends_on_the_command(command: str, hint: str) -> None:
@@ -179,4 +179,4 @@ def test_a_wait_that_is_no_step_is_not_in_the_middle() -> None:
 
 def test_an_interrupted_repair_is_not_offered_an_undo() -> None:
     assert "fleetrecover undo r1" in (told("recover", (), 1, "r1").hint or "")
-    assert told("recover", (), 1, "r1", undoable=False).hint == "`fleetrecover recover` goes on"
+    assert told("recover", (), 1, "r1", undoable=False).hint == "`fleetrecover recover` resumes it"

@@ -75,9 +75,9 @@ def test_the_version(tmp_path: Path, words: tuple[str, ...]) -> None:
 def test_the_first_word_of_a_survey_is_who_is_asked(tmp_path: Path) -> None:
     done = run(tmp_path, "survey")
     assert done.returncode == 0, done.stderr
-    assert done.stderr.startswith("asking 3 nodes: etcd1, etcd2, etcd3 …\n")
+    assert done.stderr.startswith("querying 3 nodes: etcd1, etcd2, etcd3 …\n")
     one = run(tmp_path, "run-config", "etcd2")
-    assert one.stderr.startswith("asking 1 node: etcd2 …\n")
+    assert one.stderr.startswith("querying 1 node: etcd2 …\n")
     assert json.loads(run(tmp_path, "survey", "--json").stdout)["cluster"] == "prod"
 
 
@@ -176,5 +176,5 @@ def test_a_method_that_is_not_there(tmp_path: Path) -> None:
     for command in ("plan", "recover"):
         done = run(tmp_path, command, "--method", "reseat")
         assert done.returncode == 2
-        assert "--method reseat: there is no such method" in done.stderr
+        assert "--method reseat: unknown method" in done.stderr
         assert "auto, reseed, reset" in done.stderr

@@ -63,3 +63,18 @@ def test_clean_finished_shows_everything_that_the_answer_removes(height: int) ->
     for run, size in runs.items():
         assert f"Run {run}: {3 * size}.0 MB" in told
     assert "This frees 180.0 MB (60.0 MB on n1, 60.0 MB on n2, 60.0 MB on n3)" in told
+
+
+def test_a_dry_run_prints_the_plan_and_asks_nothing() -> None:
+    assert said(lost(), "recover", "--dry-run") == said(lost(), "plan")
+
+
+def test_dead_hosts_may_be_separated_by_commas() -> None:
+    both = said(lost(wiped=0, dead=2), "diagnose", "--dead", "n2,n3")
+    assert both == said(lost(wiped=0, dead=2), "diagnose", "--dead", "n2", "--dead", "n3")
+    assert "quorum-lost" in both
+
+
+@pytest.mark.parametrize("command", ["diagnose", "recover"])
+def test_the_data_loss_is_shown_on_the_smallest_screen(command: str) -> None:
+    assert "Data loss: possible (best available, not proven complete)" in said(lost(), command, height=8)

@@ -19,7 +19,7 @@ from tests.golden.stage import say
 HEARD = {
     "n1 has no etcd container": "n1 没有 etcd 容器",
     "n1: certificate /a/b.pem expired 2025-12-31": "n1：证书 /a/b.pem 已于 2025-12-31 过期",
-    "asking 3 nodes: data, none, leader …": "正在询问 3 个节点：data, none, leader …",
+    "querying 3 nodes: data, none, leader …": "正在询问 3 个节点：data, none, leader …",
     "the snapshot of data is there": "the snapshot of data is there",
     "Cannot connect to the Docker daemon": "Cannot connect to the Docker daemon",
     "  warning ": "  警告    ",

@@ -19,10 +19,10 @@ def test_one_line_a_check_and_the_answer_last(width: int) -> None:
     screen = Screen(width)
     print_check(screen.out, check_all(observed(seen), asked(seen, "n1")))
     screen.check()
-    heads = [line for line in screen.lines if line.startswith(("ok ", "BAD "))]
-    assert [line[4:] for line in heads] == [check.title for check in ALL]
-    assert [line for line in heads if line.startswith("BAD")] == ["BAD clocks"]
-    assert screen.lines[-1] == "healthy: 1 thing on 3 hosts stands in a recovery's way"
+    heads = [line for line in screen.lines if line.startswith(("ok ", "FAIL "))]
+    assert [line[5:] for line in heads] == [check.title for check in ALL]
+    assert [line for line in heads if line.startswith("FAIL")] == ["FAIL clocks"]
+    assert screen.lines[-1] == f"Cluster is healthy. 1 of {len(ALL)} checks failed."
     assert "n1 may be taken down: 2 healthy voters of 3 are left" in " ".join(screen.text.split())
     assert "n2's clock is 90.0 s ahead" in " ".join(screen.text.split())
     assert len(screen.lines) <= 24
@@ -40,9 +40,9 @@ def test_a_row_a_cluster(width: int) -> None:
     screen = Screen(width)
     print_clusters(screen.out, rows)
     screen.check()
-    assert screen.lines[-1] == "1 of 3 clusters: nothing would stop a recovery"
+    assert screen.lines[-1] == "1 of 3 clusters passed"
     assert "c.toml: [[hosts]] is missing" in screen.text
-    assert "not judged" in screen.text
+    assert "not checked" in screen.text
 
 
 def test_what_nobody_was_asked_is_not_called_well() -> None:
@@ -52,7 +52,7 @@ def test_what_nobody_was_asked_is_not_called_well() -> None:
     screen = Screen(160)
     print_check(screen.out, check_all(observed(seen)))
     assert not [line for line in screen.lines if line.startswith("ok ")]
-    assert "Not known, since no host was reached: " in screen.text
+    assert "Unknown, because no host was reachable: " in screen.text
 
 
 def test_a_program_reads_what_was_not_seen() -> None:

@@ -237,12 +237,12 @@ def test_every_check_that_is_bad_says_what_to_type() -> None:
     console.print_judgement(screen.out, judgement(*names, "something new"))
     screen.check()
     for number, name in enumerate(names):
-        at = next(n for n, line in enumerate(screen.lines) if line.startswith(f"  BAD {name:20} "))
+        at = next(n for n, line in enumerate(screen.lines) if line.startswith(f"   FAIL {name:19} "))
         assert "→" in screen.lines[at + 1], name
         assert number == 0 or at > 0
     good = Screen(100)
     console.print_judgement(good.out, judgement())
-    assert "→" not in good.text and good.text.count("  ok  ") == len(names)
+    assert "→" not in good.text and good.text.count("     ok ") == len(names)
 
 
 def report(*steps: str) -> RecoveryReport:
@@ -279,7 +279,7 @@ def test_runs_show_the_whole_id(width: int) -> None:
     screen.check()
     for run in (RUN, "r20260102T130000Z-cd34", "r20260103T130000Z-ef56"):
         assert any(line.startswith(run + " ") for line in screen.lines)
-    assert "did not end" in screen.text and "one step done, goes on" in screen.text
+    assert "did not end" in screen.text and "one step done, unfinished" in screen.text
 
 
 @pytest.mark.parametrize(

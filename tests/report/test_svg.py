@@ -89,7 +89,7 @@ def test_what_waits_is_hatched_and_what_failed_or_has_no_result_is_told_as_such(
     assert bars(Page(html.render(tell("r1", "prod", WHOLE)))).count("bar wait") == 1
     killed = html.render(tell("r1", "prod", [*KILLED, *RESUMED]))
     assert bars(Page(killed)) == ["bar done", "bar failed", "bar failed"]
-    assert "no result: the run ended in the middle of it" in killed
+    assert "no result: the run was interrupted here" in killed
 
 
 def test_bars_stand_where_their_steps_were_and_inside_of_the_picture() -> None:
@@ -179,7 +179,7 @@ def test_the_summary() -> None:
     assert found["survivor"] == "etcd1: its log is the longest"
     assert found["what may be lost"].startswith("nothing: provably complete")
     assert "none is an older copy, was refilled after a wipe, or was reset by force" in found["what may be lost"]
-    assert "writable again at 2026-01-01 00:00:20 UTC, 20 s later" in found["did not serve"]
+    assert "writable again at 2026-01-01 00:00:20 UTC, 20 s later" in found["downtime"]
     assert (found["revision"], found["content"]) == ("61, before 61", "the same on all members, by its hash")
 
 
@@ -187,7 +187,7 @@ def test_what_is_not_proven_is_not_called_nothing() -> None:
     doubtful = CHOICE | {"proof": "best-available", "missing": ["etcd2"], "may_miss": ["etcd2 may hold more"]}
     found = told([begin(diagnosis=LOST | {"survivor": doubtful})])
     assert "not proven complete: writes that only etcd2 held; etcd2 may hold more" in found["what may be lost"]
-    assert "no moment from which it was writable" in found["did not serve"]
+    assert "does not show it writable" in found["downtime"]
     overridden = CHOICE | {"loses": "entries 5 to 9"}
     assert "entries 5 to 9" in told([begin(diagnosis=LOST | {"survivor": overridden})])["what may be lost"]
 
@@ -195,7 +195,7 @@ def test_what_is_not_proven_is_not_called_nothing() -> None:
 def test_a_repair_lost_nothing_and_never_ceased_to_serve() -> None:
     found = told([begin(diagnosis=LOST | {"verdict": "degraded", "remedy": "repair"})])
     assert found["what may be lost"] == "nothing: no data was reset"
-    assert "did not serve" not in found
+    assert "downtime" not in found
 
 
 def test_members_before_and_after() -> None:

@@ -94,7 +94,7 @@ class TestTheStory:
     def test_events_without_a_beginning_are_told_too(self) -> None:
         story = tell("r1", "prod", KILLED[1:])
         assert [act.step for act in story.sessions[0].acts] == ["Fence", "Fence"]
-        assert tell("r1", "prod", []).outcome == "nothing is written down"
+        assert tell("r1", "prod", []).outcome == "nothing is recorded"
 
     def test_the_document_has_every_step(self) -> None:
         found = document(tell("r1", "prod", [*KILLED, *RESUMED]))
@@ -128,7 +128,7 @@ class TestTheHtmlFile:
             "Fence every node",
             "docker stop etcd",
             "too few started members",
-            "in part; goes on",
+            "partial, unfinished",
         ):
             assert word in page.text
 

@@ -91,8 +91,8 @@ def test_a_run_that_is_being_undone_is_not_offered_to_be_cleaned() -> None:
             "1 of the 2 logs needed could be read. Writes that only n2, n3 held, if there are any, are lost with them.",
         ),
         (2, 3, ("n3",), "Writes that only n3 held, if there are any, are lost with it."),
-        (1, 1, (), "as many logs could be read as are needed (1), but not all that they say is beyond doubt."),
-        (2, 1, (), "as many logs could be read as are needed (1)"),
+        (1, 1, (), "enough WALs were readable (1), but their contents leave a doubt."),
+        (2, 1, (), "enough WALs were readable (1)"),
     ],
 )
 def test_what_is_not_proven_says_why(read: int, needed: int, missing: tuple[str, ...], said: str) -> None:

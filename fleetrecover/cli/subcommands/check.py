@@ -16,11 +16,13 @@ READABLE = 0o644
 """The metrics file's mode. node_exporter runs as another user, and the file holds no secrets."""
 
 WithoutHost = Annotated[
-    str | None, typer.Option("--without", metavar="NAME", help="May this host be taken down? Says what is left then.")
+    str | None, typer.Option("--without", metavar="NAME", help="Check whether this host can be taken down safely.")
 ]
 AllIn = Annotated[
     Path | None,
-    typer.Option("--all", metavar="DIR", help="Every inventory (*.toml) of this directory, a row for each cluster."),
+    typer.Option(
+        "--all", metavar="DIR", help="Check every inventory (*.toml) in this directory, one row for each cluster."
+    ),
 ]
 Textfile = Annotated[
     Path | None,
@@ -32,7 +34,7 @@ Textfile = Annotated[
 
 @app.command()
 def check(without: WithoutHost = None, every: AllIn = None, prometheus: Textfile = None) -> None:
-    """On a healthy day: everything that would stop a recovery; read only. Exit code 0, 10, 11 or 12."""
+    """Check a healthy cluster for anything that would block a recovery (read only). Exit code 0, 10, 11 or 12."""
     if every is not None and without is not None:
         raise UsageError("--without asks about a host of one cluster, --all about many clusters; give one of them")
     if prometheus is not None and prometheus.suffix != ".prom":

@@ -23,10 +23,10 @@ def drill(
     etcd: Annotated[str, typer.Option("--etcd", metavar="VERSION", help="etcd's version.")] = "3.4.23",
     etcd_binaries: Binaries = None,
     lose: Annotated[
-        int | None, typer.Option("--lose", metavar="N", help="How many disks are lost; else a majority.")
+        int | None, typer.Option("--lose", metavar="N", help="Number of disks to lose. Default: a majority.")
     ] = None,
     method: Method = "auto",
-    keep: Annotated[bool, typer.Option("--keep", help="Leave the fleet standing afterwards.")] = False,
+    keep: Annotated[bool, typer.Option("--keep", help="Keep the lab afterwards.")] = False,
     name: Annotated[str, typer.Option("--name", help="The lab's name.")] = "drill",
     runtime: Annotated[
         str, typer.Option("--runtime", metavar="KIND", help="What runs etcd: docker, systemd or static-pod.")
@@ -35,7 +35,7 @@ def drill(
     seed: Seed = None,
     kubernetes_version: KubernetesVersion = "",
 ) -> None:
-    """The rehearsal: builds a real fleet here, breaks it, recovers it, shows the proof."""
+    """Build a real cluster on this machine, break it, recover it and verify the result."""
     from fleetrecover.flows.recover import recover as run
     from fleetrecover.lab import drill as rehearsal
     from fleetrecover.lab.packages import version_of
@@ -67,7 +67,7 @@ def drill(
 
 def _check_options(seed: int | None, kubernetes_version: str, *, interactive: bool) -> None:
     if seed is not None and not interactive:
-        raise UsageError("--seed says what breaks, and is for --interactive", hint="fleetrecover drill --interactive")
+        raise UsageError("--seed needs --interactive", hint="fleetrecover drill --interactive")
     if interactive and kubernetes_version:
         raise UsageError("--kubernetes-version does not work with --interactive", hint="leave one of them out")
 

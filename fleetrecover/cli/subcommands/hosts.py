@@ -11,7 +11,7 @@ app = typer.Typer()
 
 @app.command()
 def hosts() -> None:
-    """Where and how SSH reaches each host, as `ssh -G` resolves it; connects to nothing."""
+    """Show the SSH settings of each host, as `ssh -G` resolves them, without connecting."""
     from fleetrecover.flows.hosts import document, lines, targets
     from fleetrecover.inventory.loader import load_fleet
 

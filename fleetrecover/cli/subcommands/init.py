@@ -46,7 +46,7 @@ def init(
         str | None, typer.Option("--group", metavar="NAME", help="The Ansible group of the etcd hosts (default: etcd).")
     ] = None,
 ) -> None:
-    """Write an inventory by asking one node, or from an RKE cluster.yml or an Ansible inventory. Changes no node."""
+    """Write an inventory from one node, or from an RKE cluster.yml or an Ansible inventory. Changes no node."""
     from fleetrecover.inventory.ansible.convert import GROUP
     from fleetrecover.inventory.detect import check_values, from_path
     from fleetrecover.inventory.draft import render, shared
@@ -55,7 +55,7 @@ def init(
     to_stdout = str(output) == "-"
     if not to_stdout and output.exists():
         raise InputError(
-            f"{output} is there already; it was left as it is", hint="name another file with -o, or - for stdout"
+            f"{output} already exists; it was not changed", hint="name another file with -o, or - for stdout"
         )
     looks_like_file = "/" in origin or origin.lower().endswith(FILE_ENDS)
     origin, uri = _without_scheme(origin)
@@ -82,7 +82,7 @@ def _tell(draft: Draft, where: str) -> None:
     say(f"{counted(len(draft.rows), 'host')}: {told}{where}")
     for note in draft.notes:
         say(f"  {note}")
-    say("Next: look it over, then `fleetrecover survey`.")
+    say("Next: review it, then run `fleetrecover survey`.")
 
 
 def _without_scheme(origin: str) -> tuple[str, bool]:
@@ -94,8 +94,10 @@ def _without_scheme(origin: str) -> tuple[str, bool]:
 def not_reached(origin: str, node: NodeFacts) -> Undetermined:
     """Return the error for a node that could not be surveyed, with the same message and hint as in `diagnose`."""
     problem = node.problem
-    said = problem.message.removeprefix(f"{node.name}: ") if problem else "it could not be looked at"
-    return Undetermined(f"{origin}: {said}", hint=(problem.hint if problem else None) or "see that `ssh` gets there")
+    said = problem.message.removeprefix(f"{node.name}: ") if problem else "it could not be queried"
+    return Undetermined(
+        f"{origin}: {said}", hint=(problem.hint if problem else None) or "check that `ssh` can reach it"
+    )
 
 
 def _with_options(draft: Draft, *, sudo: bool, gateway: str | None) -> Draft:
@@ -120,7 +122,7 @@ def _ask(origin: str, cluster: str, *, sudo: bool, gateway: str | None) -> Draft
         if re.fullmatch(r"[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*(%\w+)?", address):
             written = (f"{user}@" if user else "") + f"[{address}]"
             raise InputError(
-                f"--from {origin}: an address with colons stands in brackets",
+                f"--from {origin}: put an IPv6 address in brackets",
                 hint=f"fleetrecover init --from '{written}'",
             )
         raise InputError(f"--from {origin}: not a host", hint="write it as [user@]host[:port], or name a file")
@@ -129,7 +131,7 @@ def _ask(origin: str, cluster: str, *, sudo: bool, gateway: str | None) -> Draft
         raise InputError(f"--from {origin}: {port} is not a port", hint="SSH's is 22")
     host = Host("node", found["six"] or found["host"], user=found["user"], port=port)
     fleet = Fleet(cluster, (host,), SshSettings(sudo=sudo, gateway=gateway))
-    say_wait(f"asking {origin} …")
+    say_wait(f"querying {origin} …")
     with connected(fleet, ["node"]) as transport:
         node = take_survey(fleet, transport).nodes[0]
         runtime, other = fleet.etcd.runtime, node

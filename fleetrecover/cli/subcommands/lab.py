@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from fleetrecover.lab.fleet import LabStatus
 
 app = typer.Typer(
-    help="A rehearsal fleet on this machine: real sshd and etcd on every host, run by dockerd or systemd.",
+    help="A practice cluster on this machine: real sshd and etcd on every host, run by dockerd or systemd.",
     rich_markup_mode=None,
     pretty_exceptions_enable=False,
     add_completion=False,
@@ -34,10 +34,10 @@ app = typer.Typer(
     cls=CommandGroup,
 )
 
-Name = Annotated[str, typer.Option("--name", help="The lab's name; several can live side by side.")]
+Name = Annotated[str, typer.Option("--name", help="The lab's name; several labs can run at once.")]
 Binaries = Annotated[
     Path | None,
-    typer.Option("--etcd-binaries", metavar="DIR", help="In place of --etcd: where etcd and etcdctl lie."),
+    typer.Option("--etcd-binaries", metavar="DIR", help="Use the etcd and etcdctl in DIR instead of --etcd."),
 ]
 
 
@@ -51,7 +51,7 @@ def up(
     nodes: Annotated[int, typer.Option("--nodes", min=1, max=MAX_NODES, help="How many hosts.")] = 3,
     etcd: Annotated[str, typer.Option("--etcd", help="etcd's version.", metavar="VERSION")] = DEFAULT_VERSION,
     etcd_binaries: Binaries = None,
-    kubernetes: Annotated[bool, typer.Option("--kubernetes", help="Add stand-ins for the control plane.")] = False,
+    kubernetes: Annotated[bool, typer.Option("--kubernetes", help="Add mock control plane containers.")] = False,
     runtime: Annotated[
         str,
         typer.Option(
@@ -88,7 +88,7 @@ def down(
     name: Name = "lab",
     everything: Annotated[bool, typer.Option("--all", help="Every lab on this machine.")] = False,
 ) -> None:
-    """Remove a lab and all that belongs to it, also what a killed `up` left."""
+    """Remove a lab, including anything left by an interrupted `up`."""
     for each in rehearsal.Lab.names() if everything else [name]:
         rehearsal.Lab.clear(each)
         _tell(f"lab {each} is gone")
@@ -146,6 +146,6 @@ def break_(
 ) -> None:
     """Break a host, or undo that."""
     if what not in BREAKAGES:
-        raise UsageError(f"{what!r} is nothing that can be done to a host", hint=f"one of: {', '.join(BREAKAGES)}")
+        raise UsageError(f"unknown failure {what!r}", hint=f"one of: {', '.join(BREAKAGES)}")
     BREAKAGES[what](rehearsal.Lab.load(name, progress=_tell), host)
     _tell(f"{host}: {what} done")

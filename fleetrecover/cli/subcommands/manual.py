@@ -16,17 +16,17 @@ app = typer.Typer()
 def completion(
     ctx: typer.Context, shell: Annotated[str, typer.Argument(metavar="SHELL", help="bash, zsh or fish.")]
 ) -> None:
-    """The script with which a shell completes the commands and options, on stdout."""
+    """Print a shell completion script."""
     from fleetrecover.cli import manpage
 
     if shell not in manpage.SHELLS:
-        raise UsageError(f"{shell}: no completion is made for it", hint=f"one of {', '.join(manpage.SHELLS)}")
+        raise UsageError(f"{shell}: unsupported shell", hint=f"one of {', '.join(manpage.SHELLS)}")
     sys.stdout.write(manpage.completion(ctx.find_root().command, shell))
 
 
 @app.command("manual")
 def manual_(ctx: typer.Context) -> None:
-    """The manual page, on stdout: `fleetrecover manual | man -l -`."""
+    """Print the manual page: `fleetrecover manual | man -l -`."""
     from fleetrecover.cli import manpage
 
     sys.stdout.write(manpage.page(ctx.find_root().command))

@@ -29,13 +29,17 @@ app = typer.Typer()
 def survey(
     save: Annotated[
         Path | None,
-        typer.Option("--save", metavar="FILE", help="Save it, for `diagnose --from` and `plan --from` elsewhere."),
+        typer.Option(
+            "--save",
+            metavar="FILE",
+            help="Save the survey, for `diagnose --from` and `plan --from` on another machine.",
+        ),
     ] = None,
     redact: Annotated[
-        bool, typer.Option("--redact", help="With --save: names, addresses and keys are replaced by others.")
+        bool, typer.Option("--redact", help="With --save: replace names, addresses and keys by placeholders.")
     ] = False,
 ) -> None:
-    """Every fact about every node; read only."""
+    """Show the state of every node (read only)."""
     from fleetrecover.records.documents import survey_document
     from fleetrecover.report.console import print_survey
     from fleetrecover.survey.collect import take_survey
@@ -60,16 +64,21 @@ def diagnose(
     dead: Dead = None,
     survivor: Survivor = None,
     trial: Annotated[
-        bool, typer.Option("--trial", help="Boot a copy of each candidate in quarantine, and say what it answers.")
+        bool,
+        typer.Option(
+            "--trial", help="Boot a copy of each candidate's data in an isolated container, and show its revision."
+        ),
     ] = False,
     origin: From = None,
 ) -> None:
-    """The verdict, the survivor that would be chosen and why; read only. Exit code 0, 10, 11 or 12."""
+    """Show the verdict, the survivor and the possible data loss (read only). Exit code 0, 10, 11 or 12."""
     if origin is not None:
         from fleetrecover.cli.offline import diagnose_file
 
         if trial:
-            raise UsageError("--trial boots copies on the nodes, and --from asks no node", hint="leave one of them out")
+            raise UsageError(
+                "--trial boots copies on the nodes, but --from connects to no node", hint="leave one of them out"
+            )
         raise typer.Exit(diagnose_file(origin, recover_options(dead, survivor)))
     from fleetrecover.diagnosis.diagnose import diagnose as judge
     from fleetrecover.flows.observe import concluded, survey_for
@@ -112,11 +121,11 @@ def plan(
     writable_first: WritableFirst = False,
     work_dir: WorkDir = None,
     output: Annotated[
-        Path | None, typer.Option("-o", "--output", metavar="FILE", help="Save it, for `recover --plan`.")
+        Path | None, typer.Option("-o", "--output", metavar="FILE", help="Save the plan, for `recover --plan`.")
     ] = None,
     origin: From = None,
 ) -> None:
-    """Every step with its exact commands; read only."""
+    """Show every step of the recovery with its exact commands (read only)."""
     from fleetrecover.flows.losses import losses_of_choice
     from fleetrecover.flows.observe import look
     from fleetrecover.records.documents import losses_field, plan_document
@@ -140,7 +149,7 @@ def plan(
     document = plan_document(found, diagnosis, made)
     if output is not None:
         write_private(output, plan_text(document))
-        say(f"saved to {output}; `fleetrecover recover --plan {shlex.quote(str(output))}` does just this or nothing")
+        say(f"saved to {output}; `fleetrecover recover --plan {shlex.quote(str(output))}` runs exactly this plan")
     if settings.json:
         print_json(document | losses_field(made.lost_objects))
     else:
@@ -169,7 +178,10 @@ def recover(
     dead: Dead = None,
     survivor: Survivor = None,
     plan_file: Annotated[
-        Path | None, typer.Option("--plan", metavar="FILE", help="Do just this saved plan, or nothing.")
+        Path | None,
+        typer.Option(
+            "--plan", metavar="FILE", help="Run exactly this saved plan, and refuse if the cluster has changed."
+        ),
     ] = None,
     method: Method = "auto",
     writable_first: WritableFirst = False,
@@ -177,7 +189,7 @@ def recover(
     yes: Yes = None,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Print the plan and change nothing.")] = False,
 ) -> None:
-    """The main job: bring the cluster back. The same command again resumes."""
+    """Recover the cluster. Run it again to resume."""
     if dry_run:
         if plan_file is not None:
             raise UsageError("--dry-run prints the current plan, so it takes no --plan", hint="leave one of them out")
@@ -213,7 +225,7 @@ def recover(
 
 @app.command()
 def verify() -> None:
-    """Is the cluster whole, and is nothing left over that will hurt later; read only. Exit code 0, or diagnose's."""
+    """Check that the cluster is healthy and has no harmful leftovers (read only). Exit code 0, or diagnose's."""
     from fleetrecover.cluster.options import RecoverOptions
     from fleetrecover.diagnosis.diagnose import diagnose as judge
     from fleetrecover.flows.observe import concluded, survey_for
@@ -239,7 +251,7 @@ def step(
     survivor: Survivor = None,
     yes: Yes = None,
 ) -> None:
-    """One kind of step, as the tasks of `fab` do it."""
+    """Run one kind of step, as the `fab` tasks do."""
     from fleetrecover.flows.single_step import do_next, named, ready, what_next
     from fleetrecover.report.console import print_steps
     from fleetrecover.report.tables import prose

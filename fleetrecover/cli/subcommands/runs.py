@@ -19,7 +19,7 @@ app = typer.Typer()
 listing = typer.Typer()
 """`runs` alone: the help lists it earlier, among the read-only commands."""
 
-_RUN_HELP = "The run's id, or enough of it: its beginning, or its last four characters; see `fleetrecover runs`."
+_RUN_HELP = "The run's id, its beginning, or its last four characters. See `fleetrecover runs`."
 Run = Annotated[str, typer.Argument(metavar="RUN", help=_RUN_HELP)]
 MaybeRun = Annotated[str | None, typer.Argument(metavar="RUN", help=_RUN_HELP)]
 
@@ -29,7 +29,7 @@ AcceptLoss = Annotated[
     typer.Option(
         "--accept-loss",
         metavar="N|unknown",
-        help="What may be lost by this, beside the yes: so many revisions, or `unknown` where it cannot be told.",
+        help="Accept the loss of up to N revisions, or of an `unknown` amount.",
     ),
 ]
 
@@ -37,11 +37,11 @@ AcceptLoss = Annotated[
 @app.command()
 def undo(
     run: MaybeRun = None,
-    last: Annotated[bool, typer.Option("--last", help="The youngest run that is not undone.")] = False,
+    last: Annotated[bool, typer.Option("--last", help="The latest run that is not undone.")] = False,
     yes: Yes = None,
     accept_loss: AcceptLoss = None,
 ) -> None:
-    """Put everything back as it was before a run: containers, restart policies, data. The same command again resumes."""
+    """Roll back a run: restore containers, restart policies and data. Run it again to resume."""
     from fleetrecover.cluster.run_ids import LAST
     from fleetrecover.flows.undo import undo as work
     from fleetrecover.report.tables import prose
@@ -55,14 +55,14 @@ def undo(
     elif done.outcome == "nothing":
         prose(settings.out, f"Nothing to do: run {done.run} is undone.")
     else:
-        prose(settings.out, f"Run {done.run} is undone on {', '.join(done.nodes)}: all is as it was before.")
+        prose(settings.out, f"Run {done.run} is undone on {', '.join(done.nodes)}: the previous state is restored.")
         for note in done.notes:
             prose(settings.out, f"But {note}.")
         if done.written_since:
             prose(
                 settings.out,
                 f"{counted(done.written_since, 'revision')} written since {'is' if done.written_since == 1 else 'are'} not in "
-                "the cluster any more; what was written lies kept, below withdrawn/ in the run's directory.",
+                "the cluster any more; the newer data is backed up in withdrawn/ in the run's directory.",
             )
 
 
@@ -73,7 +73,7 @@ def clean(
     yes: Yes = None,
     accept_loss: AcceptLoss = None,
 ) -> None:
-    """Remove what a run kept aside, once the cluster is whole; says how much space that frees."""
+    """Delete a run's backups once the cluster is healthy."""
     from fleetrecover.flows.undo import clean as work
     from fleetrecover.report.tables import prose
 
@@ -90,9 +90,9 @@ def clean(
         print_json(_document(done[0]) if wanted else {"schema": 1, "runs": [_document(each) for each in done]})
         return
     for each in done:
-        prose(settings.out, f"What run {each.run} had kept is removed: {each.bytes / 1e6:,.1f} MB freed.")
+        prose(settings.out, f"Deleted the backups of run {each.run}: {each.bytes / 1e6:,.1f} MB freed.")
     if not done:
-        prose(settings.out, "Nothing to do: no run that is finished or undone keeps anything.")
+        prose(settings.out, "Nothing to do: no finished or undone run has backups.")
 
 
 @contextmanager
@@ -103,7 +103,7 @@ def _after(done: Sequence[Any]) -> Iterator[None]:
     except FleetRecoverError as error:
         if done:
             gone = ", ".join(each.run for each in done)
-            error.message = f"what {gone} had kept is removed; then: {error.message}"
+            error.message = f"deleted the backups of {gone}, then failed: {error.message}"
         raise
 
 
@@ -135,7 +135,7 @@ def report(
     ] = None,
     last: Annotated[bool, typer.Option("--last", help="The latest run on this bastion.")] = False,
 ) -> None:
-    """What one run did, from this bastion's journal: found, decided, done, checked. Asks no node."""
+    """Show what a run did, from this bastion's journal. Connects to no node."""
     from fleetrecover.cluster.run_ids import LAST
     from fleetrecover.records.journal import find_run, read_events
     from fleetrecover.report import markdown as ticket
@@ -231,7 +231,7 @@ def _show_clean(survey: Any, plans: Sequence[Any]) -> None:
                 print_stages(to, plan.stages, steps=not cut.steps, commands_of=commands_of)
         for note in dict.fromkeys(note for plan in plans for note in plan.notes):
             prose(to, f"Note: {note}")
-        prose(to, f"This frees {sizes(total)}. It cannot be taken back.")
+        prose(to, f"This frees {sizes(total)}. It cannot be undone.")
 
     fitting(settings.err, show, iter(()) if settings.verbose else iter((Cut(steps=True),)))
 
@@ -257,7 +257,7 @@ def _document(done: Any) -> dict[str, Any]:
 
 @listing.command()
 def runs() -> None:
-    """Past runs on this bastion."""
+    """List the past runs on this bastion."""
     from fleetrecover.records.journal import past_runs, runs_document
     from fleetrecover.report.runs import print_runs
 

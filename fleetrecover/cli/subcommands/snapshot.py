@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from fleetrecover.snapshots.prune import Pruning
 
 app = typer.Typer(
-    help="Snapshots: list, save, restore, and take them regularly.",
+    help="List, save, restore and schedule snapshots.",
     rich_markup_mode=None,
     pretty_exceptions_enable=False,
     add_completion=False,
@@ -27,7 +27,7 @@ app = typer.Typer(
     cls=CommandGroup,
 )
 
-Local = Annotated[Path | None, typer.Option("--local", metavar="DIR", help="Look in this directory here, too.")]
+Local = Annotated[Path | None, typer.Option("--local", metavar="DIR", help="Also list this local directory.")]
 
 _DURATION = re.compile(r"(\d+)([smhd])")
 _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
@@ -37,7 +37,7 @@ def seconds(text: str, option: str) -> int:
     """Parse a duration such as `90s`, `30m`, `12h` or `3d` into seconds. Raises UsageError."""
     match = _DURATION.fullmatch(text.strip())
     if match is None or int(match[1]) == 0:
-        raise UsageError(f"{option} {text}: not a length of time", hint="give it as 30m, 12h or 3d")
+        raise UsageError(f"{option} {text}: not a duration", hint="give it as 30m, 12h or 3d")
     return int(match[1]) * _UNITS[match[2]]
 
 
@@ -50,10 +50,10 @@ def progress(_what: str, done: int, whole: int) -> None:
 def list_(
     local: Local = None,
     loss: Annotated[
-        bool, typer.Option("--loss/--no-loss", help="Reckon what each would lose; needs a look at the cluster.")
+        bool, typer.Option("--loss/--no-loss", help="Show what restoring each would lose. This queries the cluster.")
     ] = True,
 ) -> None:
-    """Every snapshot on every node: one row for each distinct content; read only."""
+    """List the snapshots on all nodes, one row for each distinct content (read only)."""
     from fleetrecover.report.snapshots import catalogue_document, print_catalogue
     from fleetrecover.report.tables import prose
     from fleetrecover.snapshots.listing import bucket_problem, list_snapshots
@@ -69,7 +69,7 @@ def list_(
     if {node for node, _ in found.problems} >= {host.name for host in fleet.hosts}:
         prose(
             settings.err,
-            "no node could be looked at, so it is not known what there is: `fleetrecover diagnose` says more",
+            "no node could be queried for snapshots. For the cause, run `fleetrecover diagnose`",
         )
         raise typer.Exit(Undetermined.code)
     if bucket_problem(found):
@@ -78,10 +78,10 @@ def list_(
 
 @app.command()
 def save(
-    name: Annotated[str | None, typer.Argument(help="Its name; else rke_etcd_snapshot_TIME.")] = None,
-    fetch: Annotated[Path | None, typer.Option("--fetch", metavar="DIR", help="Bring a copy here.")] = None,
+    name: Annotated[str | None, typer.Argument(help="Its name. Default: rke_etcd_snapshot_TIME.")] = None,
+    fetch: Annotated[Path | None, typer.Option("--fetch", metavar="DIR", help="Also download a copy.")] = None,
 ) -> None:
-    """Take a snapshot now, with or without quorum, and put it on every node that answers."""
+    """Take a snapshot now, with or without quorum, and copy it to every reachable node."""
     from fleetrecover.errors import StoppedPartWay
     from fleetrecover.report.snapshots import print_saved, saved_document
     from fleetrecover.snapshots.save import save as take
@@ -103,7 +103,7 @@ def save(
         told = "; ".join(f"{node}: {why}" for node, why in missing.items())
         raise StoppedPartWay(
             f"the snapshot {saved.name} is good, but it is not on every node: {told}",
-            hint="when that is mended, `fleetrecover snapshot save` takes another",
+            hint="after you fix that, `fleetrecover snapshot save` takes another",
         )
 
 
@@ -116,7 +116,8 @@ def restore(
     yes: Yes = None,
     local: Local = None,
     replace_living: Annotated[
-        bool, typer.Option("--replace-living", help="Restore although the cluster serves: its newer writes go.")
+        bool,
+        typer.Option("--replace-living", help="Restore although the cluster is available. Its newer writes are lost."),
     ] = False,
     other_cluster: Annotated[
         bool, typer.Option("--other-cluster", help="Restore although the snapshot is of another cluster's members.")
@@ -137,7 +138,7 @@ def restore(
         ),
     ] = "",
 ) -> None:
-    """Restore a snapshot on all nodes, proven first in quarantine. The same command again resumes."""
+    """Test a snapshot in isolation, then restore it on all nodes. Run it again to resume."""
     from fleetrecover.flows.restore import RestoreEnvironment, RestoreOptions
     from fleetrecover.flows.restore import restore as run
     from fleetrecover.report.snapshots import print_restore_plan, print_restored, restored_document
@@ -161,13 +162,13 @@ def restore(
 
 @app.command()
 def schedule(
-    every: Annotated[str, typer.Option("--every", metavar="TIME", help="Time between two: 30m, 12h, 1d.")] = "12h",
+    every: Annotated[str, typer.Option("--every", metavar="TIME", help="Interval, such as 30m, 12h, 1d.")] = "12h",
     keep: Annotated[int, typer.Option("--keep", min=1, help="How many to keep on each node.")] = 6,
     keep_for: Annotated[
-        str | None, typer.Option("--for", metavar="TIME", help="Remove those that are older; never the newest.")
+        str | None, typer.Option("--for", metavar="TIME", help="Delete older snapshots, but never the latest.")
     ] = None,
 ) -> None:
-    """Have every node take snapshots regularly; nothing has to run here."""
+    """Schedule snapshots on every node. Nothing has to run on this machine."""
     from fleetrecover.commands.schedule import Schedule
     from fleetrecover.snapshots import schedule as flow
 
@@ -180,7 +181,7 @@ def schedule(
 
 @app.command()
 def unschedule() -> None:
-    """Take the schedule away from every node; the snapshots stay."""
+    """Remove the schedule from every node. The snapshots stay."""
     from fleetrecover.snapshots import schedule as flow
 
     with open_fleet() as (fleet, transport):
@@ -190,7 +191,7 @@ def unschedule() -> None:
 
 @app.command()
 def status() -> None:
-    """What every node has scheduled and what came of it; read only. Exit code 10 where a schedule fails, 12 unknown."""
+    """Show each node's schedule and its last result (read only). Exit code 10 where a schedule fails, 12 unknown."""
     from fleetrecover.snapshots import schedule as flow
 
     with open_fleet() as (fleet, transport):
@@ -212,16 +213,16 @@ def _show_schedule(cluster: str, found: Any) -> None:
 
 @app.command()
 def prune(
-    keep: Annotated[int, typer.Option("--keep", min=1, help="How many whole ones to keep, by content.")] = 6,
+    keep: Annotated[int, typer.Option("--keep", min=1, help="Number of distinct intact snapshots to keep.")] = 6,
     keep_for: Annotated[
-        str | None, typer.Option("--for", metavar="TIME", help="Of the rest, keep those that are younger.")
+        str | None, typer.Option("--for", metavar="TIME", help="Also keep the snapshots that are newer than this.")
     ] = None,
     by_hand: Annotated[
-        bool, typer.Option("--by-hand", help="Those that somebody gave a name, too; else they are asked for apart.")
+        bool, typer.Option("--by-hand", help="Include snapshots that were named by hand, without a separate question.")
     ] = False,
     yes: Yes = None,
 ) -> None:
-    """Remove what is superfluous: only whole snapshots, only with quorum, never the newest ones."""
+    """Delete old snapshots. Needs quorum, and never deletes the latest or damaged ones."""
     from fleetrecover.report.snapshots import print_pruned, print_pruning, pruned_document
     from fleetrecover.snapshots import prune as flow
 
@@ -230,8 +231,8 @@ def prune(
         plan = plan.with_named() if by_hand else plan
         if plan.ahead:
             say(
-                f"{counted(len(plan.ahead), 'snapshot')} ahead of what serves {'stays' if len(plan.ahead) == 1 else 'stay'}: "
-                "`fleetrecover snapshot list` tells more"
+                f"{counted(len(plan.ahead), 'snapshot')} ahead of the cluster {'stays' if len(plan.ahead) == 1 else 'stay'}: "
+                "`fleetrecover snapshot list` shows which"
             )
         if plan.rows:
             print_pruning(settings.err, plan.rows)
@@ -250,7 +251,7 @@ def named_too(cluster: str, plan: Pruning, yes: str | None) -> Pruning:
 
     if not plan.by_hand:
         return plan
-    print_pruning(settings.err, plan.by_hand, "named by hand, and superfluous")
+    print_pruning(settings.err, plan.by_hand, "old, but named by hand")
     if yes is not None or not sys.stdin.isatty():
         say("these stay; --by-hand removes them, too")
         return plan.without_named()

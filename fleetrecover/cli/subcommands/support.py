@@ -18,10 +18,10 @@ def support(
     run: Run,
     output: Annotated[
         Path | None,
-        typer.Option("-o", "--output", metavar="FILE", help="Where to write it; else ./fleetrecover-RUN.tar.gz."),
+        typer.Option("-o", "--output", metavar="FILE", help="Where to write it. Default: ./fleetrecover-RUN.tar.gz."),
     ] = None,
 ) -> None:
-    """One archive of what a run did, without names and addresses, for whoever is to help. Asks no node."""
+    """Write a support archive of a run, without names and addresses. Connects to no node."""
     from fleetrecover.records.journal import find_run
     from fleetrecover.report.support import files_of, packed
     from fleetrecover.report.tables import prose

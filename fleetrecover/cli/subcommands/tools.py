@@ -17,12 +17,13 @@ app = typer.Typer()
 def run_config(
     host: Annotated[str, typer.Argument(metavar="HOST", help="The host's name in the inventory.")],
     container: Annotated[
-        str | None, typer.Option("--container", metavar="NAME", help="Another container; also one that is stopped.")
+        str | None,
+        typer.Option("--container", metavar="NAME", help="Use this container instead of etcd's. It may be stopped."),
     ] = None,
 ) -> None:
-    """The `docker run` command that recreates a container, ready to paste; read only. Prints its environment, too.
+    """Print the `docker run` command that recreates a container (read only). It includes the environment.
 
-    For a host that has no etcd container any more, one like another host's, with its own name and addresses.
+    If the host has no etcd container, the command is derived from another host's.
     """
     from fleetrecover.facts import KEPT_INFIX, set_aside_by
     from fleetrecover.flows.run_config import read_config
@@ -45,11 +46,13 @@ def run_config(
     if found.like:
         prose(
             settings.err,
-            f"{host} has no etcd any more: this one is made after {found.like}'s, with {host}'s name and addresses",
+            f"{host} has no etcd container: this one is derived from {found.like}'s, with {host}'s name and addresses",
         )
     if run := set_aside_by(found.name):
         own = found.name.partition(KEPT_INFIX)[0]
-        told = f"run {run} has set it aside: its own name is {own}, and its restart policy is given back at the end"
+        told = (
+            f"run {run} has fenced it: its original name is {own}, and the run restores its restart policy at the end"
+        )
         prose(settings.err, told)
 
 
@@ -60,7 +63,7 @@ def inspect(
     ],
     full: Annotated[bool, typer.Option("--full", help="Read and hash every page of a database or snapshot.")] = False,
 ) -> None:
-    """The facts of a data directory, WAL file, database or snapshot lying on this machine; read only."""
+    """Inspect a local data directory, WAL file, database or snapshot (read only)."""
     from fleetrecover.etcd import describe
     from fleetrecover.flows.inspect import inspect as look_inside
 
