@@ -141,7 +141,7 @@ def test_every_picture_has_its_words_and_is_reached_by_keyboard() -> None:
     pictures = page.named("svg")
     assert [str(svg["class"]).split()[0] for svg in pictures] == ["members", "members", "timeline"]
     assert all(svg["role"] == "img" and svg["aria-label"] for svg in pictures)
-    assert "etcd3: away" in str(pictures[0]["aria-label"])
+    assert "etcd3: unreachable" in str(pictures[0]["aria-label"])
     regions = [div for div in page.named("div") if div.get("class") == "scroll"]
     assert len(regions) == 2, "the run in time is as wide as the page"
     assert all(div["tabindex"] == "0" and div["aria-label"] for div in regions)
@@ -200,7 +200,7 @@ def test_a_repair_lost_nothing_and_never_ceased_to_serve() -> None:
 
 def test_members_before_and_after() -> None:
     before, after = members(tell("r1", "prod", WHOLE))
-    assert [state for _, state, _ in before] == ["no leader", "no data", "away"]
+    assert [state for _, state, _ in before] == ["no leader", "no data", "unreachable"]
     assert [(name, well) for name, _, well in after] == [("etcd1", True), ("etcd2", True), ("etcd3", False)]
 
 

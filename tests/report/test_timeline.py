@@ -83,7 +83,7 @@ class TestTheStory:
         )
         assert not cut.ended
         assert cut.doubts == ("the connection dropped",)
-        assert "in the middle" in cut.result
+        assert "interrupted here" in cut.result
         assert story.outcome == resumed.outcome == "partial"
 
     def test_what_a_step_asks_of_the_leader_belongs_to_the_step(self) -> None:

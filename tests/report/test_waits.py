@@ -110,7 +110,7 @@ def test_a_node_that_takes_its_time_is_named_with_the_limits() -> None:
     patient = PatientTransport(Slow(told, 3.0, {"etcd1": {"*": b""}}), told.waits, 10)
     patient.batch(HOST, [Command("machine", "", timeout=20), Command("containers", "", timeout=30)])
     assert told.lines == [
-        "   … etcd1: no answer yet; waiting for machine, containers, given up after 50 s (at most 10 s for a connection)",
+        "   … etcd1: no answer yet; waiting for machine, containers, timeout 50 s (at most 10 s for a connection)",
         "   · etcd1: it answered after 3.0 s",
     ]
     told.lines.clear()
@@ -123,7 +123,7 @@ def test_one_that_never_answers_has_its_end_told_too() -> None:
     patient = PatientTransport(Slow(told, 10.0, {"etcd1": Unreachable("etcd1", "no route")}), told.waits, 10)
     with pytest.raises(Unreachable):
         patient.batch(HOST, [Command("machine", "")])
-    assert told.lines[-1] == "   · etcd1: it gave no answer after 10.0 s"
+    assert told.lines[-1] == "   · etcd1: no response after 10.0 s"
 
 
 def test_what_goes_on_in_the_background_is_waited_for_by_nobody() -> None:
