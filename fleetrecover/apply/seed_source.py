@@ -109,7 +109,7 @@ class BootResult:
 class SeedSource:
     """Reads the survivor's data once and caches it. `whole` has the hosts whose staged data has been verified."""
 
-    found: dict[str, SeedPayload] = field(default_factory=dict)
+    found: dict[tuple[str, str], SeedPayload] = field(default_factory=dict)
     whole: dict[str, Seed] = field(default_factory=dict)
     lock: threading.Lock = field(default_factory=threading.Lock)
     booted: BootResult | None = None
@@ -132,17 +132,18 @@ class SeedSource:
             return self.packed
 
     def of(self, applier: NodeAccess, step: s.SeedData | s.BootSeed, source: str) -> SeedPayload:
-        """Return the payload, read from the survivor's backup. Raises CommandFailed, RemoteError."""
+        """Return the data in the step's source part on the survivor. Raises CommandFailed, RemoteError."""
         with self.lock:
-            if source not in self.found:
-                self.found[source] = _read(applier, step, source)
-            return self.found[source]
+            if (source, step.part) not in self.found:
+                self.found[source, step.part] = _read(applier, step, source)
+            return self.found[source, step.part]
 
 
 def _read(applier: NodeAccess, step: s.SeedData | s.BootSeed, source: str) -> SeedPayload:
-    place = step.kept.at("original")
+    place = step.kept.at(step.part)
     member, reader, log = posixpath.join(place, "member"), applier.reader(source), applier.survey.node(source).log
-    if log is None or log.last != step.end or log.hard_state.term >= step.seed.term:  # the survey saw other data
+    # The survey's log may be that of the data in place, and is never that of a staged copy.
+    if step.part != "original" or log is None or log.last != step.end or log.hard_state.term >= step.seed.term:
         log = read_remote_log(reader, reader.read(probes.member_files(member)))
     reader.foresee([probes.member_files(member), _begins(place, log)])
     sizes = {posixpath.relpath(file.path, place): file.size for file in reader.read(probes.member_files(member))}

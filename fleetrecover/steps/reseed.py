@@ -33,7 +33,7 @@ class SeedData(Step):
     `source` is the survivor's host. The data is read from its backup, under the paths `kept`. `end` is the end of the
     survivor's log, and `voters` are those of the new log. `quarantine` names containers that an interrupted run left on
     a host other than the survivor's. `need` is in bytes. `owner` will own the data, and `mode` and `label` apply if the
-    data directory must be created.
+    data directory must be created. `part` names the source under `kept`: the backup, or a copy that was staged from it.
     """
 
     words: ClassVar[str] = "make the survivor's data its own, beside what it has"
@@ -49,6 +49,7 @@ class SeedData(Step):
     mode: str = ""
     label: str = ""
     quarantine: tuple[str, ...] = ()
+    part: str = "original"
 
     def begin(self) -> Action:
         """Return the action that creates the directories. It spares `booted/` on the survivor, where that may be in use."""
@@ -56,7 +57,7 @@ class SeedData(Step):
         return seed.begin(self.paths, "partial", ("partial", "work", *booted), need=self.need)
 
     def explain(self, rt: Runtime) -> Explained:
-        source, part = posixpath.join(self.kept.at("original"), "member"), self.paths.at("partial")
+        source, part = posixpath.join(self.kept.at(self.part), "member"), self.paths.at("partial")
         commands = (
             *(action.command.display for action in quarantine_removed(self, rt, self.quarantine)),
             self.begin().command.display,
@@ -78,8 +79,8 @@ class SeedData(Step):
 class BootSeed(Step):
     """Boot a copy of the survivor's new data without a network. `seed` describes its log, which has only that member.
 
-    `kept`, `end` and `need` are as in SeedData. `quarantine` names containers that an interrupted run may have left.
-    With `itself`, the data that will be installed is booted instead of a copy.
+    `kept`, `part`, `end` and `need` are as in SeedData. `quarantine` names containers that an interrupted run may have
+    left. With `itself`, the data that will be installed is booted instead of a copy.
     """
 
     words: ClassVar[str] = "boot a copy of the new data in quarantine"
@@ -93,6 +94,7 @@ class BootSeed(Step):
     need: int
     quarantine: tuple[str, ...] = ()
     itself: bool = False
+    part: str = "original"
 
     def boot(self) -> tuple[Action, ...]:
         """Return the actions that prepare to boot the new data itself."""

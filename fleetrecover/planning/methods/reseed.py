@@ -281,6 +281,7 @@ def _seed(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec) -> Step:
         quarantine=()
         if node is ctx.survivor_node
         else existing_quarantines(ctx, node),  # the survivor's isolated copy may be running
+        part=reseed.part,
     )
 
 
@@ -322,6 +323,7 @@ def _boot_and_verify(ctx: PlanContext, reseed: ReseedSpec, *, itself: bool) -> t
         need=seed_size(survivor),
         quarantine=quarantine_names(ctx, survivor),
         itself=itself,
+        part=reseed.part,
     )
     revision = survivor.db.revision if survivor.db is not None else 0
     where, member = ctx.where(survivor), reseed.log.node_id

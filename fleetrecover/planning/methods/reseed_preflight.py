@@ -70,13 +70,17 @@ class SeedTarget:
 
 @dataclass(frozen=True)
 class ReseedSpec:
-    """A reseed: the source log, the new term, the targets (`heirs`) and the members that are removed."""
+    """A reseed: the source log, the new term, the targets (`heirs`) and the members that are removed.
+
+    `part` is the directory of the run on the survivor that holds the source data; `log` is the log in it.
+    """
 
     survivor: str
     log: Log
     term: int
     heirs: tuple[SeedTarget, ...]
     removed: tuple[ClusterMember, ...]
+    part: str = "original"
 
     def seed(self, heir: SeedTarget) -> Seed:
         """Return the log that a target gets."""
