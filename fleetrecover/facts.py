@@ -248,6 +248,9 @@ class Proof:
     `hash` is the result of `hashkv` at `revision`, or 0 if there is none. Two hashes are comparable only at the same
     `compact_revision`. In a reseed, `term` and `index` are the new term and the commit index at which every host's log
     ends. `ended` is the last term of the source log, or 0 if that was not recorded.
+
+    `revision` is the data's own, which can be compared with other disks. If the run raised it by `bump`, clients see
+    `served`, and `hash` is taken there.
     """
 
     revision: int
@@ -259,6 +262,12 @@ class Proof:
     term: int = 0
     index: int = 0
     ended: int = 0
+    bump: int = 0
+
+    @property
+    def served(self) -> int:
+        """The revision at which the recovered cluster starts."""
+        return self.revision + self.bump
 
 
 @dataclass(frozen=True)
@@ -287,6 +296,8 @@ class RunManifest:
     - `method`: how a run of kind `reset` brings the members back, RESET or RESEED.
     - `restored` is set only for a restore, and not by older versions.
     - `host` is this host's name in the inventory that started the run, and `naming` identifies that inventory's names.
+    - `bump`: by how much a run of kind `reset` raises the revision, 0 if its survivor is provably complete. It is None with
+      `--keep-revision` and in records of older versions.
     """
 
     run: str
@@ -302,6 +313,7 @@ class RunManifest:
     restored: Restored | None = None
     host: str = field(default="", compare=False)
     naming: str = field(default="", compare=False)
+    bump: int | None = None
 
     def chose(self, name: str) -> bool:
         """Return whether the host that stores this manifest is the survivor, even if it was since renamed to `name`."""
@@ -368,6 +380,7 @@ class RunDir:
     noted: Proof | None = None  # the proof of a finished run, as recorded on every host
     stale: bool = False  # not marked as finished here, but has no work left: see `close_stale`
     problem: str | None = None
+    bumped: bool = False  # the source of a reseed, with its revision raised
 
     @property
     def closed(self) -> bool:

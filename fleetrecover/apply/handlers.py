@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from fleetrecover import steps as s
-from fleetrecover.apply import membership, reseed, restore, start, undo
+from fleetrecover.apply import bump, membership, reseed, restore, start, undo
 from fleetrecover.apply.actions import check_files, ensure_image, run_actions
 from fleetrecover.apply.driver import Handlers
 from fleetrecover.apply.reset import raise_commit, reset_in_isolation
@@ -30,9 +30,11 @@ RECOVER: Handlers = {
     s.BootSeed: reseed.boot,
     s.ProveSeed: reseed.prove,
     s.AdoptSeed: reseed.adopt,
+    s.BumpSeed: bump.bump_seed,
+    s.BumpBooted: bump.bump_booted,
 }
 
-RESTORE: Handlers = {**RECOVER, s.TrialBoot: restore.trial_boot}
+RESTORE: Handlers = {**RECOVER, s.TrialBoot: restore.trial_boot, s.RestoreAndBump: bump.restore_and_bump}
 """The flow adds `restore.send_snapshot`, because only it knows the file."""
 
 UNDO: Handlers = {

@@ -14,16 +14,18 @@ from io import BytesIO
 from typing import Any
 
 from fleetrecover import steps as s
+from fleetrecover.apply.bump import bumped_proof, check_content
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import launch
 from fleetrecover.apply.isolation import await_proof
-from fleetrecover.apply.seed_source import WORTH_TRYING, WRITTEN, BootResult, SeedPayload, first_of
+from fleetrecover.apply.seed_source import WORTH_TRYING, WRITTEN, BootResult, SeedPayload, first_of, local_copy
 from fleetrecover.commands import actions, probes
 from fleetrecover.commands import seed as commands
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.errors import CommandFailed, FormatError
 from fleetrecover.etcd.log import HardState, Log, Position, compare_logs
 from fleetrecover.etcd.seed import Piece
+from fleetrecover.facts import Proof
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
 
@@ -51,7 +53,7 @@ def make(applier: Driver, step: s.SeedData) -> str:
         step.begin(),
     ]
     if step.node == step.source:
-        acts += _copied(step, legacy, pieces, "partial")
+        acts += local_copy(step, legacy, pieces, "partial")
     else:
         applier.act_all(step, acts)
         _bring(applier, step, legacy, pieces)
@@ -71,16 +73,6 @@ def make(applier: Driver, step: s.SeedData) -> str:
 
 def _cleared(applier: Driver, step: s.SeedData | s.BootSeed | s.AdoptSeed) -> tuple[Action, ...]:
     return tuple(s.quarantine_removed(step, applier.rt(step.node), step.quarantine))
-
-
-def _copied(
-    step: s.SeedData | s.BootSeed, legacy: SeedPayload, pieces: Sequence[Piece], part: str
-) -> tuple[Action, Action]:
-    """Return the actions that stage the new data on the survivor's own host."""
-    return (
-        commands.copy_database(step.paths, posixpath.join(legacy.place, commands.DATABASE), part, legacy.size),
-        commands.settle(step.paths, part, step.data, pieces, source=legacy.place),
-    )
 
 
 def _bring(applier: Driver, step: s.SeedData, legacy: SeedPayload, pieces: Sequence[Piece]) -> None:
@@ -167,7 +159,7 @@ def boot(applier: Driver, step: s.BootSeed) -> str:
     legacy = applier.heritage.of(applier, step, step.node)
     begin = commands.begin(step.paths, "booted", ("booted",), need=step.need)
     *_, last = pieces = legacy.pieces(step.seed)
-    before = [*_cleared(applier, step), begin, *_copied(step, legacy, pieces, "booted")]
+    before = [*_cleared(applier, step), begin, *local_copy(step, legacy, pieces, "booted")]
     launch(applier, step, step.container, step.spec, before=before)
     segment = posixpath.join(step.paths.at("booted"), last.path)
     applier.heritage.booted = BootResult(step.seed.end, probes.ranges(segment, [(last.filled, WRITTEN)]))
@@ -176,12 +168,23 @@ def boot(applier: Driver, step: s.BootSeed) -> str:
 
 def prove(applier: Driver, step: s.ProveSeed) -> str:
     """Query the booted data, remove its container and record the proof."""
-    proof = replace(
-        await_proof(applier, step, applier.heritage.booted), term=step.term, index=step.index, ended=step.ended
-    )
+    proof = _bumped_proof(applier, step) if step.bump else await_proof(applier, step, applier.heritage.booted)
+    proof = replace(proof, term=step.term, index=step.index, ended=step.ended)
     remove = applier.rt(step.node).remove(step.container, step.paths.run)
     applier.act_all(step, [remove, step.afterwards(), actions.write_proof(step.paths, asdict(proof))])
-    return f"revision {proof.revision}, hash {proof.hash}, etcd {proof.version}"
+    return f"revision {proof.served}, hash {proof.hash}, etcd {proof.version}"
+
+
+def _bumped_proof(applier: Driver, step: s.ProveSeed) -> Proof:
+    bumped = applier.heritage.bumped
+    assert bumped is not None, "a plan that proves a bump also makes it"
+    if bumped.revision < step.min_revision:
+        reason = f"the copy was at revision {bumped.revision} before the bump; expected at least {step.min_revision}"
+        raise CommandFailed(step.node, reason, exit_code=0)
+    proof = await_proof(applier, replace(step, min_revision=bumped.served), applier.heritage.booted)
+    if not step.itself:  # BumpBooted has compared these already
+        check_content(applier, step, step.container, bumped)
+    return bumped_proof(step, proof, bumped)
 
 
 def adopt(applier: Driver, step: s.AdoptSeed) -> str:

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import asdict, replace
+from functools import partial
 
 from fleetrecover import steps as s
+from fleetrecover.apply.bump import bump_running, bumped_proof
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import launch
 from fleetrecover.apply.isolation import await_proof
@@ -38,7 +40,12 @@ def reset_in_isolation(driver: Driver, step: s.Quarantine) -> str:
     remove = rt.remove(step.container, step.paths.run)
     before = [remove, actions.rename_part(step.paths, "work", "booted")]
     launch(driver, step, step.container, step.spec, before)
-    proof = replace(await_proof(driver, step), ended=step.ended)
+    proof = await_proof(driver, step)
+    if step.bump:
+        boot = partial(launch, driver, step, step.container, step.spec)
+        bumped = bump_running(driver, step, step.container, "booted", step.bump, boot)
+        proof = bumped_proof(step, await_proof(driver, step), bumped)
+    proof = replace(proof, ended=step.ended)
     end = [rt.stop(step.container), actions.write_proof(step.paths, asdict(proof))]
     driver.act_all(step, [*end, actions.rename_part(step.paths, "booted", "reset"), remove])
-    return f"revision {proof.revision}, hash {proof.hash}, etcd {proof.version}"
+    return f"revision {proof.served}, hash {proof.hash}, etcd {proof.version}"

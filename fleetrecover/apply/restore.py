@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
 
 from fleetrecover import limits
 from fleetrecover import steps as s
+from fleetrecover.apply.bump import bump_running
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import describe_instance, is_ours, remove_ours
 from fleetrecover.apply.isolation import isolated_answer, read_proof
@@ -39,9 +40,15 @@ def trial_boot(driver: Driver, step: s.TrialBoot) -> str:
     remove_ours(driver, step, step.container)
     driver.act(step, remove_part(step.paths, "trial", "trial.partial"))
     driver.act(step, step.make(driver.rt(step.node)))
-    boot = step.boot(driver.rt(step.node))
-    driver.act(step, boot, look=lambda: is_ours(driver, step, step.container))
+
+    def boot() -> None:
+        driver.act(step, step.boot(driver.rt(step.node)), look=lambda: is_ours(driver, step, step.container))
+
+    boot()
     proof = ask_trial(driver, step)
+    if step.bump:
+        bump_running(driver, step, step.container, "trial", step.bump, boot)
+        proof = replace(proof, bump=step.bump)
     remove_ours(driver, step, step.container)
     driver.act(step, remove_part(step.paths, "trial"))
     # Stop before any data is replaced if the snapshot does not boot to the revision that it records.

@@ -13,7 +13,8 @@ from fleetrecover import bounds
 from fleetrecover import steps as s
 from fleetrecover.commands import probes
 from fleetrecover.commands import seed as commands
-from fleetrecover.commands.base import Probe
+from fleetrecover.commands.base import Action, Probe
+from fleetrecover.commands.bump import Content
 from fleetrecover.errors import CommandFailed
 from fleetrecover.etcd.etcdctl import EndpointStatus
 from fleetrecover.etcd.log import Log
@@ -35,6 +36,9 @@ WORTH_TRYING = 16 * bounds.MIB
 """Smaller data is sent uncompressed, because testing compression would take as long as it could save."""
 SAVING = 0.7
 """A compressed sample must take less than this fraction of the time and bytes, since every host also decompresses."""
+
+
+SourceStep = s.SeedData | s.BootSeed | s.BumpSeed
 
 
 class NodeAccess(Protocol):
@@ -105,6 +109,23 @@ class BootResult:
         return status.header.revision - leases_ended(written, status.raft_index - self.index)
 
 
+@dataclass(frozen=True)
+class Bumped:
+    """A bump that this process has made: the data's own `revision`, by how much it was raised, and its keys before."""
+
+    revision: int
+    bump: int
+    content: Content
+
+    @property
+    def served(self) -> int:
+        """The revision after the bump."""
+        return self.revision + self.bump
+
+    def __str__(self) -> str:
+        return f"revision {self.revision} raised to {self.served}"
+
+
 @dataclass
 class SeedSource:
     """Reads the survivor's data once and caches it. `whole` has the hosts whose staged data has been verified."""
@@ -115,6 +136,7 @@ class SeedSource:
     booted: BootResult | None = None
     packed: bool | None = None
     trying: threading.Lock = field(default_factory=threading.Lock)
+    bumped: Bumped | None = None
 
     def packs(self, applier: NodeAccess, source: str, place: str, ranges: Sequence[commands.Range]) -> bool:
         """Return whether gzip speeds up the transfer, tested once on a sample. gzip is slower than a data centre network."""
@@ -131,7 +153,7 @@ class SeedSource:
                 )
             return self.packed
 
-    def of(self, applier: NodeAccess, step: s.SeedData | s.BootSeed, source: str) -> SeedPayload:
+    def of(self, applier: NodeAccess, step: SourceStep, source: str) -> SeedPayload:
         """Return the data in the step's source part on the survivor. Raises CommandFailed, RemoteError."""
         with self.lock:
             if (source, step.part) not in self.found:
@@ -139,7 +161,15 @@ class SeedSource:
             return self.found[source, step.part]
 
 
-def _read(applier: NodeAccess, step: s.SeedData | s.BootSeed, source: str) -> SeedPayload:
+def local_copy(step: SourceStep, source: SeedPayload, pieces: Sequence[Piece], part: str) -> tuple[Action, Action]:
+    """Return the actions that stage new data on the survivor's own host."""
+    return (
+        commands.copy_database(step.paths, posixpath.join(source.place, commands.DATABASE), part, source.size),
+        commands.settle(step.paths, part, step.data, pieces, source=source.place),
+    )
+
+
+def _read(applier: NodeAccess, step: SourceStep, source: str) -> SeedPayload:
     place = step.kept.at(step.part)
     member, reader, log = posixpath.join(place, "member"), applier.reader(source), applier.survey.node(source).log
     # The survey's log may be that of the data in place, and is never that of a staged copy.

@@ -65,6 +65,12 @@ KEY_PAGE = 5000
 KEYS_PER_PAGE = 500
 """As many as Kubernetes' own clients list at once: etcd and etcdctl hold one page in memory."""
 
+NEXT_PAGE = r"""  next=$(printf '%s\n' "$last" | base64 -d | od -An -v -to1 | tr -d '\n' | sed 's/ 000.*//; s/ /\\/g')
+  next=$(printf "$next.")
+  [ "${next%.}" != "$from" ] || limit=$((limit * 2))
+  from=${next%.}"""
+"""Script lines that set `from` and `limit` for the page that follows the base64-encoded key `last`."""
+
 # Each page is piped through awk, one key to a line, so values reach neither the shell nor the output. The header is left out:
 # it differs between members. An argument cannot hold a NUL, so a page starts at the last key of the one before, cut at its
 # first NUL; where that is no progress the page grows. Members with equal keys therefore read equal pages.
@@ -82,10 +88,8 @@ while :; do
   [ "$rev" != 0 ] || rev=$3
   sum=$(printf '%s\n' "$sum$1" | sha256sum) || exit 1
   [ "$4" != 0 ] || break
-  next=$(printf '%s\n' "$5" | base64 -d | od -An -v -to1 | tr -d '\n' | sed 's/ 000.*//; s/ /\\/g')
-  next=$(printf "$next.")
-  [ "${{next%.}}" != "$from" ] || limit=$((limit * 2))
-  from=${{next%.}}
+  last=$5
+{NEXT_PAGE}
 done
 sum=$((0x$(printf '%.8s' "$sum")))
 printf '[{{"HashKV":{{"header":{{"revision":%s}},"hash":%s,"compact_revision":{answers.OF_KEYS}}}}}]\n' "$3" "$sum"

@@ -22,6 +22,7 @@ class RunPaths:
     work/       a copy that equals the original but for the raised commit
     booted/     the copy while the reset runs on it; dirty until it is called reset/
     reset/      the copy after a reset that has answered; `proof.json` is what it answered
+    bumped/     the source of a reseed after a revision bump; removed when the run is closed
     discarded-N/  data of a join that did not come to its end
     withdrawn/  what the run had put in place, moved here by `undo`
 

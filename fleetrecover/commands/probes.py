@@ -235,7 +235,7 @@ for root in "$r.fleetrecover" "$r/.fleetrecover"; do
     if [ -f "$k/proof.json" ]; then printf 'proof=%s\n' "$(tr -d '\n' < "$k/proof.json")"; fi
     if [ -f "$k/proof.json.undone" ]; then printf 'takenback=%s\n' "$(tr -d '\n' < "$k/proof.json.undone")"; fi
     if [ -s "$k/finished" ]; then printf 'noted=%s\n' "$(tr -d '\n' < "$k/finished")"; fi
-    for part in original partial work booted reset; do
+    for part in original partial work booted reset bumped; do
       if [ -e "$k/$part/member" ] || [ -e "$k/$part/no-member" ]; then echo "part=$part"; fi
     done
     for l in "$k"/wal-of-*; do
@@ -455,6 +455,7 @@ def _keep(found: Mapping[str, Any]) -> RunDir:
         work="work" in parts,
         booted="booted" in parts,
         reset="reset" in parts,
+        bumped="bumped" in parts,
         finished="finished" in parts and "undoing" not in parts,
         undone="undone" in parts,
         undoing="undoing" in parts and "undone" not in parts,
@@ -507,6 +508,7 @@ def parse_pin(text: str) -> RunManifest:
             restored=_restored(value.get("restored")),
             host=str(value.get("host", "")),
             naming=str(value.get("naming", "")),
+            bump=None if value.get("bump") is None else int(value["bump"]),
         ),
     )
 
@@ -539,6 +541,7 @@ def parse_proof(text: str) -> Proof:
             term=int(value.get("term", 0)),
             index=int(value.get("index", 0)),
             ended=int(value.get("ended", 0)),
+            bump=int(value.get("bump", 0)),
         ),
     )
 

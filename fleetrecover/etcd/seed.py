@@ -49,7 +49,7 @@ REMOVE_NODE = 1
 class Seed:
     """What the new log is: whose, in which term, and after which of the old log's entries which members are removed.
 
-    `last` is the index of the old log's last entry.
+    `last` is the index of the old log's last entry. `padding` is the number of empty entries that follow the removals.
     """
 
     node_id: int
@@ -57,11 +57,12 @@ class Seed:
     term: int
     last: int
     removed: tuple[int, ...] = ()
+    padding: int = 0
 
     @property
     def end(self) -> int:
         """The index of the new log's last entry, which is its commit, too."""
-        return self.last + len(self.removed)
+        return self.last + len(self.removed) + self.padding
 
     @classmethod
     def of(cls, log: Log, node_id: int, term: int, removed: Sequence[int] = ()) -> Seed:
@@ -86,6 +87,11 @@ def removal_entry(term: int, index: int, member_id: int) -> bytes:
     return head + b"\x22" + write_varint(len(change)) + change
 
 
+def empty_entry(term: int, index: int) -> bytes:
+    """Return a raftpb.Entry without data, like the one with which a leader opens its term."""
+    return b"\x08\x00\x10" + write_varint(term) + b"\x18" + write_varint(index)
+
+
 def hard_state(term: int, commit: int) -> bytes:
     """raftpb.HardState without a vote."""
     return b"\x08" + write_varint(term) + b"\x10\x00\x18" + write_varint(commit)
@@ -97,6 +103,7 @@ def appended(seed: Seed, crc: int) -> bytes:
         (ENTRY, removal_entry(seed.term, seed.last + number, member))
         for number, member in enumerate(seed.removed, start=1)
     ]
+    records += [(ENTRY, empty_entry(seed.term, seed.end - left)) for left in reversed(range(seed.padding))]
     records.append((STATE, hard_state(seed.term, seed.end)))
     out = bytearray()
     for kind, data in records:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from fleetrecover._compat import keep_old_names
 from fleetrecover.steps.base import ActionStep, Explained, OwnAffair, Stage, Step, stage, together
+from fleetrecover.steps.bump import BumpBooted, BumpSeed, RestoreAndBump
 from fleetrecover.steps.containers import (
     AwaitQuorum,
     CheckFiles,
@@ -57,6 +58,8 @@ __all__ = [
     "AwaitQuorum",
     "BeginUndo",
     "BootSeed",
+    "BumpBooted",
+    "BumpSeed",
     "CheckFiles",
     "CloseEarlier",
     "CopyData",
@@ -89,6 +92,7 @@ __all__ = [
     "RemoveOurs",
     "RemoveRun",
     "Reopen",
+    "RestoreAndBump",
     "RestoreData",
     "RestorePolicy",
     "SeedData",

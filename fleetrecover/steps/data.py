@@ -7,18 +7,26 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from fleetrecover import limits
-from fleetrecover.commands import actions
+from fleetrecover.commands import actions, bump
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.distributions import restore_bootstrap
+from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.etcd.log import Append
 from fleetrecover.facts import Definition
-from fleetrecover.runtime import Runtime
+from fleetrecover.runtime import LOOPBACK, Runtime
 from fleetrecover.steps.base import ActionStep, Explained, Step, said
 
 
 def quarantine_removed(step: Step, rt: Runtime, names: Iterable[str]) -> tuple[Action, ...]:
     """Return the actions that remove containers left by an interrupted run, so that none runs on a copy that is changed."""
     return tuple(rt.remove(name, step.paths.run) for name in names)
+
+
+def bump_in_place(step: Step, rt: Runtime, container: str, part: str, boot: str) -> tuple[str, ...]:
+    """Return the commands that raise the revision of a booted copy, as a plan shows them. `boot` starts it again."""
+    content = bump.content(Etcdctl(rt, container, LOOPBACK)).command.display.strip()
+    remove = rt.remove(container, step.paths.run).command.display
+    return content, remove, bump.patch_shown(step.paths, part), boot, content
 
 
 @dataclass(frozen=True)
@@ -150,7 +158,10 @@ class RaiseCommit(Step):
 
 @dataclass(frozen=True)
 class Quarantine(Step):
-    """Reset the copy in a container without a network, query it, record the proof and stop it."""
+    """Reset the copy in a container without a network, query it, record the proof and stop it.
+
+    With `bump`, the revision is raised by that much once the reset has applied the log.
+    """
 
     words: ClassVar[str] = "reset the copy in quarantine"
     tasks: ClassVar[tuple[str, ...]] = ("reset",)
@@ -161,12 +172,14 @@ class Quarantine(Step):
     member_id: int
     min_revision: int
     ended: int = 0  # the term in which the original's log ends
+    bump: int = 0
 
     def explain(self, rt: Runtime) -> Explained:
         etcdctl = " ".join(rt.exec(self.container, (), ("etcdctl",)))
         commands = (
             actions.rename_part(self.paths, "work", "booted").command.display,
             rt.shown(self.spec),
+            *(bump_in_place(self, rt, self.container, "booted", rt.shown(self.spec)) if self.bump else ()),
             f"{etcdctl} … endpoint health; endpoint status; member list; endpoint hashkv",
             rt.stop(self.container).command.display,
             f"write {self.paths.proof}",
@@ -174,7 +187,8 @@ class Quarantine(Step):
             rt.remove(self.container, self.paths.run).command.display,
         )
         return Explained(
-            "reset the copy in quarantine: no network, no restart policy",
+            "reset the copy in quarantine: no network, no restart policy"
+            + (f"; raise its revision by {self.bump:,} and compare its keys" if self.bump else ""),
             commands,
             "the force flag is only on this one",
             f"one member, {self.member_id:x}; revision at least {self.min_revision}; its content hash is recorded",

@@ -122,7 +122,7 @@ class ProveSeed(Step):
     """Query the booted data, record the proof and remove the container.
 
     The revision must be at least `min_revision`. The proof also records `term` and `index`, where every host's log
-    ends.
+    ends. If an earlier step has raised the revision by `bump`, the keys must be the same as before that.
     """
 
     words: ClassVar[str] = "ask the new data in quarantine"
@@ -135,6 +135,7 @@ class ProveSeed(Step):
     index: int
     itself: bool = False
     ended: int = 0  # the term in which the original's log ends
+    bump: int = 0
 
     def afterwards(self) -> Action:
         """Return the action that keeps the booted data as `work/`, or deletes it if it was a copy."""
@@ -154,7 +155,8 @@ class ProveSeed(Step):
             "ask the new data in quarantine, and end it",
             commands,
             "it answers within two minutes",
-            f"one member, {self.member_id:x}; revision at least {self.min_revision}; its content hash is recorded",
+            f"one member, {self.member_id:x}; revision at least {self.min_revision + self.bump}; its content hash is recorded"
+            + ("; it has the same keys as before the bump" if self.bump else ""),
             "only new data is changed" if self.itself else "the copy is thrown away",
         )
 

@@ -5,8 +5,9 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass, replace
 from typing import ClassVar
 
-from fleetrecover.commands import actions
+from fleetrecover.commands import actions, seed
 from fleetrecover.commands.base import Action
+from fleetrecover.commands.bump import BUMPED
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.facts import Proof, RunManifest
 from fleetrecover.runtime import Runtime
@@ -46,7 +47,8 @@ class FinishRun(ActionStep):
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         proof = asdict(self.proof) if self.proof is not None else None
-        return (*together(self, rt), actions.mark(self.paths, "finished", proof))
+        staged = (seed.throw_away(self.paths, BUMPED),) if self.proof is not None and self.proof.bump else ()
+        return (*together(self, rt), *staged, actions.mark(self.paths, "finished", proof))
 
     def explain(self, rt: Runtime) -> Explained:
         return self.said("mark the run as finished", "the final check was good", rt=rt)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
 from fleetrecover import limits
@@ -13,6 +13,7 @@ from fleetrecover.commands.restore import RestoredIdentity, RestoreTool, adopt_r
 from fleetrecover.facts import Definition
 from fleetrecover.runtime import Runtime
 from fleetrecover.steps.base import ActionStep, Explained, Step, said
+from fleetrecover.steps.data import bump_in_place
 
 
 @dataclass(frozen=True)
@@ -51,7 +52,10 @@ class SendSnapshot(Step):
 
 @dataclass(frozen=True)
 class TrialBoot(Step):
-    """Restore into a scratch directory and boot it without a network. It must report the snapshot's revision."""
+    """Restore into a scratch directory and boot it without a network. It must report the snapshot's revision.
+
+    With `bump`, the patch that RestoreAndBump applies is tried on it, too, and must leave its keys unchanged.
+    """
 
     words: ClassVar[str] = "try the snapshot in quarantine"
     patience: ClassVar[float] = limits.TRIAL
@@ -62,6 +66,7 @@ class TrialBoot(Step):
     size: int
     revision: int
     environment: tuple[str, ...]
+    bump: int = 0
 
     def make(self, rt: Runtime) -> Action:
         """Return the action that restores into the scratch directory."""
@@ -73,13 +78,18 @@ class TrialBoot(Step):
         return rt.boot_proof(self.image, self.paths, self.container, self.environment)
 
     def explain(self, rt: Runtime) -> Explained:
-        return said(
+        trial = said(
             "restore into a scratch directory and boot it without network",
             [self.make(rt), self.boot(rt)],
             "",
             f"it answers, at revision {self.revision}; its content hash is kept; then it is removed",
             "nothing else is touched",
         )
+        if not self.bump:
+            return trial
+        bumping = bump_in_place(self, rt, self.container, "trial", self.boot(rt).command.display)
+        after = f"{trial.after}; it has the same keys after a bump"
+        return replace(trial, commands=(*trial.commands, *bumping), after=after)
 
 
 @dataclass(frozen=True)

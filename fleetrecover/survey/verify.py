@@ -74,7 +74,7 @@ def take_hashes(
         node, reader = asked[host.name], NodeReader(host, transport, memory.by_the_way(host.name) if memory else {})
         now = _hash(survey.fleet, node, reader, revision)
         if proof is not None and node.status is not None and node.status.member_id == proof.member_id:
-            then.append(now if proof.revision == revision else _hash(survey.fleet, node, reader, proof.revision))
+            then.append(now if proof.served == revision else _hash(survey.fleet, node, reader, proof.served))
         return now
 
     def by_keys(host: Host) -> HashKV | Literal[False] | None:

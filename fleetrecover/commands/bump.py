@@ -1,0 +1,111 @@
+"""Commands of a revision bump: patch a copy's database, wait for a copy to apply its log, and hash a copy's keys."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from fleetrecover import limits
+from fleetrecover.commands.base import Action, Probe
+from fleetrecover.commands.codes import NOT_OURS
+from fleetrecover.commands.etcdctl import KEYS_PER_PAGE, NEXT_PAGE, Etcdctl
+from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.seed import DATABASE, SNAP
+from fleetrecover.commands.shell import join, printf, quote, synced
+from fleetrecover.commands.snapshots import SHA
+from fleetrecover.errors import FormatError
+from fleetrecover.etcd.bump import Patch
+from fleetrecover.model import Command, Result
+
+BUMPED = "bumped"
+"""The part of a run's directory with the survivor's data after the bump: the source of a reseed of several hosts."""
+
+# Pages are read as in `Etcdctl.hash_keys`, but all records go through one hash (descriptor 3), without the repeated first key of
+# each page. The result then does not depend on where the pages end, which changes when a lease expires.
+_CONTENT = rf"""from=
+{{ {{ while :; do
+  summary=$({{ get --limit="$limit" -- "$from" && echo '{{complete'; }} | tr '{{' '\n' | awk '
+    /^"key":/ {{
+      if (!index($0, "\"lease\":")) print substr($0, 1, index($0, "}}")) | "cat >&3"
+      last = substr($0, 8, index(substr($0, 8), "\"") - 1); more = index($0, "],\"more\":true"); next
+    }}
+    /^complete$/ {{ complete = 1 }}
+    END {{ if (close("cat >&3") > 0 || !complete) exit 1; print more + 0, last }}') || exit 1
+  set -- $summary
+  [ "$1" != 0 ] || break
+  last=$2
+{NEXT_PAGE}
+done; echo complete; }} 3>&1 | awk -F, '
+  /^complete$/ {{ print "keys", keys + 0 | "cat >&4"; next }}
+  !seen[$1]++ {{ keys++; print }}' | sha; }} 4>&1
+"""
+
+
+@dataclass(frozen=True)
+class Content:
+    """The number of keys without a lease, and the SHA-256 of their names, values, versions and revisions."""
+
+    keys: int
+    sha256: str
+
+    def __str__(self) -> str:
+        return f"{self.keys:,} keys with SHA-256 {self.sha256[:12]}"
+
+
+def content(ctl: Etcdctl, page: int = KEYS_PER_PAGE) -> Probe[Content]:
+    """Return a probe that hashes the current keys on the node. Unlike `hashkv`, the result is the same after a bump.
+
+    Keys with a lease are left out, because leases expire in a booted copy.
+    """
+    get = join(ctl.words(["get", "--from-key", "--consistency=s"], timeout=limits.HASH))
+    script = f'{SHA}get() {{ {get} "$@"; }}\nlimit={page}\n{_CONTENT}'
+    shown = f"{get} --limit={page} KEY | sha256sum  # all pages\n"
+
+    def parse(result: Result) -> Content:
+        keys, digest = (re.search(line, result.text, re.MULTILINE) for line in (r"^keys (\d+)$", r"^[0-9a-f]{64}$"))
+        if keys is None or digest is None:
+            raise FormatError(f"the keys could not be read: {result.error_text.strip()[-300:]}", source=ctl.container)
+        return Content(int(keys[1]), digest[0])
+
+    return Probe(Command("bump-content", script, timeout=limits.HASH_KEYS, shown=shown), parse)
+
+
+def snapshot_index(paths: RunPaths, part: str) -> Probe[int]:
+    """Return a probe for the index of a copy's latest `.snap` file, 0 if it has none.
+
+    It then flushes the file system, which takes as long as etcd's own flush of that file. etcd records the snapshot in its WAL
+    right after that.
+    """
+    directory = posixpath.join(paths.at(part), SNAP)
+
+    def parse(result: Result) -> int:
+        indexes = re.findall(r"^[0-9a-f]{16}-([0-9a-f]{16})\.snap$", result.text, re.MULTILINE)
+        return max((int(index, 16) for index in indexes), default=0)
+
+    script = f"ls {quote(directory)} || exit 1\n{synced(directory)}\n"
+    return Probe(Command("bump-snapshots", script, timeout=limits.SETTLED), parse)
+
+
+def patch_database(paths: RunPaths, part: str, patches: Sequence[Patch]) -> Action:
+    """Write patches into the database of a copy whose etcd is stopped."""
+    database = posixpath.join(paths.at(part), DATABASE)
+    writes = (
+        f"{{ {printf(patch.data)}; }} | dd of={quote(database)} bs=1 seek={patch.offset} conv=notrunc 2>/dev/null"
+        for patch in patches
+    )
+    return Action.of(
+        "bump-database",
+        # A link could lead to the original.
+        [f"[ -f {quote(database)} ] && [ ! -L {quote(database)} ] || exit {NOT_OURS}", *writes, synced(database)],
+        timeout=limits.SETTLED,
+        undo="only the copy is changed",
+        shown=patch_shown(paths, part),
+    )
+
+
+def patch_shown(paths: RunPaths, part: str) -> str:
+    """Return `patch_database` as a plan shows it. The bytes are known only once the log has been applied."""
+    database = quote(posixpath.join(paths.at(part), DATABASE))
+    return f"dd of={database} conv=notrunc   (sets finishedCompactRev and scheduledCompactRev in the bucket meta)"
