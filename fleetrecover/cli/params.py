@@ -65,6 +65,13 @@ WritableFirst = Annotated[
         help="With reseed: start as soon as a quorum has the data, and copy it to the other members afterwards.",
     ),
 ]
+KeepRevision = Annotated[
+    bool,
+    typer.Option(
+        "--keep-revision",
+        help="Do not raise the revision when writes may be missing. Watchers then miss writes until you restart them.",
+    ),
+]
 From = Annotated[
     Path | None,
     typer.Option("--from", metavar="FILE", help="Use a file from `survey --save` instead of connecting to the nodes."),
@@ -79,6 +86,7 @@ def recover_options(
     method: str = "auto",
     *,
     writable_first: bool = False,
+    keep_revision: bool = False,
 ) -> RecoverOptions:
     """Validate the options and return them as RecoverOptions. Raises UsageError."""
     from fleetrecover.cluster.options import RecoverOptions
@@ -93,4 +101,6 @@ def recover_options(
         other = "--work-dir" if work_dir is not None else f"--method {method}"
         raise UsageError(f"--writable-first applies to a reseed, but {other} selects a reset")
     names = frozenset(name.strip() for word in dead or () for name in word.split(",") if name.strip() or not word)
-    return RecoverOptions(names, survivor, work_dir, method=method, writable_first=writable_first)
+    return RecoverOptions(
+        names, survivor, work_dir, method=method, writable_first=writable_first, keep_revision=keep_revision
+    )

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 
+from fleetrecover.cluster.bumps import rewound
 from fleetrecover.cluster.lineage import reset_kept_all_writes, reset_that_lost_writes
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.replica import (
@@ -196,7 +197,9 @@ def _has_more(survey: Survey, node: NodeFacts, live: Sequence[NodeFacts]) -> boo
     # has not: writes beside it are older than it is.
     predates_cluster = serving.empty and not Replica.of(node).is_empty
     slack = FOLLOWER_SLACK if _follows(node, live) and not read_from_backup(node) and not predates_cluster else 0
-    if compare(Replica.on_disk(node), serving.replica, by=_COMMITTED_DATA, slack=slack).ahead:
+    disk, cluster = Replica.on_disk(node), Replica.of(live[0]).cluster_id
+    served = rewound(survey, cluster, serving.replica.revision or 0, disk.revision or 0)
+    if compare(disk, Replica.at(index=serving.replica.last, revision=served), by=_COMMITTED_DATA, slack=slack).ahead:
         return True
     # A second survey allows no slack: the cluster must by now have what the node had committed during the first.
     commit, revision = survey.decided.get(node.name, (0, 0))

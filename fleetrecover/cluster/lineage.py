@@ -14,6 +14,7 @@ import posixpath
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
+from fleetrecover.cluster.bumps import skipped
 from fleetrecover.cluster.replica import By, Comparison, Order, Replica, compare
 from fleetrecover.cluster.run_data import adopted, moves
 from fleetrecover.cluster.runs import Run, run_of, runs_of
@@ -76,10 +77,17 @@ def _compare_backup(survey: Survey, run: str, data: KeptData) -> Comparison:
     commit = data.commit or 0
     commit = commit if data.written is None else min(commit, data.written)
     # A backup of which only the log or only the database is readable is judged by that part.
-    backup = Replica.at(index=commit, revision=data.revision or 0)
+    backup = Replica.at(index=commit, revision=(data.revision or 0) - _own_bump(survey, run, data))
     return compare(
         backup, shared, by=By.REVISION | By.COMMIT if serving and data.cluster_id is not None else By.REVISION
     )
+
+
+def _own_bump(survey: Survey, run: str, data: KeptData) -> int:
+    """Return by how much the run had raised the revision of data that its undo took out."""
+    proofs = (run_dir.reset_at for node in survey.nodes if (run_dir := node.keep(run)) is not None)
+    proof = next(filter(None, proofs), None)
+    return proof.bump if proof is not None and _removed_by_undo(data) and (data.revision or 0) >= proof.served else 0
 
 
 def _shared_history(survey: Survey, run: str, data: KeptData) -> Replica | Comparison:
@@ -309,12 +317,19 @@ def compare_across_restores(survey: Survey, data: KeptData) -> Comparison:
         # The backup's cluster came from a restore. Its log starts with one entry per member, and anything later is its own.
         start = Replica.at(index=len(origin.members), revision=origin.revision + origin.raised)
         if (own_writes := compare(backup, start, by=by)).ahead:
-            return own_writes
+            return _without_skipped(survey, data, own_writes)
         backup, voters = Replica.at(index=origin.index, revision=origin.revision), frozenset(origin.voters)
     if voters not in carried:
         return Comparison(Order.UNKNOWN, reason="it is of another cluster than what serves")
     revision, index = carried[voters]
-    return compare(backup, Replica.at(index=index, revision=revision), by=by)
+    lead = compare(backup, Replica.at(index=index, revision=revision), by=by)
+    return _without_skipped(survey, data, lead) if backup.revision == data.revision else lead
+
+
+def _without_skipped(survey: Survey, data: KeptData, lead: Comparison) -> Comparison:
+    """Return a backup's lead without the revisions that recoveries of its cluster have skipped."""
+    high = data.revision or 0
+    return replace(lead, revisions=lead.revisions - skipped(survey, data.cluster_id, high - lead.revisions, high))
 
 
 def _inherited_by_serving(survey: Survey) -> dict[frozenset[int], Position]:
@@ -383,6 +398,8 @@ def _written_since_reset(survey: Survey, run: str, moving: Sequence[NodeFacts], 
     original = next((data for data in run_dir.kept or () if is_original(data)), None)
     ends = [n.serves.commit if n.serves else n.log.last.index if n.log else 0 for n in members]
     entries = max(0, max(ends) - original.index) if original is not None and original.index is not None else None
+    if now is not None and now >= run_dir.proof.served:
+        now -= run_dir.proof.bump
     return UndoChange(None if now is None else max(0, now - run_dir.proof.revision), entries, _gain(after, now))
 
 

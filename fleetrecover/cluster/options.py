@@ -38,3 +38,4 @@ class RecoverOptions:
     spelt: frozenset[tuple[str, str]] = field(default=frozenset(), compare=False)
     method: str = AUTO
     writable_first: bool = False
+    keep_revision: bool = False  # do not raise the revision, even if acknowledged writes may be missing

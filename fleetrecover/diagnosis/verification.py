@@ -225,10 +225,12 @@ def _not_behind(survey: Survey, hashes: Hashes | None, expected: Expectation) ->
     proof, before = expected.proof, expected.before
     if revision == 0:
         return CheckResult("revision", False, "no healthy member tells one", unknown=True)
-    if before is not None and revision < before.revision:
-        return CheckResult("revision", False, f"revision {revision}; {before.host} had {before.revision}")
-    if proof is not None and revision < proof.revision:
-        return CheckResult("revision", False, f"revision {revision}; the survivor had {proof.revision}")
+    # A bump must not hide that a disk had more than the cluster has now.
+    bump = proof.bump if proof is not None and before is not None and before.revision < proof.served <= revision else 0
+    if before is not None and revision - bump < before.revision:
+        return CheckResult("revision", False, f"revision {revision - bump}; {before.host} had {before.revision}")
+    if proof is not None and revision < proof.served:
+        return CheckResult("revision", False, f"revision {revision}; the survivor had {proof.served}")
     if proof is not None:
         return _matches_proof(revision, proof, hashes.then if hashes else None)
     told = f", not behind the {before.revision} that {before.host} had" if before is not None else ""
@@ -238,12 +240,12 @@ def _not_behind(survey: Survey, hashes: Hashes | None, expected: Expectation) ->
 def _matches_proof(revision: int, proof: Proof, then: tuple[int, int] | None) -> CheckResult:
     """Compare with the survivor's hash, since all members could agree on other content. A compaction prevents that."""
     if then is None or then[1] != proof.compact_revision or not proof.hash:
-        return CheckResult("revision", True, f"revision {revision}, not behind the survivor's {proof.revision}")
+        return CheckResult("revision", True, f"revision {revision}, not behind the survivor's {proof.served}")
     if then[0] != proof.hash:
         return CheckResult(
-            "revision", False, f"the hash at revision {proof.revision} is {then[0]}; the survivor's was {proof.hash}"
+            "revision", False, f"the hash at revision {proof.served} is {then[0]}; the survivor's was {proof.hash}"
         )
-    return CheckResult("revision", True, f"revision {revision}; up to {proof.revision} it has the survivor's hash")
+    return CheckResult("revision", True, f"revision {revision}; up to {proof.served} it has the survivor's hash")
 
 
 def _returned(survey: Survey, expected: Expectation) -> CheckResult:

@@ -34,7 +34,7 @@ from fleetrecover.flows.session import Flow, NothingToDo, Observation, RunHandle
 from fleetrecover.planning.agreement import check_agreement
 from fleetrecover.planning.conclusion import LEFT_OUT, Conclusion, Excluded, by_hand, conclude, excluded, fewer
 from fleetrecover.planning.fingerprint import basis, differences, fingerprint, first_fingerprint
-from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.plan import Plan, RevisionAction, RevisionChange
 from fleetrecover.planning.units import HOLD
 from fleetrecover.records.documents import diagnosis_document, plan_document, report_document
 from fleetrecover.records.results import RecoveryReport, StepResult
@@ -54,8 +54,15 @@ def recover(means: RecoverEnvironment, wish: RecoverOptions, *, agreed: SavedPla
     Raises Undetermined or Refused before any change, and StoppedPartWay, Held or CheckFailed after. Raises Degraded if
     there is nothing to do but the cluster is not healthy.
     """
+    if agreed is not None and agreed.keep_revision:
+        wish = replace(wish, keep_revision=True)  # a bump would not be the plan that was agreed to
     return carry_out(_Recover(means, wish, agreed), means)
 
+
+SAVED_WITHOUT_BUMP = (
+    "The saved plan does not raise the revision, and runs as saved. Watchers may miss writes until you restart them. "
+    "To raise the revision, run `fleetrecover recover` without --plan."
+)
 
 Planned = tuple[Diagnosis, Plan]
 
@@ -89,6 +96,8 @@ class _Recover(Flow[Planned, RecoveryReport]):
             return NothingToDo(nothing_to_do(self.means, survey, diagnosis))
         if agreed is None and self.saved is not None:
             refuse_other(survey, plan, self.saved)
+            if self.saved.keep_revision and plan.revision == RevisionChange(RevisionAction.KEEP):
+                self.means.events.note(SAVED_WITHOUT_BUMP)
         return Observation(survey, plan.run, (diagnosis, plan))
 
     def list_losses(self, seen: Observation[Planned]) -> Losses | None:
@@ -304,7 +313,8 @@ class _Run:
         """Return whether a failed or `lost` node can explain a failed check. It never explains a hash mismatch or lost
         revisions.
         """
-        behind = self.seen is not None and 0 < judgement.revision < self.seen.revision
+        seen, bump = self.seen.revision if self.seen is not None else 0, plan.revision.bump if plan.revision else 0
+        behind = 0 < judgement.revision < seen or 0 < judgement.revision - bump < seen < bump
         open_ends = bool(self.failures) or lost or bool(plan.postponed)
         return open_ends and judgement.hash_equal is not False and not behind
 
@@ -350,6 +360,7 @@ class _Run:
             next="" if told.verdict is Verdict.HEALTHY else rest_to_do(told),
             method=self.method,
             excluded=self.excluded,
+            revision=plan.revision,
             again=once_more(seen, told.diagnosis.seats, self.wish.dead),
         )
 

@@ -302,6 +302,7 @@ class _Looker:
             content.members,
             content.cluster_version,
             content.index,
+            content.compact_revision,
         )
         return self.chosen
 

@@ -12,7 +12,7 @@ from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.facts import NodeFacts, RunDir, Survey, WorkDir
-from fleetrecover.planning.plan import LeftOutReason, Method
+from fleetrecover.planning.plan import LeftOutReason, Method, RevisionChange
 from fleetrecover.runtime import Runtime, runtime_of
 
 
@@ -33,6 +33,7 @@ class PlanContext:
     # Decided or collected during planning.
     survivor: str | None = None
     method: Method | None = None
+    revision: RevisionChange | None = None
     names_only: bool = False  # the plan only gives instances their names back
     notes: list[str] = field(default_factory=list)
     handed_over: set[str] = field(default_factory=set)  # hosts whose own instance takes over before promotion
@@ -74,6 +75,11 @@ class PlanContext:
     def resets(self) -> bool:
         """Whether the cluster is rebuilt from one member's data, by any method."""
         return self.remedy is Remedy.RESET
+
+    @property
+    def bump(self) -> int:
+        """By how much the survivor's revision is raised; 0 if it is not."""
+        return self.revision.bump if self.revision is not None else 0
 
     @property
     def survivor_node(self) -> NodeFacts:

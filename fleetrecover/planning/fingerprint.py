@@ -142,6 +142,8 @@ def _step(step: s.Step) -> str:
             gone = ", ".join(f"{member:x}" for member in step.seed.removed) or "nobody"
             # The new term is left out, because members without a leader keep raising theirs.
             return f"{name} on {step.node} as {step.seed.node_id:x}, without {gone}"
+        case s.BumpSeed() | s.BumpBooted() | s.Quarantine() if step.bump:
+            return f"{name} on {step.node}, revision raised by {step.bump}"
         case s.AdoptSeed():
             return f"{name} on {step.node} as {step.member_id:x}"
         case s.RaiseCommit():

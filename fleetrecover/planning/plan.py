@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from enum import Enum, auto
+from enum import Enum, StrEnum, auto
 
 from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.options import Remedy
@@ -28,6 +28,23 @@ class Method:
 
     name: str
     why: str
+
+
+class RevisionAction(StrEnum):
+    """What a recovery does about the revision. The values appear in JSON output."""
+
+    NONE = "unchanged"  # the survivor is provably complete
+    RAISE = "raised"
+    KEEP = "kept"  # writes may be missing, but --keep-revision was given
+    RESTART = "clients-restarted"  # writes may be missing, and the resumed run has already prepared data without a bump
+
+
+@dataclass(frozen=True)
+class RevisionChange:
+    """The action, and by how much the revision is raised."""
+
+    action: RevisionAction
+    bump: int = 0
 
 
 @dataclass(frozen=True)
@@ -54,6 +71,7 @@ class Plan:
     undoable: bool = True
     left_out_reasons: Mapping[str, LeftOutReason] = field(default_factory=dict)
     lost_objects: Losses | None = None  # set for the prompt only
+    revision: RevisionChange | None = None  # None unless the run rebuilds the cluster from a survivor
 
     @property
     def postponed(self) -> dict[str, str]:

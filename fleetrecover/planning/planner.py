@@ -25,6 +25,7 @@ from fleetrecover.planning.methods.registry import REGISTRY
 from fleetrecover.planning.methods.selection import choose_method
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.repair import repair_stages
+from fleetrecover.planning.revision import decide_revision, restart_clients
 from fleetrecover.planning.run_record import needs_closing, recovery_manifest
 from fleetrecover.planning.start import start_stages
 from fleetrecover.planning.units import units_of_plan
@@ -90,7 +91,10 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis) -> Plan:
     if ctx.remedy is not Remedy.NONE:
         stages = _with_units(ctx, stages)
         opened = [node for node in ctx.reachable if needs_closing(ctx, node, stages)]
-        lanes = [[*resume_rolling_snapshots(ctx, node), FinishRun(*ctx.where(node))] for node in opened]
+        lanes = [
+            [*restart_clients(ctx, node), *resume_rolling_snapshots(ctx, node), FinishRun(*ctx.where(node))]
+            for node in opened
+        ]
         closing = stage("finish", "Close the run", lanes)
     return Plan(
         run=ctx.run,
@@ -107,21 +111,24 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis) -> Plan:
         method=ctx.method,
         undoable=recovery_manifest(ctx, ctx.survivor).kind == Remedy.RESET or ctx.names_only,
         left_out_reasons=dict(ctx.left_out_reasons),
+        revision=ctx.revision,
     )
 
 
 def _remedy_stages(ctx: PlanContext, diagnosis: Diagnosis) -> tuple[list[Stage | None], list[str]]:
-    """Return the stages of the remedy and the hosts that join. Sets `ctx.survivor` and `ctx.method`."""
+    """Return the stages of the remedy and the hosts that join. Sets `ctx.survivor`, `ctx.revision` and `ctx.method`."""
     run = ctx.open_run
     if ctx.remedy is Remedy.RESET and diagnosis.choice is not None:
         # Once a run has moved data its survivor is fixed: the logs in place are no longer those that were compared.
         fixed = run is not None and run.pinned and run.kind == Remedy.RESET
         ctx.survivor = run.survivor if run is not None and fixed else diagnosis.choice.survivor
+        ctx.revision = decide_revision(ctx, diagnosis.choice)
         ctx.method = choose_method(ctx, survivor_is_fixed=fixed)
         method = REGISTRY[ctx.method.name]
         if refusals := method.refusals(ctx):
             raise refusals[0]
         return method.stages(ctx)
+    ctx.revision = decide_revision(ctx, None)
     if ctx.remedy is Remedy.START:
         return start_stages(ctx, diagnosis.startable), []
     if ctx.remedy in (Remedy.REPAIR, Remedy.FINISH):

@@ -16,6 +16,7 @@ from __future__ import annotations
 import hashlib
 from shlex import quote
 
+from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import can_undo
 from fleetrecover.cluster.supervisors import made_by_unit
@@ -25,7 +26,6 @@ from fleetrecover.model import Fleet
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.guards import blocking_finding
 from fleetrecover.planning.restore_inputs import (
-    BUMP,
     KIND,
     ChosenSnapshot,
     RestoreInputs,

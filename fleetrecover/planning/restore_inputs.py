@@ -15,8 +15,6 @@ from fleetrecover.facts import RESTORE, Definition, NodeFacts, Survey
 from fleetrecover.steps import SendSnapshot, Stage, Step
 
 KIND = RESTORE
-BUMP = 1_000_000_000
-"""How far the revision is raised, so that no client has seen a higher one. etcd's documentation suggests this value."""
 
 
 @dataclass(frozen=True)
@@ -38,6 +36,7 @@ class ChosenSnapshot:
     members: tuple[Member, ...] = ()
     cluster_version: str = ""
     index: int = 0
+    compact_revision: int = -1
 
 
 @dataclass(frozen=True)
@@ -67,8 +66,8 @@ class RestoreInputs:
 
 @dataclass(frozen=True)
 class RestorePlan:
-    """Everything that a restore would do. `targets` are the future members; `bump` is 0 if a restore tool cannot raise
-    it.
+    """Everything that a restore would do. `targets` are the future members; `bump` is by how much the revision
+    is raised: 0 only in a restore that an older version started.
     """
 
     run: str

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from fleetrecover.cluster.bumps import bump_for
 from fleetrecover.cluster.instances import derived, noun_for, own_container
 from fleetrecover.cluster.members import quorum
 from fleetrecover.errors import Refused, Unsupported
@@ -13,7 +14,7 @@ from fleetrecover.facts import Definition, NodeFacts, Restored
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.instances import reproducible_definition
 from fleetrecover.planning.plan import LeftOutReason
-from fleetrecover.planning.restore_inputs import BUMP, RestoreJob, is_from_other_cluster
+from fleetrecover.planning.restore_inputs import RestoreJob, is_from_other_cluster
 from fleetrecover.runtime import runtime_of
 
 
@@ -113,6 +114,7 @@ def new_note(
         "revision": chosen.revision,
         "token": job.token,
         "bump": bump,
+        **({"patched": True} if _needs_patch(job, targets) else {}),
         "cluster": [[name, list(urls)] for name, urls in cluster],
         "hosts": [node.name for node in targets],
     }
@@ -132,11 +134,21 @@ def restored_cluster(ctx: PlanContext, job: RestoreJob, note: Mapping[str, Any])
     )
 
 
-def revision_bump(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts]) -> int:
-    """Return how far the revision is raised: as recorded, or BUMP if every host's restore tool supports it."""
+def revision_bump(ctx: PlanContext, job: RestoreJob) -> int:
+    """Return how far the revision is raised. A resumed restore keeps what it has recorded."""
     if job.note is not None:
         return int(job.note.get("bump") or 0)
-    return BUMP if all(job.inputs.tools[node.name].bumps for node in targets) else 0
+    return bump_for(ctx.survey, job.inputs.chosen.revision)
+
+
+def _needs_patch(job: RestoreJob, targets: Sequence[NodeFacts]) -> bool:
+    """Return whether the bump has to be a patch of the database, because etcd's `--bump-revision` cannot do it.
+
+    That option exists from 3.4.27 and 3.5.10. It counts from the last stored key, which is too low in a snapshot that is
+    compacted up to its revision, as one taken right after a bump is.
+    """
+    chosen = job.inputs.chosen
+    return chosen.compact_revision >= chosen.revision or not all(job.inputs.tools[n.name].bumps for n in targets)
 
 
 def add_notes(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts], bump: int, members: set[str]) -> None:
@@ -145,8 +157,8 @@ def add_notes(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts], b
         ctx.notes.append(f"the revision is raised by {bump} and what is below is compacted, so that watches start anew")
     else:
         ctx.notes.append(
-            "these etcd images cannot raise the revision (from 3.4.27 and 3.5.10): clients that have seen a higher one "
-            "must be restarted; the containers of [kubernetes] restart are, on the hosts of this inventory"
+            "this restore was started without a revision bump: it restarts what [kubernetes] restart names on these hosts; "
+            "restart every other client that watches, too"
         )
     gone = [member.label for member in ctx.members if member.host not in {node.name for node in targets}]
     if gone and not job.note:

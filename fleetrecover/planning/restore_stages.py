@@ -42,6 +42,7 @@ from fleetrecover.steps import (
     KeepData,
     NoteRestore,
     OpenRun,
+    RestoreAndBump,
     RestoreData,
     SendSnapshot,
     Stage,
@@ -61,7 +62,7 @@ def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> R
     cluster = initial_cluster(ctx, job, targets)
     members = {name for name, _ in cluster}
     specs = {node.name: member_definition(ctx, job, node) for node in targets}
-    bump = revision_bump(ctx, job, targets)
+    bump = revision_bump(ctx, job)
     trial_node = min(
         targets, key=lambda node: (node.name in job.inputs.givers, own_container(ctx.survey, node) is None)
     )
@@ -100,6 +101,7 @@ def _stages(
     `specs` has each host's `member_definition`.
     """
     note = job.note or new_note(ctx, job, cluster, bump, targets)
+    patched = bool(note.get("patched"))
     ready = all(job.state(n).adopted or job.state(n).restored for n in targets)
     hosts = [node.name for node in targets]
     moved = under_way(job.inputs)
@@ -113,11 +115,13 @@ def _stages(
             ],
             hosts,
         ),
-        None if moved or ready else _trial_stage(ctx, job, trial_node, specs[trial_node.name][0]),
+        None
+        if moved or ready
+        else _trial_stage(ctx, job, trial_node, specs[trial_node.name][0], bump if patched else 0),
         stage(
             "prepare",
             "Restore on every node, beside what is there; nothing is stopped yet",
-            [_stage_data(ctx, job, node, specs[node.name][0], cluster, bump) for node in targets],
+            [_stage_data(ctx, job, node, specs[node.name][0], cluster, bump, patched=patched) for node in targets],
             hosts,
         ),
         stage("fence", "Stop what lives by etcd, and etcd", _fence_lanes(ctx, job, targets), hosts),
@@ -177,8 +181,8 @@ def _send(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> SendSnapshot:
     return SendSnapshot(*ctx.where(node), chosen.name, chosen.size, chosen.sha256)
 
 
-def _trial_stage(ctx: PlanContext, job: RestoreJob, node: NodeFacts, spec: Definition) -> Stage | None:
-    """Restore the snapshot on one node and boot it in isolation."""
+def _trial_stage(ctx: PlanContext, job: RestoreJob, node: NodeFacts, spec: Definition, patch: int) -> Stage | None:
+    """Restore the snapshot on one node and boot it in isolation. `patch` is the bump to try on it, if it needs a patch."""
     chosen = job.inputs.chosen
     arch = ctx.runtime(node).config(spec).given.get("unsupported-arch")
     environment = (f"ETCD_UNSUPPORTED_ARCH={arch}",) if arch else ()
@@ -191,6 +195,7 @@ def _trial_stage(ctx: PlanContext, job: RestoreJob, node: NodeFacts, spec: Defin
         chosen.size,
         chosen.revision,
         environment,
+        patch,
     )
     title = f"Prove the snapshot on {node.name}: restore it aside and boot it without network"
     return stage("prove", title, [[_send(ctx, job, node), trial]], [node.name])
@@ -203,6 +208,8 @@ def _stage_data(
     spec: Definition,
     cluster: tuple[tuple[str, tuple[str, ...]], ...],
     bump: int,
+    *,
+    patched: bool,
 ) -> list[Step]:
     """Restore the snapshot beside the node's data, unless that is done."""
     state = job.state(node)
@@ -223,7 +230,7 @@ def _stage_data(
     tool, size = job.inputs.tools[node.name], job.inputs.chosen.size
     steps += [
         _send(ctx, job, node),
-        RestoreData(*ctx.where(node), spec.image, tool, identity, size, bump, owner),
+        (RestoreAndBump if patched else RestoreData)(*ctx.where(node), spec.image, tool, identity, size, bump, owner),
     ]
     return steps
 

@@ -10,6 +10,7 @@ from fleetrecover.cluster.instances import leftovers, named_container, original_
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.facts import RESET, NodeFacts, RunManifest
 from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.plan import RevisionAction
 from fleetrecover.steps import (
     CloseEarlier,
     OpenRun,
@@ -32,11 +33,13 @@ def recovery_manifest(ctx: PlanContext, survivor: str | None) -> RunManifest:
     # A run that has moved no data has no survivor yet, and takes the kind of the current remedy.
     was_reset = ctx.open_run is not None and ctx.open_run.pinned and ctx.open_run.kind == Remedy.RESET
     kind = Remedy.RESET if ctx.remedy is Remedy.RESET or was_reset else Remedy.REPAIR
+    decided = ctx.revision is not None and ctx.revision.action in (RevisionAction.RAISE, RevisionAction.NONE)
     return replace(
         base_manifest(ctx, kind.value, survivor or ""),
         meant=tuple(sorted(ctx.options.meant)),
         names_only=ctx.names_only,
         method=ctx.method.name if ctx.method else ctx.open_run.method if ctx.open_run else RESET,
+        bump=ctx.bump if decided else None,
     )
 
 
@@ -70,6 +73,8 @@ def open_run(ctx: PlanContext, node: NodeFacts, survivor: str | None) -> list[St
         )
         # `undo` and a resumed run read these from the manifest, so it is rewritten when they change.
         grown = (run_dir.pin.names_only and not manifest.names_only) or not {*manifest.meant} <= {*run_dir.pin.meant}
+        # A resumed run takes its bump from the record, so a survivor that is no longer provably complete must change that.
+        same = same and (manifest.bump or 0) <= (run_dir.pin.bump or 0)
         if not grown and (same or ctx.remedy is not Remedy.RESET):
             return []
     return [OpenRun(*ctx.where(node), manifest, theirs)]

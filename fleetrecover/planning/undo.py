@@ -85,6 +85,7 @@ class UndoPlan:
     hides: str = ""
     instead: str = ""
     lost_objects: Losses | None = None  # set for the prompt only
+    lowers_revision: bool = False  # the run had raised it
 
     @property
     def blind(self) -> bool:
@@ -119,6 +120,11 @@ class UndoPlan:
             details.append(
                 f"what is put back is {_revisions(self.gains)} ahead of what serves: by this "
                 + ("it comes back" if self.gains == 1 else "they come back")
+            )
+        if self.lowers_revision and self.stages:
+            details.append(
+                "the revision falls again: what [kubernetes] restart names is restarted, except static pods; restart those "
+                "and every other client that watches"
             )
         works = self.finished and self.serving
         if works and self.kind == RESTORE:
@@ -204,6 +210,7 @@ def make_undo(survey: Survey, run: str, states: Mapping[str, RestoreState] | Non
         agreed=any(run_dir.undoing or run_dir.undone for run_dir in kept.values()),
         held_back={(node.name, name): why for node in todo for name, why in _held_back(node, run, starting).items()},
         serves_on=names,
+        lowers_revision=_was_bumped(survey, run),
         serving=bool(survey.healthy),
         silent=tuple(node.name for node in survey.nodes if not ssh_responds(node) and any(n.log for n in survey.nodes)),
         lost_objects=None,
@@ -278,10 +285,16 @@ def _is_restored(node: NodeFacts, container: Container, policy: str, *, runs: bo
     return (container.name, container.restart_policy, container.running) == (keep_name, policy, runs)
 
 
+def _was_bumped(survey: Survey, run: str) -> bool:
+    """Return whether a recovery has raised the revision."""
+    proofs = (run_dir.reset_at for node in survey.nodes if (run_dir := node.keep(run)) is not None)
+    return any(proof is not None and proof.bump for proof in proofs)
+
+
 def _stop_clients(survey: Survey, node: NodeFacts, run: str, todo: Sequence[NodeFacts], kind: str) -> list[Step]:
-    """Stop etcd's clients before a restore is undone: their watches must not see the revision go backwards."""
+    """Stop etcd's clients before a restore or a bump is undone: their watches must not see the revision go backwards."""
     kept = [(each, run_dir) for each in todo if (run_dir := each.keep(run)) is not None]
-    if kind != RESTORE or not any(moves(*each) for each in kept):
+    if not (kind == RESTORE or _was_bumped(survey, run)) or not any(moves(*each) for each in kept):
         return []
     return [StopNeighbours(node.name, *where(node, run), (ROLLING, *survey.fleet.kubernetes.restart))]
 

@@ -18,7 +18,7 @@ from fleetrecover.facts import Certificate, Container, DataDir, NodeFacts, Surve
 from fleetrecover.planning.conclusion import Excluded, excluded
 from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.planning.methods.reseed import FOLLOW
-from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.plan import Plan, RevisionChange
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps.base import Stage
@@ -225,11 +225,17 @@ def plan_document(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> dict[str,
         "method": plan.method.name if plan.method else None,
         "method_why": plan.method.why if plan.method else None,
         "writable_first": plan.stage(FOLLOW) is not None,
+        "revision": revision_document(plan.revision),
         "excluded": [excluded_document(each) for each in excluded(survey, diagnosis, plan)],
         "left_out": dict(plan.left_out),
         "notes": list(plan.notes),
         **stages_document(survey, parts),
     }
+
+
+def revision_document(change: RevisionChange | None) -> dict[str, Any] | None:
+    """Return, as JSON, what a recovery does about the revision."""
+    return None if change is None else {"action": change.action.value, "bump": change.bump}
 
 
 def excluded_document(found: Excluded) -> dict[str, Any]:
@@ -267,6 +273,7 @@ def report_document(report: RecoveryReport) -> dict[str, Any]:
         "excluded": [excluded_document(each) for each in report.excluded],
         "revision_before": report.revision_before,
         "revision_after": report.revision_after,
+        "revision": revision_document(report.revision),
         "hash_equal": judgement.hash_equal if judgement else None,
         "members": list(judgement.members) if judgement else [],
         "checks": checks_document(judgement) if judgement else [],

@@ -10,6 +10,7 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.planning.conclusion import Excluded
+from fleetrecover.planning.plan import RevisionChange
 from fleetrecover.survivor.choice import Choice
 
 
@@ -38,6 +39,7 @@ class RecoveryReport:
     - `method`: how quorum was restored, if it was permanently lost.
     - `excluded`: why each other host was not chosen or is left out.
     - `again`: the hint to show if the recovery stopped part-way.
+    - `revision`: what was done about the revision, if the cluster was rebuilt from a survivor.
     """
 
     run: str
@@ -60,6 +62,7 @@ class RecoveryReport:
     excluded: tuple[Excluded, ...] = ()
     again: str = "when that is mended, run the same command again"
     losses: Losses | None = None
+    revision: RevisionChange | None = None
 
     @property
     def keeps(self) -> bool:

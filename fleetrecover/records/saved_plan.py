@@ -29,6 +29,7 @@ class SavedPlan:
     method: str = ""
     writable_first: bool = False
     first_format: bool = False
+    keep_revision: bool = False  # made with --keep-revision, or by a version that never raised the revision
 
 
 FIRST_FORMAT = frozenset(
@@ -61,7 +62,9 @@ def read_plan(path: Path) -> SavedPlan:
         raise InputError(f"{path}: not a saved plan: it has no run or no fingerprint", hint=again)
     if values.keys() == FIRST_FORMAT:
         # reset was the only method for a lost quorum
-        return SavedPlan(run, found, "reset" if values["remedy"] == "reset" else "", first_format=True)
+        return SavedPlan(
+            run, found, "reset" if values["remedy"] == "reset" else "", first_format=True, keep_revision=True
+        )
     if values.get("digest") != digest(values):
         raise Refused(
             f"{path} is not as `fleetrecover plan -o` wrote it; a plan is made from what the nodes show, so an edited one is "
@@ -69,4 +72,6 @@ def read_plan(path: Path) -> SavedPlan:
             hint=f"{again}; --survivor, --dead, --method and --work-dir change it",
         )
     method = values.get("method")
-    return SavedPlan(run, found, method if isinstance(method, str) else "", values.get("writable_first") is True)
+    keep = "revision" not in values or values["revision"] == {"action": "kept", "bump": 0}
+    method = method if isinstance(method, str) else ""
+    return SavedPlan(run, found, method, values.get("writable_first") is True, keep_revision=keep)

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from rich.console import Console
 
+from fleetrecover.cluster.bumps import without_bumps
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.run_ids import short_id
 from fleetrecover.diagnosis.result import Diagnosis
@@ -15,6 +16,7 @@ from fleetrecover.planning.restore_inputs import RestorePlan
 from fleetrecover.report.data_loss import data_loss
 from fleetrecover.report.losses import prompt_rows
 from fleetrecover.report.overview import COLOURS, print_labelled
+from fleetrecover.report.revision import revision_summary
 from fleetrecover.report.tables import prose
 from fleetrecover.steps import AdoptSeed, Fence, StopNeighbours, StopUnit
 from fleetrecover.util.text import counted
@@ -37,6 +39,7 @@ def consequences(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> list[tuple
     return [
         ("Data loss", data_loss(survey, diagnosis)),
         *((label, [text]) for label, text in prompt_rows(plan.lost_objects)),
+        *([("Revision", [revision_summary(plan.revision)])] if plan.revision is not None else []),
         ("Downtime", [_downtime(survey, plan)]),
         ("Changes", [_changes(plan)]),
         *(("Left out", [f"{name}: {why.removeprefix(f'{name}: ')}"]) for name, why in plan.left_out.items()),
@@ -92,7 +95,7 @@ def restore_word(survey: Survey, plan: RestorePlan) -> tuple[tuple[str, str], ..
     known = [node.status.revision for node in survey.nodes if node.status is not None]
     known += [node.db.revision for node in survey.nodes if node.db is not None]
     # In a resumed restore, some nodes may already have the restored data, so their revisions prove nothing.
-    behind = 0 if plan.resumed else max(known, default=0) - chosen.revision
+    behind = 0 if plan.resumed else without_bumps(max(known, default=0) - chosen.revision)
     lost = f"all writes after revision {chosen.revision}"
     return (
         (

@@ -31,6 +31,7 @@ from fleetrecover.report.losses import print_all, print_objects
 from fleetrecover.report.outcomes import MARKS, check_mark, outcome_name, shortfall
 from fleetrecover.report.overview import UNREACHABLE, print_labelled
 from fleetrecover.report.progress import StageProgress
+from fleetrecover.report.revision import revision_details, revision_warning
 from fleetrecover.report.tables import Column, Row, print_table, prose
 from fleetrecover.report.timeline import Timeline
 from fleetrecover.report.waits import Waits
@@ -146,6 +147,8 @@ def print_plan(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *
     out.print(f"\n[bold]Plan {escape(plan.run)}[/]{' (resumes that run)' if plan.resumed else ''}")
     if plan.method is not None:
         prose(out, f"Method: {plan.method.name}: {plan.method.why}.")
+    if plan.revision is not None:
+        prose(out, f"Revision: {revision_details(plan.revision)}")
     stages = [*plan.stages, *([plan.closing] if plan.closing else [])]
     if commands:
         print_stages(out, stages)
@@ -284,6 +287,8 @@ def print_report(out: Console, report: RecoveryReport, *, whole: bool = False) -
         out.print(f"Writable after {report.seconds_to_writable} s, complete after {report.seconds_to_whole} s.")
     for line in after_recovery(report.survivor if report.remedy is Remedy.RESET else None):
         prose(out, line, then="  ")
+    if warning := revision_warning(report.revision):
+        prose(out, warning, then="  ", style="bold yellow")
     run = short_id(report.run)
     prose(out, f"{'Report:':17}`fleetrecover report {run} --html report.html`", then=" " * 17)
     if report.outcome == "recovered" and report.keeps:

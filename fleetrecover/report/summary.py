@@ -83,7 +83,8 @@ def _revisions(story: Timeline) -> str:
     before, after = report.get("revision_before"), report.get("revision_after")
     if after is None:
         return ""
-    return f"{after}" + (f", before {before}" if before is not None else "")
+    bump = (report.get("revision") or {}).get("bump")
+    return f"{after}" + (f", before {before}" if before is not None else "") + (f", raised by {bump:,}" if bump else "")
 
 
 def _content(story: Timeline) -> str:

@@ -11,6 +11,7 @@ from enum import StrEnum
 
 from fleetrecover._compat import keep_old_names
 from fleetrecover.checks.snapshots import NO_SNAPSHOT
+from fleetrecover.cluster.bumps import without_bumps
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import Rerun, suggest
 from fleetrecover.errors import InputError, Refused
@@ -210,7 +211,7 @@ def loss(row: SnapshotRow, best: LatestData | None) -> RestoreLoss | None:
     if revision is not None and revisions is not None and revision < best.raised <= revisions:
         revisions -= best.raised  # the snapshot predates the restore that bumped the revision
     minutes = None if best.written is None else round((best.written - row.time).total_seconds() / 60, 1)
-    return RestoreLoss(revisions, minutes)
+    return RestoreLoss(None if revisions is None else without_bumps(revisions), minutes)
 
 
 def select(catalogue: Catalogue, wanted: str) -> SnapshotRow:

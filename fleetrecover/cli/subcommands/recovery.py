@@ -11,7 +11,17 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from fleetrecover.cli.context import ask, environment, open_fleet, print_json, say, settings
-from fleetrecover.cli.params import Dead, From, Method, Survivor, WorkDir, WritableFirst, Yes, recover_options
+from fleetrecover.cli.params import (
+    Dead,
+    From,
+    KeepRevision,
+    Method,
+    Survivor,
+    WorkDir,
+    WritableFirst,
+    Yes,
+    recover_options,
+)
 from fleetrecover.errors import UsageError
 from fleetrecover.util.text import counted
 
@@ -124,6 +134,7 @@ def plan(
         Path | None, typer.Option("-o", "--output", metavar="FILE", help="Save the plan, for `recover --plan`.")
     ] = None,
     origin: From = None,
+    keep_revision: KeepRevision = False,
 ) -> None:
     """Show every step of the recovery with its exact commands (read only)."""
     from fleetrecover.flows.losses import losses_of_choice
@@ -133,7 +144,7 @@ def plan(
     from fleetrecover.report.console import print_plan
     from fleetrecover.util.files import write_private
 
-    wish = recover_options(dead, survivor, work_dir, method, writable_first=writable_first)
+    wish = recover_options(dead, survivor, work_dir, method, writable_first=writable_first, keep_revision=keep_revision)
     if origin is not None:
         from fleetrecover.cli.offline import plan_file
 
@@ -188,12 +199,20 @@ def recover(
     work_dir: WorkDir = None,
     yes: Yes = None,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Print the plan and change nothing.")] = False,
+    keep_revision: KeepRevision = False,
 ) -> None:
     """Recover the cluster. Run it again to resume."""
     if dry_run:
         if plan_file is not None:
             raise UsageError("--dry-run prints the current plan, so it takes no --plan", hint="leave one of them out")
-        plan(dead=dead, survivor=survivor, method=method, writable_first=writable_first, work_dir=work_dir)
+        plan(
+            dead=dead,
+            survivor=survivor,
+            method=method,
+            writable_first=writable_first,
+            work_dir=work_dir,
+            keep_revision=keep_revision,
+        )
         return
     agreed = None
     if plan_file:
@@ -210,7 +229,9 @@ def recover(
         memory = ReadCache()
         begin_survey(fleet, transport, memory)
         # These imports run while the nodes respond.
-        wish = recover_options(dead, survivor, work_dir, method, writable_first=writable_first)
+        wish = recover_options(
+            dead, survivor, work_dir, method, writable_first=writable_first, keep_revision=keep_revision
+        )
         from fleetrecover.flows.recover import recover as run
         from fleetrecover.records.documents import report_document
         from fleetrecover.report.console import print_report

@@ -52,9 +52,9 @@ def emptied(survey: Survey, live: Sequence[NodeFacts]) -> Finding | None:
     last, names = last_recovery(survey), ", ".join(node.name for node in live)
     one = len(live) == 1
     restore = "`fleetrecover snapshot list` shows what can be restored"
-    if last is not None and last.proof is not None and revision < last.proof.revision:
+    if last is not None and last.proof is not None and revision < last.proof.served:
         return REVISION_FELL.on(
-            None, names=names, one=one, revision=revision, run=last.run, before=last.proof.revision, restore=restore
+            None, names=names, one=one, revision=revision, run=last.run, before=last.proof.served, restore=restore
         )
     if all(Replica.of(node).is_empty for node in live):
         return CLUSTER_EMPTY.on(None, names=names, one=one, restore=restore)

@@ -16,12 +16,16 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from dataclasses import replace
 
 from fleetrecover.cluster.distributions import foreign_bootstrap
 from fleetrecover.cluster.instances import called, named_container, noun_for, original_restart_policy, own_container
 from fleetrecover.cluster.members import ClusterMember, members_of, quorum
 from fleetrecover.cluster.versions import version_of
+from fleetrecover.commands.bump import BUMPED
 from fleetrecover.errors import Refused
+from fleetrecover.etcd.log import Position
+from fleetrecover.etcd.seed import Seed
 from fleetrecover.facts import Definition, NodeFacts, Proof, Role
 from fleetrecover.model import Fleet
 from fleetrecover.planning.context import PlanContext
@@ -59,6 +63,8 @@ from fleetrecover.steps import (
     AdoptSeed,
     AwaitQuorum,
     BootSeed,
+    BumpBooted,
+    BumpSeed,
     KeepData,
     ProveSeed,
     SeedData,
@@ -71,6 +77,8 @@ from fleetrecover.steps import (
 
 FIRST, REST, FOLLOW = "adopt-first", "adopt", "follow"
 """The stages that adopt new data: on the survivor, on the others, and on those that follow once a quorum is available."""
+CAMPAIGNS = 1_000_000
+"""More terms than a copy without quorum can use up in failed elections while it applies its log: five a second."""
 BUILTIN_NETWORKS = frozenset({"", "host", "none", "bridge", "default"})
 """Networks that exist on every host. A container on another network starts only while that network exists."""
 
@@ -95,7 +103,7 @@ def refusals(ctx: PlanContext) -> list[Refused]:
         )
     # Once the survivor has adopted its data, members may have voted: the reseed has to be finished.
     if not ctx.is_adopted(ctx.survivor_node):
-        reseed = specify_reseed(ctx.survey, ctx.options, ctx.survivor_node.name)
+        reseed = specify_reseed(ctx.survey, ctx.options, ctx.survivor_node.name, ctx.bump)
         if not isinstance(reseed, ReseedSpec):
             found.append(reseed_error(reseed))
     return found
@@ -105,13 +113,16 @@ def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     """Return the remaining stages, and the hosts that join as new members once there is quorum."""
     if ctx.is_adopted(ctx.survivor_node):
         return resume_stages(ctx)
-    reseed = specify_reseed(ctx.survey, ctx.options, ctx.survivor_node.name)
+    reseed = specify_reseed(ctx.survey, ctx.options, ctx.survivor_node.name, ctx.bump)
     if not isinstance(reseed, ReseedSpec):
         raise reseed_error(reseed)
     _note_risks(ctx)
+    bumping, ended = None, reseed.log.last.term
+    if ctx.bump and len(reseed.heirs) > 1:
+        bumping, reseed = _bump_stage(ctx, reseed)
     begin, wait = _waves(ctx, reseed)
     nodes, hosts = [ctx.survey.node(target.host) for target in begin], [target.host for target in begin]
-    seeding = [_seed_lane(ctx, target, reseed) for target in begin]
+    seeding = [_seed_lane(ctx, target, reseed, ended) for target in begin]
     first = [_adopt_target(ctx, target, reseed) for target in begin if target.host == ctx.survivor_node.name]
     rest = [_adopt_target(ctx, target, reseed) for target in begin if target.host != ctx.survivor_node.name]
     # Later joiners back up their data now too. Left in place, it would look like data that the cluster lacks.
@@ -121,6 +132,7 @@ def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
         _fence_stage(ctx, ()),
         _prepare_stage(ctx, reseed.hosts),
         stage("keep", "Move the data of each aside", [_back_up(ctx, node) for node in aside], reseed.hosts),
+        bumping,
         stage(
             "seed", f"Give each the data of {ctx.survivor_node.name}, beside its own; boot a copy of it", seeding, hosts
         ),
@@ -285,39 +297,35 @@ def _seed(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec) -> Step:
     )
 
 
-def _seed_lane(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec) -> list[Step]:
+def _seed_lane(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec, ended: int) -> list[Step]:
     """Stage a host's new data. The survivor also boots a copy in isolation, which is ready by the time staging ends.
 
     If the survivor is the only target, the staged data itself is booted. A sole member whose .snap file lists others
-    waits a full election timeout, so it writes a new snapshot in isolation and starts from that.
+    waits a full election timeout, so it writes a new snapshot in isolation and starts from that. `ended` is the last
+    term of the survivor's own log.
     """
     made = _seed(ctx, target, reseed)
     if target.host != ctx.survivor_node.name:
         return [made]
     itself = len(reseed.heirs) == 1
-    boot, ask = _boot_and_verify(ctx, reseed, itself=itself)
-    return [made, boot, ask] if itself else [boot, made, ask]
-
-
-def _boot_and_verify(ctx: PlanContext, reseed: ReseedSpec, *, itself: bool) -> tuple[Step, Step]:
-    """Return the steps that boot the survivor's data as a single member and verify it."""
-    survivor = ctx.survivor_node
-    paths, own = ctx.paths(survivor), require_instance(ctx, survivor)
-    name = paths.quarantine_name(ctx.instance_name(survivor))
-    spec = ctx.runtime(survivor).quarantined(
-        require_definition(ctx, survivor, own),
-        name=name,
-        data=paths.at("booted"),
-        wal=None,
-        run=ctx.run,
-        force=False,
-        extra={"snapshot-count": "1"} if itself else {},
+    boot, db = _boot(ctx, reseed, itself=itself), ctx.survivor_node.db
+    where, revision = ctx.where(ctx.survivor_node), db.revision if db is not None else 0
+    ask = ProveSeed(
+        *where, boot.container, reseed.log.node_id, revision, reseed.term, reseed.last, itself, ended, ctx.bump
     )
-    boot = BootSeed(
+    if not itself:
+        return [boot, made, ask]
+    return [made, boot, *([BumpBooted(*where, boot.spec, boot.container, ctx.bump)] if ctx.bump else []), ask]
+
+
+def _boot(ctx: PlanContext, reseed: ReseedSpec, *, itself: bool) -> BootSeed:
+    """Return the step that boots the survivor's data as a single member."""
+    survivor = ctx.survivor_node
+    return BootSeed(
         *ctx.where(survivor),
-        spec=spec,
-        container=name,
-        kept=paths,
+        spec=_isolated_definition(ctx, snapshots=itself),
+        container=ctx.paths(survivor).quarantine_name(ctx.instance_name(survivor)),
+        kept=ctx.paths(survivor),
         seed=reseed.alone,
         end=reseed.log.last,
         need=seed_size(survivor),
@@ -325,10 +333,40 @@ def _boot_and_verify(ctx: PlanContext, reseed: ReseedSpec, *, itself: bool) -> t
         itself=itself,
         part=reseed.part,
     )
-    revision = survivor.db.revision if survivor.db is not None else 0
-    where, member = ctx.where(survivor), reseed.log.node_id
-    ended = reseed.log.last.term
-    return boot, ProveSeed(*where, name, member, revision, reseed.term, reseed.last, itself=itself, ended=ended)
+
+
+def _isolated_definition(ctx: PlanContext, *, snapshots: bool) -> Definition:
+    """Return the survivor's definition for `booted/`, without a network. With `snapshots`, it writes a .snap file at once."""
+    survivor = ctx.survivor_node
+    return ctx.runtime(survivor).quarantined(
+        require_definition(ctx, survivor, require_instance(ctx, survivor)),
+        name=ctx.paths(survivor).quarantine_name(ctx.instance_name(survivor)),
+        data=ctx.paths(survivor).at("booted"),
+        wal=None,
+        run=ctx.run,
+        force=False,
+        extra={"snapshot-count": "1"} if snapshots else {},
+    )
+
+
+def _bump_stage(ctx: PlanContext, reseed: ReseedSpec) -> tuple[Stage | None, ReseedSpec]:
+    """Return the stage that raises the revision on a copy of the source, and the reseed from that copy."""
+    survivor, boot = ctx.survivor_node, _boot(ctx, reseed, itself=False)
+    padded = replace(Seed.of(reseed.log, reseed.log.node_id, reseed.term), padding=1)
+    bump = BumpSeed(
+        *ctx.where(survivor),
+        spec=_isolated_definition(ctx, snapshots=True),
+        container=boot.container,
+        kept=boot.kept,
+        seed=padded,
+        end=reseed.log.last,
+        need=boot.need,
+        bump=ctx.bump,
+        part=reseed.part,
+    )
+    log = replace(reseed.log, last=Position(padded.term, padded.end))
+    bumped = replace(reseed, part=BUMPED, log=log, term=reseed.term + CAMPAIGNS)
+    return stage("bump", f"Raise the revision on a copy on {survivor.name}", [[boot, bump]], [survivor.name]), bumped
 
 
 def _adopt_target(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec) -> list[Step]:

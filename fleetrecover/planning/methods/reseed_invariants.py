@@ -12,6 +12,8 @@ from fleetrecover.steps import (
     AdoptSeed,
     AwaitQuorum,
     BootSeed,
+    BumpBooted,
+    BumpSeed,
     Fence,
     KeepData,
     ProveSeed,
@@ -55,7 +57,7 @@ def _check_start(fleet: Fleet, order: Sequence[Step]) -> None:
             raise FleetRecoverError(f"invariant broken: {step.node} would get its data after another was started")
         if isinstance(step, ProveSeed) and (step.node not in made or BootSeed not in begun):
             raise FleetRecoverError(f"invariant broken: {step.node}'s data would be proven before it is made")
-        if isinstance(step, BootSeed):
+        if isinstance(step, BootSeed | BumpSeed | BumpBooted):
             runtime_of(fleet, step.node).check_no_force(step.spec)
             runtime_of(fleet, step.node).check_isolated(step.spec)
         begun.add(type(step))

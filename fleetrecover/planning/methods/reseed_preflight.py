@@ -109,8 +109,13 @@ class ReseedSpec:
         return tuple(target.host for target in self.heirs)
 
 
-def specify_reseed(survey: Survey, wish: RecoverOptions, survivor: str) -> ReseedSpec | tuple[Refusal, ...]:
-    """Return the reseed from that survivor, or every reason against it. `wish.dead` must be resolved to hosts and ids."""
+def specify_reseed(
+    survey: Survey, wish: RecoverOptions, survivor: str, bump: int = 0
+) -> ReseedSpec | tuple[Refusal, ...]:
+    """Return the reseed from that survivor, or every reason against it. `wish.dead` must be resolved to hosts and ids.
+
+    `bump` is by how much its revision is to be raised.
+    """
     source = survey.node(survivor)
     if source.log is None:
         return (Refusal(survivor, "no-log", f"{survivor}'s log cannot be read"),)
@@ -128,6 +133,7 @@ def specify_reseed(survey: Survey, wish: RecoverOptions, survivor: str) -> Resee
         *_fleet(survey, found),
         *_data(survey, source, log),
         *(why for target in targets for why in _host(survey, survey.node(target.host), target.member, source)),
+        *(_bump(survey, source, found) if bump else ()),
     )
     return refused or found
 
@@ -362,15 +368,27 @@ def seed_size(chief: NodeFacts) -> int:
     return database + DB_GROWTH + segments * WAL_SEGMENT
 
 
-def _space(survey: Survey, node: NodeFacts, survivor: NodeFacts) -> Iterator[Refusal]:
+def _bump(survey: Survey, survivor: NodeFacts, reseed: ReseedSpec) -> Iterator[Refusal]:
+    """Refuse if the bumped source for several hosts cannot be staged; see `steps.BumpSeed`."""
+    if len(reseed.heirs) == 1 or survivor.data is None:
+        return
+    if reseed.log.configuration_at_end.voters == {reseed.log.node_id}:
+        text = f"{survivor.name} is the only voter beside learners, so its revision can be raised only by a reset"
+        yield Refusal(survivor.name, "sole-voter", text)
+    if not any(_space(survey, survivor, survivor)):  # otherwise it is refused already
+        yield from _space(survey, survivor, survivor, more_copies=1)
+
+
+def _space(survey: Survey, node: NodeFacts, survivor: NodeFacts, more_copies: int = 0) -> Iterator[Refusal]:
     """Refuse if the new data does not fit beside the old. The survivor boots a second copy; k3s and RKE2 make one at
     start-up.
     """
     assert node.data is not None
-    wanted = seed_size(survivor) * (2 if node is survivor or server_of(survey, node) else 1) + WAL_SEGMENT
+    copies = more_copies + (2 if node is survivor or server_of(survey, node) else 1)
+    wanted = seed_size(survivor) * copies + WAL_SEGMENT
     run_dirs = [run_dir for run_dir in node.open_keeps() if run_dir.pin is not None and run_dir.pin.method == RESEED]
     # Data from an earlier attempt is either reused or deleted, so its space counts as free.
-    made = sum((run_dir.partial or run_dir.work) + run_dir.booted for run_dir in run_dirs) * seed_size(survivor)
+    made = sum((each.partial or each.work) + each.booted + each.bumped for each in run_dirs) * seed_size(survivor)
     if node.data.free + made < wanted:
         short = f"{node.name}: {wanted / 1e6:,.0f} MB are needed beside its data, only {node.data.free / 1e6:,.0f} MB are free"
         yield Refusal(node.name, "no-space", short)

@@ -208,4 +208,4 @@ def _isolated_reset(
         extra={"snapshot-count": "1"},
     )
     revision = node.db.revision if node.db is not None else 0
-    return Quarantine(node.name, paths, data, shaped, name, log.node_id, revision, log.last.term)
+    return Quarantine(node.name, paths, data, shaped, name, log.node_id, revision, log.last.term, ctx.bump)

@@ -24,7 +24,7 @@ from fleetrecover.planning.plan import Method
 def choose_method(ctx: PlanContext, *, survivor_is_fixed: bool) -> Method:
     """Return the method for recovering from `ctx.survivor`. Notes the time estimates if they may affect the choice."""
     survivor = ctx.survivor_node
-    reseed = specify_reseed(ctx.survey, ctx.options, survivor.name)
+    reseed = specify_reseed(ctx.survey, ctx.options, survivor.name, ctx.bump)
     estimates = TimeEstimates(
         size=survivor.db.size if survivor.db is not None else 0,
         hosts=len(reseed.heirs) if isinstance(reseed, ReseedSpec) else 1,

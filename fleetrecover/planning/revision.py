@@ -1,0 +1,63 @@
+"""Decide what a recovery does about the revision.
+
+A client resumes its watch at the last revision that it saw. If the recovered cluster is behind that, etcd takes it for a future
+revision and sends neither events nor an error. So the revision is raised whenever acknowledged writes may be missing.
+"""
+
+from __future__ import annotations
+
+from fleetrecover.cluster.bumps import bump_for
+from fleetrecover.cluster.options import Remedy
+from fleetrecover.facts import NodeFacts, RunDir
+from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.plan import RevisionAction, RevisionChange
+from fleetrecover.steps import StartNeighbours, Step, StopNeighbours
+from fleetrecover.survivor.choice import Choice, ProofKind
+
+
+def decide_revision(ctx: PlanContext, choice: Choice | None) -> RevisionChange | None:
+    """Return what the run does about the revision of `ctx.survivor`'s data; None if it rebuilds no cluster from that."""
+    run_dir = _pinned_run(ctx)
+    if run_dir is None and not ctx.resets:
+        return None
+    recorded = run_dir.pin.bump if run_dir is not None and run_dir.pin is not None else None
+    proof = run_dir.reset_at if run_dir is not None else None
+    # From here on the data is not made again, so the bump is whatever it has.
+    final = not ctx.resets or ctx.is_adopted(ctx.survivor_node) or _is_reset_and_proven(run_dir)
+    made = proof.bump if proof is not None else recorded
+    if final and made:
+        return RevisionChange(RevisionAction.RAISE, made)
+    # Once data has been moved, the logs in place no longer show what was proven when the run began.
+    if (recorded == 0) if recorded is not None else _is_complete(choice):
+        return RevisionChange(RevisionAction.NONE)
+    if ctx.options.keep_revision:
+        return RevisionChange(RevisionAction.KEEP)
+    if final:
+        return RevisionChange(RevisionAction.RESTART)
+    db = ctx.survivor_node.db
+    return RevisionChange(RevisionAction.RAISE, recorded or bump_for(ctx.survey, db.revision if db is not None else 0))
+
+
+def restart_clients(ctx: PlanContext, node: NodeFacts) -> list[Step]:
+    """Return the steps that restart `[kubernetes] restart` on a node, if it is too late for a bump that was needed."""
+    names = tuple(ctx.survey.fleet.kubernetes.restart)
+    if ctx.revision is None or ctx.revision.action is not RevisionAction.RESTART or not names:
+        return []
+    return [StopNeighbours(*ctx.where(node), names), StartNeighbours(*ctx.where(node), names)]
+
+
+def _pinned_run(ctx: PlanContext) -> RunDir | None:
+    """Return the directory of the resumed run, if that has moved data: the survivor's, or else any other."""
+    run = ctx.open_run
+    if run is None or not run.pinned or run.kind != Remedy.RESET:
+        return None
+    nodes = sorted(ctx.survey.nodes, key=lambda node: node.name != run.survivor)
+    return next((run_dir for run_dir in map(ctx.run_dir, nodes) if run_dir is not None and not run_dir.undone), None)
+
+
+def _is_reset_and_proven(run_dir: RunDir | None) -> bool:
+    return run_dir is not None and run_dir.reset and run_dir.proof is not None
+
+
+def _is_complete(choice: Choice | None) -> bool:
+    return choice is not None and choice.proof is ProofKind.COMPLETE and not choice.loses
