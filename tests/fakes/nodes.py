@@ -343,6 +343,15 @@ class FakeFleet:
                 yield lambda: self._seeded(node, step)
             case s.BootSeed():
                 yield from self._boot(node, step)
+            case s.BumpSeed():
+                assert any(c.id == "quarantine" for c in node.others), "no copy was booted whose keys could be hashed"
+                yield lambda: self._drop_ours(node)
+                yield lambda: self._keep(node, step.paths, bumped=False)
+                yield lambda: self._keep(node, step.paths, booted=False, bumped=True)
+            case s.BumpBooted():
+                assert any(c.id == "quarantine" for c in node.others), "nothing was booted"
+                yield lambda: self._change(node, "quarantine", state="exited")
+                yield lambda: self._change(node, "quarantine", state="running")
             case s.ProveSeed():
                 yield from self._prove(node, step)
             case s.AdoptSeed():
@@ -543,7 +552,7 @@ class FakeFleet:
         binds = step.spec.binds if isinstance(step.spec, ContainerSpec) else ()  # a service sees the host's own files
         assert any(bind.startswith(apart) for bind in binds) == node.wal, "the reset would not run on the copy"
         container = _quarantine(node.container, step, forced=True)
-        proof = Proof(30, 7, 0, step.member_id, CLUSTER, self.version)
+        proof = Proof(30, 7, 0, step.member_id, CLUSTER, self.version, bump=step.bump)
         yield lambda: self._keep(node, step.paths, work=False, booted=True)
         yield lambda: node.others.append(container)
         yield lambda: self._change(node, "quarantine", state="exited")
@@ -563,6 +572,7 @@ class FakeFleet:
             self._keep(node, step.paths, partial=True, work=False, **booted)
 
     def _seeded(self, node: Node, step: s.SeedData) -> None:
+        assert step.part == "original" or self.node(step.source).keeps[step.kept.run].bumped, "its source is missing"
         node.seed = self._log_of(step.source, step.seed)
         assert node.seed.configuration_at_end.voters == step.voters
         self._keep(node, step.paths, partial=False, work=True)
@@ -579,7 +589,7 @@ class FakeFleet:
         assert log is not None, "it is read where it was moved aside"
         left = log.configuration_at_end.voters - set(seed.removed)
         now = replace(voters_only(log, *sorted(left)), voters=left & log.configuration_at_end.voters)
-        last = Position(seed.term, seed.end) if seed.removed else log.last
+        last = Position(seed.term, seed.end) if seed.end > log.last.index else log.last
         state = HardState(seed.term, 0, seed.end)
         beyond = dict.fromkeys(now.removed, seed.end)
         return replace(
@@ -603,7 +613,7 @@ class FakeFleet:
     def _prove(self, node: Node, step: s.ProveSeed) -> Iterator[Effect]:
         assert node.seed is not None, "it is proven before it is whole"
         assert any(c.id == "quarantine" for c in node.others), "nothing was booted"
-        proof = Proof(30, 7, 0, step.member_id, CLUSTER, self.version, step.term, step.index)
+        proof = Proof(30, 7, 0, step.member_id, CLUSTER, self.version, step.term, step.index, bump=step.bump)
         yield lambda: self._change(node, "quarantine", state="exited")
         yield lambda: self._drop_ours(node)
         yield lambda: self._keep(node, step.paths, booted=False, work=True)

@@ -32,7 +32,10 @@ _IN_RAFT = frozenset({ADD, LEARNER, PROMOTE, REMOVE, UPDATE})
 
 
 class Entry(NamedTuple):
-    """One entry of a log. `value` is the number of a write or a member's id, `host` the number of the member's host."""
+    """One entry of a log. `value` is the number of a write or a member's id, `host` the number of the member's host.
+
+    The `value` of an EMPTY entry is a revision bump. The real one is in the database, which a joiner gets with a snapshot.
+    """
 
     term: int
     kind: str
@@ -83,7 +86,23 @@ class Disk:
     @cached_property
     def revision(self) -> int:
         """What the database would answer."""
-        return 1 + sum(1 for entry in self.entries[: self.applied] if entry.kind == WRITE)
+        applied = self.entries[: self.applied]
+        return 1 + sum(1 if entry.kind == WRITE else entry.value for entry in applied if entry.kind in (WRITE, EMPTY))
+
+    @cached_property
+    def by_revision(self) -> dict[int, int]:
+        """The applied writes by their revisions."""
+        found, revision = {}, 1
+        for entry in self.entries[: self.applied]:
+            revision += 1 if entry.kind == WRITE else entry.value if entry.kind == EMPTY else 0
+            if entry.kind == WRITE:
+                found[revision] = entry.value
+        return found
+
+    def bumped(self, bump: int) -> Disk:
+        """Return this disk with its whole log applied and its revision raised."""
+        entries = (*self.entries, Entry(self.term, EMPTY, bump))
+        return replace(self, entries=entries, commit=len(entries), applied=len(entries))
 
     def roster(self, index: int | None = None) -> Roster:
         """The membership at an index, at the end of the log without one."""

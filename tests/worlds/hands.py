@@ -126,6 +126,10 @@ def effects(world: World, host: Host, step: s.Step) -> Iterator[Effect]:
             yield from reseeds.boot(world, host, step)
         case s.ProveSeed():
             yield from reseeds.prove(world, host, step)
+        case s.BumpSeed():
+            yield from reseeds.bump_seed(world, host, step)
+        case s.BumpBooted():
+            yield partial(reseeds.bump_booted, host, run, step.bump)
         case s.AdoptSeed():
             yield partial(_drop_ours, world, host, run, Role.QUARANTINE)
             yield partial(reseeds.adopt, host, step)
@@ -165,6 +169,8 @@ def effects(world: World, host: Host, step: s.Step) -> Iterator[Effect]:
         case s.RestorePolicy():
             yield partial(_policy, host, step.name, step.restart_policy)
         case s.FinishRun():
+            if step.proof is not None and step.proof.bump:
+                yield partial(kept(host, run).parts.pop, "bumped", None)
             yield partial(_mark, host, run, finished=True, noted=step.proof)
         case s.CloseEarlier():
             yield partial(_mark, host, step.earlier.run, finished=True)
@@ -311,6 +317,8 @@ def _quarantine(world: World, host: Host, step: s.Quarantine) -> Iterator[Effect
     yield partial(_drop_ours, world, host, run, Role.QUARANTINE)
     yield partial(_rename, host, run, "work", "booted")
     yield partial(_boot_quarantine, world, host, step)
+    if step.bump:
+        yield partial(reseeds.bump_booted, host, run, step.bump)
     yield partial(host.change, f"quarantine-{run}", state="exited")
     yield partial(_prove, world, host, step)
     yield partial(_rename, host, run, "booted", "reset")
@@ -356,7 +364,7 @@ def _prove(world: World, host: Host, step: s.Quarantine) -> None:
     record = kept(host, step.paths.run)
     disk = record.parts["booted"]
     told = Proof(disk.revision, hash(disk.writes) & 0xFFFFFFFF, -1, disk.member, disk.cluster, world.version)
-    record.proof = replace(told, ended=step.ended)
+    record.proof = replace(told, revision=told.revision - step.bump, ended=step.ended, bump=step.bump)
 
 
 def _drop_ours(world: World, host: Host, run: str, role: Role) -> None:

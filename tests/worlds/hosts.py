@@ -111,6 +111,7 @@ class Kept:
             work="work" in parts,
             booted="booted" in parts,
             reset="reset" in parts,
+            bumped="bumped" in parts,
             finished=self.finished and not self.undoing,
             undone=self.undone,
             proof=self.proof,

@@ -25,10 +25,10 @@ def seeded(legacy: Disk, seed: Seed) -> Disk:
     return replace(legacy, member=seed.node_id, entries=entries, term=seed.term, vote=0, commit=len(entries))
 
 
-def legacy_of(world: World, source: str, run: str) -> Disk:
+def legacy_of(world: World, source: str, run: str, part: str) -> Disk:
     """What was moved aside on the survivor's host, which everybody gets."""
     host = world.host(source)
-    found = host.kept[run].parts.get("original") if run in host.kept else None
+    found = host.kept[run].parts.get(part) if run in host.kept else None
     if not host.accessible or found is None:
         raise CommandFailed(source, "its kept data cannot be read", exit_code=1)
     return found
@@ -41,7 +41,7 @@ def make(world: World, host: Host, step: s.SeedData) -> Iterator[Effect]:
     run = step.paths.run
 
     def begin() -> None:
-        legacy = legacy_of(world, step.source, step.kept.run)
+        legacy = legacy_of(world, step.source, step.kept.run, step.part)
         if legacy.last != (step.end.term, step.end.index):
             raise CommandFailed(step.source, f"its log ends at {legacy.last}", exit_code=0)
         made = seeded(legacy, step.seed)
@@ -70,7 +70,11 @@ def boot(world: World, host: Host, step: s.BootSeed) -> Iterator[Effect]:
 
     def start() -> None:
         parts = host.kept[run].parts
-        disk = parts.pop("work") if step.itself else seeded(legacy_of(world, host.name, step.kept.run), step.seed)
+        disk = (
+            parts.pop("work")
+            if step.itself
+            else seeded(legacy_of(world, host.name, step.kept.run, step.part), step.seed)
+        )
         if disk.member != step.seed.node_id or disk.roster().voters != {disk.member}:
             raise CommandFailed(host.name, f"member {disk.member:x} is not alone", exit_code=0)
         entries = (*disk.entries, Entry(disk.term + 1, EMPTY))
@@ -85,6 +89,31 @@ def boot(world: World, host: Host, step: s.BootSeed) -> Iterator[Effect]:
     yield start
 
 
+def bump_booted(host: Host, run: str, bump: int) -> None:
+    """Raise the revision of what was booted."""
+    parts = host.kept[run].parts
+    parts["booted"] = parts["booted"].bumped(bump)
+
+
+def bump_seed(world: World, host: Host, step: s.BumpSeed) -> Iterator[Effect]:
+    """Stage the source with its log applied and its revision raised."""
+    from tests.worlds.hands import _drop_ours
+
+    run = step.paths.run
+
+    def copy() -> None:
+        parts = host.kept[run].parts
+        parts.pop("bumped", None)
+        parts["booted"] = seeded(legacy_of(world, host.name, step.kept.run, step.part), step.seed)
+        if parts["booted"].roster().voters == {step.seed.node_id}:
+            raise CommandFailed(host.name, "the copy has quorum", exit_code=0)
+
+    yield partial(_drop_ours, world, host, run, Role.QUARANTINE)
+    yield copy
+    yield partial(bump_booted, host, run, step.bump)
+    yield partial(_rename, host, run, "booted", "bumped")
+
+
 def prove(world: World, host: Host, step: s.ProveSeed) -> Iterator[Effect]:
     """Ask it, and end it."""
     from tests.worlds.hands import _drop_ours
@@ -95,10 +124,12 @@ def prove(world: World, host: Host, step: s.ProveSeed) -> Iterator[Effect]:
         disk = host.kept[run].parts["booted"]
         if disk.member != step.member_id:
             raise CommandFailed(host.name, f"it is member {disk.member:x}", exit_code=0)
-        if disk.revision < step.min_revision:
+        if disk.revision < step.min_revision + step.bump:
             raise CommandFailed(host.name, f"revision {disk.revision}", exit_code=0)
-        told = Proof(disk.revision, hash(disk.writes) & 0xFFFFFFFF, -1, disk.member, disk.cluster, world.version)
-        host.kept[run].proof = replace(told, term=step.term, index=step.index, ended=step.ended)
+        told = Proof(
+            disk.revision - step.bump, hash(disk.writes) & 0xFFFFFFFF, -1, disk.member, disk.cluster, world.version
+        )
+        host.kept[run].proof = replace(told, term=step.term, index=step.index, ended=step.ended, bump=step.bump)
 
     def end() -> None:
         parts = host.kept[run].parts

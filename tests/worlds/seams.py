@@ -162,17 +162,15 @@ def _differs(world: World, disk: Disk) -> int | None:
     serving = next((host for host in world.hosts if host.reachable and _healthy(world, host.name)), None)
     if serving is None or serving.disk is None or serving.disk.cluster != disk.cluster:
         return None
-    ours, theirs = (
-        [entry.value for entry in each.entries[: each.applied] if entry.kind == WRITE] for each in (disk, serving.disk)
-    )
-    last = range(max(0, len(ours) - LAST_READ), min(len(ours), len(theirs)))
-    return next((at + 2 for at in last if ours[at] != theirs[at]), None)
+    theirs = serving.disk.by_revision
+    last = list(disk.by_revision.items())[-LAST_READ:]
+    return next((revision for revision, write in last if theirs.get(revision, write) != write), None)
 
 
 LAST_READ = 8
 """So many of the last writes stand in the pages that are read of it."""
 
-_COPIES = ("work", "partial", "booted", "reset")
+_COPIES = ("work", "partial", "booted", "reset", "bumped")
 """Of a reseed the first one counts: it may be the last copy of its survivor's data."""
 
 
