@@ -57,10 +57,10 @@ def skipped(survey: Survey, cluster: int | None, low: int, high: int) -> int:
 def without_bumps(difference: int) -> int:
     """Return a difference of revisions without the bumps in it, judged by its size alone, since `clean` removes their records.
 
-    This is for display. No decision to delete data may rest on it.
+    It is a guess, so use it only for display, or to keep data that would otherwise be deleted.
 
     >>> without_bumps(1_000_000_148), without_bumps(148), without_bumps(1_999_999_990), without_bumps(1_400_000_000)
     (148, 148, -10, 1400000000)
     """
-    rest = difference - BUMP * round(difference / BUMP)
+    rest = difference - BUMP * round(max(0, difference) / BUMP)
     return rest if abs(rest) < BUMP // 10 else difference

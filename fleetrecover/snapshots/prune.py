@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
+from fleetrecover.cluster.bumps import without_bumps
 from fleetrecover.commands.schedule import PREFIX
 from fleetrecover.errors import Refused, RemoteError, StoppedPartWay
 from fleetrecover.model import Fleet, Host, Transport
@@ -64,7 +65,9 @@ def superfluous(
     # max(1, keep): the latest point in time is never deleted.
     beyond = [row for point in points_in_time(whole, period, now)[max(1, keep) :] for row in point]
     old_ones = [row for row in beyond if not keep_for or row.time < old]
-    ahead = tuple(row for row in old_ones if revision is not None and (row.first.revision or 0) > revision)
+    ahead = tuple(
+        row for row in old_ones if revision is not None and without_bumps(revision - (row.first.revision or 0)) < 0
+    )
     gone = [row for row in old_ones if row not in ahead]
     named = tuple(row for row in gone if not automatic(row))
     rest = tuple(row for row in gone if automatic(row))

@@ -258,7 +258,9 @@ class FakeFleet:
         status = None
         if healthy and node.data is not None:
             me = next(member for member in self.live if member.id == node.data.node_id)
-            status = EtcdStatus(self.version, me.id, CLUSTER, self.live[0].id, 3, 50, 30, 1, me.is_learner, True)
+            proofs = (keep.proof for each in self.nodes for keep in each.keeps.values() if keep.proof is not None)
+            revision = max((proof.served for proof in proofs), default=30)
+            status = EtcdStatus(self.version, me.id, CLUSTER, self.live[0].id, 3, 50, revision, 1, me.is_learner, True)
         log = node.data or node.kept
         return NodeFacts(
             host=host,

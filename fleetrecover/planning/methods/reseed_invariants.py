@@ -60,6 +60,10 @@ def _check_start(fleet: Fleet, order: Sequence[Step]) -> None:
         if isinstance(step, BootSeed | BumpSeed | BumpBooted):
             runtime_of(fleet, step.node).check_no_force(step.spec)
             runtime_of(fleet, step.node).check_isolated(step.spec)
+        if isinstance(step, ProveSeed) and step.bump and not begun & {BumpSeed, BumpBooted}:
+            raise FleetRecoverError(f"invariant broken: {step.node}'s data would be proven before it is bumped")
+        if isinstance(step, BumpSeed):
+            begun.discard(BootSeed)  # it removes the booted copy
         begun.add(type(step))
         made |= {step.node} if isinstance(step, SeedData) else set()
     if seeded and not seeded == _nodes(order, AdoptSeed) == _nodes(order, *STARTS):

@@ -52,6 +52,7 @@ from fleetrecover.steps import (
     AdoptSeed,
     AwaitQuorum,
     BootSeed,
+    BumpSeed,
     Join,
     ProveSeed,
     SeedData,
@@ -516,7 +517,7 @@ def test_every_step_of_it_is_told_and_bounded() -> None:
     for step in plan.steps:
         told = step.explain(Containers())
         assert told.title and name_of(step)
-        assert isinstance(step, SeedData | BootSeed) or limit_of(step, survey.fleet), name_of(step)
+        assert isinstance(step, SeedData | BootSeed | BumpSeed) or limit_of(step, survey.fleet), name_of(step)
         if isinstance(step, SeedData | BootSeed):
             assert "5" in " ".join(told.commands)
         if isinstance(step, BootSeed):
@@ -541,7 +542,7 @@ def test_who_remains_alone_starts_on_what_was_booted(dead: int) -> None:
         RecoverOptions(frozenset({"n2", "n3"} if dead == 2 else {"n3"}), method=RESEED),
     )
     plan = make_plan(survey, diagnose(survey, wish), wish, run="r1", started="")
-    [step] = [step for step in plan.steps if isinstance(step, BootSeed)]
+    [step] = [step for step in plan.stage("seed").steps if isinstance(step, BootSeed)]
     assert step.itself is (dead == 2)
     assert ("--snapshot-count=1" in " ".join(container_spec(step.spec).command or ())) is step.itself
     assert ("copy" in step.explain(Containers()).title) is not step.itself
@@ -574,8 +575,9 @@ def test_the_invariants_bite() -> None:
     plan = make_plan(survey, diagnose(survey, ALL), ALL, run="r1", started="")
     check_plan(survey.fleet, plan)
     order = [part.name for part in plan.stages]
-    assert order == ["fence", "keep", "seed", "adopt-first", "adopt", "start", "quorum"]
+    assert order == ["fence", "keep", "bump", "seed", "adopt-first", "adopt", "start", "quorum"]
     for first, second in [
+        ("bump", "seed"),
         ("seed", "adopt-first"),
         ("seed", "adopt"),
         ("adopt", "start"),

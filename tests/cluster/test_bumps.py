@@ -1,0 +1,43 @@
+"""The size of a revision bump, and revisions compared across one."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from fleetrecover.cluster.bumps import BUMP, bump_for, rewound, skipped
+from fleetrecover.facts import Proof, Restored, RunDir, RunManifest, Survey
+from tests.fakes.surveys import database, node, survey
+
+PIN = RunManifest("r1", "prod", "etcd1", "", "reset")
+PROOF = Proof(269, 1, BUMP + 269, member_id=1, cluster_id=9, version="3.4.23", bump=BUMP)
+
+
+def with_run(**more) -> Survey:
+    return survey(node(1, db=database(269), keeps=(replace(RunDir("r1", "/k/r1", PIN), **more),)))
+
+
+@pytest.mark.parametrize(("seen", "bump"), [(269, 1), (604, 1), (BUMP + 300, 2), (BUMP + 100, 2), (2 * BUMP + 300, 3)])
+def test_a_bump_goes_far_beyond_the_highest_revision_on_any_disk(seen: int, bump: int) -> None:
+    assert bump_for(survey(node(1, db=database(269)), node(2, db=database(seen))), 269) == bump * BUMP
+
+
+def test_a_run_that_was_undone_still_counts_but_an_interrupted_attempt_does_not() -> None:
+    restore = replace(PIN, restored=Restored(269, 0, (), BUMP, 8, ()))
+    assert bump_for(with_run(undone=True, taken_back=PROOF), 269) == 2 * BUMP
+    assert bump_for(with_run(undone=True, pin=restore), 269) == 2 * BUMP
+    assert bump_for(with_run(proof=PROOF), 269) == BUMP
+
+
+def test_only_data_from_before_a_standing_bump_is_compared_without_it() -> None:
+    bumped, now = with_run(finished=True, proof=PROOF), BUMP + 300
+    assert rewound(bumped, 9, now, 604) == 300
+    assert rewound(bumped, 9, now, BUMP + 280) == now
+    assert rewound(bumped, 8, now, 604) == now
+    assert rewound(with_run(undone=True, noted=PROOF), 9, now, 604) == now
+
+
+def test_writes_after_a_bump_count_even_against_data_with_the_lost_revisions() -> None:
+    bumped, now = with_run(finished=True, proof=PROOF), BUMP + 300
+    assert [now - low - skipped(bumped, 9, low, now) for low in (200, 604, BUMP + 280)] == [100, 31, 20]

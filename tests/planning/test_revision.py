@@ -1,0 +1,134 @@
+"""When a recovery raises the revision, by how much, and what happens instead where it does not."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from fleetrecover import steps as s
+from fleetrecover.cluster.bumps import BUMP
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.facts import RESEED, RESET
+from fleetrecover.planning.fingerprint import fingerprint
+from fleetrecover.planning.plan import Plan, RevisionAction, RevisionChange
+from fleetrecover.planning.planner import make_plan
+from fleetrecover.planning.undo import make_undo
+from fleetrecover.records.documents import plan_document
+from fleetrecover.records.saved_plan import plan_text, read_plan
+from fleetrecover.report.confirmation import last_word
+from tests.fakes.nodes import FakeFleet
+from tests.fakes.recovery import RUN, all_steps, finish, planned
+from tests.fakes.undo import UndoFleet
+
+RAISED = RevisionChange(RevisionAction.RAISE, BUMP)
+CLIENTS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
+METHODS = pytest.mark.parametrize("method", [RESEED, RESET])
+
+
+def lost(wiped: int = 2, dead: int = 0) -> UndoFleet:
+    fleet = UndoFleet(FakeFleet.broken(3, wiped, dead).nodes)
+    fleet.databases = True
+    return fleet
+
+
+def bumps(plan: Plan) -> list[int]:
+    return [
+        step.bump for step in plan.steps if isinstance(step, s.BumpSeed | s.BumpBooted | s.Quarantine) and step.bump
+    ]
+
+
+def run_until(fleet: FakeFleet, options: RecoverOptions, *last: type[s.Step]) -> None:
+    """Recover, and stop right after the first step of one of these kinds."""
+    while True:
+        for step in all_steps(planned(fleet, options)[1]):
+            fleet.do([step])
+            if isinstance(step, last):
+                return
+
+
+@METHODS
+@pytest.mark.parametrize("dead", [(), ("n2", "n3")])
+def test_a_best_available_recovery_bumps_once_and_says_so(method: str, dead: tuple[str, ...]) -> None:
+    fleet = lost(2 - len(dead), len(dead))
+    diagnosis, plan = planned(fleet, RecoverOptions(frozenset(dead), method=method))
+    assert (plan.revision, bumps(plan)) == (RAISED, [BUMP])
+    assert "raised by 1,000,000,000" in dict(last_word(fleet.survey(), diagnosis, plan))["Revision"]
+
+
+@METHODS
+def test_a_provably_complete_recovery_keeps_its_revision_even_when_resumed(method: str) -> None:
+    fleet, options = lost(wiped=1), RecoverOptions(survivor="n1", method=method)
+    _, plan = planned(fleet, options)
+    assert (plan.revision, bumps(plan)) == (RevisionChange(RevisionAction.NONE), [])
+    run_until(fleet, options, s.SeedData, s.CopyData)
+    fleet.node("n2").kept = None
+    assert planned(fleet, options)[1].revision == RevisionChange(RevisionAction.NONE)
+
+
+@METHODS
+def test_keep_revision_plans_neither_a_bump_nor_a_restart_and_names_the_consequence(method: str) -> None:
+    fleet = lost()
+    diagnosis, plan = planned(fleet, RecoverOptions(method=method, keep_revision=True))
+    assert (plan.revision.action, bumps(plan)) == (RevisionAction.KEEP, [])
+    assert {type(step) for step in plan.closing.steps} == {s.FinishRun}
+    assert "watchers need a restart" in dict(last_word(fleet.survey(), diagnosis, plan))["Revision"]
+    _, bumping = planned(fleet, RecoverOptions(method=method))
+    assert fingerprint(fleet.survey(), plan) != fingerprint(fleet.survey(), bumping)
+
+
+@METHODS
+@pytest.mark.parametrize("last", [s.KeepData, s.BootSeed | s.RaiseCommit, s.ProveSeed | s.Quarantine, s.StartOriginal])
+def test_a_resumed_run_ends_with_one_bump(method: str, last: type[s.Step]) -> None:
+    fleet, options = lost(), RecoverOptions(method=method)
+    run_until(fleet, options, last)
+    assert planned(fleet, options)[1].revision == RAISED
+    finish(fleet, options)
+    assert fleet.node("n1").keeps[RUN].proof.bump == BUMP
+
+
+@METHODS
+def test_clients_are_restarted_when_data_without_a_bump_is_in_place(method: str) -> None:
+    """An older version leaves the same records as --keep-revision does."""
+    fleet = lost()
+    run_until(fleet, RecoverOptions(method=method, keep_revision=True), s.AdoptSeed, s.Adopt)
+    _, plan = planned(fleet, RecoverOptions(method=method))
+    assert (plan.revision.action, bumps(plan)) == (RevisionAction.RESTART, [])
+    for lane in plan.closing.lanes:
+        assert [type(step) for step in lane] == [s.StopNeighbours, s.StartNeighbours, s.FinishRun]
+        assert lane[0].names == lane[1].names == CLIENTS
+
+
+@pytest.mark.parametrize("keep", [False, True])
+def test_undo_restarts_clients_only_if_it_lowers_the_revision_and_counts_no_bump_as_loss(keep: bool) -> None:
+    fleet = lost()
+    finish(fleet, RecoverOptions(method=RESET, keep_revision=keep))
+    plan = make_undo(fleet.survey(), RUN)
+    stops = [step for part in plan.stages for step in part.steps if isinstance(step, s.StopNeighbours)]
+    assert [set(CLIENTS) <= set(step.names) for step in stops] == ([] if keep else [True] * 3)
+    assert any("the revision falls again" in warning for warning in plan.warnings) is not keep
+    assert plan.written_since == 0
+
+
+def test_a_reseed_needs_space_for_one_more_copy_and_falls_back_to_a_reset() -> None:
+    fleet = lost()
+    diagnosis, plan = planned(fleet, RecoverOptions())
+    size = next(step.need for step in plan.steps if isinstance(step, s.BumpSeed))
+    survey = fleet.survey()
+    first, *others = survey.nodes
+    survey = replace(survey, nodes=(replace(first, data=replace(first.data, free=3 * size)), *others))
+    plans = [
+        make_plan(survey, diagnosis, RecoverOptions(keep_revision=keep), run=RUN, started="") for keep in (False, True)
+    ]
+    assert [each.method.name for each in plans] == [RESET, RESEED]
+    assert bumps(plans[0]) == [BUMP]
+
+
+@pytest.mark.parametrize(("keep", "older"), [(False, False), (True, False), (True, True)])
+def test_a_saved_plan_remembers_that_it_has_no_bump(keep: bool, older: bool, tmp_path) -> None:
+    fleet = lost()
+    document = plan_document(fleet.survey(), *planned(fleet, RecoverOptions(keep_revision=keep)))
+    if older:
+        del document["revision"]
+    (tmp_path / "plan.json").write_text(plan_text(document))
+    assert read_plan(tmp_path / "plan.json").keep_revision is keep
