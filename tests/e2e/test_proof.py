@@ -15,6 +15,7 @@ from fleetrecover.apply import isolation, reseed
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.handlers import RECOVER
 from fleetrecover.apply.isolation import isolated_answer
+from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.errors import CheckFailed
@@ -42,18 +43,20 @@ def leave_the_first(lab: Lab) -> None:
     lab.wipe("etcd3")
 
 
-def reseeded(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> RecoveryReport:
+def reseeded(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *, keep: bool = False) -> RecoveryReport:
     monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path / "runs"))
     inventory = load_fleet(lab.inventory)
     with closing(open_transport(inventory)) as transport:
         return recover(
-            RecoverEnvironment(inventory, transport, Quiet(), lambda *_: None), RecoverOptions(method="reseed")
+            RecoverEnvironment(inventory, transport, Quiet(), lambda *_: None),
+            RecoverOptions(method="reseed", keep_revision=keep),
         )  # type: ignore[arg-type]
 
 
+@pytest.mark.parametrize("bump", [BUMP, pytest.param(0, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("version", VERSIONS)
 def test_a_lease_that_ends_in_quarantine_is_no_write_of_the_survivor(
-    fleet: Fleet, version: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    fleet: Fleet, version: str, bump: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The copy runs while the data is sent, and every kube-apiserver has a key with a lease of 15 s."""
     lab, _ = fleet(3, version)
@@ -67,16 +70,18 @@ def test_a_lease_that_ends_in_quarantine_is_no_write_of_the_survivor(
     def late(applier: Driver, step: ProveSeed) -> str:
         ctl = Etcdctl(applier.rt(step.node), step.container, LOOPBACK)
         answers = isolated_answer(applier, step.node, step.container, ctl, "it ended")
-        while not answers() or applier.read(step.node, ctl.status()).header.revision == revision:
+        while not answers() or applier.read(step.node, ctl.status()).header.revision == revision + bump:
             time.sleep(1)
         return prove(applier, step)
 
     monkeypatch.setitem(RECOVER, ProveSeed, late)
-    report = reseeded(lab, tmp_path, monkeypatch)
+    report = reseeded(lab, tmp_path, monkeypatch, keep=not bump)
     assert report.revision_before == revision
     assert report.judgement is not None
     [check] = [each for each in report.judgement.checks if each.name == "revision"]
-    assert f"up to {revision} it has the survivor's hash" in check.detail
+    # The copy has moved past a bumped revision, which is compacted and can be hashed only while it is the current one.
+    proven = f"not behind the survivor's {revision + bump}" if bump else f"up to {revision} it has the survivor's hash"
+    assert proven in check.detail
 
 
 @pytest.mark.slow

@@ -22,18 +22,21 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(1200)]
 
 MOST = 30
 """Of a reseed. What is asked again until it is so counts once: how often that is, is etcd's affair."""
+FOR_THE_BUMP = 1
+"""Additional round trips of a revision bump: two more boots, and the database's pages read level by level."""
 
 
+@pytest.mark.parametrize("keep", [False, pytest.param(True, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("members", [3, pytest.param(5, marks=pytest.mark.slow)])
-def test_a_reseed(fleet: Fleet, members: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_reseed(fleet: Fleet, members: int, keep: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     lab, tool = fleet(members, "3.4.23")
     acknowledged, _, _ = lose_most(lab)
     monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))
     inventory = load_fleet(lab.inventory)
     with in_series(monkeypatch) as row, closing(open_transport(inventory)) as transport:
         means = RecoverEnvironment(inventory, Counting(transport), Quiet(), lambda *_: None)  # type: ignore[arg-type]
-        report = recover(means, RecoverOptions(method="reseed"))
+        report = recover(means, RecoverOptions(method="reseed", keep_revision=keep))
     assert report.outcome == "recovered"
     waited = [each for each, _ in groupby(row.named)]
-    assert len(waited) <= MOST, "\n".join(waited)
+    assert len(waited) <= MOST + (0 if keep else FOR_THE_BUMP), "\n".join(waited)
     assert_whole(lab, tool, acknowledged)

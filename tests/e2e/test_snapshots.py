@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from benchmarks.faulty import Point
+from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.lab.rke import version_tuple
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
@@ -60,14 +61,10 @@ def test_everything_lost(fleet: Fleet, version: str, tmp_path: Path) -> None:
     new_cluster = json.loads(lab.etcdctl("etcd1", "endpoint", "status", "-w", "json").stdout)[0]
     ids = [status["Status"]["header"]["cluster_id"] for status in (old_cluster, new_cluster)]
     assert ids[0] != ids[1], "a fresh token gives a fresh cluster"
-    bumps = version_tuple(version) >= (3, 5)
-    assert (done["revision_raised_by"] > 0) is bumps
+    assert done["revision_raised_by"] == BUMP
+    assert done["revision_after"] == taken["revision"] + BUMP
     old = lab.etcdctl("etcd1", "get", "/load/", "--prefix", f"--rev={taken['revision']}")
-    assert (old.returncode != 0) is bumps, "old revisions are compacted away where the tool can"
-    if bumps:
-        assert done["revision_after"] > 1_000_000_000
-    else:
-        assert hash_at(lab, "etcd3", taken["revision"]) == digest
+    assert "compacted" in old.stderr
     assert original_containers(lab) == before
     lab.client().put("/after", "restore")
     assert tool.run("verify", "--json").code == 0
