@@ -348,10 +348,11 @@ MOVED: dict[str, dict[str, str]] = {
     "decide.resetting": {"_legacy.planners": "Resetting"},
     "decide.restore": {
         "_legacy.planners": "RestoreMaker",
+        "cluster.bumps": "BUMP",
         "diagnosis.rules.runs": "restore_under_way",
         "planning.restore": "check_restore fingerprint make_restore_plan under_way",
         "planning.restore_inputs": (
-            "BUMP Chosen=ChosenSnapshot KIND RestorePlan Situation=RestoreInputs is_of_another=is_from_other_cluster"
+            "Chosen=ChosenSnapshot KIND RestorePlan Situation=RestoreInputs is_of_another=is_from_other_cluster"
         ),
         "planning.restore_preflight": "check_accounted check_matches",
         "steps": "AdoptRestored NoteRestore RestoreData SendSnapshot StartNew TrialBoot",
@@ -395,9 +396,10 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "decide.site": {"_legacy.planners": "Site"},
     "decide.situation": {
+        "cluster.bumps": "BUMP",
         "planning.restore_inputs": (
-            "BUMP Chosen=ChosenSnapshot KIND RestorePlan Situation=RestoreInputs is_of_another=is_from_other_cluster"
-        )
+            "Chosen=ChosenSnapshot KIND RestorePlan Situation=RestoreInputs is_of_another=is_from_other_cluster"
+        ),
     },
     "decide.startable": {
         "diagnosis.quorum_lost": "blocked_by_files waits_for_files",

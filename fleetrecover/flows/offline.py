@@ -24,7 +24,7 @@ from fleetrecover.facts import RESET, Container, NodeFacts, Survey
 from fleetrecover.flows.observe import planned, settled_survey, with_runs
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.conclusion import Conclusion, combine
-from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.plan import Plan, RevisionAction
 from fleetrecover.records.redact import Redactor, changed
 from fleetrecover.records.redact import redacted as redact
 from fleetrecover.runtime import Runtime, runtime_of
@@ -235,6 +235,15 @@ def plan_of(
 
 
 def _options_of_version_1(wish: RecoverOptions, plan: Plan | None) -> RecoverOptions:
-    """Return the options that give the earlier releases' plan: they reset where a reseed has to build a definition."""
+    """Return the options that give the earlier releases' plan.
+
+    They never raise the revision, and they reset where a reseed has to build a definition.
+    """
+    if (
+        plan is not None
+        and plan.revision is not None
+        and plan.revision.action in (RevisionAction.RAISE, RevisionAction.RESTART)
+    ):
+        wish = replace(wish, keep_revision=True)
     builds = plan is not None and plan.method is not None and any(isinstance(step, StartNew) for step in plan.steps)
     return replace(wish, method=RESET) if builds and wish.method == AUTO else wish

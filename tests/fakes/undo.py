@@ -37,7 +37,7 @@ class UndoFleet(FakeFleet):
                 yield lambda: self._change(node, step.container_id, restart_policy=step.restart_policy)
                 if step.start:
                     yield lambda: self._start(node, step.container_id)
-            case s.StartStopped():
+            case s.StopNeighbours() | s.StartStopped():
                 pass
             case s.MarkUndone():
                 yield lambda: self._together(node)
@@ -103,7 +103,7 @@ def put_back(fleet: UndoFleet) -> None:
     assert u.remains(fleet.survey(), RUN) == []
 
 
-def recovered() -> UndoFleet:
+def recovered(*, keep_revision: bool = False) -> UndoFleet:
     fleet = UndoFleet(FakeFleet.broken(3, wiped=2).nodes)
-    finish(fleet, RecoverOptions())
+    finish(fleet, RecoverOptions(keep_revision=keep_revision))
     return fleet

@@ -96,7 +96,7 @@ def test_what_has_mended_itself_meanwhile_is_nothing_to_do(play: Callable[..., l
 def test_what_serves_now_with_less_than_was_seen_is_not_healthy(play: Callable[..., list[str | None]]) -> None:
     """Two emptied members begin anew between the two looks, and outvote the one that has the data."""
     fleet = FakeFleet.broken(3)
-    finish(fleet, RecoverOptions())
+    finish(fleet, RecoverOptions(keep_revision=True))
     well = fleet.survey()
     own = well.node("n3").log
     assert own is not None
@@ -231,3 +231,27 @@ def test_a_plan_of_the_first_format_is_refused_if_the_fleet_has_changed(play: Ca
     other = by_method(changed(FakeFleet.broken(3, wiped=2).survey(), "n1", log=make_log(1, 3, 40)), agreed.method)
     with pytest.raises(Refused, match="the fleet, or what was asked for, is not as it was"):
         play(other, other, agreed=agreed)
+
+
+def test_a_plan_from_before_the_revision_bump_runs_without_one_and_says_so(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    survey = FakeFleet.broken(3, wiped=2).survey()
+
+    def look(_: object, options: RecoverOptions, run: str | None = None) -> Looked:
+        diagnosis = diagnose(survey, options)
+        return survey, diagnosis, make_plan(survey, diagnosis, options, run=run or "r7", started="")
+
+    def confirm(_survey: Survey, _diagnosis: Diagnosis, plan: Plan) -> None:
+        raise Begun(plan.revision.action.value)
+
+    document = plan_document(*look(None, RecoverOptions(keep_revision=True)))
+    del document["revision"]
+    (tmp_path / "plan.json").write_text(plan_text(document))
+    monkeypatch.setattr(flow, "look", look)
+    events, notes = Silent(), []
+    events.note = notes.append
+    means = RecoverEnvironment(survey.fleet, cast("Any", None), cast("Any", events), confirm)
+    with pytest.raises(Begun, match="kept"):
+        recover(means, RecoverOptions(), agreed=read_plan(tmp_path / "plan.json"))
+    assert flow.SAVED_WITHOUT_BUMP in notes

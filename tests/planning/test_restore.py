@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
+from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.commands.restore import RestoreState, RestoreTool
@@ -21,7 +22,6 @@ from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import EtcdStatus, Problem, RunDir, RunManifest, Survey
 from fleetrecover.planning import restore as r
 from fleetrecover.planning.restore_inputs import (
-    BUMP,
     KIND,
     ChosenSnapshot,
     RestoreInputs,
@@ -47,7 +47,7 @@ def situation(survey: Survey, **more: Any) -> RestoreInputs:
         chosen=more.pop("chosen", CHOSEN),
         dead=dead,
         states=more.pop("states", {}),
-        tools=more.pop("tools", dict.fromkeys(names, OLD)),
+        tools=more.pop("tools", dict.fromkeys(names, NEW)),
         neighbours=more.pop("neighbours", {}),
         seats=diagnose(survey, RecoverOptions(dead)).seats,
         open_run=find_open_run(survey),
@@ -88,12 +88,21 @@ def test_everybody_gets_the_same_token_and_members() -> None:
     assert all(step.identity.peer_urls == (f"https://10.0.0.{n}:2380",) for n, step in enumerate(found, 1))
 
 
-def test_the_revision_is_raised_only_where_every_tool_can() -> None:
-    survey = FakeFleet.broken(2).survey()
-    assert make(survey, tools={"n1": NEW, "n2": NEW}).bump == BUMP
-    mixed = make(survey, tools={"n1": NEW, "n2": OLD})
-    assert mixed.bump == 0
-    assert any("cannot raise" in note for note in mixed.notes)
+@pytest.mark.parametrize(
+    ("second", "compacted", "patched"), [(NEW, -1, False), (OLD, -1, True), (NEW, CHOSEN.revision, True)]
+)
+def test_the_revision_is_raised_on_all_hosts_in_the_same_way(
+    second: RestoreTool, compacted: int, patched: bool
+) -> None:
+    """etcd's own bump adds a key to the database, so members that were bumped in different ways would differ in hash."""
+    chosen = replace(CHOSEN, compact_revision=compacted)
+    plan = make(FakeFleet.broken(2).survey(), tools={"n1": NEW, "n2": second}, chosen=chosen)
+    restoring = [(type(step), step.bump) for step in plan.steps if isinstance(step, s.RestoreData)]
+    assert restoring == [(s.RestoreAndBump if patched else s.RestoreData, BUMP)] * 2
+    assert [step.bump for step in plan.steps if isinstance(step, s.TrialBoot)] == [BUMP if patched else 0]
+    assert all(
+        step.explain(Containers()).commands for step in plan.steps if isinstance(step, s.RestoreData | s.TrialBoot)
+    )
 
 
 def test_a_node_that_is_away_blocks_until_it_is_declared_dead() -> None:

@@ -296,12 +296,12 @@ def test_what_the_operator_should_know_is_said() -> None:
     assert notes(chosen=replace(CHOSEN, members=same[:2])) == ["when it was taken the members were etcd-n1, etcd-n2"]
     [said] = notes(chosen=replace(CHOSEN, auth=True))
     assert said.startswith("authentication is on in this snapshot")
-    [said] = notes(tools={"n1": NEW, "n2": NEW, "n3": OLD})
-    assert said.startswith("these etcd images cannot raise the revision")
-    hosts = {"identity": CHOSEN.identity, "token": "t", "bump": 1, "hosts": ["n1", "n2"]}
+    assert notes(tools={"n1": NEW, "n2": NEW, "n3": OLD}) == []
+    hosts = {"identity": CHOSEN.identity, "token": "t", "bump": 0, "hosts": ["n1", "n2"]}
     states = {name: state(note=hosts | {"cluster": [["a", []], ["b", []]]}) for name in ("n1", "n2")}
     again = make(begun(3), states=states, dead=("n3",))
     assert not any("not be a member any more" in note for note in again.notes), "it was said when the run began"
+    assert any("restart every other client that watches" in note for note in again.notes)
 
 
 NEED = 2 * CHOSEN.size + 2 * SPACE_MARGIN

@@ -190,9 +190,8 @@ def test_the_undo_of_a_restore_stops_what_watches_before_data_goes_back() -> Non
         assert isinstance(lane[1], s.StopNeighbours)
         assert "kube-apiserver" in lane[1].names
     assert any(isinstance(step, s.StartStopped) for part in plan.stages for step in part.steps)
-    assert not any(
-        isinstance(x, s.StopNeighbours) for part in u.make_undo(recovered().survey(), RUN).stages for x in part.steps
-    )
+    unbumped = u.make_undo(recovered(keep_revision=True).survey(), RUN)
+    assert not any(isinstance(step, s.StopNeighbours) for part in unbumped.stages for step in part.steps)
 
 
 def test_the_undo_of_a_restore_counts_from_the_snapshot() -> None:

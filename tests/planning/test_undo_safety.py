@@ -156,7 +156,7 @@ def test_leases_users_and_roles_count() -> None:
 
 def repaired(revision: int) -> Survey:
     """A repair that exchanged n1 while the others served at revision 30; its original is at that revision."""
-    survey = recovered().survey()
+    survey = recovered(keep_revision=True).survey()
     for name in ("n1", "n2", "n3"):
         keep = survey.node(name).keep(RUN)
         assert keep is not None

@@ -15,10 +15,11 @@ import pytest
 
 from fleetrecover.cli.context import settings
 from fleetrecover.cli.subcommands import snapshot
+from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.commands.schedule import PREFIX
 from fleetrecover.errors import Refused
 from fleetrecover.snapshots import prune as flow
-from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotState, make_catalogue
+from fleetrecover.snapshots.catalogue import Catalogue, LatestData, SnapshotCopy, SnapshotState, loss, make_catalogue
 from fleetrecover.snapshots.prune import Pruning, automatic, points_in_time, superfluous
 from tests.fakes.surveys import node, status, survey
 from tests.odd import SEED
@@ -237,3 +238,14 @@ def test_with_yes_they_stay_unless_that_is_said_too(prune: Any) -> None:
     assert names == [OURS, MINE]
     assert err.count(MINE) == 1
     assert "removed: 2 snapshots, 2 files; 1 snapshot kept" in out
+
+
+def test_a_revision_bump_does_not_hide_that_a_snapshot_is_ahead() -> None:
+    files = [replace(file("etcd1", scheduled(k * HOURS)), revision=9 if k < 3 else 2) for k in range(8)]
+    found = superfluous(make_catalogue(files), 2, 0, NOW, HOURS, BUMP + 4)
+    assert [row.first.revision for row in found.ahead] == [9, 9, 9]
+
+
+def test_a_revision_bump_is_no_loss_even_after_its_record_was_cleaned() -> None:
+    [row] = make_catalogue([replace(file("etcd1", scheduled(0)), revision=200)]).rows
+    assert loss(row, LatestData("etcd1", BUMP + 348, None)).revisions == 148
