@@ -91,7 +91,7 @@ def test_the_revision_rises_past_what_the_lost_members_handed_out(fleet: Fleet, 
             [
                 Point("Quarantine", "etcd1", "bump-database"),
                 Point("Quarantine", "etcd1", "write-proof"),
-                Point("Quarantine", "etcd1", "booted-to-reset"),
+                Point("Adopt", "etcd1", "adopt"),
             ],
         ),
     ],

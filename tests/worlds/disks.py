@@ -100,9 +100,9 @@ class Disk:
         return found
 
     def bumped(self, bump: int) -> Disk:
-        """Return this disk with its whole log applied and its revision raised."""
+        """Return this disk with its whole log applied, a snapshot of that, and its revision raised."""
         entries = (*self.entries, Entry(self.term, EMPTY, bump))
-        return replace(self, entries=entries, commit=len(entries), applied=len(entries))
+        return replace(self, entries=entries, commit=len(entries), applied=len(entries), snapshot=len(entries))
 
     def roster(self, index: int | None = None) -> Roster:
         """The membership at an index, at the end of the log without one."""

@@ -296,7 +296,8 @@ class Etcds:
             return False
         peer.process.leader = mine.member
         snapshot, first = theirs.snapshot, theirs.first
-        if len(theirs.entries) + 1 < mine.first:  # a snapshot takes the place of whatever it had decided
+        lacks_bump = any(entry.kind == EMPTY and entry.value for entry in mine.entries[len(theirs.entries) :])
+        if lacks_bump or len(theirs.entries) + 1 < mine.first:  # a snapshot takes the place of whatever it had decided
             snapshot, first = leader.process.known, leader.process.known + 1
         elif common(mine.entries, theirs.entries) < peer.process.known:
             peer.process.serving = False
