@@ -5,9 +5,9 @@ A bump skips a range of revisions, so the difference of two revisions on either 
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
-from fleetrecover.facts import Proof, Survey
+from fleetrecover.facts import NodeFacts, Proof, Survey
 
 BUMP = 1_000_000_000
 """The unit of a bump. etcd's documentation suggests this value: it covers a week of 1,500 writes a second."""
@@ -35,22 +35,22 @@ def _handed_out(survey: Survey) -> Iterator[int]:
                 yield restored.revision + restored.raised
 
 
-def standing_bumps(survey: Survey, cluster: int | None) -> set[Proof]:
-    """Return the proofs of the recoveries that have bumped a cluster and were not undone."""
-    run_dirs = (run_dir for node in survey.nodes for run_dir in node.keeps if not (run_dir.undone or run_dir.undoing))
+def standing_bumps(nodes: Sequence[NodeFacts], cluster: int | None) -> set[Proof]:
+    """Return the proofs of the recoveries that have bumped a cluster and were not undone, as recorded on these nodes."""
+    run_dirs = (run_dir for node in nodes for run_dir in node.keeps if not (run_dir.undone or run_dir.undoing))
     proofs = {run_dir.run: proof for run_dir in run_dirs if (proof := run_dir.proof or run_dir.noted) is not None}
     return {proof for proof in proofs.values() if proof.bump and proof.cluster_id == cluster}
 
 
-def rewound(survey: Survey, cluster: int | None, revision: int, older: int) -> int:
+def rewound(nodes: Sequence[NodeFacts], cluster: int | None, revision: int, older: int) -> int:
     """Return a cluster's `revision` as it would be without the bumps that data at revision `older` has missed."""
-    missed = (proof.bump for proof in standing_bumps(survey, cluster) if older < proof.served <= revision)
+    missed = (proof.bump for proof in standing_bumps(nodes, cluster) if older < proof.served <= revision)
     return revision - sum(missed)
 
 
-def skipped(survey: Survey, cluster: int | None, low: int, high: int) -> int:
+def skipped(nodes: Sequence[NodeFacts], cluster: int | None, low: int, high: int) -> int:
     """Return how many of the revisions above `low` and up to `high` a cluster has skipped by recorded bumps."""
-    between = (proof for proof in standing_bumps(survey, cluster) if low < proof.served <= high)
+    between = (proof for proof in standing_bumps(nodes, cluster) if low < proof.served <= high)
     return sum(proof.served - max(proof.revision, low) for proof in between)
 
 

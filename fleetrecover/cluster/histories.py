@@ -198,7 +198,7 @@ def _has_more(survey: Survey, node: NodeFacts, live: Sequence[NodeFacts]) -> boo
     predates_cluster = serving.empty and not Replica.of(node).is_empty
     slack = FOLLOWER_SLACK if _follows(node, live) and not read_from_backup(node) and not predates_cluster else 0
     disk, cluster = Replica.on_disk(node), Replica.of(live[0]).cluster_id
-    served = rewound(survey, cluster, serving.replica.revision or 0, disk.revision or 0)
+    served = rewound(survey.nodes, cluster, serving.replica.revision or 0, disk.revision or 0)
     if compare(disk, Replica.at(index=serving.replica.last, revision=served), by=_COMMITTED_DATA, slack=slack).ahead:
         return True
     # A second survey allows no slack: the cluster must by now have what the node had committed during the first.
@@ -275,9 +275,11 @@ def discarded_for_survivor(survey: Survey, survivor: str | None) -> frozenset[st
 def best_history(sides: Sequence[History]) -> History | None:
     """Return the furthest history, by revision if all are known, else by commit index; None if the best two are level."""
     all_known = all(history.revision is not None for history in sides)
+    lowest = min((history.revision or 0 for history in sides), default=0)
 
     def rank(history: History) -> tuple[bool, int, int, int]:
-        return (not history.empty, (history.revision or 0) if all_known else 0, history.commit, history.index)
+        revision = rewound(history.nodes, history.cluster, history.revision or 0, lowest)
+        return (not history.empty, revision if all_known else 0, history.commit, history.index)
 
     order = sorted(sides, key=rank, reverse=True)
     level = len(order) > 1 and rank(order[0]) == rank(order[1])

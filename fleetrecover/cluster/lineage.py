@@ -329,7 +329,7 @@ def compare_across_restores(survey: Survey, data: KeptData) -> Comparison:
 def _without_skipped(survey: Survey, data: KeptData, lead: Comparison) -> Comparison:
     """Return a backup's lead without the revisions that recoveries of its cluster have skipped."""
     high = data.revision or 0
-    return replace(lead, revisions=lead.revisions - skipped(survey, data.cluster_id, high - lead.revisions, high))
+    return replace(lead, revisions=lead.revisions - skipped(survey.nodes, data.cluster_id, high - lead.revisions, high))
 
 
 def _inherited_by_serving(survey: Survey) -> dict[frozenset[int], Position]:

@@ -313,7 +313,10 @@ def _result(report: RecoveryReport) -> str:
     if report.outcome != "recovered" or report.judgement is None:
         return f"Run {report.run}: {outcome_name(report.outcome)}{shortfall(members, len(report.missing))}"
     hashes = ", hashes match" if report.judgement.hash_equal else ""
-    return f"Recovered: {members} of {report.hosts} members healthy at revision {report.revision_after}{hashes}."
+    raised = " (raised)" if report.revision is not None and report.revision.bump else ""
+    return (
+        f"Recovered: {members} of {report.hosts} members healthy at revision {report.revision_after}{raised}{hashes}."
+    )
 
 
 def print_facts(out: Console, title: str, rows: Sequence[tuple[str, str]]) -> None:

@@ -7,7 +7,9 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.bumps import BUMP, bump_for, rewound, skipped
+from fleetrecover.cluster.histories import History, best_history
 from fleetrecover.facts import Proof, Restored, RunDir, RunManifest, Survey
+from tests.fakes.logs import log
 from tests.fakes.surveys import database, node, survey
 
 PIN = RunManifest("r1", "prod", "etcd1", "", "reset")
@@ -31,13 +33,21 @@ def test_a_run_that_was_undone_still_counts_but_an_interrupted_attempt_does_not(
 
 
 def test_only_data_from_before_a_standing_bump_is_compared_without_it() -> None:
-    bumped, now = with_run(finished=True, proof=PROOF), BUMP + 300
+    bumped, now = with_run(finished=True, proof=PROOF).nodes, BUMP + 300
     assert rewound(bumped, 9, now, 604) == 300
     assert rewound(bumped, 9, now, BUMP + 280) == now
     assert rewound(bumped, 8, now, 604) == now
-    assert rewound(with_run(undone=True, noted=PROOF), 9, now, 604) == now
+    assert rewound(with_run(undone=True, noted=PROOF).nodes, 9, now, 604) == now
 
 
 def test_writes_after_a_bump_count_even_against_data_with_the_lost_revisions() -> None:
-    bumped, now = with_run(finished=True, proof=PROOF), BUMP + 300
+    bumped, now = with_run(finished=True, proof=PROOF).nodes, BUMP + 300
     assert [now - low - skipped(bumped, 9, low, now) for low in (200, 604, BUMP + 280)] == [100, 31, 20]
+
+
+def test_a_member_that_returns_with_the_lost_writes_is_ahead_of_the_bumped_cluster() -> None:
+    wal = log(1, [(4, 30)])
+    run_dir = RunDir("r1", "/k/r1", PIN, finished=True, noted=replace(PROOF, cluster_id=wal.cluster_id))
+    bumped = History((node(1, wal, db=database(BUMP + 300), keeps=(run_dir,)),))
+    more, less = (History((node(2, log(2, [(4, 30)]), db=database(revision)),)) for revision in (604, 280))
+    assert (best_history([bumped, more]), best_history([bumped, less])) == (more, bumped)

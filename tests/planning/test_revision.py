@@ -16,7 +16,7 @@ from fleetrecover.planning.planner import make_plan
 from fleetrecover.planning.undo import make_undo
 from fleetrecover.records.documents import plan_document
 from fleetrecover.records.saved_plan import plan_text, read_plan
-from fleetrecover.report.confirmation import last_word
+from fleetrecover.report.confirmation import consequences
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import RUN, all_steps, finish, planned
 from tests.fakes.undo import UndoFleet
@@ -53,7 +53,7 @@ def test_a_best_available_recovery_bumps_once_and_says_so(method: str, dead: tup
     fleet = lost(2 - len(dead), len(dead))
     diagnosis, plan = planned(fleet, RecoverOptions(frozenset(dead), method=method))
     assert (plan.revision, bumps(plan)) == (RAISED, [BUMP])
-    assert "raised by 1,000,000,000" in dict(last_word(fleet.survey(), diagnosis, plan))["Revision"]
+    assert "raised by 1,000,000,000" in dict(consequences(fleet.survey(), diagnosis, plan))["Revision"][0]
 
 
 @METHODS
@@ -72,7 +72,7 @@ def test_keep_revision_plans_neither_a_bump_nor_a_restart_and_names_the_conseque
     diagnosis, plan = planned(fleet, RecoverOptions(method=method, keep_revision=True))
     assert (plan.revision.action, bumps(plan)) == (RevisionAction.KEEP, [])
     assert {type(step) for step in plan.closing.steps} == {s.FinishRun}
-    assert "watchers need a restart" in dict(last_word(fleet.survey(), diagnosis, plan))["Revision"]
+    assert "watchers need a restart" in dict(consequences(fleet.survey(), diagnosis, plan))["Revision"][0]
     _, bumping = planned(fleet, RecoverOptions(method=method))
     assert fingerprint(fleet.survey(), plan) != fingerprint(fleet.survey(), bumping)
 

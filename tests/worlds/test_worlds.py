@@ -6,6 +6,7 @@ import os
 import random
 from collections.abc import Callable, Iterator
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 import pytest
@@ -13,6 +14,7 @@ import pytest
 import fleetrecover.diagnosis.diagnose as diagnosis_module
 import fleetrecover.flows.recover as recover_module
 import fleetrecover.survivor.evidence as chosen_module
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.quorum_lost import without_quorum
 from fleetrecover.errors import Refused
 from fleetrecover.survivor.candidates import Candidate
@@ -167,7 +169,9 @@ BEYOND_A_LOG = {
 
 
 @pytest.mark.parametrize("seed", BEYOND_A_LOG)
-def test_what_was_wrong_once_where_no_log_leads_on(product: None, seed: int) -> None:
+def test_what_was_wrong_once_where_no_log_leads_on(product: None, seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    # Faults strike after a drawn number of effects, so these seeds give their scenarios only without the steps of a bump.
+    monkeypatch.setattr(seams, "RecoverOptions", partial(RecoverOptions, keep_revision=True))
     night, failures = judge_world(str(seed))
     assert (night.end, failures) == ("escalated", [])
     assert "fleetrecover snapshot" in night.why
