@@ -110,6 +110,8 @@ def test_a_run_that_is_killed_at_each_step_bumps_once(fleet: Fleet, method: str,
 def test_a_sole_member_is_bumped_once_and_further_after_an_undo(fleet: Fleet) -> None:
     lab, tool = fleet(3, "3.4.23")
     kept, own = lag_and_lose(lab)
+    for name in ("etcd2", "etcd3"):  # or they would start a new, empty cluster when they are back
+        lab.shell(name, "docker update --restart=no etcd")
     lab.power_off("etcd2", "etcd3")
     words = ("--method", "reseed", "--dead", "etcd2", "--dead", "etcd3")
     killed(lab, Point("BumpBooted", "etcd1", "bump-database"), "recover", *words)
