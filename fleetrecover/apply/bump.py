@@ -70,10 +70,10 @@ def bump_seed(driver: Driver, step: s.BumpSeed) -> str:
 
 def restore_and_bump(driver: Driver, step: s.RestoreAndBump) -> str:
     """Restore the snapshot next to the old data and raise its revision. A restored WAL has no writes to apply."""
-    driver.act_all(step, step.actions(driver.rt(step.node)), passing=False)
+    driver.act_all(step, step.restore(driver.rt(step.node)), passing=False)
     raise_revision(driver, step, step.staged, step.bump)
     driver.act(step, step.finish())
-    return step.told()
+    return f"{step.tool.name}, as {step.identity.name}, revision raised by {step.bump}"
 
 
 def bump_running(
@@ -164,5 +164,5 @@ def _await_applied(driver: Driver, step: s.BumpSeed) -> None:
 
 
 def _failed(step: s.Step, reason: str) -> CommandFailed:
-    restoring = isinstance(step, s.RestoreData | s.TrialBoot)
+    restoring = isinstance(step, s.RestoreAndBump | s.TrialBoot)
     return CommandFailed(step.node, reason, exit_code=0, hint=None if restoring else WITHOUT)

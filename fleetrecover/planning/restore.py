@@ -37,7 +37,7 @@ from fleetrecover.planning.restore_inputs import (
 from fleetrecover.planning.restore_preflight import check_accounted, check_matches
 from fleetrecover.planning.restore_stages import build_restore_plan
 from fleetrecover.runtime import runtime_of
-from fleetrecover.steps import Fence, KeepData, RestoreData, SendSnapshot, StartNew, StartOriginal, Step
+from fleetrecover.steps import Fence, KeepData, RestoreAndBump, RestoreData, SendSnapshot, StartNew, StartOriginal, Step
 
 __all__ = [
     "BUMP",
@@ -100,7 +100,11 @@ def make_restore_plan(
 def check_restore(fleet: Fleet, plan: RestorePlan) -> None:
     """Check the order of the steps. Raises FleetRecoverError, which means a bug in the planner."""
     seen: dict[str, set[type[Step]]] = {}
-    identities = {(s.identity.token, s.identity.cluster, s.bump) for s in plan.steps if isinstance(s, RestoreData)}
+    identities = {
+        (s.identity.token, s.identity.cluster, s.bump)
+        for s in plan.steps
+        if isinstance(s, RestoreData | RestoreAndBump)
+    }
     sent = {(s.sha256, s.size) for s in plan.steps if isinstance(s, SendSnapshot)}
     if len(identities) > 1 or len(sent) > 1:
         raise FleetRecoverError("invariant broken: the nodes would not all get the same")
@@ -109,7 +113,7 @@ def check_restore(fleet: Fleet, plan: RestorePlan) -> None:
         done = seen.setdefault(step.node, set())
         if isinstance(step, Fence) and started:
             raise FleetRecoverError(f"invariant broken: {step.node} would be stopped after another was started")
-        if isinstance(step, RestoreData) and done & {Fence, KeepData}:
+        if isinstance(step, RestoreData | RestoreAndBump) and done & {Fence, KeepData}:
             raise FleetRecoverError(f"invariant broken: {step.node} would be stopped before its new data is ready")
         if isinstance(step, StartOriginal | StartNew):
             started = True

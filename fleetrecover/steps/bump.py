@@ -5,19 +5,17 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import ClassVar
 
-from fleetrecover import limits
 from fleetrecover.commands import actions, bump, seed
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import remove_part
+from fleetrecover.commands.restore import RestoredIdentity, RestoreTool, remove_part
 from fleetrecover.etcd.log import Position
 from fleetrecover.etcd.seed import Seed
 from fleetrecover.facts import Definition
 from fleetrecover.runtime import LOOPBACK, Runtime
 from fleetrecover.steps.base import Explained, Step
 from fleetrecover.steps.data import bump_in_place
-from fleetrecover.steps.snapshots import RestoreData
 
 
 @dataclass(frozen=True)
@@ -96,18 +94,25 @@ class BumpSeed(Step):
 
 
 @dataclass(frozen=True)
-class RestoreAndBump(RestoreData):
+class RestoreAndBump(Step):
     """Restore as RestoreData does, but raise the revision by patching the database instead of with etcd's restore tool.
 
     The data is called `restored/` only after the patch, so an interrupted attempt is never installed.
     """
 
     words: ClassVar[str] = "restore the snapshot and raise the revision"
-    alone: ClassVar[bool] = True
-    patience: ClassVar[float] = limits.SETTLED
+    moves: ClassVar[bool] = True
     staged: ClassVar[str] = "unbumped"
 
-    def actions(self, rt: Runtime) -> tuple[Action, ...]:
+    image: str
+    tool: RestoreTool
+    identity: RestoredIdentity
+    size: int
+    bump: int
+    owner: str
+
+    def restore(self, rt: Runtime) -> tuple[Action, ...]:
+        """Return the actions that restore the snapshot, replacing what an earlier attempt has left."""
         restore = rt.restore_into(
             self.image, self.tool, self.paths, self.staged, self.identity, size=self.size, bump=0, owner=self.owner
         )
@@ -118,7 +123,7 @@ class RestoreAndBump(RestoreData):
         return actions.rename_part(self.paths, self.staged, "restored")
 
     def explain(self, rt: Runtime) -> Explained:
-        restore = (action.command.display for action in self.actions(rt))
+        restore = (action.command.display for action in self.restore(rt))
         return Explained(
             f"{self.words} by {self.bump:,}, next to the old data",
             (*restore, bump.patch_shown(self.paths, self.staged), self.finish().command.display),

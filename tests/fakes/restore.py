@@ -51,7 +51,7 @@ class RestoreFleet(UndoFleet):
                 yield lambda: self.part(name, "snapshot.db")
             case s.TrialBoot():
                 yield lambda: None
-            case s.RestoreData():
+            case s.RestoreData() | s.RestoreAndBump():
                 yield lambda: self.part(name, "restored")
             case s.StopNeighbours():
                 yield lambda: self.note_stopped(name, step.names)

@@ -97,11 +97,11 @@ def test_the_revision_is_raised_on_all_hosts_in_the_same_way(
     """etcd's own bump adds a key to the database, so members that were bumped in different ways would differ in hash."""
     chosen = replace(CHOSEN, compact_revision=compacted)
     plan = make(FakeFleet.broken(2).survey(), tools={"n1": NEW, "n2": second}, chosen=chosen)
-    restoring = [(type(step), step.bump) for step in plan.steps if isinstance(step, s.RestoreData)]
+    restoring = [(type(step), step.bump) for step in plan.steps if isinstance(step, s.RestoreData | s.RestoreAndBump)]
     assert restoring == [(s.RestoreAndBump if patched else s.RestoreData, BUMP)] * 2
     assert [step.bump for step in plan.steps if isinstance(step, s.TrialBoot)] == [BUMP if patched else 0]
     assert all(
-        step.explain(Containers()).commands for step in plan.steps if isinstance(step, s.RestoreData | s.TrialBoot)
+        step.explain(Containers()).commands for step in plan.steps if isinstance(step, s.RestoreAndBump | s.TrialBoot)
     )
 
 

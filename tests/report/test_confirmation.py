@@ -23,11 +23,13 @@ def summary(survey, diagnosis, plan, **choice):
 @pytest.mark.parametrize(("nodes", "width"), [(3, 80), (5, 80), (7, 80), (5, 100), (5, 160)])
 def test_data_loss_comes_first_and_rollback_last(nodes, width):
     screen = Screen(width)
-    print_summary(screen.out, *fleet(nodes))
+    survey, diagnosis, plan = fleet(nodes)
+    print_summary(screen.out, survey, diagnosis, plan)
     screen.check()
     labels = [line.partition(":")[0] for line in screen.lines if not line.startswith(" ")]
     assert labels[0].startswith("Cluster ")
-    assert (labels[1:4], labels[-1]) == (["Data loss", "Downtime", "Changes"], "Rollback")
+    first = ["Data loss", *(["Revision"] if plan.method is not None else []), "Downtime", "Changes"]
+    assert (labels[1 : 1 + len(first)], labels[-1]) == (first, "Rollback")
 
 
 def test_a_proven_choice_names_the_condition_of_its_proof():
