@@ -274,7 +274,8 @@ while :; do
   [ "$rev" != 0 ] || rev=$3
   sum=$(printf '%s\n' "$sum$1" | sha256sum) || exit 1
   [ "$4" != 0 ] || break
-  next=$(printf '%s\n' "$5" | base64 -d | od -An -v -to1 | tr -d '\n' | sed 's/ 000.*//; s/ /\\/g')
+  last=$5
+  next=$(printf '%s\n' "$last" | base64 -d | od -An -v -to1 | tr -d '\n' | sed 's/ 000.*//; s/ /\\/g')
   next=$(printf "$next.")
   [ "${next%.}" != "$from" ] || limit=$((limit * 2))
   from=${next%.}
@@ -301,7 +302,8 @@ while :; do
   [ "$rev" != 0 ] || rev=$3
   sum=$(printf '%s\n' "$sum$1" | sha256sum) || exit 1
   [ "$4" != 0 ] || break
-  next=$(printf '%s\n' "$5" | base64 -d | od -An -v -to1 | tr -d '\n' | sed 's/ 000.*//; s/ /\\/g')
+  last=$5
+  next=$(printf '%s\n' "$last" | base64 -d | od -An -v -to1 | tr -d '\n' | sed 's/ 000.*//; s/ /\\/g')
   next=$(printf "$next.")
   [ "${next%.}" != "$from" ] || limit=$((limit * 2))
   from=${next%.}

@@ -154,7 +154,7 @@ for root in "$r.fleetrecover" "$r/.fleetrecover"; do
     if [ -f "$k/proof.json" ]; then printf 'proof=%s\n' "$(tr -d '\n' < "$k/proof.json")"; fi
     if [ -f "$k/proof.json.undone" ]; then printf 'takenback=%s\n' "$(tr -d '\n' < "$k/proof.json.undone")"; fi
     if [ -s "$k/finished" ]; then printf 'noted=%s\n' "$(tr -d '\n' < "$k/finished")"; fi
-    for part in original partial work booted reset; do
+    for part in original partial work booted reset bumped; do
       if [ -e "$k/$part/member" ] || [ -e "$k/$part/no-member" ]; then echo "part=$part"; fi
     done
     for l in "$k"/wal-of-*; do
@@ -344,7 +344,7 @@ for root in "$r.fleetrecover" "$r/.fleetrecover"; do
     if [ -f "$k/proof.json" ]; then printf 'proof=%s\n' "$(tr -d '\n' < "$k/proof.json")"; fi
     if [ -f "$k/proof.json.undone" ]; then printf 'takenback=%s\n' "$(tr -d '\n' < "$k/proof.json.undone")"; fi
     if [ -s "$k/finished" ]; then printf 'noted=%s\n' "$(tr -d '\n' < "$k/finished")"; fi
-    for part in original partial work booted reset; do
+    for part in original partial work booted reset bumped; do
       if [ -e "$k/$part/member" ] || [ -e "$k/$part/no-member" ]; then echo "part=$part"; fi
     done
     for l in "$k"/wal-of-*; do
@@ -411,6 +411,77 @@ say boot /proc/sys/kernel/random/boot_id
 echo clock=$(date +%s.%N)
 echo uid=$(id -u)
 echo through=$FLEETRECOVER_THROUGH
+host_process() {
+  for comm in $(grep -lsx "$1" /proc/[0-9]*/comm); do
+    if [ "${comm%/comm}/net/dev" -ef /proc/1/net/dev ]; then echo "${comm%/comm}"; return; fi
+  done
+}
+if [ -n "$(host_process kube-apiserver)" ] || [ -f /etc/kubernetes/manifests/kube-apiserver.yaml ]; then echo api-server=yes; fi
+
+=== api_server
+api-server: at most 70.0 s, 65536 bytes, exit codes 0
+shown: curl https://API_SERVER/readyz, and the versions in its cached lists, with the controller manager's credentials
+(
+host_process() {
+  for comm in $(grep -lsx "$1" /proc/[0-9]*/comm); do
+    if [ "${comm%/comm}/net/dev" -ef /proc/1/net/dev ]; then echo "${comm%/comm}"; return; fi
+  done
+}
+
+flag() { tr '\0' '\n' <"$1/cmdline" | sed -n -e "s/^--$2=//p" -e "/^--$2\$/{n;p;}" | tail -n 1; }
+skip() { echo "unknown=$1"; exit 0; }
+[ ! -f /etc/kubernetes/manifests/kube-apiserver.yaml ] || echo installer=kubeadm
+[ ! -f /etc/kubernetes/ssl/kubecfg-kube-controller-manager.yaml ] || echo installer=rke
+server=$(host_process kube-apiserver)
+if [ -z "$server" ]; then
+  sed -n 's/^[^#]*--etcd-servers=\([^"'"'"' ]*\).*/etcd-servers=\1/p' /etc/kubernetes/manifests/kube-apiserver.yaml 2>/dev/null
+  echo running=no
+  exit 0
+fi
+echo "etcd-servers=$(flag "$server" etcd-servers)"
+command -v curl >/dev/null || skip 'curl is not installed'
+root= config=
+manager=$(host_process kube-controller)
+[ -z "$manager" ] || { root=$manager/root; config=$root$(flag "$manager" kubeconfig); }
+for other in /etc/kubernetes/ssl/kubecfg-kube-controller-manager.yaml /etc/kubernetes/controller-manager.conf /etc/kubernetes/admin.conf; do [ -f "$config" ] && [ -r "$config" ] || { root= config=$other; }; done
+[ -f "$config" ] && [ -r "$config" ] || skip 'no readable kubeconfig was found'
+field() { tr -d "\"' \r" <"$config" | tr ',{}' '\n\n\n' | sed -n "s/^$1://p" | head -n 1; }
+pem() {
+  file=$(field "$1")
+  case $file in '') field "$1-data" | base64 -d ;; /*) cat "$root$file" ;; *) cat "${config%/*}/$file" ;; esac && echo
+}
+umask 077
+name=$(mktemp /dev/shm/fleetrecover.XXXXXX 2>/dev/null || mktemp) || skip 'no temporary file could be created'
+exec 5>"$name"; rm -f "$name"
+name=$(mktemp /dev/shm/fleetrecover.XXXXXX 2>/dev/null || mktemp) || skip 'no temporary file could be created'
+exec 6>"$name"; rm -f "$name"
+pem certificate-authority >&5 && { pem client-certificate && pem client-key; } >&6 ||
+  skip 'the certificates of the kubeconfig are not readable'
+address=$(flag "$server" bind-address)
+case $address in '' | 0.0.0.0 | ::) address=$(flag "$server" advertise-address) ;; esac
+case $address in '' | 0.0.0.0 | ::) address=127.0.0.1 ;; *:*) address=[$address] ;; esac
+port=$(flag "$server" secure-port)
+token=$(field token)
+get() {
+  if [ -n "$token" ]; then printf 'header = "Authorization: Bearer %s"\n' "$token"; else echo 'cert = /dev/fd/6'; fi |
+    curl -q --config - --silent --globoff --noproxy '*' --max-time 10 --cacert /dev/fd/5 "$@"
+}
+url=https://$address:${port:-6443}
+for path in readyz healthz; do
+  status=$(get --output /dev/null --write-out '%{http_code}' "$url/$path")
+  code=$?
+  [ "$status" = 404 ] || break
+done
+printf 'curl=%s\nstatus=%s\n' "$code" "$status"
+[ "$code" = 0 ] || exit 0
+for list in apis/coordination.k8s.io/v1/leases api/v1/configmaps apis/apps/v1/deployments; do
+  get --fail --header 'Accept: application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1' \
+    "$url/$list?resourceVersion=0&pretty=false" | tr ',{}' '\n\n\n' | awk -F '"' '
+      $2 == "resourceVersion" && before ~ /^(uid|selfLink|metadata)$/ && $4 + 0 > most + 0 { most = $4 }
+      { before = $2 }
+      END { print "version=" most }'
+done
+)
 
 === missing_files
 missing-files: at most 20.0 s, 8388608 bytes, exit codes 0
