@@ -595,6 +595,7 @@ class NodeFacts:
     moved: bool = False  # the log grew during the survey: etcd is running and writing
     raw_inspect: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
     api_server: bool = False  # a kube-apiserver runs on the host, or has a manifest there
+    etcd_user: str = ""  # whom etcd takes this node's etcdctl for; read only if authentication needs it
 
     @property
     def name(self) -> str:

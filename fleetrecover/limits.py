@@ -91,6 +91,8 @@ PORTS = 10.0
 
 # --- etcdctl ---
 
+ETCD_LOGIN = 15.0
+"""How long etcdctl may take to connect and log in. etcd runs bcrypt for each login, which takes seconds on a busy node."""
 DIAL = 3
 """etcdctl's connection to the member on the same host."""
 ETCDCTL = 5

@@ -47,6 +47,8 @@ class EtcdSettings:
     snapshots: str = "/opt/rke/etcd-snapshots"
     runtime: str = "docker"
     unit: str | None = None
+    user: str | None = None  # for etcd's own authentication; only the transport knows the password
+    password_file: Path | None = None
 
 
 @dataclass(frozen=True)

@@ -19,19 +19,18 @@ from dataclasses import replace
 from fleetrecover import limits
 from fleetrecover import steps as s
 from fleetrecover.apply.driver import Driver
-from fleetrecover.apply.instances import describe_instance, instance_state, launch, remove_ours
+from fleetrecover.apply.instances import describe_instance, instance_state, remove_ours
+from fleetrecover.apply.isolated_access import isolated_ctl, launch_isolated
 from fleetrecover.apply.isolation import isolated_answer
 from fleetrecover.apply.seed_source import Bumped, local_copy
 from fleetrecover.apply.waiting import wait
 from fleetrecover.commands import bump as commands
 from fleetrecover.commands import probes
-from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.errors import CommandFailed
 from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.bump import bump_plan
 from fleetrecover.etcd.log import Position
 from fleetrecover.facts import Proof
-from fleetrecover.runtime import LOOPBACK
 from fleetrecover.survey.reader import read_remote_db
 
 WITHOUT = "only a copy was changed; if it fails again, `fleetrecover recover --keep-revision` recovers without a bump"
@@ -40,7 +39,12 @@ WITHOUT = "only a copy was changed; if it fails again, `fleetrecover recover --k
 def bump_booted(driver: Driver, step: s.BumpBooted) -> str:
     """Raise the revision of the booted data of a member that is alone."""
     bumped = bump_running(
-        driver, step, step.container, "booted", step.bump, lambda: launch(driver, step, step.container, step.spec)
+        driver,
+        step,
+        step.container,
+        "booted",
+        step.bump,
+        lambda: launch_isolated(driver, step, step.container, step.spec),
     )
     driver.heritage.bumped = bumped
     return str(bumped)
@@ -55,7 +59,7 @@ def bump_seed(driver: Driver, step: s.BumpSeed) -> str:
     source = driver.heritage.of(driver, step, step.node)
     copy = local_copy(step, source, source.pieces(step.seed), "booted")
     before = [rt.remove(step.container, step.paths.run), step.begin(), *copy]
-    launch(driver, step, step.container, step.spec, before)
+    launch_isolated(driver, step, step.container, step.spec, before)
     _await_applied(driver, step)
     remove_ours(driver, step, step.container)
     revision = raise_revision(driver, step, "booted", step.bump)
@@ -111,7 +115,7 @@ def raise_revision(driver: Driver, step: s.Step, part: str, bump: int) -> int:
 
 def read_content(driver: Driver, step: s.Step, container: str) -> commands.Content:
     """Wait until an isolated etcd serves a linearizable read, by which it has applied its log, and hash its keys."""
-    ctl = Etcdctl(driver.rt(step.node), container, LOOPBACK)
+    ctl = isolated_ctl(driver, step.node, container)
     wait(
         driver,
         isolated_answer(driver, step.node, container, ctl, "the isolated etcd exited"),

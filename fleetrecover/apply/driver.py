@@ -77,6 +77,7 @@ class Driver:
     moments: dict[str, float] = field(default_factory=dict)
     heritage: SeedSource = field(default_factory=SeedSource)
     clients: dict[str, Etcdctl] = field(default_factory=dict)
+    isolated: dict[tuple[str, str], Etcdctl] = field(default_factory=dict, init=False)  # by node and instance
     _lock: threading.Lock = field(default_factory=threading.Lock)
     handlers: Handlers = field(default_factory=dict, kw_only=True)
     refusals: Mapping[int, str] = field(default_factory=lambda: REFUSALS, kw_only=True)

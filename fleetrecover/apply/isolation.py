@@ -10,6 +10,7 @@ from fleetrecover import limits
 from fleetrecover import steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import describe_instance
+from fleetrecover.apply.isolated_access import isolated_ctl
 from fleetrecover.apply.seed_source import BootResult
 from fleetrecover.apply.waiting import wait
 from fleetrecover.commands.base import Probe
@@ -17,7 +18,6 @@ from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.errors import CommandFailed, FormatError, OutcomeUnknown, Unreachable
 from fleetrecover.etcd.etcdctl import EndpointStatus
 from fleetrecover.facts import Proof
-from fleetrecover.runtime import LOOPBACK
 from fleetrecover.survey.reader import NodeReader
 
 
@@ -66,7 +66,7 @@ def read_proof(driver: Driver, reader: NodeReader, ctl: Etcdctl, status: Endpoin
 
 def await_proof(driver: Driver, step: s.Quarantine | s.ProveSeed, copy: BootResult | None = None) -> Proof:
     """Wait until the isolated etcd responds, check its member id and revision, and return the proof."""
-    ctl = Etcdctl(driver.rt(step.node), step.container, LOOPBACK)
+    ctl = isolated_ctl(driver, step.node, step.container)
 
     soon = (ctl.status(), ctl.members(), ctl.hashkv(0), *([copy.written] if copy else []))
     reader = wait(

@@ -16,7 +16,7 @@ from typing import Any
 from fleetrecover import steps as s
 from fleetrecover.apply.bump import bumped_proof, check_content
 from fleetrecover.apply.driver import Driver
-from fleetrecover.apply.instances import launch
+from fleetrecover.apply.isolated_access import launch_isolated
 from fleetrecover.apply.isolation import await_proof
 from fleetrecover.apply.seed_source import WORTH_TRYING, WRITTEN, BootResult, SeedPayload, first_of, local_copy
 from fleetrecover.commands import actions, probes
@@ -154,13 +154,13 @@ def boot(applier: Driver, step: s.BootSeed) -> str:
     applier.rt(step.node).check_no_force(step.spec)
     applier.rt(step.node).check_isolated(step.spec)
     if step.itself:
-        launch(applier, step, step.container, step.spec, before=[*_cleared(applier, step), *step.boot()])
+        launch_isolated(applier, step, step.container, step.spec, before=[*_cleared(applier, step), *step.boot()])
         return step.container
     legacy = applier.heritage.of(applier, step, step.node)
     begin = commands.begin(step.paths, "booted", ("booted",), need=step.need)
     *_, last = pieces = legacy.pieces(step.seed)
     before = [*_cleared(applier, step), begin, *local_copy(step, legacy, pieces, "booted")]
-    launch(applier, step, step.container, step.spec, before=before)
+    launch_isolated(applier, step, step.container, step.spec, before=before)
     segment = posixpath.join(step.paths.at("booted"), last.path)
     applier.heritage.booted = BootResult(step.seed.end, probes.ranges(segment, [(last.filled, WRITTEN)]))
     return step.container

@@ -8,7 +8,7 @@ from functools import partial
 from fleetrecover import steps as s
 from fleetrecover.apply.bump import bump_running, bumped_proof
 from fleetrecover.apply.driver import Driver
-from fleetrecover.apply.instances import launch
+from fleetrecover.apply.isolated_access import launch_isolated
 from fleetrecover.apply.isolation import await_proof
 from fleetrecover.commands import actions, probes
 from fleetrecover.errors import CommandFailed
@@ -39,10 +39,10 @@ def reset_in_isolation(driver: Driver, step: s.Quarantine) -> str:
     rt = driver.rt(step.node)
     remove = rt.remove(step.container, step.paths.run)
     before = [remove, actions.rename_part(step.paths, "work", "booted")]
-    launch(driver, step, step.container, step.spec, before)
+    launch_isolated(driver, step, step.container, step.spec, before)
     proof = await_proof(driver, step)
     if step.bump:
-        boot = partial(launch, driver, step, step.container, step.spec)
+        boot = partial(launch_isolated, driver, step, step.container, step.spec)
         bumped = bump_running(driver, step, step.container, "booted", step.bump, boot)
         proof = bumped_proof(step, await_proof(driver, step), bumped)
     proof = replace(proof, ended=step.ended)

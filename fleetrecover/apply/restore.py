@@ -11,14 +11,15 @@ from fleetrecover import steps as s
 from fleetrecover.apply.bump import bump_running
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import describe_instance, is_ours, remove_ours
+from fleetrecover.apply.isolated_access import grant_root, isolated_ctl
 from fleetrecover.apply.isolation import isolated_answer, read_proof
 from fleetrecover.commands import snapshots as commands
-from fleetrecover.commands.etcdctl import Etcdctl
-from fleetrecover.commands.restore import remove_part, write_note
+from fleetrecover.commands.restore import TRIAL_MOUNT, remove_part, write_note
 from fleetrecover.errors import CommandFailed, FleetRecoverError
+from fleetrecover.etcd.config import variable
 from fleetrecover.facts import Proof
 from fleetrecover.remote import wait_until
-from fleetrecover.runtime import LOOPBACK
+from fleetrecover.runtime import named_by_unit
 
 
 def send_snapshot(
@@ -35,14 +36,15 @@ def send_snapshot(
     return f"{step.size / 1e6:,.1f} MB, SHA-256 checked there"
 
 
-def trial_boot(driver: Driver, step: s.TrialBoot) -> str:
+def trial_boot(driver: Driver, step: s.TrialBoot, *, auth: bool = False) -> str:
     """Restore into a scratch directory, boot it without a network, and record its revision and hash in trial.json."""
     remove_ours(driver, step, step.container)
     driver.act(step, remove_part(step.paths, "trial", "trial.partial"))
     driver.act(step, step.make(driver.rt(step.node)))
 
     def boot() -> None:
-        driver.act(step, step.boot(driver.rt(step.node)), look=lambda: is_ours(driver, step, step.container))
+        action = (_with_root_access(driver, step) if auth else step).boot(driver.rt(step.node))
+        driver.act(step, action, look=lambda: is_ours(driver, step, step.container))
 
     boot()
     proof = ask_trial(driver, step)
@@ -62,9 +64,20 @@ def trial_boot(driver: Driver, step: s.TrialBoot) -> str:
     return f"revision {proof.revision}, hash {proof.hash}, etcd {proof.version}"
 
 
+def _with_root_access(driver: Driver, step: s.TrialBoot) -> s.TrialBoot:
+    """Prepare the trial of a snapshot that has authentication enabled."""
+    on_host = step.paths.at("trial")
+    inside = on_host if named_by_unit(driver.survey.fleet, driver.survey.node(step.node).host) else TRIAL_MOUNT
+    install, flags = grant_root(driver, step.node, step.container, inside, on_host)
+    driver.act(step, install)
+    return replace(
+        step, environment=(*step.environment, *(f"{variable(flag)}={value}" for flag, value in flags.items()))
+    )
+
+
 def ask_trial(driver: Driver, step: s.TrialBoot) -> Proof:
     """Wait until the trial etcd responds and return its proof. If it exits, the error has its last log lines."""
-    ctl = Etcdctl(driver.rt(step.node), step.container, LOOPBACK)
+    ctl = isolated_ctl(driver, step.node, step.container)
 
     wait_until(
         isolated_answer(driver, step.node, step.container, ctl, "etcd does not run on this snapshot"),

@@ -13,7 +13,7 @@ from fleetrecover.commands.codes import NOT_OURS
 from fleetrecover.commands.etcdctl import KEYS_PER_PAGE, NEXT_PAGE, Etcdctl
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.seed import DATABASE, SNAP
-from fleetrecover.commands.shell import join, printf, quote, synced
+from fleetrecover.commands.shell import printf, quote, synced
 from fleetrecover.commands.snapshots import SHA
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.bump import Patch
@@ -59,7 +59,7 @@ def content(ctl: Etcdctl, page: int = KEYS_PER_PAGE) -> Probe[Content]:
 
     Keys with a lease are left out, because leases expire in a booted copy.
     """
-    get = join(ctl.words(["get", "--from-key", "--consistency=s"], timeout=limits.HASH))
+    get = ctl.line(["get", "--from-key", "--consistency=s"], timeout=limits.HASH)
     script = f'{SHA}get() {{ {get} "$@"; }}\nlimit={page}\n{_CONTENT}'
     shown = f"{get} --limit={page} KEY | sha256sum  # all pages\n"
 

@@ -49,6 +49,14 @@ REFUSED = (
 SHADOWED = "shadowed by corresponding command-line flag"
 """What `endpoint health` of etcdctl 3.6.0 ends with wherever an ETCDCTL_* variable is set (etcd-io/etcd#20118)."""
 
+LOGIN = "_etcd_login"
+"""The shell variable that holds `USER:PASSWORD`. The transport defines it (remote/etcd_login.py), and it is not exported."""
+
+DENIED = ("permission denied", "user name is empty", "user not found")
+"""etcd's errors for a client without the required role, without any identity, or with an unknown CN."""
+
+WRONG_PASSWORD = "authentication failed, invalid user ID or password"
+
 LEADERLESS = 3
 """Exit code of `endpoint-status` where the member answers, and has no leader."""
 
@@ -144,7 +152,12 @@ def _let_in(endpoint: str) -> str:
 class Executor(Protocol):
     """Runs a program where an instance of etcd runs: in its network, with its files."""
 
-    def exec(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> tuple[str, ...]:
+    @property
+    def has_login(self) -> bool:
+        """Whether the operator has given an etcd user and password."""
+        ...
+
+    def exec(self, name: str, environment: Sequence[tuple[str, str | None]], words: Sequence[str]) -> tuple[str, ...]:
         """The words that do."""
         ...
 
@@ -164,6 +177,17 @@ class Etcdctl:
     container: str
     endpoint: str
     tls: tuple[str, ...] = ()
+    anonymous: bool = False  # do not log in, even if the operator has given a user
+
+    @property
+    def logs_in(self) -> bool:
+        """Whether etcdctl gets the operator's user and password. A login needs quorum."""
+        return not self.anonymous and self.via.has_login
+
+    @property
+    def _grace(self) -> float:
+        """The seconds that etcdctl may take beyond its command timeout."""
+        return limits.ETCDCTL_MORE + (limits.ETCD_LOGIN if self.logs_in else 0)
 
     @property
     def environment(self) -> list[tuple[str, str]]:
@@ -177,20 +201,34 @@ class Etcdctl:
 
     def words(self, words: Sequence[str], *, timeout: float = limits.ETCDCTL, json: bool = True) -> tuple[str, ...]:
         """Return the whole argv."""
-        return self.via.exec(self.container, self.environment, _argv(words, timeout, json=json))
+        # The login is inherited by name. An ETCDCTL_PASSWORD of the container's own would override its password.
+        login = [("ETCDCTL_USER", None), ("ETCDCTL_PASSWORD", "")] if self.logs_in else []
+        return self.via.exec(
+            self.container, [*self.environment, *login], _argv(words, timeout, json=json, login=self.logs_in)
+        )
+
+    def line(
+        self, words: Sequence[str], *, timeout: float = limits.ETCDCTL, json: bool = True, under: Sequence[str] = ()
+    ) -> str:
+        """Return the shell command, with the login in its environment. `under` is a program that runs it, such as timeout."""
+        login = f'ETCDCTL_USER="${LOGIN}" ' if self.logs_in else ""
+        return login + join([*under, *self.words(words, timeout=timeout, json=json)])
 
     def question(
         self, name: str, words: Sequence[str], *, timeout: float = limits.ETCDCTL, json: bool = True
     ) -> Command:
         """Return a command that only asks; the node ends it some seconds after etcdctl's own limit."""
-        script = self.via.ask(self.container, self.environment, _argv(words, timeout, json=json))
-        shown = join(self.words(words, timeout=timeout, json=json)) + "\n"
-        return Command(name, script.rstrip("\n") + "\n", timeout=timeout + limits.ETCDCTL_MORE, shown=shown)
+        shown = self.line(words, timeout=timeout, json=json) + "\n"
+        # The faster way of asking passes variables on a command line, where a password must not be.
+        script = (
+            shown if self.logs_in else self.via.ask(self.container, self.environment, _argv(words, timeout, json=json))
+        )
+        return Command(name, script.rstrip("\n") + "\n", timeout=timeout + self._grace, shown=shown)
 
     def change(self, name: str, words: Sequence[str], *, json: bool = True) -> Command:
         """Return a command that changes the membership, tried again while it is refused for a reason that passes."""
-        script = join(self.words(words, timeout=limits.MEMBER_CHANGE, json=json)) + "\n"
-        change = Command(name, script, timeout=limits.MEMBER_CHANGE + limits.ETCDCTL_MORE)
+        script = self.line(words, timeout=limits.MEMBER_CHANGE, json=json) + "\n"
+        change = Command(name, script, timeout=limits.MEMBER_CHANGE + self._grace)
         return insisting(change, passing=REFUSED)
 
     def status(self, timeout: float = limits.STATUS, *, insist: bool = False) -> Probe[answers.EndpointStatus]:
@@ -201,16 +239,31 @@ class Etcdctl:
         that is just what is waited for. Only with a leader is the exit code 0, so that what needs one can be asked after it in
         one go.
         """
-        asked = self.question("endpoint-status", ["endpoint", "status"], timeout=timeout)
+        asked = self._status_question(timeout)
         first = f"said=$({asked.script.strip()}) || exit 1\n"
         if not insist:
-            soon = self.question("endpoint-status", ["endpoint", "status"], timeout=limits.LET_IN)
+            soon = self._status_question(limits.LET_IN)
             first = f"said=$({soon.script.strip()}) || {{\n  {_let_in(self.endpoint)} || exit 1\n  {first}}}\n"
         script = (
             f"{first}printf '%s\\n' \"$said\"\ncase $said in *'\"leader\":'[1-9]*) ;; *) exit {LEADERLESS} ;; esac\n"
         )
         command = replace(asked, script=script, shown=asked.display, ok_codes=(0, LEADERLESS))
         return Probe(insisting(command) if insist else command, lambda r: answers.parse_endpoint_status(r.text)[0])
+
+    def _status_question(self, timeout: float) -> Command:
+        """Ask without logging in, which would need quorum. Log in only if etcd demands it, as it does from 3.6."""
+        plain, as_user = (
+            ctl.question("endpoint-status", ["endpoint", "status"], timeout=timeout)
+            for ctl in (replace(self, anonymous=True), self)
+        )
+        if not self.logs_in:
+            return plain
+        script = (
+            f"{{ denied=$({{ {plain.script}}} 2>&1 >&7); }} 7>&1 && exit 0\n"
+            f"case $denied in ({'|'.join(f'*{quote(text)}*' for text in DENIED)}) {as_user.script};;\n"
+            """(*) printf '%s\\n' "$denied" >&2; exit 1 ;; esac\n"""
+        )
+        return replace(plain, script=script, timeout=as_user.timeout)
 
     def health(self, timeout: float = limits.STATUS, *, insist: bool = False) -> Probe[bool]:
         """Whether a linearizable read succeeds: quorum stands behind this member."""
@@ -261,9 +314,9 @@ class Etcdctl:
 
         It covers names, values, revisions and leases, but not the history, so it cannot be compared with etcd's own hash.
         """
-        get = self.words(["get", "--from-key", "--consistency=s"], timeout=limits.HASH)
-        script = f'get() {{ {join(get)} "$@"; }}\nrev={revision} limit={page}\n{_HASH_KEYS}'
-        shown = f"{join(get)} --rev={revision} --limit={page} KEY | sha256sum  # for each page\n"
+        get = self.line(["get", "--from-key", "--consistency=s"], timeout=limits.HASH)
+        script = f'get() {{ {get} "$@"; }}\nrev={revision} limit={page}\n{_HASH_KEYS}'
+        shown = f"{get} --rev={revision} --limit={page} KEY | sha256sum  # for each page\n"
         command = Command("hashkv", script, timeout=limits.HASH_KEYS, shown=shown)
         return Probe(command, lambda r: answers.parse_endpoint_hashkv(r.text)[0])
 
@@ -283,13 +336,13 @@ class Etcdctl:
         It needs no quorum and reads no values. An argument cannot hold a NUL, so the page may begin before `start`.
         """
         words = ["get", "--from-key", "--keys-only", "--consistency=s", f"--limit={KEY_PAGE}", f"--rev={revision}"]
-        get, first = join(self.words(words, timeout=limits.COUNT)), printf(start.partition(b"\0")[0])
+        get, first = self.line(words, timeout=limits.COUNT), printf(start.partition(b"\0")[0])
 
         def parse(result: Result) -> tuple[int, list[tuple[bytes, int]]]:
             page = answers.parse_get(result.text)
             return page.header.revision, list(zip(map(b64decode, page.keys), page.mod_revisions, strict=True))
 
-        timeout = limits.COUNT + limits.ETCDCTL_MORE
+        timeout = limits.COUNT + self._grace
         return Probe(Command("key-page", f'{get} -- "$({first})"\n', timeout=timeout, shown=f"{get} KEY\n"), parse)
 
     def add(self, name: str, peer_urls: Sequence[str], *, learner: bool) -> Action:
@@ -333,10 +386,11 @@ def settings(endpoint: str, tls: Sequence[str]) -> list[str]:
     return [f"{key}={quote(value)}" for key, value in (("ETCDCTL_API", "3"), ("ETCDCTL_ENDPOINTS", endpoint), *files)]
 
 
-def _argv(words: Sequence[str], timeout: float, *, json: bool) -> tuple[str, ...]:
+def _argv(words: Sequence[str], timeout: float, *, json: bool, login: bool = False) -> tuple[str, ...]:
     """etcdctl and its words, with limits of its own."""
     told = ("-w", "json") if json else ()
-    return ("etcdctl", f"--dial-timeout={min(limits.DIAL, timeout)}s", f"--command-timeout={timeout}s", *words, *told)
+    dial = limits.ETCD_LOGIN if login else min(limits.DIAL, timeout)  # etcdctl logs in as part of dialling
+    return ("etcdctl", f"--dial-timeout={dial}s", f"--command-timeout={timeout}s", *words, *told)
 
 
 def _says_healthy(result: Result) -> bool:

@@ -17,6 +17,7 @@ from fleetrecover.commands.shell import join, quote, write_file
 from fleetrecover.commands.snapshots import SYNC
 from fleetrecover.commands.space import unless_free
 from fleetrecover.errors import FormatError
+from fleetrecover.etcd.config import variable
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
 from fleetrecover.model import Command, Result
 from fleetrecover.util.parsing import load_json
@@ -140,9 +141,16 @@ def restore_into(
     )
 
 
-def trial_flags(data: str) -> tuple[str, ...]:
-    """The flags of an etcd that serves restored data on its loopback, for a look."""
-    return (
+TRIAL_MOUNT = "/trial"
+"""Where the trial's container sees its data."""
+
+
+def trial_flags(data: str, environment: Sequence[str] = ()) -> tuple[str, ...]:
+    """Return the flags of an etcd that serves restored data on its loopback.
+
+    A flag that `environment` sets is left out, because etcd refuses to have both.
+    """
+    flags = (
         "--name=trial",
         f"--data-dir={data}",
         "--listen-client-urls=http://127.0.0.1:2379",
@@ -153,6 +161,8 @@ def trial_flags(data: str) -> tuple[str, ...]:
         "--heartbeat-interval=20",
         "--election-timeout=200",
     )
+    given = {entry.partition("=")[0] for entry in environment}
+    return tuple(flag for flag in flags if variable(flag[2:].partition("=")[0]) not in given)
 
 
 def boot_proof(cli: str, image: str, paths: RunPaths, container: str, environment: Sequence[str]) -> Action:
@@ -170,11 +180,11 @@ def boot_proof(cli: str, image: str, paths: RunPaths, container: str, environmen
         *(f"--label={key}={value}" for key, value in labels.items()),
         *(f"--env={entry}" for entry in environment),
         "-v",
-        f"{paths.at('trial')}:/trial",
+        f"{paths.at('trial')}:{TRIAL_MOUNT}",
         "--entrypoint",
         "etcd",
         image,
-        *trial_flags("/trial"),
+        *trial_flags(TRIAL_MOUNT, environment),
     ]
     return snapshot_action(
         "boot-trial", [f"{join(words)} >/dev/null"], timeout=limits.CONTAINER, undo="the container is removed"

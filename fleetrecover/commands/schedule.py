@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from fleetrecover import limits
 from fleetrecover.commands.base import Action, Probe, snapshot_action
-from fleetrecover.commands.etcdctl import Etcdctl
+from fleetrecover.commands.etcdctl import LOGIN, Etcdctl
 from fleetrecover.commands.restore import ON_HOST
 from fleetrecover.commands.shell import join, quote, write_file
 from fleetrecover.commands.space import free_kib
@@ -48,6 +48,11 @@ class SchedulePaths:
     def members(self) -> str:
         """The members' definitions, which the script copies next to each snapshot."""
         return posixpath.join(self.home, "members.json")
+
+    @property
+    def login(self) -> str:
+        """etcd's user and password for the script, if it needs them."""
+        return posixpath.join(self.home, "login")
 
     @property
     def pid(self) -> str:
@@ -207,7 +212,8 @@ def schedule_script(
     files = ctl.tls or ("", "", "")
     environment = [f"ETCDCTL_ENDPOINTS={ctl.endpoint}", "ETCDCTL_API=3"]
     environment += [f"ETCDCTL_{name}={path}" for name, path in zip(("CACERT", "CERT", "KEY"), files, strict=True)]
-    given = join([word for entry in environment for word in ("-e", entry)])
+    inherited = ["ETCDCTL_USER", "ETCDCTL_PASSWORD="] if ctl.logs_in else []
+    given = join([word for entry in (*environment, *inherited) for word in ("-e", entry)])
     if cli == ON_HOST:
         # an empty variable is no option that was not given
         means = join(["env", *(entry for entry in environment if not entry.endswith("=")), "etcdctl"])
@@ -224,7 +230,9 @@ def schedule_script(
         "@INSIDE@": quote(inside),
         "@ONHOST@": quote(on_host),
         "@PREFIX@": quote(PREFIX),
-        "@CTL@": means,
+        "@CTL@": f'ETCDCTL_USER=$(cat "$home/login") {means} --dial-timeout={limits.ETCD_LOGIN:g}s'
+        if ctl.logs_in
+        else means,
         "@MEMBERS@": _MEMBERS,
         "@IMAGE@": "true" if cli == ON_HOST else '"$cli" inspect --type container -f "{{.Config.Image}}" "$container"',
         "@TICK@": str(max(1, min(60, wanted.every))),
@@ -248,13 +256,17 @@ def systemd_units(paths: SchedulePaths, tick: int) -> Mapping[str, str]:
     }
 
 
-def install_schedule(paths: SchedulePaths, script: str, means: str, tick: int, members: bytes = b"") -> Action:
+def install_schedule(
+    paths: SchedulePaths, script: str, means: str, tick: int, members: bytes = b"", login: bool = False
+) -> Action:
     """Put the script on the node and have it run: every minute it looks whether it is due, which survives any reboot."""
     lines = [
         f"mkdir -p {quote(paths.home)} {quote(paths.snapshots)}",
         f"chmod 700 {quote(paths.home)}",
         write_file(paths.script, script.encode(), 0o700),
         *([write_file(paths.members, members, 0o600)] if members else []),
+        f"rm -f {quote(paths.login)}",
+        *([f"""(umask 077; printf '%s' "${LOGIN}" > {quote(paths.login)})"""] if login else []),
         # whoever gives it again has seen what there is
         f"if [ -f {quote(paths.state)} ]; then sed -i /^most=/d {quote(paths.state)}; fi",
         *_remove_means(paths),
@@ -294,7 +306,7 @@ def _remove_means(paths: SchedulePaths) -> list[str]:
 
 def remove_schedule(paths: SchedulePaths) -> Action:
     """Take the schedule away. The snapshots stay."""
-    lines = [*_remove_means(paths), f"rm -f {quote(paths.script)} {quote(paths.members)}"]
+    lines = [*_remove_means(paths), f"rm -f {quote(paths.script)} {quote(paths.members)} {quote(paths.login)}"]
     return snapshot_action(
         "remove-schedule", lines, undo="snapshot schedule", shown=f"remove {paths.script} and what runs it"
     )

@@ -16,7 +16,7 @@ from fleetrecover.commands.base import Action, Probe, snapshot_action
 from fleetrecover.commands.codes import DIFFERS, NAME_TAKEN, NO_SPACE, OCCUPIED
 from fleetrecover.commands.environment import WHO
 from fleetrecover.commands.etcdctl import Etcdctl
-from fleetrecover.commands.shell import join, quote
+from fleetrecover.commands.shell import quote
 from fleetrecover.commands.space import free_kib, kib_for, unless_free
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.snapshot import TRAILER, has_trailer
@@ -206,17 +206,18 @@ def save_in_data_dir(ctl: Etcdctl, inside: str, on_host: str, work: str, *, need
     RKE's container sees only its data directory and /etc/kubernetes. `inside` and `on_host` are the same file; etcd
     leaves what it does not know in its directory alone. `need` is the database's size: it is there twice for a moment.
     """
-    save = join(ctl.words(["snapshot", "save", inside], timeout=_seconds(need), json=False))
-    return _save(
-        f"timeout -k 5 {_seconds(need)} {save} >/dev/null", on_host, work, need=need, source=f"mv {quote(on_host)}"
-    )
+    return _save(_save_line(ctl, inside, need), on_host, work, need=need, source=f"mv {quote(on_host)}")
 
 
 def save_by_copy(cli: str, ctl: Etcdctl, inside: str, work: str, *, need: int) -> Action:
     """The same for a container whose data directory is not on the host: the file comes out with `CLI cp`."""
-    save = join(ctl.words(["snapshot", "save", inside], timeout=_seconds(need), json=False))
     copy = f"{quote(cli)} cp {quote(f'{ctl.container}:{inside}')}"
-    return _save(f"timeout -k 5 {_seconds(need)} {save} >/dev/null", "", work, need=need, source=copy)
+    return _save(_save_line(ctl, inside, need), "", work, need=need, source=copy)
+
+
+def _save_line(ctl: Etcdctl, inside: str, need: int) -> str:
+    limit = ("timeout", "-k", "5", str(_seconds(need)))
+    return ctl.line(["snapshot", "save", inside], timeout=_seconds(need), json=False, under=limit) + " >/dev/null"
 
 
 def _seconds(need: int) -> int:

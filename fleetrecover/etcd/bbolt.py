@@ -110,6 +110,7 @@ class DbFacts:
     keys: int | None = None
     stable: bool = True
     downgrade: str = ""
+    admins: tuple[str, ...] = ()  # the users with the root role, if authentication is enabled
 
     @property
     def version(self) -> str:
@@ -428,7 +429,7 @@ def together(plans: Sequence[Plan[Any]]) -> Plan[list[Any]]:
 # etcd's facts
 
 
-_SMALL = ("meta", "cluster", "members", "members_removed", "alarm", "auth")
+_SMALL = ("meta", "cluster", "members", "members_removed", "alarm", "auth", "authUsers")
 
 
 def facts_plan(source: str = "db", size: int | None = None) -> Plan[DbFacts]:
@@ -563,7 +564,7 @@ def _revision(value: bytes | None, what: str, source: str) -> int | None:
 def _facts(
     meta: MetaPage, source: str, found: dict[str, dict[bytes, bytes]], last_key: bytes | None, buckets: tuple[str, ...]
 ) -> DbFacts:
-    kept = found.get("meta", {})
+    kept, auth = found.get("meta", {}), found.get("auth", {}).get(b"authEnabled") == b"\x01"
     cluster = found.get("cluster", {})
     last = _revision(last_key, "the last key", source)
     finished = _revision(kept.get(b"finishedCompactRev"), "finishedCompactRev", source)
@@ -584,9 +585,19 @@ def _facts(
         cluster_version=protobuf.text(cluster.get(b"clusterVersion", b""), source=source),
         storage_version=protobuf.text(kept.get(b"storageVersion", b""), source=source),
         alarms=tuple(_alarm(key, source) for key in found.get("alarm", {})),
-        auth_enabled=found.get("auth", {}).get(b"authEnabled") == b"\x01",
+        auth_enabled=auth,
         buckets=buckets,
         downgrade=_downgrade(cluster.get(b"downgrade"), source),
+        admins=_admins(found.get("authUsers", {}), source) if auth else (),
+    )
+
+
+def _admins(users: dict[bytes, bytes], source: str) -> tuple[str, ...]:
+    """Return the users with the root role. In authpb.User, field 3 is a role; field 2, the password's hash, is not kept."""
+    return tuple(
+        name.decode("utf-8", "replace")
+        for name, user in users.items()
+        if any(field.number == 3 and field.data == b"root" for field in protobuf.fields(user, source=source))
     )
 
 

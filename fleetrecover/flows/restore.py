@@ -21,8 +21,9 @@ from fleetrecover import steps as s
 from fleetrecover.apply.driver import REFUSALS, Driver
 from fleetrecover.apply.events import Events
 from fleetrecover.apply.handlers import RESTORE
-from fleetrecover.apply.restore import send_snapshot
+from fleetrecover.apply.restore import send_snapshot, trial_boot
 from fleetrecover.apply.start import let_go
+from fleetrecover.cluster.authentication import missing_rights
 from fleetrecover.cluster.declared_dead import resolved
 from fleetrecover.cluster.instances import own_of
 from fleetrecover.cluster.losses import Losses
@@ -36,6 +37,7 @@ from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.restore import RestoreState, RestoreTool, restore_state
 from fleetrecover.diagnosis.advice import on_host, refuse_without_rights
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
 from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
 from fleetrecover.diagnosis.verification import Expectation, Verification, expectation
 from fleetrecover.errors import (
@@ -70,6 +72,7 @@ from fleetrecover.snapshots.listing import bucket_problem, hosts_by_name, list_s
 from fleetrecover.snapshots.store import obtain, obtain_local
 from fleetrecover.snapshots.transfer import Obtained, Progress, silent
 from fleetrecover.survey.collect import take_survey
+from fleetrecover.survey.etcd_users import etcd_users, own_definitions
 from fleetrecover.survey.reader import NodeReader, ReadCache
 from fleetrecover.survey.verify import verify
 from fleetrecover.util.clock import now
@@ -250,10 +253,21 @@ class _Looker:
         """Make the restore plan for a survey. Raises Refused, Undetermined."""
         if situation.definitions:
             check_ready(survey, self.means.transport, situation.definitions)
+        self.check_rights(survey, situation)
         tools, givers = self.tools(survey, situation)
         situation = replace(situation, tools=tools, givers=givers)
         tool = f"fleetrecover {__version__}"
         return r.make_restore_plan(survey, situation, run=run, token=token, started=now(), tool=tool)
+
+    def check_rights(self, survey: Survey, situation: RestoreInputs) -> None:
+        """Raise Refused if the snapshot has authentication enabled and we could not verify the restored cluster."""
+        if self.file is None or not self.file.content.auth:
+            return
+        definitions = own_definitions(survey) | {host: made for host, (made, _) in situation.definitions.items()}
+        users = etcd_users(survey.fleet, self.means.transport, definitions)
+        if problem := missing_rights(survey.fleet, self.file.content.admins, users):
+            message = f"the snapshot has etcd's authentication enabled, and {problem}; nothing was changed"
+            raise Refused(message, hint=AUTH_ENABLED.advice)
 
     def states(self, survey: Survey, run: str) -> dict[str, RestoreState]:
         nodes = [node for node in survey.nodes if node.accessible]
@@ -442,6 +456,7 @@ class _Run:
 
     def applier(self, survey: Survey) -> Driver:
         file = self.looker.file.path if self.looker.file is not None else None
+        auth = self.looker.file is not None and self.looker.file.content.auth
         send = partial(send_snapshot, file=file, progress=self.means.progress)
         return Driver(
             survey,
@@ -452,7 +467,7 @@ class _Run:
             self.means.sleep,
             self.means.clock,
             self.outcomes,
-            handlers={**RESTORE, s.SendSnapshot: send},
+            handlers={**RESTORE, s.SendSnapshot: send, s.TrialBoot: partial(trial_boot, auth=auth)},
             refusals={**REFUSALS, **commands.REFUSALS},
         )
 

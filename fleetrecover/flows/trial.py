@@ -17,12 +17,11 @@ from fleetrecover import steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.events import Events
 from fleetrecover.apply.handlers import RECOVER
-from fleetrecover.apply.instances import launch
+from fleetrecover.apply.isolated_access import isolated_ctl, launch_isolated
 from fleetrecover.apply.isolation import await_proof
 from fleetrecover.cluster.instances import own_name, own_of
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.commands import actions, probes
-from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.commands.trial import TRIAL_PREFIX, copy_for_trial
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
@@ -32,7 +31,6 @@ from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.flows.session import hold_nodes, recorded
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import fan_out
-from fleetrecover.runtime import LOOPBACK
 from fleetrecover.survey.wal import read_remote_log
 
 
@@ -141,9 +139,9 @@ def _boot(applier: Driver, node: NodeFacts, step: s.Step) -> tuple[int, int, int
     wal = posixpath.join(copy, "member", "wal") if step.paths.wal else None
     spec = rt.quarantined(own.spec, name=name, data=copy, wal=wal, run=step.paths.run)
     rt.check_quarantine(spec)
-    launch(applier, step, name, spec)
+    launch_isolated(applier, step, name, spec)
     revision = node.db.revision if node.db is not None else 0
     quarantine = s.Quarantine(step.node, step.paths, step.data, spec, name, log.node_id, revision)
     proof = await_proof(applier, quarantine)
-    keys = applier.read(node.name, Etcdctl(rt, name, LOOPBACK).key_count())
+    keys = applier.read(node.name, isolated_ctl(applier, node.name, name).key_count())
     return proof.revision, keys, proof.hash, proof.compact_revision

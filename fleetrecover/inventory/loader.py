@@ -82,7 +82,13 @@ def find(path: Path | None) -> Path:
 def load_fleet(path: Path | None = None) -> Fleet:
     """Read the inventory that `find` finds. InputError if anything in it is wrong."""
     path = find(path)
-    return parse_fleet(read_text(path, bounds.INVENTORY_FILE), path)
+    return _with_etcd_user(parse_fleet(read_text(path, bounds.INVENTORY_FILE), path))
+
+
+def _with_etcd_user(fleet: Fleet) -> Fleet:
+    """Default `[etcd] user` to the name in $ETCDCTL_USER, or to root if only a password file is set."""
+    user = fleet.etcd.user or os.environ.get("ETCDCTL_USER", "").partition(":")[0]
+    return replace(fleet, etcd=replace(fleet.etcd, user=user or ("root" if fleet.etcd.password_file else None)))
 
 
 def parse_fleet(text: str, source: Path) -> Fleet:
@@ -314,6 +320,8 @@ class _Table:
             raise self.error(
                 key, f"is {value:g}", "give the seconds to wait for a connection: more than 0, at most 3600"
             )
+        if key == "user" and ":" in value:  # the rest may be a password, so it is not quoted
+            raise self.error(key, "is not a login name: it contains a colon", "give the login name alone")
         if key == "user" and (value.startswith("-") or re.search(r"[\s@:]", value) or invisible(value)):
             raise self.error(key, f"is {value!r}, which is not a login name", "give the login name alone")
         if key in CHOICES and value not in CHOICES[key]:

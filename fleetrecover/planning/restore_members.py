@@ -169,4 +169,6 @@ def add_notes(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts], b
     if is_from_other_cluster(ctx.survey, job.inputs):
         ctx.notes.append("the snapshot is of ANOTHER CLUSTER; what is here is replaced by it")
     if job.inputs.chosen.auth:
-        ctx.notes.append("authentication is on in this snapshot: checks that ask etcd need a user and may fail")
+        ctx.notes.append(
+            "authentication is on in this snapshot: users, roles and passwords are restored as they were then"
+        )

@@ -82,7 +82,7 @@ class Redactor:
         words = {name for name in _names(survey) if name and name.lower() not in COMMON and not is_address(name)}
         machines = {text for node in survey.nodes for text in (node.machine, node.boot) if text}
         names = _numbered(words, "node") | _numbered(machines, "machine") | _numbered(_registries(survey), "registry")
-        names |= _numbered(_users(survey.fleet) - words, "user")
+        names |= _numbered((_users(survey.fleet) | _etcd_users(survey)) - words, "user")
         if survey.fleet.cluster.lower() not in COMMON and survey.fleet.cluster not in names:
             names[survey.fleet.cluster] = "cluster"
         found = {each for text in texts((survey, more)) for each in _addresses(text)}
@@ -112,7 +112,12 @@ class Redactor:
 def redacted(survey: Survey, redactor: Redactor) -> Survey:
     """Return the survey in a form that can be shared."""
     fleet = replace(
-        survey.fleet, source=None, s3=None, ssh=_no_keys(survey.fleet.ssh), hosts=tuple(map(_bare, survey.fleet.hosts))
+        survey.fleet,
+        source=None,
+        s3=None,
+        etcd=replace(survey.fleet.etcd, password_file=None),
+        ssh=_no_keys(survey.fleet.ssh),
+        hosts=tuple(map(_bare, survey.fleet.hosts)),
     )
     bare: Survey = replace(survey, fleet=fleet, nodes=tuple(map(_without_subjects, survey.nodes)))
     made: Survey = changed(bare, redactor)
@@ -210,8 +215,13 @@ def _hosts_of(urls: Iterable[str]) -> Iterator[str]:
             yield ""
 
 
+def _etcd_users(survey: Survey) -> set[str]:
+    found = {name for node in survey.nodes for name in (node.etcd_user, *(node.db.admins if node.db else ()))}
+    return {name for name in found if name and name.lower() not in COMMON}
+
+
 def _users(fleet: Fleet) -> set[str]:
-    found = {fleet.ssh.user, *(host.user for host in fleet.hosts)}
+    found = {fleet.ssh.user, fleet.etcd.user, *(host.user for host in fleet.hosts)}
     return {user for user in found if user and user.lower() not in COMMON}
 
 

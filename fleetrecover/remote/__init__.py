@@ -51,6 +51,15 @@ def open_transport(fleet: Fleet, asked: Iterable[Host] = ()) -> Transport:
 
     The first are made at once to those that are `asked` soon: that takes as long as the rest of the program to be imported.
     """
+    if fleet.etcd.user:
+        from fleetrecover.remote.etcd_login import LoginTransport, read_password  # noqa: PLC0415 - rarely needed
+
+        password = read_password(fleet.etcd)  # first, so that its prompt does not mix with one for an SSH key
+        return LoginTransport(_ssh_transport(fleet, asked), fleet.etcd.user, password)
+    return _ssh_transport(fleet, asked)
+
+
+def _ssh_transport(fleet: Fleet, asked: Iterable[Host]) -> Transport:
     if fleet.ssh.client == "openssh":
         from fleetrecover.remote.openssh import OpenSshTransport  # noqa: PLC0415 - one of the two is loaded
 

@@ -377,8 +377,13 @@ class Instances(Protocol):
         """Return a probe for an instance's last log lines."""
         ...
 
-    def exec(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> tuple[str, ...]:
-        """Return the arguments that run a program with an instance's network and files."""
+    @property
+    def has_login(self) -> bool:
+        """Whether the operator has given an etcd user and password."""
+        ...
+
+    def exec(self, name: str, environment: Sequence[tuple[str, str | None]], words: Sequence[str]) -> tuple[str, ...]:
+        """Return the argv that runs a program with the instance's network and files. A None variable is inherited."""
         ...
 
     def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> str:

@@ -128,6 +128,7 @@ class Containers(ContainerDefinitions):
     """Docker or Podman, selected by `cli`, the name or path of its tool. A definition is a `ContainerSpec`."""
 
     cli: str = "docker"
+    has_login: bool = False
 
     @property
     def name(self) -> str:
@@ -207,9 +208,9 @@ class Containers(ContainerDefinitions):
 
     # --- etcdctl ---
 
-    def exec(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> tuple[str, ...]:
+    def exec(self, name: str, environment: Sequence[tuple[str, str | None]], words: Sequence[str]) -> tuple[str, ...]:
         """Return the arguments that run a program in the container. The image needs no shell."""
-        given = (word for key, value in environment for word in ("-e", f"{key}={value}"))
+        given = (word for key, value in environment for word in ("-e", key if value is None else f"{key}={value}"))
         return (self.cli, "exec", *given, name, *words)
 
     def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> str:

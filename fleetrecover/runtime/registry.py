@@ -15,15 +15,17 @@ def _containers(fleet: Fleet, host: Host | None) -> Runtime:
     kind = kind_of(fleet, host)
     if kind not in KINDS or kind == fleet.etcd.runtime:
         # `[etcd] cli` applies only to the cluster-wide runtime.
-        return Containers("podman" if kind == "podman" and fleet.etcd.cli == "docker" else fleet.etcd.cli)
-    return Containers(kind)
+        return Containers(
+            "podman" if kind == "podman" and fleet.etcd.cli == "docker" else fleet.etcd.cli, bool(fleet.etcd.user)
+        )
+    return Containers(kind, bool(fleet.etcd.user))
 
 
 KINDS: dict[str, Callable[[Fleet, Host | None], Runtime]] = {
     "docker": _containers,
     "podman": _containers,
-    "static-pod": lambda *_: StaticPods(),
-    "systemd": lambda *_: Systemd(),
+    "static-pod": lambda fleet, _: StaticPods(has_login=bool(fleet.etcd.user)),
+    "systemd": lambda fleet, _: Systemd(has_login=bool(fleet.etcd.user)),
 }
 """The supported runtimes by inventory name. Each factory takes a host, or None for the cluster's default."""
 

@@ -130,6 +130,7 @@ class StaticPods(ContainerDefinitions):
 
     cli: str = "ctr"
     name: str = "static-pod"
+    has_login: bool = False
 
     @property
     def hand(self) -> PodManualCommands:
@@ -197,9 +198,9 @@ class StaticPods(ContainerDefinitions):
         """Probe an instance's last log lines."""
         return pods.logs(name, lines)
 
-    def exec(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> tuple[str, ...]:
+    def exec(self, name: str, environment: Sequence[tuple[str, str | None]], words: Sequence[str]) -> tuple[str, ...]:
         """Return the arguments that run a program with an instance's files and network."""
-        return pods.inside(name, environment, words)
+        return pods.inside(name, [(key, value) for key, value in environment if value is not None], words)
 
     def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> str:
         """Return `exec` as a script."""

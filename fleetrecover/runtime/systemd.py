@@ -131,6 +131,8 @@ class ServiceManualCommands:
 class Systemd(ServiceDefinitions):
     """The systemd runtime. A definition is a `UnitSpec`, and an image is a binary's path with its version."""
 
+    has_login: bool = False
+
     @property
     def name(self) -> str:
         """The runtime's name in the inventory."""
@@ -242,7 +244,7 @@ class Systemd(ServiceDefinitions):
 
     # --- etcdctl ---
 
-    def exec(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> tuple[str, ...]:
+    def exec(self, name: str, environment: Sequence[tuple[str, str | None]], words: Sequence[str]) -> tuple[str, ...]:
         """Return the arguments that run a host binary. Empty variables are omitted, because etcdctl would apply them."""
         if name == "…":  # the placeholder in a displayed plan; no instance has this name
             return tuple(words)
@@ -369,7 +371,7 @@ class Systemd(ServiceDefinitions):
     def boot_proof(self, image: str, paths: RunPaths, name: str, environment: Sequence[str]) -> Action:
         """Boot the restored trial data with only a loopback interface."""
         program = re.sub(r":v[0-9.]+$", "", image)
-        argv = (program, *trial_flags(paths.at("trial")))
+        argv = (program, *trial_flags(paths.at("trial"), environment))
         env = tuple(sorted((key, value) for key, _, value in (entry.partition("=") for entry in environment)))
         spec = UnitSpec(name, argv, env, isolated=True, run=paths.run, role=Role.QUARANTINE.value)
         return self.launch(spec, name)

@@ -8,14 +8,16 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 
 from fleetrecover._compat import keep_old_names
 from fleetrecover.apply.events import Events
 from fleetrecover.commands import snapshots as commands
+from fleetrecover.commands.etcdctl import DENIED
 from fleetrecover.diagnosis.advice import refuse_without_rights
+from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
 from fleetrecover.errors import (
     CommandFailed,
     FormatError,
@@ -156,7 +158,7 @@ def take(fleet: Fleet, transport: Transport, node: NodeFacts, name: str, target:
     container = running_container(fleet, node)
     if container is None or node.status is None:
         raise Refused(f"{node.name}: its etcd does not run")
-    ctl = runtime_of(fleet, node.host).ctl(container)
+    ctl = replace(runtime_of(fleet, node.host).ctl(container), anonymous=not node.healthy)  # a login needs quorum
     work = posixpath.join(fleet.etcd.snapshots, f".fleetrecover-{name}")
     need = node.status.db_size
     if container.config is not None and container.config.data_dir and container.data_path:
@@ -169,6 +171,13 @@ def take(fleet: Fleet, transport: Transport, node: NodeFacts, name: str, target:
     if not result.ok:
         why = commands.REFUSALS.get(result.exit_code, "")
         said = "; ".join(part for part in (why, result.error_text[-300:]) if part)
+        if any(f"etcdserver: {text}" in result.error_text or f"auth: {text}" in result.error_text for text in DENIED):
+            raise Refused(
+                f"{node.name}: etcd has authentication enabled, and denied the snapshot; nothing was changed",
+                hint=AUTH_ENABLED.advice
+                if node.healthy
+                else "a login needs quorum, so run `fleetrecover recover` first",
+            )
         raise CommandFailed(node.name, f"snapshot save: {said}", exit_code=result.exit_code)
     try:
         reader = NodeReader(node.host, transport)

@@ -68,6 +68,8 @@ def schedule(fleet: Fleet, transport: Transport, events: Events, wanted: Schedul
                 f"{name} runs neither systemd nor cron: a loop was started there, which ends at its next reboot; "
                 "then run `fleetrecover snapshot schedule` again"
             )
+    if fleet.etcd.user:
+        events.note(f"the password of etcd user {fleet.etcd.user} is stored on each node in {paths.login} (mode 0600)")
     rows = status(fleet, transport)
     for row in rows:
         if row.rolling is not None and row.rolling.running:
@@ -96,7 +98,7 @@ def install(
     ctl = rt.ctl(own)
     script = rt.schedule_script(ctl, own.given_name, inside, outside, paths, wanted)
     means = NodeReader(node.host, transport).read(rt.scheduler())
-    action = install_schedule(paths, script, means, wanted.every, members)
+    action = install_schedule(paths, script, means, wanted.every, members, ctl.logs_in)
     _run(transport, node.host, action)
     return means
 

@@ -61,6 +61,7 @@ class Content:
     notes: tuple[str, ...] = ()
     members: tuple[Member, ...] = ()
     index: int = 0
+    admins: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -129,6 +130,7 @@ def look_inside(path: Path, name: str, plain: Path, *, count_keys: bool = True) 
         notes=unpacked.notes,
         members=db.members,
         index=db.consistent_index,
+        admins=db.admins,
     )
 
 

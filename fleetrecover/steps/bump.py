@@ -75,7 +75,7 @@ class BumpSeed(Step):
     def explain(self, rt: Runtime) -> Explained:
         remove = rt.remove(self.container, self.paths.run).command.display
         commands = (
-            bump.content(Etcdctl(rt, self.container, LOOPBACK)).command.display.strip(),
+            bump.content(Etcdctl(rt, self.container, LOOPBACK, anonymous=True)).command.display.strip(),
             remove,
             self.begin().command.display,
             f"copy {self.kept.at(self.part)} to {self.paths.at('booted')}, with commit index {self.seed.end}",

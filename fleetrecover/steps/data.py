@@ -24,7 +24,7 @@ def quarantine_removed(step: Step, rt: Runtime, names: Iterable[str]) -> tuple[A
 
 def bump_in_place(step: Step, rt: Runtime, container: str, part: str, boot: str) -> tuple[str, ...]:
     """Return the commands that raise the revision of a booted copy, as a plan shows them. `boot` starts it again."""
-    content = bump.content(Etcdctl(rt, container, LOOPBACK)).command.display.strip()
+    content = bump.content(Etcdctl(rt, container, LOOPBACK, anonymous=True)).command.display.strip()
     remove = rt.remove(container, step.paths.run).command.display
     return content, remove, bump.patch_shown(step.paths, part), boot, content
 

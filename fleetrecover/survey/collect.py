@@ -47,6 +47,7 @@ from fleetrecover.facts import (
 from fleetrecover.model import Fleet, Host, ReportingTransport, Result, Transport
 from fleetrecover.remote import look_at
 from fleetrecover.runtime import Listed, across_hosts, runtime_of, starters, wanted_name
+from fleetrecover.survey.etcd_users import with_etcd_users
 from fleetrecover.survey.reader import NodeReader, ReadCache, database_head, read_remote_db, stamped
 from fleetrecover.survey.wal import first_files, read_remote_log, received
 from fleetrecover.util.clock import now
@@ -90,7 +91,7 @@ def _take(
     sleep: Callable[[float], None] = time.sleep,
     clock: Callable[[], float] = time.monotonic,
 ) -> Survey:
-    survey = _look(fleet, transport, logs, memory)
+    survey = with_etcd_users(_look(fleet, transport, logs, memory), transport)
     if not logs:
         return survey
     from fleetrecover.survivor.evidence import may_be_electing  # noqa: PLC0415 - imported while the nodes answer
@@ -112,7 +113,7 @@ def _take(
                 break
         else:
             return survey
-    return _look(fleet, transport, logs, memory)
+    return with_etcd_users(_look(fleet, transport, logs, memory), transport)
 
 
 def _told(transport: Transport, names: Sequence[str], most: float) -> AbstractContextManager[None]:

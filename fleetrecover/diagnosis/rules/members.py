@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from fleetrecover.cluster.authentication import missing_rights
+from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.leaders import followers, leading
 from fleetrecover.cluster.members import ClusterMember, is_following_learner
 from fleetrecover.cluster.options import RecoverOptions
@@ -27,32 +29,27 @@ from fleetrecover.facts import NodeFacts, Survey
 AUTH_ENABLED = FindingType(
     "auth-enabled",
     Severity.ERROR,
-    "etcd's authentication is on (by the data of {hosts}): a reset, or a change of membership, could not be proven or "
-    "done without a user",
-    "turn it off as etcd's own user root, with the etcdctl that it was turned on with (auth disable); then give the same "
-    "command again, and turn it on when the cluster is whole",
+    "etcd's authentication is on (according to the data on {hosts}), and {problem}. Recovery, repair, snapshots and "
+    "verification need a user with the root role",
+    "set ETCDCTL_USER=root to be asked for the password, or set user and password_file under [etcd] in the inventory; then "
+    "run the same command again",
     check="alarms",
     forbids=("reset", "repair"),
 )
 
-AUTH_WITHOUT_LEADER = AUTH_ENABLED.variant(
-    AUTH_ENABLED.message,
-    "bring back enough members that they can simply be started; or restore a snapshot from before it was turned on: "
-    "`fleetrecover snapshot list` shows them",
-)
-
 
 def authentication(survey: Survey) -> Iterator[Finding]:
-    """Report etcd's authentication. Health checks, hashkv and membership changes then need a user, and we have none."""
+    """Report that etcd's authentication is enabled and that we cannot act as a user with the root role."""
     # While some members are healthy only their databases count: an older disk may predate `auth disable`.
     asked = survey.healthy or survey.nodes
-    known = [node.name for node in asked if node.db is not None and node.db.auth_enabled]
-    if known:
-        has_leader = any(node.status is not None and node.status.leader_id for node in survey.nodes)
+    known = {node.name: node.db for node in asked if node.db is not None and node.db.auth_enabled}
+    if not known:
+        return
+    admins = {name for db in known.values() for name in db.admins}
+    users = {node.name: node.etcd_user for node in survey.nodes if own_container(survey, node) is not None}
+    if problem := missing_rights(survey.fleet, admins, users):
         severity = Severity.INFO if all(node.healthy for node in survey.nodes) else Severity.ERROR
-        yield (AUTH_ENABLED if has_leader else AUTH_WITHOUT_LEADER).on(
-            known[0], severity=severity, hosts=", ".join(known)
-        )
+        yield AUTH_ENABLED.on(next(iter(known)), severity=severity, hosts=", ".join(known), problem=problem)
 
 
 SPLIT_BRAIN = FindingType(

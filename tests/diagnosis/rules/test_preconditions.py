@@ -36,7 +36,7 @@ def auto_removed(fleet: FakeFleet, *numbers: int) -> FakeFleet:
 
 
 def with_auth(survey: Survey) -> Survey:
-    db = replace(database(30), auth_enabled=True)
+    db = replace(database(30), auth_enabled=True, admins=("root",))
     return replace(survey, nodes=tuple(replace(n, db=db) if n.log else n for n in survey.nodes))
 
 
@@ -74,7 +74,7 @@ def test_authentication_forbids_a_reset_and_not_a_start() -> None:
     found = diagnose(with_auth(FakeFleet.broken(3, wiped=2).survey()), RecoverOptions())
     with pytest.raises(Refused, match="authentication is on") as told:
         refuse(found)
-    assert "fleetrecover snapshot list" in (told.value.hint or "")
+    assert "ETCDCTL_USER" in (told.value.hint or "")
     start = diagnose(with_auth(FakeFleet.broken(3, wiped=1).survey()), RecoverOptions())
     assert (start.remedy, start.refusal) == (Remedy.START, None)
     refuse(start)
@@ -91,7 +91,7 @@ def test_members_that_serve_with_it_on_are_not_repaired() -> None:
     assert found.remedy is Remedy.REPAIR
     with pytest.raises(Refused, match="authentication is on") as told:
         refuse(found)
-    assert "turn it off as etcd's own user root" in (told.value.hint or "")
+    assert "ETCDCTL_USER" in (told.value.hint or "")
     turned_off = tuple(replace(n, db=database(30)) for n in others)
     old = replace(ill, db=last.db)
     refuse(
@@ -132,13 +132,25 @@ def test_which_way_each_forbids(code: str, remedy: Remedy, forbids: bool) -> Non
 
 
 @pytest.mark.parametrize(
-    ("leader", "advice"), [(1, "turn it off as etcd's own user root"), (0, "bring back enough members")]
+    ("user", "certificates", "problem"),
+    [
+        ("root", ("", "", ""), None),
+        (None, ("root", "root", "root"), None),
+        (None, ("kube-etcd", "", ""), "no user was given"),
+        (None, ("root", "app", "root"), "the client certificate on n2 is not"),
+        ("app", ("root", "root", "root"), "app is not a user with the root role"),
+    ],
 )
-def test_authentication_is_turned_off_where_there_is_a_leader(leader: int, advice: str) -> None:
-    [node, *others] = with_auth(FakeFleet.broken(3, wiped=2).survey()).nodes
-    asked = replace(node, status=status(1, leader=leader))
-    [found] = [each for each in barriers(survey(asked, *others), None) if each.code == "auth-enabled"]
-    assert found.advice.startswith(advice)
+def test_authentication_needs_a_user_with_the_root_role(user, certificates, problem) -> None:
+    seen = with_auth(FakeFleet.broken(3, wiped=2).survey())
+    nodes = tuple(replace(each, etcd_user=name) for each, name in zip(seen.nodes, certificates, strict=True))
+    fleet = replace(seen.fleet, etcd=replace(seen.fleet.etcd, user=user))
+    found = diagnose(replace(seen, fleet=fleet, nodes=nodes), RecoverOptions())
+    if problem is None:
+        assert (found.remedy, found.refusal) == (Remedy.RESET, None)
+    else:
+        with pytest.raises(Refused, match=problem):
+            refuse(found)
 
 
 def test_of_two_undos_that_have_not_ended_the_younger_is_told_with_its_hosts() -> None:

@@ -354,6 +354,7 @@ chmod 700 /opt/rke/fleetrecover
 (umask 077; t=/opt/rke/fleetrecover/snapshot.sh.new; trap 'rm -f "$t"' EXIT; trap 'exit 143' HUP INT TERM
 if [ -e "$t" ] || [ -L "$t" ]; then rm -f "$t"; fi
 { printf '\145\143\150\157\012'; } >"$t" && chmod 0700 "$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /opt/rke/fleetrecover/snapshot.sh && trap - EXIT && { sync /opt/rke/fleetrecover 2>/dev/null || sync; })
+rm -f /opt/rke/fleetrecover/login
 if [ -f /opt/rke/fleetrecover/state ]; then sed -i /^most=/d /opt/rke/fleetrecover/state; fi
 if [ -e /etc/systemd/system/fleetrecover-snapshot.timer ]; then systemctl disable --now fleetrecover-snapshot.timer >/dev/null 2>&1 || true;
   rm -f /etc/systemd/system/fleetrecover-snapshot.timer /etc/systemd/system/fleetrecover-snapshot.service; systemctl daemon-reload || true; fi
@@ -394,6 +395,7 @@ chmod 700 /opt/rke/fleetrecover
 (umask 077; t=/opt/rke/fleetrecover/snapshot.sh.new; trap 'rm -f "$t"' EXIT; trap 'exit 143' HUP INT TERM
 if [ -e "$t" ] || [ -L "$t" ]; then rm -f "$t"; fi
 { printf '\145\143\150\157\012'; } >"$t" && chmod 0700 "$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /opt/rke/fleetrecover/snapshot.sh && trap - EXIT && { sync /opt/rke/fleetrecover 2>/dev/null || sync; })
+rm -f /opt/rke/fleetrecover/login
 if [ -f /opt/rke/fleetrecover/state ]; then sed -i /^most=/d /opt/rke/fleetrecover/state; fi
 if [ -e /etc/systemd/system/fleetrecover-snapshot.timer ]; then systemctl disable --now fleetrecover-snapshot.timer >/dev/null 2>&1 || true;
   rm -f /etc/systemd/system/fleetrecover-snapshot.timer /etc/systemd/system/fleetrecover-snapshot.service; systemctl daemon-reload || true; fi
@@ -511,7 +513,7 @@ rm -f /etc/cron.d/fleetrecover-snapshot
 other=$(cat /opt/rke/fleetrecover/loop.pid 2>/dev/null) || other=""
 if [ -n "$other" ] && [ "$(sed -e "s/.*) //" "/proc/${other%%-*}/stat" 2>/dev/null | cut -d" " -f20)" = "${other##*-}" ]; then kill "${other%%-*}"; fi
 rm -f /opt/rke/fleetrecover/loop.pid
-rm -f /opt/rke/fleetrecover/snapshot.sh /opt/rke/fleetrecover/members.json
+rm -f /opt/rke/fleetrecover/snapshot.sh /opt/rke/fleetrecover/members.json /opt/rke/fleetrecover/login
 undo: snapshot schedule
 
 === restore_tool

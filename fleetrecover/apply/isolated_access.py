@@ -1,0 +1,87 @@
+"""Access to an isolated copy of data that has etcd's authentication enabled.
+
+A login with a password is a Raft entry, which would change the log under test, and the nodes' own certificates may have
+expired. So the copy is started with a throwaway certificate whose CN is `root`, a user that etcd requires before it enables
+authentication. Only that copy trusts the certificate, and it has no network.
+"""
+
+from __future__ import annotations
+
+import ipaddress
+import posixpath
+from collections.abc import Sequence
+from datetime import UTC, datetime
+
+from fleetrecover import steps as s
+from fleetrecover.apply.driver import Driver
+from fleetrecover.apply.instances import launch
+from fleetrecover.commands.base import Action
+from fleetrecover.commands.etcdctl import Etcdctl
+from fleetrecover.commands.shell import write_file
+from fleetrecover.facts import Definition
+from fleetrecover.runtime import LOOPBACK, with_flags
+
+SECURE_LOOPBACK = "https://127.0.0.1:2379"
+_FILES = (".isolated.pem", ".isolated-key.pem")
+
+
+def isolated_ctl(driver: Driver, node: str, name: str) -> Etcdctl:
+    """Return the client for an isolated instance."""
+    return driver.isolated.get((node, name)) or Etcdctl(driver.rt(node), name, LOOPBACK)
+
+
+def launch_isolated(
+    driver: Driver, step: s.Step, name: str, definition: Definition, before: Sequence[Action] = ()
+) -> None:
+    """Start an isolated instance like `launch`, with a certificate for root if the cluster has authentication enabled."""
+    if any(node.db is not None and node.db.auth_enabled for node in driver.survey.nodes):
+        rt = driver.rt(step.node)
+        rt.check_isolated(definition)
+        inside = rt.config(definition).data_dir
+        install, flags = grant_root(driver, step.node, name, inside, rt.on_host(definition, inside) or inside)
+        definition, before = with_flags(definition, flags), [*before, install]
+    launch(driver, step, name, definition, before)
+
+
+def grant_root(driver: Driver, node: str, name: str, inside: str, on_host: str) -> tuple[Action, dict[str, str]]:
+    """Return the action that puts a new certificate into a copy's data directory, and the flags that make etcd trust it.
+
+    `inside` is that directory as etcd sees it. From now on, `isolated_ctl` presents the certificate.
+    """
+    certificate, key = (posixpath.join(inside, file) for file in _FILES)
+    tls = (certificate, certificate, key)
+    driver.isolated[node, name] = Etcdctl(driver.rt(node), name, SECURE_LOOPBACK, tls, anonymous=True)
+    # etcd may run as another user than ours. The directory keeps everyone else out.
+    lines = [
+        write_file(posixpath.join(on_host, file), pem, 0o644) for file, pem in zip(_FILES, _root_pair(), strict=True)
+    ]
+    flags = {
+        "listen-client-urls": SECURE_LOOPBACK,
+        "advertise-client-urls": SECURE_LOOPBACK,
+        "cert-file": certificate,
+        "key-file": key,
+        "trusted-ca-file": certificate,
+        "client-cert-auth": "true",
+    }
+    return Action.of("isolated-certificate", lines, shown=f"write a throwaway certificate into {on_host}"), flags
+
+
+def _root_pair() -> tuple[bytes, bytes]:
+    """Return a self-signed certificate that is CA, server and client at once, and its key, as PEM."""
+    from cryptography import x509  # noqa: PLC0415 - slow, and rarely needed here
+    from cryptography.hazmat.primitives import hashes, serialization  # noqa: PLC0415
+    from cryptography.hazmat.primitives.asymmetric import ec  # noqa: PLC0415
+
+    key = ec.generate_private_key(ec.SECP256R1())
+    root = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "root")])
+    valid = datetime(1970, 1, 1, tzinfo=UTC), datetime(2099, 1, 1, tzinfo=UTC)  # the node's clock may be wrong
+    certificate = (
+        x509.CertificateBuilder(root, root, key.public_key(), x509.random_serial_number(), *valid)
+        .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
+        .add_extension(x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address("127.0.0.1"))]), critical=False)
+        .sign(key, hashes.SHA256())
+    )
+    pem = serialization.Encoding.PEM
+    return certificate.public_bytes(pem), key.private_bytes(
+        pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+    )

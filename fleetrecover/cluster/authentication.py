@@ -1,0 +1,23 @@
+"""Whether we can act as an administrator of an etcd that has its own authentication enabled."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+
+from fleetrecover.model import Fleet
+
+
+def missing_rights(fleet: Fleet, admins: Collection[str], users: Mapping[str, str]) -> str:
+    """Return why our etcdctl would be denied, or "" if it would not.
+
+    Content hashes, snapshots and membership changes need the root role, which the `admins` have. `users` is the user
+    that each host's etcdctl acts as without a password.
+    """
+    if fleet.etcd.user:
+        return "" if fleet.etcd.user in admins else f"{fleet.etcd.user} is not a user with the root role"
+    denied = [host for host, user in users.items() if user not in admins]
+    if users and not denied:
+        return ""
+    if denied and len(denied) < len(users):
+        return f"the client certificate on {', '.join(denied)} is not that of a user with the root role"
+    return "no user was given"

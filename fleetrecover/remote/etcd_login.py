@@ -1,0 +1,96 @@
+"""etcd's password: where it comes from, and the transport that hands it to the scripts that need it.
+
+No `Command` holds the password, so no plan, journal, log or report can. A script refers to a shell variable instead, and
+the assignment is put in front of it just before it is written to the remote shell's standard input.
+"""
+
+from __future__ import annotations
+
+import getpass
+import os
+import sys
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import IO
+
+from fleetrecover import bounds
+from fleetrecover.commands.etcdctl import LOGIN, WRONG_PASSWORD
+from fleetrecover.commands.shell import quote
+from fleetrecover.errors import InputError
+from fleetrecover.model import Command, EtcdSettings, Host, Result, Transport
+from fleetrecover.util.files import read_text
+
+_SOURCES = "set ETCDCTL_USER=NAME:PASSWORD, or ETCDCTL_PASSWORD, or password_file under [etcd] in the inventory"
+
+
+def read_password(settings: EtcdSettings) -> str:
+    """Return the password of `settings.user` from its file, else the environment, else a prompt. Raises InputError."""
+    name, _, password = os.environ.get("ETCDCTL_USER", "").partition(":")
+    password = (os.environ.get("ETCDCTL_PASSWORD") or password) if name in ("", settings.user) else ""
+    if settings.password_file is not None:
+        password = read_text(settings.password_file, bounds.INVENTORY_FILE).rstrip("\r\n")
+    elif not password and sys.stdin.isatty():
+        try:
+            password = getpass.getpass(f"Password of etcd user {settings.user}: ")
+        except EOFError:
+            password = ""
+    if not password:
+        raise InputError(f"etcd user {settings.user} has no password", hint=_SOURCES)
+    if any(letter in password for letter in "\0\n"):
+        raise InputError(f"the password of etcd user {settings.user} must be one line of text", hint=_SOURCES)
+    return password
+
+
+class LoginTransport:
+    """Wraps a transport, and defines the login for each script that refers to it."""
+
+    def __init__(self, inner: Transport, user: str, password: str) -> None:
+        self._inner = inner
+        self._user = user
+        self._login = f"{user}:{password}"
+
+    def batch(self, host: Host, commands: Sequence[Command]) -> list[Result]:
+        """See Transport. Also raises InputError if etcd rejects the password, which no retry can fix."""
+        results = self._inner.batch(host, [self._with_login(command) for command in commands])
+        return [
+            self._cleaned(host, command, result) if f"${LOGIN}" in command.script else result
+            for command, result in zip(commands, results, strict=True)
+        ]
+
+    def _with_login(self, command: Command) -> Command:
+        if f"${LOGIN}" not in command.script:
+            return command
+        return replace(command, script=f"{LOGIN}={quote(self._login)}\n{command.script}", shown=command.display)
+
+    def _cleaned(self, host: Host, command: Command, result: Result) -> Result:
+        if WRONG_PASSWORD in result.error_text:
+            raise InputError(f"{host.name}: etcd rejected the password of user {self._user}", hint=_SOURCES)
+        # etcdctl quotes its environment in some errors and warnings.
+        return replace(result, command=command, stderr=result.stderr.replace(os.fsencode(self._login), b"***"))
+
+    def upload(
+        self, host: Host, command: Command, source: IO[bytes], progress: Callable[[int], None] | None = None
+    ) -> Result:
+        """See Transport."""
+        return self._inner.upload(host, command, source, progress)
+
+    def download(
+        self, host: Host, command: Command, sink: IO[bytes], progress: Callable[[int], None] | None = None
+    ) -> Result:
+        """See Transport."""
+        return self._inner.download(host, command, sink, progress)
+
+    def relay(
+        self,
+        source: Host,
+        read: Command,
+        destination: Host,
+        write: Command,
+        progress: Callable[[int], None] | None = None,
+    ) -> tuple[Result, Result]:
+        """See Transport."""
+        return self._inner.relay(source, read, destination, write, progress)
+
+    def close(self) -> None:
+        """See Transport."""
+        self._inner.close()

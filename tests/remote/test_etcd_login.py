@@ -1,0 +1,129 @@
+"""etcd's password: its sources, and its way to etcdctl in each runtime."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from fleetrecover.commands.etcdctl import Etcdctl
+from fleetrecover.errors import InputError
+from fleetrecover.inventory.loader import load_fleet
+from fleetrecover.model import EtcdSettings, Fleet, Host
+from fleetrecover.remote.etcd_login import LoginTransport, read_password
+from fleetrecover.runtime import KINDS, runtime_of
+from tests.fakes.local import LocalTransport
+
+HOST = Host("n1", "127.0.0.1")
+PASSWORD = "it's $ecret: \\ `x`"
+STATUS = json.dumps(
+    [{"Endpoint": "e", "Status": {"header": {"member_id": 1}, "version": "3.6.0", "leader": 1}}], separators=",:"
+)
+
+
+@pytest.fixture(autouse=True)
+def no_login(monkeypatch):
+    monkeypatch.delenv("ETCDCTL_USER", raising=False)
+    monkeypatch.delenv("ETCDCTL_PASSWORD", raising=False)
+
+
+def settings(tmp_path, table=""):
+    (tmp_path / "password").write_text("from-file\n")
+    path = tmp_path / "hosts.toml"
+    path.write_text(f'cluster = "c"\n[etcd]\n{table.format(tmp_path)}\n[[hosts]]\nname = "a"\naddress = "127.0.0.1"\n')
+    return load_fleet(path).etcd
+
+
+@pytest.mark.parametrize(
+    ("environment", "table", "login"),
+    [
+        ({"ETCDCTL_USER": "root:a:b"}, "", ("root", "a:b")),
+        ({"ETCDCTL_USER": "ops", "ETCDCTL_PASSWORD": "a"}, "", ("ops", "a")),
+        ({"ETCDCTL_PASSWORD": "a"}, 'user = "ops"', ("ops", "a")),
+        ({}, 'password_file = "{}/password"', ("root", "from-file")),
+        ({"ETCDCTL_USER": "root:a"}, 'user = "ops"\npassword_file = "{}/password"', ("ops", "from-file")),
+    ],
+)
+def test_the_sources(tmp_path, monkeypatch, environment, table, login):
+    for name, value in environment.items():
+        monkeypatch.setenv(name, value)
+    etcd = settings(tmp_path, table)
+    assert (etcd.user, read_password(etcd)) == login
+
+
+def test_a_terminal_is_asked(monkeypatch):
+    monkeypatch.setattr("sys.stdin.isatty", lambda: True)
+    monkeypatch.setattr("getpass.getpass", lambda prompt: "typed" if "user root" in prompt else "")
+    assert read_password(EtcdSettings(user="root")) == "typed"
+
+
+@pytest.mark.parametrize(
+    ("table", "reason"),
+    [
+        ('user = "ops"', "ops has no password"),
+        ('password_file = "{}/none"', "none"),
+        ('user = "root:hunter2"', "contains a colon"),
+    ],
+)
+def test_an_incomplete_login_is_an_error_that_shows_no_password(tmp_path, monkeypatch, table, reason):
+    monkeypatch.setenv("ETCDCTL_USER", "other:hunter2")
+    with pytest.raises(InputError, match=reason) as caught:
+        read_password(settings(tmp_path, table))
+    assert "hunter2" not in caught.value.message
+
+
+def ctl_of(runtime):
+    fleet = Fleet("c", (HOST,), etcd=EtcdSettings(runtime=runtime, user="root"))
+    return Etcdctl(runtime_of(fleet, HOST), "etcd", "http://127.0.0.1:2379")
+
+
+def with_docker(tmp_path, script):
+    """A transport whose `docker` records its arguments and the login in its environment, then runs `script`."""
+    (tmp_path / "docker").write_text(
+        f'#!/bin/sh\n[ "$1" = exec ] || exit 1\necho "$*" >>{tmp_path}/argv\n'
+        f'printf "%s\\n" "$ETCDCTL_USER" >>{tmp_path}/logins\n{script}\n'
+    )
+    (tmp_path / "docker").chmod(0o755)
+    return LoginTransport(LocalTransport(path=f"{tmp_path}:/usr/bin:/bin"), "root", PASSWORD)
+
+
+@pytest.mark.parametrize("runtime", KINDS)
+def test_the_login_is_a_variable_of_the_command_and_none_of_its_words(runtime):
+    line = ctl_of(runtime).line(["member", "list"], under=("timeout", "5"))
+    assert line.startswith('ETCDCTL_USER="$_etcd_login" timeout 5 ')
+    assert line.count("ETCDCTL_USER=") == 1
+    assert "_etcd_login" not in replace(ctl_of(runtime), anonymous=True).line(["member", "list"])
+
+
+def test_the_password_arrives_in_the_environment_and_is_in_no_result(tmp_path):
+    command = ctl_of("docker").members().command
+    [result] = with_docker(tmp_path, 'printf "bad variable %s" "$ETCDCTL_USER" >&2').batch(HOST, [command])
+    assert (tmp_path / "logins").read_text() == f"root:{PASSWORD}\n"
+    assert "-e ETCDCTL_USER -e" in (tmp_path / "argv").read_text()
+    assert (result.command, result.error_text) == (command, "bad variable ***")
+    assert "ecret" not in (tmp_path / "argv").read_text() + repr(result)
+
+
+@pytest.mark.parametrize(
+    ("first", "logins", "code"),
+    [
+        (f"echo '{STATUS}'; exit", [""], 0),
+        ("echo 'etcdserver: user name is empty' >&2; exit 1", ["", f"root:{PASSWORD}"], 0),
+        ("echo 'connection refused' >&2; exit 1", ["", ""], 1),
+    ],
+)
+def test_the_status_logs_in_only_if_etcd_demands_it(tmp_path, first, logins, code):
+    """A login needs quorum, and the status matters most when there is none."""
+    transport = with_docker(tmp_path, f"if [ -z \"$ETCDCTL_USER\" ]; then {first}; fi\necho '{STATUS}'")
+    [result] = transport.batch(HOST, [replace(ctl_of("docker"), endpoint="http://127.0.0.1:1").status().command])
+    assert ((tmp_path / "logins").read_text().splitlines(), result.exit_code) == (logins, code)
+    assert result.text.strip() == ("" if code else STATUS)
+
+
+def test_a_rejected_password_is_an_input_error(tmp_path):
+    transport = with_docker(
+        tmp_path, "echo 'etcdserver: authentication failed, invalid user ID or password' >&2; exit 1"
+    )
+    with pytest.raises(InputError, match="n1: etcd rejected the password of user root"):
+        transport.batch(HOST, [ctl_of("docker").health().command])
