@@ -19,14 +19,14 @@ from dataclasses import replace
 from fleetrecover import limits
 from fleetrecover import steps as s
 from fleetrecover.apply.driver import Driver
-from fleetrecover.apply.instances import describe_instance, instance_state, remove_ours
+from fleetrecover.apply.instances import describe_instance, remove_ours
 from fleetrecover.apply.isolated_access import isolated_ctl, launch_isolated
 from fleetrecover.apply.isolation import isolated_answer
 from fleetrecover.apply.seed_source import Bumped, local_copy
 from fleetrecover.apply.waiting import wait
 from fleetrecover.commands import bump as commands
 from fleetrecover.commands import probes
-from fleetrecover.errors import CommandFailed
+from fleetrecover.errors import CommandFailed, FormatError, OutcomeUnknown, Unreachable
 from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.bump import bump_plan
 from fleetrecover.etcd.log import Position
@@ -149,9 +149,15 @@ def _await_applied(driver: Driver, step: s.BumpSeed) -> None:
     """
 
     def applied() -> bool:
-        if (driver.try_read(step.node, commands.snapshot_index(step.paths, "booted")) or 0) >= step.end.index:
-            return True
-        state = instance_state(driver, step.node, step.container)
+        snapshots, instance = commands.snapshot_index(step.paths, "booted"), driver.rt(step.node).state(step.container)
+        reader = driver.reader(step.node)
+        try:
+            reader.foresee([snapshots, instance])
+            if reader.read(snapshots) >= step.end.index:
+                return True
+            state = reader.read(instance)
+        except (Unreachable, OutcomeUnknown, FormatError):
+            return False
         if state is not None and state.ended:
             raise _failed(step, f"the isolated etcd exited: {describe_instance(driver, step.node, step.container)}")
         return False

@@ -227,8 +227,8 @@ _IN_UNDO: dict[str, Any] = {"take_survey": survey_of, "Driver": Hands, "look_at_
 _IN_UNDO |= {"stages_document": nothing}
 _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     fleetrecover.flows.observe: _IN_OBSERVE,
-    fleetrecover.flows.recover: _IN_RECOVER,
-    fleetrecover.flows.undo: _IN_UNDO,
+    fleetrecover.flows.recover: {**_IN_RECOVER, "losses_of_choice": lambda *_: None},  # a world has no keys
+    fleetrecover.flows.undo: {**_IN_UNDO, "losses_of_undo": lambda *_: None},
     fleetrecover.flows.session: {"hold_nodes": held, "Journal": NoJournal},
     fleetrecover.survey.verify: {"take_survey": survey_of, "take_hashes": hashes_of},
     fleetrecover.apply.driver: {"fan_out": in_order},
