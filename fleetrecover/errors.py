@@ -217,7 +217,7 @@ class OddAnswer(RemoteError, FormatError):
         return cls(host, prefix + error.message, source=asked or error.source, hint=error.hint)
 
 
-AGAIN = "look with `fleetrecover survey`; the same command again goes on where this stopped"
+AGAIN = "check the nodes with `fleetrecover survey`, then run the same command again to resume"
 
 
 @contextmanager

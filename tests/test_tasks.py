@@ -74,9 +74,9 @@ def test_a_task_shows_only_what_it_does_and_ends_with_the_next(
     monkeypatch.setattr(settings, "json", False)
     assert root.run(["step", "fence", "--yes", survey.fleet.cluster]) == 0
     shown = capsys.readouterr()
-    assert shown.out == "fence: done on n1, n2, n3; next: `fab keep-data` (move the data aside, on n1)\n"
+    assert shown.out == "fence: done on n1, n2, n3; next: `fab keep-data` (back up the data, on n1)\n"
     assert "fab fence, of run r1: quorum-lost" in shown.err
-    assert "stop and set aside" in shown.err and "quarantine" not in shown.err
+    assert "stop and fence etcd" in shown.err and "isolation" not in shown.err
     assert not re.search(r"\b(OpenRun|KeepData|AddMember)\b", shown.out + shown.err)
 
 
@@ -131,7 +131,7 @@ def test_a_nodes_own_affair_stands_before_its_own_next_step() -> None:
         for step in single_step.unhindered(plan, lambda step: isinstance(step, AddMember) and step.node == "n2")[0]
     ] == []
     assert (
-        "bring etcd itself"
+        "ensure the etcd image"
         in single_step.unhindered(plan, lambda step: isinstance(step, AddMember) and step.node == "n2")[1]
     )
 
@@ -150,4 +150,4 @@ def test_what_only_reads_names_the_next_task_too(
             tasks.diagnose.body(None, dead="n3")
         assert capsys.readouterr().err.endswith("next: `fab plan --dead n3`\n")
         tasks.plan.body(None, dead="n3")
-        assert "next: `fab fence --dead n3` (note the run down, on n1)\n" in capsys.readouterr().err
+        assert "next: `fab fence --dead n3` (record run state, on n1)\n" in capsys.readouterr().err

@@ -20,18 +20,18 @@ def ensure_image(driver: Driver, step: s.EnsureImage) -> str:
     """Copy the etcd image from another host if this host lacks it."""
     here, other = driver.rt(step.node), driver.rt(step.source)
     if driver.read(step.node, here.has_image(step.image)):
-        return "already there"
+        return "already present"
     there = driver.read(step.source, other.has_image(step.image))
     wanted = step.image if there and (not step.image_id or there == step.image_id) else step.image_id
     if not wanted or not driver.read(step.source, other.has_image(wanted)):
         fetch = ssh_command(driver, step.node, here.hand.get_image(step.image))
         raise CommandFailed(
             step.node,
-            f"it does not have the image {step.image}, nor has {step.source}",
+            f"the image {step.image} is missing here and on {step.source}",
             exit_code=1,
-            hint=f"`{fetch}` puts it there; then run the same command again",
+            hint=f"fetch it with `{fetch}`, then run the same command again",
         )
-    driver.events.note(f"{step.node}: bringing the image {step.image} from {step.source}")
+    driver.events.note(f"{step.node}: copying the image {step.image} from {step.source}")
     what = f"{step.image} from {step.source} to {step.node}"
     load = here.load_image(step.image, step.image_id)
     moved = driver.relay(step, step.source, other.save_image(wanted), load, what)
@@ -42,6 +42,6 @@ def check_files(driver: Driver, step: s.CheckFiles) -> str:
     """Check that the files which etcd needs exist."""
     missing = driver.read(step.node, probes.missing_files(step.files))
     if missing:
-        reason = f"files that its etcd needs are not there: {', '.join(missing)}"
+        reason = f"files that etcd needs are missing: {', '.join(missing)}"
         raise CommandFailed(step.node, reason, exit_code=1, hint=step.hint or None)
     return counted(len(step.files), "file")

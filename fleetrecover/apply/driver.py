@@ -173,7 +173,7 @@ class Driver:
         for kind in type(step).__mro__:
             if kind in self.handlers:
                 return self.handlers[kind](self, step)
-        raise FleetRecoverError(f"{step.node}: no way is known to do this: {step.words}")
+        raise FleetRecoverError(f"{step.node}: this step has no handler: {step.words}")
 
     # --- services for handlers ---
 
@@ -210,7 +210,7 @@ class Driver:
             return self.clients[name]
         own = own_of(self.survey.fleet, self.survey.node(name))
         if own is None:
-            raise FleetRecoverError(f"{name}: it is not known how its etcd is asked")
+            raise FleetRecoverError(f"{name}: cannot work out how to query its etcd")
         return replace(self.rt(name).ctl(own), container=self.container(name))
 
     def can_ask(self, name: str) -> bool:
@@ -259,7 +259,7 @@ class Driver:
             result = self.transport.batch(self.host(step.node), [command])[0]
             if result.exit_code == TIMED_OUT:
                 raise OutcomeUnknown(
-                    step.node, f"{command.name} has not ended on the node after {command.timeout:.0f} s"
+                    step.node, f"{command.name} did not finish on the node within {command.timeout:.0f} s"
                 )
             return result
 
@@ -325,8 +325,8 @@ class Driver:
         """Journal and report that a command's outcome is unknown and that the node will be checked."""
         self.journal.write("unknown", node=step.node, name=name, error=error.message)
         self.events.note(
-            f"{step.node}: {error.reason}; looking at what is there before going on, for which it is waited up to "
-            f"{RECONNECT_POLICY.tries.total:.0f} s"
+            f"{step.node}: {error.reason}; re-checking the node before continuing (timeout "
+            f"{RECONNECT_POLICY.tries.total:.0f} s)"
         )
 
     def unhindered(self, step: s.Step, result: Result, attempt: Callable[[], Result]) -> Result:
@@ -342,14 +342,14 @@ class Driver:
             if now >= deadline:
                 raise OutcomeUnknown(
                     step.node,
-                    f"an earlier command of ours ({busy.name}) still runs there {now - begun:.0f} s later",
-                    hint="wait until it has ended on the node, then run the same command again",
+                    f"an earlier fleetrecover command ({busy.name}) is still running there after {now - begun:.0f} s",
+                    hint="wait until it exits on the node, then run the same command again",
                 )
             if not told or now - told >= limits.TELL_AGAIN:
                 told = now
                 self.events.note(
-                    f"{step.node}: an earlier command of ours ({busy.name}) still runs there; waiting until it has ended "
-                    f"({now - begun:.0f} s of at most {deadline - begun:.0f} s)"
+                    f"{step.node}: waiting for an earlier fleetrecover command ({busy.name}) to exit "
+                    f"({now - begun:.0f} s elapsed, timeout {deadline - begun:.0f} s)"
                 )
             self.sleep(limits.BUSY)
             result = self.retry(attempt)
@@ -375,7 +375,7 @@ class Driver:
             with open_it() as content:
                 result = self.transport.upload(self.host(step.node), command, content, told)
             if result.exit_code in MAY_RUN_STILL:
-                raise OutcomeUnknown(step.node, f"{command.name} has not ended in time")
+                raise OutcomeUnknown(step.node, f"{command.name} timed out")
             return result
 
         self.judge(step, command, self.retry(attempt))
@@ -413,12 +413,12 @@ class Driver:
             return result
         if result.exit_code == LOST_HOLD:
             raise Held(
-                f"{step.node}: this run no longer holds the node; another one has taken over",
-                hint="see `fleetrecover survey`; nothing more is done here",
+                f"{step.node}: this run lost its lock on the node to another run",
+                hint="this run has stopped; see `fleetrecover survey`",
             )
         said = scrubbed(self.survey, result.error_text or result.text.strip())
         full = "No space left on device" in said
-        why = "no space is left there, so nothing can be written" if full else self.refusals.get(result.exit_code, "")
+        why = "no space is left on the disk" if full else self.refusals.get(result.exit_code, "")
         message = f"{command.name}: " + "; ".join(part for part in (why, said[-400:]) if part)
         raise CommandFailed(step.node, message, exit_code=result.exit_code, stderr=said)
 
@@ -443,7 +443,7 @@ def stopped(stage: s.Stage, error: FleetRecoverError, *, undoable: bool = True) 
     return StoppedPartWay(
         f"{stage.title}: {error.message}",
         hint=(error.hint + "; " if error.hint else "")
-        + "nothing was lost: what was there lies kept; run the same command again to go on"
+        + "nothing was lost, and the original data is preserved; run the same command again to resume"
         + (", or `fleetrecover undo`" if undoable else ""),
     )
 
@@ -451,7 +451,7 @@ def stopped(stage: s.Stage, error: FleetRecoverError, *, undoable: bool = True) 
 # --- lanes ---
 
 
-NOT_BEGUN = "not begun, since the step before it failed"
+NOT_BEGUN = "skipped, because the previous step failed"
 
 
 def in_one_go(lane: Sequence[s.Step]) -> list[s.ActionStep]:

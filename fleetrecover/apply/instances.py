@@ -52,7 +52,7 @@ def describe_instance(driver: Driver, node: str, container: str) -> str:
     fatal = [line for line in lines if FATAL.search(line)]
     said = fatal[-1].strip()[:600] if fatal else "\n".join(lines[-5:]).strip()[-600:]
     status = state.status if state else "gone"
-    return f"{driver.rt(node).hand.noun} {container} is {status}; it last said: {said}"
+    return f"{driver.rt(node).hand.noun} {container} is {status}; last log output: {said}"
 
 
 def describe_member(driver: Driver, node: str) -> str:

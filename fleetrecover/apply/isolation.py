@@ -71,8 +71,8 @@ def await_proof(driver: Driver, step: s.Quarantine | s.ProveSeed, copy: BootResu
     soon = (ctl.status(), ctl.members(), ctl.hashkv(0), *([copy.written] if copy else []))
     reader = wait(
         driver,
-        isolated_answer(driver, step.node, step.container, ctl, "the reset ended", soon),
-        what="the reset to answer in quarantine",
+        isolated_answer(driver, step.node, step.container, ctl, "the isolated etcd exited", soon),
+        what="the isolated etcd to respond",
         timeout=limits.QUARANTINE,
         host=step.node,
         interval=limits.POLL_QUARANTINE,
@@ -83,7 +83,7 @@ def await_proof(driver: Driver, step: s.Quarantine | s.ProveSeed, copy: BootResu
     if [member.id for member in members] != [step.member_id] or status.header.member_id != step.member_id:
         told = ", ".join(f"{member.id:x}" for member in members)
         raise CommandFailed(
-            step.node, f"after the reset the members are {told}; expected {step.member_id:x} alone", exit_code=0
+            step.node, f"after the reset the members are {told}; expected only {step.member_id:x}", exit_code=0
         )
     revision = status.header.revision
     # A lower revision means that the copy lost writes which the survivor had applied.

@@ -91,18 +91,21 @@ def not_taken(node: NodeFacts, keep_root: str, result: Result) -> FleetRecoverEr
     full = "No space left on device" in said or "Disk quota exceeded" in said
     if full or (node.data is not None and node.data.free < 1 << 20):
         return Refused(
-            f"{node.name}: no space is left on the filesystem of {keep_root}: neither etcd nor this command can write there; "
-            "nothing was changed",
-            hint=f"free some of the disk that has {where} on {node.name}, then run the same command again",
+            f"{node.name}: no space is left on the filesystem of {keep_root}, so neither etcd nor fleetrecover "
+            "can write there; nothing was changed",
+            hint=f"free some space on the filesystem of {where} on {node.name}, then run the same command again",
         )
     if result.exit_code in actions.REFUSALS:
         return Refused(
             f"{node.name}: {keep_root}: {actions.REFUSALS[result.exit_code]}; nothing was changed",
-            hint=f"see whose {keep_root} is on {node.name}: a run keeps things only where nobody but the login user writes",
+            hint=(
+                f"check the owner and mode of {keep_root} on {node.name}: backups need a directory that only the "
+                "login user can write to"
+            ),
         )
     return StoppedPartWay(
-        f"{node.name}: its hold could not be taken: {said or f'exit code {result.exit_code}'}; nothing else was changed",
-        hint=f"see whether {keep_root} can be written on {node.name}, then run the same command again",
+        f"{node.name}: cannot lock the node: {said or f'exit code {result.exit_code}'}; nothing else was changed",
+        hint=f"check that {keep_root} is writable on {node.name}, then run the same command again",
     )
 
 
@@ -151,7 +154,7 @@ class NodeLease:
         except RemoteError as error:
             self._end()
             raise Undetermined(
-                f"{error.message}; its hold could not be taken, so nothing was changed",
+                f"{error.message}; the node could not be locked, so nothing was changed",
                 hint="run the same command again",
             ) from error
         except BaseException:
@@ -221,7 +224,7 @@ class NodeLease:
             if result.exit_code != actions.HELD:
                 raise not_taken(node, self.paths[node.name].keep_root, result)
             self._break_if_dead(node)
-        raise Held(f"{node.name} is held by another run, again and again")
+        raise Held(f"{node.name} keeps being locked by another run")
 
     def _settle(self, node: NodeFacts, still: Result) -> None:
         """Wait until no script of an earlier run is running on the node, up to that script's timeout.
@@ -237,15 +240,15 @@ class NodeLease:
             limit = busy.seconds if limit is None else limit
             if waited >= limit:
                 raise Held(
-                    f"{node.name}: a command of an earlier run ({busy.name}) still runs there after {waited:.0f} s; nothing "
-                    "was changed",
-                    hint="wait until it has ended on the node, then run the same command again",
+                    f"{node.name}: a command of an earlier run ({busy.name}) is still running after "
+                    f"{waited:.0f} s; nothing was changed",
+                    hint="wait until it exits on the node, then run the same command again",
                 )
             if waited - told >= limits.TELL_HOLD:
                 told = waited
                 self._note(
-                    f"{node.name}: a command of an earlier run ({busy.name}) still runs there; waiting until it has ended "
-                    f"({waited:.0f} s of at most {limit:.0f} s)"
+                    f"{node.name}: waiting for a command of an earlier run ({busy.name}) to exit ({waited:.0f} "
+                    f"s elapsed, timeout {limit:.0f} s)"
                 )
             self._sleep(limits.HEARTBEAT)
             waited += limits.HEARTBEAT
@@ -275,8 +278,8 @@ class NodeLease:
     def _watch(self, node: NodeFacts, hold: HoldFacts) -> None:
         """Watch the lock's heartbeat for `limits.WATCH` seconds, and raise Held if it changes."""
         self._note(
-            f"{node.name} is held by run {hold.run} of {hold.who} since {hold.since}; watching for up to "
-            f"{limits.WATCH:.0f} s whether it lives"
+            f"{node.name} is locked by run {hold.run} of {hold.who} since {hold.since}; waiting up to "
+            f"{limits.WATCH:.0f} s for its heartbeat"
         )
         before = self._beats(hold.token)
         waited = 0.0
@@ -288,8 +291,9 @@ class NodeLease:
             if any(after[name] not in {"", beat} for name, beat in before.items() if name in after):
                 machine = hold.host.split(" ")[0]
                 raise Held(
-                    f"{node.name} is held by run {hold.run}: {hold.who} on {machine}, process {hold.pid}, since {hold.since}",
-                    hint="wait until it has ended, or end it there; a dead holder does not block",
+                    f"{node.name} is locked by run {hold.run}: {hold.who} on {machine}, process {hold.pid}, "
+                    f"since {hold.since}",
+                    hint="wait for that run to finish, or stop its process. The lock of a dead run does not block",
                 )
 
     def _beat(self, host: Host) -> None:

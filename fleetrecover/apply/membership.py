@@ -29,7 +29,7 @@ from fleetrecover.survey.wal import read_remote_log
 def remove_member(driver: Driver, step: s.RemoveMember) -> str:
     """Remove a member, unless it is already gone."""
     if not driver.is_member(step.leader, step.member_id):
-        return "already gone"
+        return "already removed"
 
     def gone() -> bool:
         return not driver.is_member(step.leader, step.member_id)
@@ -134,9 +134,9 @@ def refuse_other(driver: Driver, step: s.AddMember, there: Member) -> None:
         given = to_give_url(driver.survey, asked, there.id, step.peer_urls, home)
         raise CommandFailed(
             step.node,
-            f"its peer URL {', '.join(step.peer_urls)} is that of member {there.id:x}, which runs on {other}",
+            f"its peer URL {', '.join(step.peer_urls)} belongs to member {there.id:x}, which runs on {other}",
             exit_code=1,
-            hint=f"give that member the URL of {other}: {given}",
+            hint=f"set that member's peer URL to that of {other}: {given}",
         )
 
 
@@ -171,7 +171,7 @@ def await_joined(driver: Driver, step: s.Join, me: Member) -> None:
         state = instance_state(driver, step.node, step.name)
         if state is not None and state.ended:
             raise CommandFailed(
-                step.node, f"the joiner ended: {describe_instance(driver, step.node, step.name)}", exit_code=1
+                step.node, f"the joining etcd exited: {describe_instance(driver, step.node, step.name)}", exit_code=1
             )
         return has_own_log(driver, step, me) or None
 
@@ -205,7 +205,7 @@ def promote(driver: Driver, step: s.Promote) -> str:
     """Promote a learner once it has caught up."""
     me = driver.member_at(step.leader, step.peer_urls)
     if me is None:
-        raise CommandFailed(step.node, "it is not in the member list any more", exit_code=0)
+        raise CommandFailed(step.node, "it is no longer in the member list", exit_code=0)
     if not me.learner:
         await_voter(driver, step)
         return f"already a voter ({me.id:x})"
@@ -245,7 +245,7 @@ def remove_failed_learner(driver: Driver, stage: s.Stage) -> None:
     me = driver.member_at(join.leader, join.peer_urls)
     if me is None or not me.learner:
         return
-    driver.events.note(f"{join.node} did not come in; its learner is removed again, so that the others can")
+    driver.events.note(f"{join.node} failed to join; removing its learner so that the others can join")
     remove = s.RemoveMember(
         join.leader,
         driver.paths_on(join, join.leader),
@@ -299,7 +299,7 @@ def retry_change(driver: Driver, policy: Policy, work: Callable[[], Any], done: 
         nonlocal told
         if driver.clock() - told >= limits.TELL_AGAIN:
             told = driver.clock()
-            driver.events.note(f"trying again ({told - begun:.0f} s of at most {policy.tries.total:.0f} s): {error}")
+            driver.events.note(f"retrying ({told - begun:.0f} s elapsed, timeout {policy.tries.total:.0f} s): {error}")
 
     policy.with_sleep(driver.sleep, driver.clock).run(attempt, before_retry=tell)
 

@@ -37,8 +37,8 @@ def make(applier: Driver, step: s.SeedData) -> str:
     if (legacy.log.last, legacy.log.cluster_id) != (step.end, step.seed.cluster_id):
         raise CommandFailed(
             step.source,
-            f"its log ends at term {legacy.log.last.term}, index {legacy.log.last.index}; expected {step.end.term}, "
-            f"{step.end.index}",
+            f"its WAL ends at term {legacy.log.last.term}, index {legacy.log.last.index}; expected "
+            f"{step.end.term}, {step.end.index}",
             exit_code=0,
             hint="run the same command again",
         )
@@ -46,7 +46,7 @@ def make(applier: Driver, step: s.SeedData) -> str:
     keep = applier.survey.node(step.node).keep(step.paths.run)
     ready = keep is not None and keep.work and not keep.booted
     if ready and not _flaw(applier.reader(step.node), step, legacy, pieces, "work"):
-        return f"{said}, already there"
+        return f"{said}, already staged"
     acts = [
         *([actions.ensure_data_dir(step.data, step.owner, step.mode, step.label, step.paths)] if step.mode else []),
         *_cleared(applier, step),
@@ -65,7 +65,7 @@ def make(applier: Driver, step: s.SeedData) -> str:
     reader = applier.act_all(step, acts, _to_read(step, legacy, pieces, "partial"))
     flaw = _flaw(reader, step, legacy, pieces, "partial")
     if flaw:
-        raise CommandFailed(step.node, f"the new data does not read back: {flaw}", exit_code=0)
+        raise CommandFailed(step.node, f"the staged data failed verification: {flaw}", exit_code=0)
     applier.act(step, actions.rename_part(step.paths, "partial", "work"))
     applier.heritage.whole[step.node] = step.seed
     return said
@@ -111,12 +111,12 @@ def _flaw(reader: NodeReader, step: s.SeedData, legacy: SeedPayload, pieces: Seq
     sizes = {piece.path: piece.length for piece in pieces} | {commands.DATABASE: legacy.size}
     for path in sorted(there.keys() | sizes.keys()):
         if there.get(path) != sizes.get(path):
-            return f"{path} has {there.get(path, 'no')} bytes there, and must have {sizes.get(path, 'none')}"
+            return f"{path} has {there.get(path, 'no')} bytes, expected {sizes.get(path, 'none')}"
     found = reader.read(contents)
     edges = [edge for piece in pieces for edge in (piece.head, piece.behind)]
     expected = [*edges, *(legacy.hashes[path] for path in (commands.DATABASE, *(piece.path for piece in pieces)))]
     if list(found) != expected:
-        return f"it is not what {step.source} has"
+        return f"it differs from the data on {step.source}"
     if step.node != step.source:
         return ""
     try:
@@ -130,13 +130,15 @@ def _wrong_log(step: s.SeedData, legacy: SeedPayload, log: Log) -> str:
     last = Position(step.seed.term, step.seed.end) if step.seed.removed else legacy.log.last
     wanted = (step.seed.node_id, step.seed.cluster_id, last, HardState(step.seed.term, 0, step.seed.end))
     if (log.node_id, log.cluster_id, log.last, log.hard_state) != wanted:
-        return f"it is the log of member {log.node_id:x}, ends at {log.last}, and its state is {log.hard_state}"
+        return f"its WAL belongs to member {log.node_id:x}, ends at {log.last}, and has state {log.hard_state}"
     if (log.snap_name, log.segments) != (legacy.log.snap_name, legacy.log.segments):
         return f"it begins at {log.snap_name or 'no snapshot'}, not at {legacy.log.snap_name or 'none'}"
     if compare_logs(legacy.log, log).differ_from is not None:
-        return f"its log differs from that of {step.source}"
+        return f"its WAL differs from that of {step.source}"
     if log.configuration.voters != step.voters:
-        return f"by its log {_ids(sorted(log.configuration.voters))} vote, not {_ids(sorted(step.voters))}"
+        return (
+            f"its WAL lists the voters {_ids(sorted(log.configuration.voters))}, expected {_ids(sorted(step.voters))}"
+        )
     return ""
 
 
@@ -221,7 +223,7 @@ def _look_at_ready(applier: Driver, step: s.AdoptSeed) -> None:
     if found != (step.member_id, step.cluster_id, HardState(step.term, 0, step.index)):
         raise CommandFailed(
             step.node,
-            f"what lies ready is the log of member {log.node_id:x}, its state {log.hard_state}; expected member "
+            f"the staged WAL belongs to member {log.node_id:x}, with state {log.hard_state}; expected member "
             f"{step.member_id:x}, term {step.term}, commit {step.index}",
             exit_code=0,
         )

@@ -25,7 +25,7 @@ def raise_commit(driver: Driver, step: s.RaiseCommit) -> str:
     if (log.last.term, log.last.index, log.commit) != (step.term, step.last, step.last):
         raise CommandFailed(
             step.node,
-            f"the copy's log ends at term {log.last.term}, index {log.last.index}, commit {log.commit}; "
+            f"the copy's WAL ends at term {log.last.term}, index {log.last.index}, commit {log.commit}; "
             f"expected term {step.term}, index and commit {step.last}",
             exit_code=0,
         )

@@ -27,13 +27,13 @@ def send_snapshot(
 ) -> str:
     """Upload the snapshot, unless the node already has a copy with the same SHA-256."""
     if file is None:
-        raise FleetRecoverError("the snapshot to be sent is not at hand")
+        raise FleetRecoverError("the snapshot to upload is not available on this machine")
     there = driver.try_read(step.node, commands.digest(step.paths.at("snapshot.db"), step.size, checksum=False))
     if there is not None and there.body == step.sha256:
-        return "already there, SHA-256 checked"
+        return "already uploaded, SHA-256 verified"
     action = commands.receive(step.paths.at("snapshot.db"), step.size, step.sha256)
     driver.push(step, action, lambda: file.open("rb"), lambda done: progress(f"to {step.node}", done, step.size))
-    return f"{step.size / 1e6:,.1f} MB, SHA-256 checked there"
+    return f"{step.size / 1e6:,.1f} MB, SHA-256 verified"
 
 
 def trial_boot(driver: Driver, step: s.TrialBoot, *, auth: bool = False) -> str:
@@ -57,7 +57,7 @@ def trial_boot(driver: Driver, step: s.TrialBoot, *, auth: bool = False) -> str:
     if proof.revision != step.revision:
         raise CommandFailed(
             step.node,
-            f"booted, the snapshot is at revision {proof.revision}; its database says {step.revision}",
+            f"etcd reports revision {proof.revision} for the snapshot, but its database records {step.revision}",
             exit_code=0,
         )
     driver.act(step, write_note(step.paths, "trial.json", asdict(proof)))
@@ -80,8 +80,8 @@ def ask_trial(driver: Driver, step: s.TrialBoot) -> Proof:
     ctl = isolated_ctl(driver, step.node, step.container)
 
     wait_until(
-        isolated_answer(driver, step.node, step.container, ctl, "etcd does not run on this snapshot"),
-        what="the snapshot to answer in its trial",
+        isolated_answer(driver, step.node, step.container, ctl, "etcd fails to run on this snapshot"),
+        what="the snapshot's test etcd to respond",
         timeout=limits.TRIAL,
         host=step.node,
         interval=limits.POLL_QUARANTINE,

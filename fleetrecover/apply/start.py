@@ -72,10 +72,10 @@ def reopen(driver: Driver, step: s.Reopen) -> str:
     """Restart a joined member whose client port is still closed."""
     driver.clients[step.node] = driver.rt(step.node).ctl_of(step.spec, step.name)
     if driver.try_read(step.node, driver.ctl(step.node).status()) is not None:
-        return "it takes clients"
+        return "accepts clients"
     driver.act(step, step.restart(driver.rt(step.node)))
     wait_healthy(driver, step.node, step.name)
-    return f"{step.name}, started again"
+    return f"{step.name}, restarted"
 
 
 def await_quorum(driver: Driver, step: s.AwaitQuorum) -> str:
@@ -85,7 +85,7 @@ def await_quorum(driver: Driver, step: s.AwaitQuorum) -> str:
     watched = [has_failed(driver, node, driver.container(node)) for node in step.nodes]
 
     def describe() -> str:
-        return "what each member says:\n" + "\n".join(describe_member(driver, node) for node in step.nodes)
+        return "status of each member:\n" + "\n".join(describe_member(driver, node) for node in step.nodes)
 
     def has_quorum() -> bool:
         if serves():
@@ -106,13 +106,13 @@ def await_quorum(driver: Driver, step: s.AwaitQuorum) -> str:
             describe=describe,
         )
     except WaitTimeout as error:
-        other = "have one of them reset: --survivor NAME"
+        other = "reset one of them: --survivor NAME"
         if not step.else_reset:
-            other = f"take it back: `fleetrecover undo {step.paths.run}`"
-        hint = f"mend what they name, then run the same command again; or {other}"
+            other = f"roll back: `fleetrecover undo {step.paths.run}`"
+        hint = f"fix the errors that the members report, then run the same command again; or {other}"
         raise WaitTimeout(error.host, error.reason, hint=hint) from error
     driver.moments.setdefault("writable", driver.clock())
-    return "quorum stands; an election was called" if called else "quorum stands"
+    return "leader elected (election triggered)" if called else "leader elected"
 
 
 def start_dependents(driver: Driver, step: s.StartNeighbours) -> str:
@@ -120,7 +120,7 @@ def start_dependents(driver: Driver, step: s.StartNeighbours) -> str:
     stopped = driver.read(step.node, restore_state(step.paths)).stopped
     names = [name for name in step.names if name in stopped]
     if not names:
-        return "none had run"
+        return "none was running"
     # Start the snapshot container last, after everything else is up.
     names.sort(key=lambda name: name == s.ROLLING)
     driver.act(step, driver.rt(step.node).start_neighbours(names))
@@ -132,7 +132,7 @@ def start_dependents(driver: Driver, step: s.StartNeighbours) -> str:
     if ill:
         told = describe_instance(driver, step.node, ill[0])
         raise CommandFailed(step.node, f"{', '.join(ill)} did not stay up: {told}", exit_code=1)
-    return f"{', '.join(names)} run"
+    return f"{', '.join(names)} running"
 
 
 def let_go(applier: Driver, held: s.Stage) -> None:

@@ -39,9 +39,9 @@ def give_head_start(driver: Driver, node: str, name: str) -> None:
         return (state is not None and state.ended) or driver.try_read(node, driver.ctl(node).status()) is not None
 
     try:
-        wait(driver, told, what=f"etcd on {node} to answer", timeout=limits.HEAD_START, host=node)
+        wait(driver, told, what=f"etcd on {node} to respond", timeout=limits.HEAD_START, host=node)
     except RemoteError as error:
-        driver.events.note(f"{error.message}; the others are started all the same")
+        driver.events.note(f"{error.message}; starting the others anyway")
 
 
 def restart_dependents(driver: Driver, step: s.StartStopped) -> str:

@@ -37,7 +37,7 @@ def wait(driver: Driver, probe: Callable[[], T | None], *, what: str, timeout: f
         if driver.clock() - told >= limits.TELL_AGAIN:
             told = driver.clock()
             lost = f"; {seen}" if seen else ""
-            driver.events.note(f"waiting for {what} ({told - begun:.0f} s of at most {timeout:g} s){lost}")
+            driver.events.note(f"waiting for {what} ({told - begun:.0f} s elapsed, timeout {timeout:g} s){lost}")
 
     logs = ssh_command(driver, host, driver.rt(host).hand.logs(driver.container(host)))
     return wait_until(
@@ -78,7 +78,9 @@ def call_election(driver: Driver, step: s.Step, candidate: ElectionCandidate) ->
         said = error.message
     if said == election.CALLED:
         return True
-    driver.events.note(f"{step.node}: no election could be called ({said or 'no answer'}); it comes by itself")
+    driver.events.note(
+        f"{step.node}: could not trigger an election ({said or 'no answer'}); waiting for the election timeout"
+    )
     return False
 
 
@@ -135,7 +137,7 @@ def failure_check(driver: Driver, node: str, container: str) -> Callable[[], Non
             logs = ssh_command(driver, node, driver.rt(node).hand.logs(container))
             raise WaitTimeout(
                 node,
-                f"etcd does not stay up: {describe_instance(driver, node, container)}",
+                f"etcd keeps exiting: {describe_instance(driver, node, container)}",
                 hint=f"fix the cause (`{logs}` shows the log), then run the same command again",
             )
 

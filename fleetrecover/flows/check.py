@@ -166,7 +166,7 @@ def _named_twice(paths: Sequence[Path]) -> dict[Path, ClusterRow]:
             continue  # `_one` reports this error in the inventory's row
         first = names.setdefault(fleet.cluster, path)
         if first != path:
-            error = f"{path}: its cluster is called {fleet.cluster!r} like that of {first}: give each its own `cluster`"
+            error = f"{path}: the cluster name {fleet.cluster!r} is also used by {first}: give each its own `cluster`"
             found[path] = ClusterRow(str(path), path.stem, len(fleet.hosts), InputError.code, error=error)
     return found
 
@@ -201,7 +201,7 @@ def _one(
     except FleetRecoverError as error:
         return ClusterRow(str(path), cluster, hosts, error.code, error=error.message)
     except Exception as error:  # a bug must not lose the other clusters' rows
-        told = f"a fault of the program itself: {type(error).__name__}: {error}"
+        told = f"internal error: {type(error).__name__}: {error}"
         return ClusterRow(str(path), cluster, hosts, FleetRecoverError.code, error=told)
     with lock:
         keep(report)

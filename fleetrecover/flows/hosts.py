@@ -62,10 +62,10 @@ def lines(fleet: Fleet, reached: Sequence[tuple[Host, Target]]) -> list[str]:
             f"  through    {_through(target)}",
             f"  keys       {_keys(target)}",
             f"  host keys  {', '.join(_paths(target.known_hosts)) or 'none are known'}{alias}",
-            f"  rights     {_rights(fleet, host, target)}",
+            f"  runs as    {_rights(fleet, host, target)}",
         ]
     by = "ssh(1)" if fleet.ssh.client == "openssh" else "Paramiko; bulk data by ssh(1)"
-    return [*found, f"carried by {by}"]
+    return [*found, f"SSH client: {by}"]
 
 
 def _through(target: Target) -> str:
@@ -77,17 +77,17 @@ def _through(target: Target) -> str:
 def _rights(fleet: Fleet, host: Host, target: Target) -> str:
     """Describe the user that scripts run as, as far as that is known without connecting."""
     if fleet.ssh.sudo:
-        return "root, by sudo -n"
+        return "root, via sudo -n"
     if target.user == "root":
         return "root"
     if (cli := fleet.root_engine(host)) is None:
         return f"{target.user}'s"
-    return f"{target.user}'s; root's through {cli}, where {target.user} may use it"
+    return f"{target.user}; root via {cli}, if {target.user} may use it"
 
 
 def _keys(target: Target) -> str:
     own = [*_paths(target.keys), *(f"{path} (certificate)" for path in target.certificates)]
     if target.agent is not None:
-        others = "" if target.only_keys else ", and its others"
+        others = "" if target.only_keys else ", including its other keys"
         own.append(f"agent {target.agent}{others}" if own else f"agent {target.agent}")
     return ", ".join(own) or "none"

@@ -54,8 +54,8 @@ def _unpacked(path: Path, kind: archive.ArchiveKind, full: bool) -> Inspection:
         room = shutil.disk_usage(directory).free - SPARE
         if room <= 0:
             raise InputError(
-                f"{path}: there is no room in {directory.parent} to unpack it",
-                hint="set TMPDIR to a directory with more room",
+                f"{path}: no space in {directory.parent} to unpack it",
+                hint="set TMPDIR to a directory with more free space",
             )
         with path.open("rb") as file, plain.open("xb") as sink:
             archive.unpack(file, sink, path.name, limit=room)

@@ -87,7 +87,7 @@ def concluded(saved: SavedSurvey, wish: RecoverOptions) -> tuple[Survey, Conclus
 def catalogue_of(saved: SavedSurvey) -> Catalogue:
     """Return the saved snapshot catalogue. Raises InputError if there is none."""
     if saved.snapshots is None:
-        raise InputError(saved.no_snapshots or "they were not saved")
+        raise InputError(saved.no_snapshots or "the snapshot list was not saved")
     return saved.snapshots
 
 
@@ -131,7 +131,7 @@ def parse(data: bytes, source: str) -> SavedSurvey:
         raise InputError(f"{source}: {error.message}", hint=AGAIN) from error
     names = [host.name for host in found.survey.fleet.hosts]
     if names != [node.name for node in found.survey.nodes] or len(set(names)) != len(names):
-        raise InputError(f"{source}: saved.survey.nodes: not one for each host of the inventory", hint=AGAIN)
+        raise InputError(f"{source}: saved.survey.nodes: expected one node for each host in the inventory", hint=AGAIN)
     return replace(found, version=document["schema"])
 
 
@@ -140,22 +140,22 @@ def _body(document: Any, source: str) -> Any:
         raise InputError(f"{source}: not a saved survey: kind is not {KIND!r}", hint=AGAIN)
     schema, tool = document.get("schema"), str(document.get("tool", "another program"))[:60]
     if not isinstance(schema, int) or isinstance(schema, bool) or schema < 1:
-        raise InputError(f"{source}: schema: {str(schema)[:40]!r} is none", hint=AGAIN)
+        raise InputError(f"{source}: schema: {str(schema)[:40]!r} is not a valid version", hint=AGAIN)
     if schema > SCHEMA:
         raise InputError(
-            f"{source}: schema: it is of version {schema}, written by {tool}; this is fleetrecover {__version__}, which knows "
-            f"up to {SCHEMA}",
+            f"{source}: schema: version {schema}, written by {tool}, is too new. fleetrecover {__version__} "
+            f"supports up to {SCHEMA}",
             hint="read it with a fleetrecover at least as new as the one that wrote it",
         )
     if document.get("digest") != digest(document.get("saved")):
         raise InputError(
-            f"{source}: digest: it is not that of what is saved: the file was changed or cut off", hint=AGAIN
+            f"{source}: digest: does not match the contents, so the file was changed or truncated", hint=AGAIN
         )
     return document["saved"]
 
 
 def _no_number(text: str) -> Any:
-    raise ValueError(f"{text} is no number")
+    raise ValueError(f"{text} is not a number")
 
 
 # --- secrets and redaction ---
@@ -196,8 +196,8 @@ def redacted(saved: SavedSurvey) -> tuple[SavedSurvey, Mapping[str, str]]:
     made: SavedSurvey = replace(beside, survey=redact(saved.survey, redactor))
     if outline(made) != changed(outline(saved), redactor):
         raise Refused(
-            "without its names this survey would be judged in another way; nothing was written",
-            hint="save it without --redact, and show it to whom you trust",
+            "redacting this survey would change its diagnosis; nothing was written",
+            hint="save it without --redact, and share it only with people you trust",
         )
     return made, {host.name: redactor(host.name) for host in saved.survey.fleet.hosts}
 

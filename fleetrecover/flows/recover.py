@@ -140,14 +140,14 @@ def refuse_other(survey: Survey, plan: Plan, agreed: SavedPlan) -> None:
     """Raise Refused unless the current plan is the saved plan."""
     done = [node.name for node in survey.nodes for keep in node.keeps if keep.run == agreed.run and not keep.stale]
     if plan.run != agreed.run or (done and not plan.resumed):
-        why = f"run {agreed.run} of that plan has been closed on {', '.join(done)}"
+        why = f"the saved plan's run {agreed.run} is already closed on {', '.join(done)}"
         if not done:
-            why = f"that plan is one of run {agreed.run}, and run {plan.run} is under way"
-        raise Refused(f"{why}; nothing was changed", hint="make a new one: fleetrecover plan")
+            why = f"the saved plan belongs to run {agreed.run}, but run {plan.run} is in progress"
+        raise Refused(f"{why}; nothing was changed", hint="make a new plan: fleetrecover plan")
     if agreed.fingerprint != (first_fingerprint if agreed.first_format else fingerprint)(survey, plan):
         raise Refused(
-            "the fleet, or what was asked for, is not as it was when that plan was made; nothing was changed",
-            hint="make a new one: fleetrecover plan",
+            "the cluster or the options have changed since that plan was made; nothing was changed",
+            hint="make a new plan: fleetrecover plan",
         )
 
 
@@ -161,10 +161,11 @@ def refuse_behind(survey: Survey, again: Survey) -> None:
     now = (max((said.commit for said in serving), default=0), max((said.revision for said in serving), default=0))
     # A real cluster's commit index and revision never decrease.
     if now[0] < before[0] or now[1] < before[1]:
-        whose = f" by {best.name}'s log" if best else ""
+        whose = f" in {best.name}'s WAL" if best else ""
         raise Undetermined(
-            f"what serves now is at index {now[0]}, revision {now[1]}; a moment ago index {before[0]}, revision {before[1]} was "
-            f"known{whose}: members whose disks were emptied may have begun anew; nothing was changed",
+            f"the live cluster is at index {now[0]}, revision {now[1]}, but index {before[0]}, revision "
+            f"{before[1]} was seen a moment ago{whose}. Wiped members may have bootstrapped a new cluster; "
+            "nothing was changed",
             hint="stop etcd on those members before more is written there; `fleetrecover diagnose` shows both sides",
         )
 
@@ -174,7 +175,7 @@ def refuse_changed(survey: Survey, plan: Plan, again: Survey, fresh: Plan) -> No
     changed = differences(basis(survey, plan), basis(again, fresh))
     if changed:
         raise Refused(
-            f"the fleet changed while the plan was being read: {'; '.join(changed)}; nothing was changed",
+            f"the cluster changed while you reviewed the plan: {'; '.join(changed)}; nothing was changed",
             hint="run the same command again",
         )
 
@@ -196,9 +197,7 @@ def drop_dead_holds(means: RecoverEnvironment, survey: Survey) -> None:
         return
     try:
         with hold_nodes(means, left, left[0].hold.run if left[0].hold else ""):
-            means.events.note(
-                f"the hold of a run that is dead is taken away on {', '.join(node.name for node in left)}"
-            )
+            means.events.note(f"removed the stale lock of a dead run on {', '.join(node.name for node in left)}")
     except Held as error:
         means.events.note(error.message)
 
@@ -271,7 +270,7 @@ class _Run:
             survey, diagnosis, fresh = self.look_on(plan)
             if fresh is None or (fresh.remedy, fresh.survivor) != (plan.remedy, plan.survivor) or fresh.stage(HOLD):
                 raise StoppedPartWay(
-                    f"with the units held, another plan is to be made ({diagnosis.why}); nothing was stopped or moved",
+                    f"the plan changed after the units were blocked ({diagnosis.why}); nothing was stopped or moved",
                     hint="run the same command again",
                 )
         except Exception:
@@ -294,7 +293,7 @@ class _Run:
         except (Undetermined, Refused) as error:
             said = error.message.removesuffix("; nothing was changed")
             raise StoppedPartWay(
-                f"run {plan.run} has begun, and cannot go on: {said}; nothing was lost",
+                f"run {plan.run} has started but cannot continue: {said}; nothing was lost",
                 hint=go_on_or_back(error.hint, plan.run, undoable=plan.undoable),
             ) from error
 
@@ -368,7 +367,7 @@ class _Run:
         self, survey: Survey, plan: Plan, hosts: tuple[str, ...], away: dict[str, str]
     ) -> tuple[Survey, Verification]:
         """Verify that `hosts` are healthy members, and that those in `away` are not members."""
-        self.means.events.note("checking the result with a fresh survey")
+        self.means.events.note("verifying the cluster")
         logs = reads_all(survey, plan)
         foretell(self.means.memory, survey, () if logs else hosts)
 
@@ -417,16 +416,18 @@ def judged(report: RecoveryReport) -> RecoveryReport:
         rest = by_host(report.left_out)
         count = len(judgement.members) if judgement else 0
         stands = (
-            f"the cluster serves again with {counted(count, 'member')}" if count else "the cluster does not serve yet"
+            f"the cluster is available again with {counted(count, 'member')}"
+            if count
+            else "the cluster is not available yet"
         )
         error: FleetRecoverError = StoppedPartWay(
-            f"{stands}, {worth(report.survivor)}; what remains: {rest}" + (f" (the check says: {bad})" if bad else ""),
+            f"{stands}, {worth(report.survivor)}; still to do: {rest}" + (f" (failed checks: {bad})" if bad else ""),
             hint=report.again,
         )
     elif judgement is not None and not judgement.ok and report.outcome != "recovered":  # else only Kubernetes failed
-        again = "`fleetrecover verify` looks again; the same command again goes on where something is missing"
+        again = "`fleetrecover verify` checks again; run the same command again to finish any missing steps"
         cure = next((check.cure for check in judgement.checks if not check.ok and check.cure), again)
-        error = CheckFailed(f"everything was done, but the final check failed: {bad}", hint=cure)
+        error = CheckFailed(f"all steps completed, but the final check failed: {bad}", hint=cure)
     else:
         return report
     error.report = report  # type: ignore[attr-defined]
@@ -438,17 +439,17 @@ def go_on_or_back(hint: str | None, run: str, *, undoable: bool = True) -> str:
 
     If `hint` names a command, that is the way to resume: repeating the same command would be refused again.
     """
-    back = f"; `fleetrecover undo {run}` takes the run back" if undoable else ""
+    back = f"; `fleetrecover undo {run}` rolls the run back" if undoable else ""
     if hint and ("fleetrecover " in hint or "same command" in hint):
         return f"{hint}{back}"
-    return f"{hint + '; ' if hint else ''}when that is mended, the same command goes on with the run{back}"
+    return f"{hint + '; ' if hint else ''}fix that, then run the same command again to resume{back}"
 
 
 def worth(choice: Choice | None) -> str:
     """Describe the recovered data. Claim no loss only if that is proven or no survivor had to be chosen."""
     if choice is None or choice.proof is ProofKind.COMPLETE:
         return "and nothing was lost"
-    return f"with {choice.survivor}'s data, the best that was at hand; what was there lies kept"
+    return f"with {choice.survivor}'s data (best available). The original data is backed up"
 
 
 def since(told: Conclusion) -> int:

@@ -182,13 +182,14 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
             bad = "; ".join(f"{check.name}: {check.detail}" for check in result.judgement.checks if not check.ok)
             raise CheckFailed(
                 f"the snapshot was restored, but the final check failed: {bad}",
-                hint="`fleetrecover verify` looks again; the same command again goes on where something is missing",
+                hint="`fleetrecover verify` checks again; run the same command again to finish any missing steps",
             )
         if result.failures:
             rest = by_host({name: error.message for name, error in result.failures.items()})
             raise StoppedPartWay(
-                f"the cluster serves again with {counted(len(result.judgement.members), 'member')}; what remains: {rest}",
-                hint="when that is mended, run the same command again",
+                f"the cluster is available again with {counted(len(result.judgement.members), 'member')}; "
+                f"still to do: {rest}",
+                hint="fix that, then run the same command again",
             )
         return result
 
@@ -375,7 +376,7 @@ class _Looker:
                 get = runtime_of(survey.fleet, name).hand.get_image(image)
                 raise Refused(
                     f"the snapshot cannot be restored on {name}: no node has the image {image}; nothing was changed",
-                    hint=f"`{on_host(survey.fleet, survey.node(name).host, get)}`, then give the same command again",
+                    hint=f"`{on_host(survey.fleet, survey.node(name).host, get)}`, then run the same command again",
                 )
             givers[name] = (giver, there[giver][image])
         asked = {name: (givers[name][0] if name in givers else name, image) for name, image in wanted.items()}
@@ -478,7 +479,7 @@ class _Run:
             survey, plan = self.after_hold(self.applier(survey), held, plan)
         applier = self.applier(survey)
         self.apply(applier, plan, held)
-        self.means.events.note("checking the result with a fresh survey")
+        self.means.events.note("verifying the cluster")
         trial = self.trial(survey, plan)
         judgement = self.verify(plan, trial)
         whole = self.means.clock()
@@ -505,7 +506,7 @@ class _Run:
             survey, fresh = self.looker.look(plan.run, plan.token)
             if fresh.targets != plan.targets or fresh.stage(HOLD) is not None:
                 raise StoppedPartWay(
-                    "with the units held, another plan is to be made; nothing was stopped or moved",
+                    "the plan changed after the units were blocked; nothing was stopped or moved",
                     hint="run the same command again",
                 )
         except Exception:

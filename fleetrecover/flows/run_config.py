@@ -91,7 +91,7 @@ def _defined(fleet: Fleet, reader: NodeReader, container: str | None) -> Defined
         found = rt.defined(name, reader.read) if name is not None else None
     if found is None:
         names = _others(fleet, reader)
-        hint = f"what may be one: {', '.join(sorted(names))}" if names else f"see `{rt.hand.list()}` there"
+        hint = f"candidates: {', '.join(sorted(names))}" if names else f"see `{rt.hand.list()}` there"
         kind = _Bare if container is None and names == () else InputError
         raise kind(f"there is no container {container or wanted} on {reader.host.name}", hint=hint)
     return found

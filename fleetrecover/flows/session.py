@@ -34,7 +34,7 @@ from fleetrecover.survey.reader import ReadCache
 
 P = TypeVar("P")
 R = TypeVar("R")
-CHANGED = "the fleet changed while the plan was being read; nothing was changed"
+CHANGED = "the cluster changed while you reviewed the plan; nothing was changed"
 """The error message for a second survey that differs from the first."""
 
 
@@ -152,7 +152,7 @@ def carry_out(flow: Flow[P, R], means: Environment) -> R:
         # The nodes can change until they are locked, so the confirmed plan is checked against a survey taken under the
         # lock.
         if not (just_seen() and held.at_once):
-            means.events.note("looking again, right before the first change")
+            means.events.note("re-checking nodes")
             fresh = flow.look(agreed)
         if isinstance(fresh, NothingToDo):
             return fresh.result

@@ -36,7 +36,7 @@ def do_next(
     must come first, this one has nothing left to do, or the nodes changed meanwhile.
     """
     if task not in TASKS:
-        raise UsageError(f"{task} is no task", hint=f"one of: {', '.join(TASKS)}")
+        raise UsageError(f"unknown task: {task}", hint=f"one of: {', '.join(TASKS)}")
     if host is not None and host not in {each.name for each in means.fleet.hosts}:
         raise UsageError(f"there is no host {host} in the inventory")
     return carry_out(_OneTask(means, wish, task, host), means)
@@ -58,18 +58,18 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
         if plan is None:
             if agreed is not None:
                 raise Refused(CHANGED, hint="run the same command again")
-            raise Refused(f"nothing is to be done: {diagnosis.why}")
+            raise Refused(f"nothing to do: {diagnosis.why}")
         if plan.method is not None and plan.method.name == RESEED:
             # A reseed must install nothing until every host is staged, whatever fails meanwhile.
             raise Refused(
-                f"run {plan.run} goes by reseed, which is done as a whole; nothing was changed",
-                hint="`fleetrecover recover` goes on with it; single steps are for a reset",
+                f"run {plan.run} is a reseed, which cannot be run step by step; nothing was changed",
+                hint="`fleetrecover recover` resumes it. Single steps only work for a reset",
             )
         chosen, first = ready(plan, self.task, self.host)
         if not chosen and agreed is None:
             raise Refused(
-                f"{self.task}{f' on {self.host}' if self.host else ''}: nothing of it is to be done now",
-                hint=f"first comes {first}" if first else "the plan has no such step left: see `fab plan`",
+                f"cannot run {self.task}{f' on {self.host}' if self.host else ''} now",
+                hint=f"first run {first}" if first else "the plan has no such step left: see `fab plan`",
             )
         return Observation(survey, plan.run, (diagnosis, plan))
 
@@ -122,7 +122,7 @@ def stopped(task: str, node: str, error: FleetRecoverError) -> FleetRecoverError
     return StoppedPartWay(
         f"{task} on {node}: {error.message}",
         hint=(f"{error.hint}; " if error.hint else "")
-        + "nothing was lost: what was there lies kept; the same task again goes on",
+        + "nothing was lost, and the original data is preserved; run the same task again to resume",
     )
 
 
@@ -175,4 +175,4 @@ def what_next(plan: Plan, done: Sequence[s.Step]) -> str:
     left = [step for step in plan.steps if all(step is not each for each in done)]
     if left:
         return f"next: {by_hand(next((step for step in left if not isinstance(step, s.OwnAffair)), left[0]))}"
-    return "every step is done; next: `fleetrecover recover` checks the result and closes the run"
+    return "every step is done; next: `fleetrecover recover` verifies the cluster and finishes the run"

@@ -111,7 +111,8 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
     def compare(self, agreed: Observation[u.UndoPlan], fresh: Observation[u.UndoPlan]) -> None:
         if not _same(agreed.plan, fresh.plan):
             raise Refused(
-                "the fleet changed while that was being read; nothing was changed", hint="give the command again"
+                "the cluster changed while you reviewed the plan; nothing was changed",
+                hint="run the same command again",
             )
 
     def begun(self, seen: Observation[u.UndoPlan]) -> Mapping[str, Any]:
@@ -136,8 +137,8 @@ def _run_meant(survey: Survey, wanted: str) -> str:
         if known or not away:
             raise
         raise Undetermined(
-            f"{error.message}; not looked at: {', '.join(away)}; nothing was changed",
-            hint="`fleetrecover survey` shows why; then give the same command again",
+            f"{error.message}; not inspected: {', '.join(away)}; nothing was changed",
+            hint="`fleetrecover survey` shows why; then run the same command again",
         ) from error
 
 
@@ -153,7 +154,9 @@ def _plan(means: UndoEnvironment, survey: Survey, run: str) -> u.UndoPlan:
 
         for name, found in look_at([node.host for node in nodes.values()], one).items():
             if isinstance(found, RemoteError):
-                raise Undetermined(f"{found.message}; nothing was changed", hint="give the command again") from found
+                raise Undetermined(
+                    f"{found.message}; nothing was changed", hint="run the same command again"
+                ) from found
             states[name] = found
     return u.make_undo(survey, run, states)
 
@@ -163,15 +166,17 @@ def _refuse_blind(plan: u.UndoPlan, accepted: AcceptedLoss) -> None:
     if plan.hides and not accepted.unknown:
         raise Refused(
             f"{plan.hides}: the undo of run {plan.run} would leave it behind; nothing was changed",
-            hint=f"{plan.instead}; if it may be lost: fleetrecover undo {plan.run} --accept-loss unknown",
+            hint=f"{plan.instead}; to accept the loss: fleetrecover undo {plan.run} --accept-loss unknown",
         )
     if plan.blind and not accepted.unknown:
         where = f" ({'; '.join(f'{name}: {why}' for name, why in plan.away.items())})" if plan.away else ""
         raise Refused(
-            f"it cannot be told what clients have written since run {plan.run}{where}: its undo would take that out of "
-            "service; nothing was changed",
-            hint=(f"bring {plan.survivor or 'all nodes'} back and give the command again; or, " if plan.away else "")
-            + f"if it may be lost whatever it is: fleetrecover undo {plan.run} --accept-loss unknown",
+            f"cannot tell what clients have written since run {plan.run}{where}, and the undo would discard "
+            "those writes; nothing was changed",
+            hint=(
+                f"bring {plan.survivor or 'all nodes'} back and run the same command again; or, " if plan.away else ""
+            )
+            + f"to accept any loss: fleetrecover undo {plan.run} --accept-loss unknown",
         )
 
 
@@ -188,14 +193,14 @@ def _same(agreed: u.UndoPlan, fresh: u.UndoPlan) -> bool:
 
 def _rest(plan: u.UndoPlan) -> str:
     """Return the hint for nodes that are not undone yet, including what to do if one is gone for good."""
-    again = f"when that is mended, give the same command again: fleetrecover undo {plan.run}"
+    again = f"fix that, then run the same command again: fleetrecover undo {plan.run}"
     return again + Again("recover", frozenset()).if_gone(plan.silent)
 
 
 def _nothing_left(plan: u.UndoPlan) -> UndoReport:
     if plan.away:
         raise StoppedPartWay(
-            f"run {plan.run} is undone on every node that can be reached; what remains: " + by_host(plan.away),
+            f"run {plan.run} is undone on every reachable node; still to do: " + by_host(plan.away),
             hint=_rest(plan),
         )
     return UndoReport(plan.run, "nothing", ())
@@ -207,14 +212,18 @@ def _judge_undo(
     away = dict(plan.away) | {name: error.message for name, error in failed.items()}
     if away:
         raise StoppedPartWay(
-            f"run {plan.run} is undone on {', '.join(n for n in plan.nodes if n not in away) or 'no node'}; what remains: "
+            (
+                f"run {plan.run} is undone on {', '.join(n for n in plan.nodes if n not in away) or 'no node'}; "
+                "still to do: "
+            )
             + by_host(away),
             hint=_rest(plan),
         )
     wrong = u.remains(take_survey(means.fleet, means.transport, logs=False), plan.run, plan.held_back)
     if wrong:
         raise CheckFailed(
-            f"everything was done, but not all is as it was: {'; '.join(wrong)}", hint="see `fleetrecover survey`"
+            f"all steps completed, but the nodes differ from their state before the run: {'; '.join(wrong)}",
+            hint="see `fleetrecover survey`",
         )
     told = tuple(f"{node}: {name} is not started: {why}" for (node, name), why in plan.held_back.items())
     told += plan.losses
@@ -248,7 +257,8 @@ class _Clean(Flow[CleanPlan, UndoReport]):
     def compare(self, agreed: Observation[CleanPlan], fresh: Observation[CleanPlan]) -> None:
         if set(fresh.plan.frees) != set(agreed.plan.frees):
             raise Refused(
-                "the fleet changed while that was being read; nothing was removed", hint="give the command again"
+                "the cluster changed while you reviewed the plan; nothing was removed",
+                hint="run the same command again",
             )
 
     def begun(self, seen: Observation[CleanPlan]) -> Mapping[str, Any]:
@@ -260,7 +270,7 @@ class _Clean(Flow[CleanPlan, UndoReport]):
         if failed:
             raise StoppedPartWay(
                 "not everything was removed: " + "; ".join(error.message for error in failed.values()),
-                hint=f"when that is mended, give the same command again: fleetrecover clean {seen.run}",
+                hint=f"fix that, then run the same command again: fleetrecover clean {seen.run}",
             )
         return UndoReport(seen.run, "cleaned", tuple(seen.plan.frees), seen.plan.bytes, None, tuple(worker.outcomes))
 
@@ -278,7 +288,7 @@ def _look_to_clean(means: UndoEnvironment, wanted: str, accepted: AcceptedLoss) 
         if not judgement.ok:
             bad = "; ".join(f"{check.name}: {check.detail}" for check in judgement.checks if not check.ok)
             raise Refused(
-                f"the cluster is not whole, so what was kept may still be needed; nothing was removed ({bad})",
+                f"the cluster is not healthy, so the backups may still be needed; nothing was removed ({bad})",
                 hint="see `fleetrecover verify`",
             )
         survey = look_at_kept(survey, means.transport, run)

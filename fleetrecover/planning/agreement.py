@@ -13,32 +13,33 @@ def check_agreement(agreed: Plan, choice: Choice | None, fresh: Plan | None, jud
     `agreed` and `choice` were confirmed; `fresh` and `judged` come from a survey of the stopped nodes, whose logs are
     final. Raises StoppedPartWay otherwise: etcd is stopped, but no data has been moved.
     """
-    undo = "`fleetrecover undo` to start them again"
+    undo = "`fleetrecover undo` to start etcd again"
     if fresh is None or fresh.survivor != agreed.survivor:
         other = (fresh.survivor if fresh else None) or "nobody"
         raise StoppedPartWay(
-            f"with every etcd stopped, the logs say {other} should survive, not {agreed.survivor}; "
-            "the etcds are stopped, no data was moved",
-            hint=f"run the same command again to see and confirm the new plan, or {undo}",
+            f"the survivor changed after etcd was stopped: the WALs now point to {other}, not "
+            f"{agreed.survivor}. etcd is stopped, and no data was moved",
+            hint=f"run the same command again to review and confirm the new plan, or {undo}",
         )
     if fresh.method is not None and agreed.method is not None and fresh.method.name != agreed.method.name:
         raise StoppedPartWay(
-            f"with every etcd stopped, it would go by {fresh.method.name}, not by {agreed.method.name}; no data was moved",
-            hint=f"run the same command again to see and confirm the new plan, or {undo}",
+            f"the method changed from {agreed.method.name} to {fresh.method.name} after etcd was stopped; no "
+            "data was moved",
+            hint=f"run the same command again to review and confirm the new plan, or {undo}",
         )
     was_proven = choice is not None and choice.proof is ProofKind.COMPLETE
     if was_proven and judged is not None and judged.proof is not ProofKind.COMPLETE:
         raise StoppedPartWay(
-            f"it was proven that {agreed.survivor} has every acknowledged write; with every etcd stopped it is not any more: "
+            f"after etcd was stopped, {agreed.survivor} is no longer proven to have every acknowledged write: "
             f"{_why_not(judged)}; no data was moved",
-            hint=f"run the same command again to see and confirm what is known now, or {undo}",
+            hint=f"run the same command again to review and confirm the possible data loss, or {undo}",
         )
     again = fresh.stage("fence")
     if again is not None:
         nodes = ", ".join(sorted({step.node for step in again.steps}))
         raise StoppedPartWay(
-            f"an etcd on {nodes} came back after it had been stopped; something else starts it; no data was moved",
-            hint="stop what starts it (Rancher, RKE, a kubelet, cron), then run the same command again",
+            f"something else restarted etcd on {nodes} after it was stopped; no data was moved",
+            hint="stop whatever starts etcd (Rancher, RKE, a kubelet, cron), then run the same command again",
         )
     return fresh
 
@@ -46,5 +47,5 @@ def check_agreement(agreed: Plan, choice: Choice | None, fresh: Plan | None, jud
 def _why_not(choice: Choice) -> str:
     """Return why a choice is not proven: too few logs, or the doubts that they raise."""
     if choice.logs_read < choice.logs_needed or not choice.doubts:
-        return f"{choice.logs_read} of the {choice.logs_needed} logs that are needed are evidence"
+        return f"{choice.logs_read} of the {choice.logs_needed} required WALs can be used as evidence"
     return "; ".join(choice.doubts)

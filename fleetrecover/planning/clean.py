@@ -28,14 +28,21 @@ def check_kept(survey: Survey, run: str, accepted: AcceptedLoss) -> None:
     found = ahead_of_serving(survey, run)
     if found.count > accepted.most:
         raise Refused(
-            f"{found.where} is {found.told} ahead of what serves: removing it would lose them for ever; nothing was removed",
-            hint=f"{way_back(survey, run, found)}; if it is to be lost: fleetrecover clean {run} --accept-loss {found.count}",
+            f"{found.where} is {found.told} ahead of the live cluster, and deleting it would lose those writes "
+            "permanently; nothing was removed",
+            hint=(
+                f"{way_back(survey, run, found)}; to accept the loss: fleetrecover clean {run} --accept-loss "
+                f"{found.count}"
+            ),
         )
     if found.unknown and not accepted.unknown:
         raise Refused(
-            f"it cannot be told whether what is kept is ahead of what serves ({'; '.join(found.unknown)}); nothing was removed",
-            hint="`fleetrecover inspect` reads a copy of it; if it may be lost whatever it is: fleetrecover clean "
-            f"{run} --accept-loss unknown",
+            f"cannot tell whether the backups are ahead of the live cluster ({'; '.join(found.unknown)}); "
+            "nothing was removed",
+            hint=(
+                f"`fleetrecover inspect` reads a copy of a backup; to accept any loss: fleetrecover clean {run} "
+                "--accept-loss unknown"
+            ),
         )
 
 
@@ -68,15 +75,15 @@ def make_clean(survey: Survey, run: str) -> CleanPlan:
     # An unfinished undo still needs the backups.
     if taken_back and open_on:
         raise Refused(
-            f"run {run} is being taken back, and not yet on {', '.join(open_on)}; nothing was removed",
-            hint=f"end that first: fleetrecover undo {run}",
+            f"the undo of run {run} is not finished on {', '.join(open_on)}; nothing was removed",
+            hint=f"finish the undo first: fleetrecover undo {run}",
         )
     if not any(run_dir.closed for _, run_dir in kept):
         how = "finish it with `fleetrecover recover`"
         repairs = kind_of(run_dir for _, run_dir in kept) == Remedy.REPAIR and bool(survey.healthy)
         raise Refused(
             f"run {run} is neither finished nor undone; nothing was removed",
-            hint=how if repairs else f"{how}, or take it back with `fleetrecover undo`",
+            hint=how if repairs else f"{how}, or roll it back with `fleetrecover undo`",
         )
     _refuse_before_older(survey, run)
     return to_remove(survey, run)
@@ -86,9 +93,9 @@ def to_remove(survey: Survey, run: str) -> CleanPlan:
     """Return what cleaning a run would remove. `make_clean` checks whether that is allowed."""
     kept = [(node, run_dir) for node in survey.nodes if (run_dir := node.keep(run)) is not None]
     open_on = [node.name for node, run_dir in kept if not run_dir.closed]
-    notes = [f"{name}: the run was not marked as finished there, as on the others" for name in open_on]
+    notes = [f"{name}: the run is marked as finished on the other nodes, but not here" for name in open_on]
     notes += [
-        f"{node.name} cannot be looked at: {why_unreachable(node)}; what it keeps stays there"
+        f"{node.name} cannot be inspected, so its backups stay: {why_unreachable(node)}"
         for node in survey.nodes
         if not node.accessible
     ]
@@ -103,7 +110,7 @@ def to_remove(survey: Survey, run: str) -> CleanPlan:
         lane.append(RemoveRun(node.name, paths, data, size))
         lanes.append(lane)
         frees[node.name] = size
-    stages = [stage(f"clean-{lane[0].node}", f"Remove what is kept on {lane[0].node}", [lane]) for lane in lanes]
+    stages = [stage(f"clean-{lane[0].node}", f"Delete backups on {lane[0].node}", [lane]) for lane in lanes]
     return CleanPlan(run, survey.fleet.cluster, tuple(p for p in stages if p is not None), frees, tuple(notes))
 
 
@@ -124,7 +131,7 @@ def _refuse_before_older(survey: Survey, run: str) -> None:
     }
     if details and older:
         raise Refused(
-            f"run {min(older)} keeps data, too, and how much of that serves is told by what run {run} went on from; nothing was "
-            "removed",
-            hint=f"clean the older one first: fleetrecover clean {min(older)}",
+            f"the older run {min(older)} also has backups, and the records of run {run} are needed to compare "
+            "them with the live cluster; nothing was removed",
+            hint=f"clean the older run first: fleetrecover clean {min(older)}",
         )

@@ -18,7 +18,7 @@ def spans_filesystems(ctx: PlanContext, node: NodeFacts) -> str | None:
         return f"its WAL directory {node.data.wal} is a mount point, so it cannot be moved"
     if not inner:
         return None
-    return f"in its data directory {ctx.data_dir(node)}, {', '.join(inner)}; it would not be moved or copied whole"
+    return f"in its data directory {ctx.data_dir(node)}, {', '.join(inner)}, so a move or copy would be incomplete"
 
 
 def require_movable_data(ctx: PlanContext, node: NodeFacts) -> None:
@@ -27,14 +27,18 @@ def require_movable_data(ctx: PlanContext, node: NodeFacts) -> None:
     if why is not None and node.data is not None and node.data.wal_mount:
         raise Refused(
             f"{node.name}: {why}",
-            hint="etcd being stopped, move the WAL into a directory below that one and name it with --wal-dir (etcd itself "
-            "cannot make a new log in a mount point); or choose another survivor: --survivor NAME",
+            hint=(
+                "stop etcd, move the WAL into a subdirectory of the mount point and set --wal-dir to it (etcd "
+                "cannot create a WAL in a mount point). Or choose another survivor: --survivor NAME"
+            ),
         )
     if why is not None:
         raise Refused(
             f"{node.name}: {why}",
-            hint="copy the data to one directory with `cp -aL`, etcd being stopped, and put that in its place; or choose "
-            "another survivor: --survivor NAME",
+            hint=(
+                "stop etcd, copy the data into one directory with `cp -aL`, and use that as the data directory. "
+                "Or choose another survivor: --survivor NAME"
+            ),
         )
 
 
@@ -49,6 +53,6 @@ def wal_is_mount_point(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) ->
     if not ctx.runtime(node).own_mount(own.spec, own.config.wal_apart):
         return None
     return (
-        f"etcd cannot make a new log in {own.config.wal_apart}, which is a mount point in its container: give it a "
-        "--wal-dir below that"
+        f"etcd cannot create a WAL in {own.config.wal_apart}, which is a mount point in its container: set "
+        "--wal-dir to a subdirectory"
     )

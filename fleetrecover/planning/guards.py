@@ -74,4 +74,4 @@ def _unwritable(node: NodeFacts) -> Iterator[Finding]:
 
 
 def _as_root(node: NodeFacts) -> str:
-    return f"{to_add(node)}; where root may not either, the filesystem is mounted read-only"
+    return f"{to_add(node)}. If root is denied too, the filesystem is mounted read-only"

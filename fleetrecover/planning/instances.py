@@ -60,17 +60,18 @@ def require_definition(ctx: PlanContext, node: NodeFacts, own: Container) -> Def
     if own.spec is not None and (own.config is None or own.config.opaque):
         raise Unsupported(
             f"{node.name}: {named}: {own.spec_problem}",
-            hint=f"only a {noun_for(ctx.survey, node)} whose command is etcd and its flags can be rewritten: "
-            "make one by hand",
+            hint=(
+                f"only a {noun_for(ctx.survey, node)} whose command is etcd and its flags can be rewritten: create "
+                "one by hand"
+            ),
         )
     definition = reproducible_definition(ctx, node, own)
     if node.data is not None and node.data.wal and own.config is not None and not own.config.wal_apart:
         # The survey takes the WAL directory from the open run if the definition has none. etcd would start without its
         # WAL.
         raise Refused(
-            f"{node.name}: the run that is open there has moved a WAL with a directory of its own, and {named} "
-            "has no --wal-dir now",
-            hint="give its command the --wal-dir that it had; or take the run back: `fleetrecover undo --last`",
+            f"{node.name}: the unfinished run moved a separate WAL directory, but {named} no longer has --wal-dir",
+            hint="add the previous --wal-dir to its command, or roll the run back: `fleetrecover undo --last`",
         )
     return definition
 
@@ -109,7 +110,7 @@ def start_own_instance(
         runs = current is not None and current.role is Role.MEMBER and current.running
         if runs and (node.healthy or waits_for == "nothing"):
             return []
-        reason = f"{own.name} carries --force-new-cluster: its next start would expel every other member"
+        reason = f"{own.name} has --force-new-cluster, so its next start would remove every other member"
         start = StartRebuilt(node.name, paths, data, plain, ctx.instance_name(node), policy, reason)
         made = current is not None and current.role is Role.MEMBER and current.restart_policy != policy
         wrong_policy = [RestorePolicy(node.name, paths, data, ctx.instance_name(node), policy)]

@@ -137,8 +137,8 @@ def joins_as_learner(ctx: PlanContext, contact: NodeFacts) -> bool:
         version = image_version(own) or version
     if not version:
         raise Refused(
-            f"{contact.name}: neither its database nor its image tells its etcd's version, "
-            "so it is not known how members must join"
+            f"{contact.name}: cannot read the etcd version from its database or image, so cannot tell how to "
+            "add members"
         )
     running = [said, *(version_of(ctx.survey, node) for node in ctx.survey.nodes)]
     return version >= LEARNERS_SINCE and not any(
@@ -189,7 +189,7 @@ def join_stage(
         steps.append(Promote(node.name, paths, data, contact.name, urls, waits))
     # A voter counts towards quorum as soon as it is added, so its failure stops the run. A learner's does not.
     essential = [] if learner else [node.name]
-    return stage(f"join-{node.name}", f"Bring {node.name} in", [steps], essential=essential)
+    return stage(f"join-{node.name}", f"Add {node.name} to the cluster", [steps], essential=essential)
 
 
 def hand_over_learner(ctx: PlanContext, node: NodeFacts, *, joins: bool) -> Step | None:
@@ -216,7 +216,8 @@ def member_identity(ctx: PlanContext, node: NodeFacts, spec: Definition) -> tupl
     config = ctx.runtime(node).config(spec)
     if not config.advertise_peer_urls:
         raise Unsupported(
-            f"{node.name}: its etcd's command gives no --name or no --initial-advertise-peer-urls, so it cannot be added"
+            f"{node.name}: cannot add the member, because its etcd command lacks --name or "
+            "--initial-advertise-peer-urls"
         )
     return config.name, config.advertise_peer_urls
 
@@ -244,7 +245,7 @@ def hand_over_stage(ctx: PlanContext, joined: Sequence[tuple[NodeFacts, bool]], 
                 spec = spec or joiner_definition(ctx, node, contact)[0]
                 steps.append(Reopen(node.name, paths, data, spec, ctx.instance_name(node)))
                 steps.append(RestorePolicy(node.name, paths, data, ctx.instance_name(node), policy))
-    return stage("settle", "Give every node its own etcd back", [steps])
+    return stage("settle", "Switch back to the original containers", [steps])
 
 
 def image_id_of(survey: Survey, chief: NodeFacts) -> str:

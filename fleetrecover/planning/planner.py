@@ -58,7 +58,7 @@ def make_plan(
         if why:
             raise Unsupported(
                 f"{node.name}: {why}; nothing was changed",
-                hint=f"these can: {FENCES_FROM}",
+                hint=f"use one of these: {FENCES_FROM}",
             )
     known = diagnosis.open_run
     if known is not None and diagnosis.remedy is Remedy.RESET and known.kind == Remedy.REPAIR and known.run != run:
@@ -95,7 +95,7 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis) -> Plan:
             [*restart_clients(ctx, node), *resume_rolling_snapshots(ctx, node), FinishRun(*ctx.where(node))]
             for node in opened
         ]
-        closing = stage("finish", "Close the run", lanes)
+        closing = stage("finish", "Mark the run as finished", lanes)
     return Plan(
         run=ctx.run,
         cluster=ctx.survey.fleet.cluster,

@@ -71,10 +71,10 @@ def repair_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     growing = [join_stage(ctx, node, contact, member) for node, member in work.growing]
     planned = [
         # Names come first, because later steps reach each etcd through its instance name.
-        stage("names", "Give every etcd its own name back", naming, [contact.name]),
+        stage("names", "Restore container names", naming, [contact.name]),
         stage("prepare", f"Prepare {', '.join(work.preparing)}", list(work.preparing.values())),
         *(_removal_stage(ctx, step, contact) for step in work.removing),
-        stage("place", "Give members the peer URL of the host that they run on", [moving], [contact.name]),
+        stage("place", "Update peer URLs", [moving], [contact.name]),
         *work.starting,
         *growing,
     ]
@@ -91,7 +91,7 @@ def repair_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
         for node in ctx.reachable
         if node.name in touched
     ]
-    begin = stage("open", "Record the run on the nodes", opened, essential=[node.name for node in ctx.reachable])
+    begin = stage("open", "Record run state", opened, essential=[node.name for node in ctx.reachable])
     return [begin, *planned, last], joins
 
 
@@ -113,7 +113,7 @@ def remove_dead(ctx: PlanContext, member: ClusterMember, contact: NodeFacts) -> 
     """Return the removal of a member that was declared dead. Raises Refused if it is healthy."""
     if member.host is not None and ctx.survey.node(member.host).healthy:
         raise Refused(
-            f"{member.label} was declared dead, but its etcd answers and is healthy",
+            f"{member.label} was declared dead, but its etcd is responding and healthy",
             hint=f"leave out --dead {_dead_argument(ctx, member)}",
         )
     return _remove(ctx, member, contact, "declared dead")
@@ -130,9 +130,11 @@ def _remove(ctx: PlanContext, member: ClusterMember, contact: NodeFacts, why: st
     """Return the removal of a member. Raises Refused for the leader, which is alive whatever was declared."""
     if member.id in leading(ctx.survey):
         raise Refused(
-            f"{member.label} would be removed ({why}), and member {hex_id(member.id)} leads the cluster that serves",
-            hint="run the same command again in a moment: one that has just gone is named for a while; where it stays "
-            "so, make the host reachable on which it runs",
+            f"cannot remove {member.label} ({why}): member {hex_id(member.id)} is the leader of the live cluster",
+            hint=(
+                "run the same command again in a moment, because a leader that just stopped is still reported for "
+                "a while. If the error persists, make the leader's host reachable"
+            ),
         )
     return RemoveMember(*ctx.where(contact), contact.name, member.id, member.label, why)
 
@@ -153,7 +155,7 @@ def _correct_peer_urls(ctx: PlanContext, contact: NodeFacts, work: _Work) -> lis
     made, blocked = changes(misplaced(ctx.survey, members, sole), members)
     for one, other in blocked:
         ctx.notes.append(
-            f"{one.seat.label} cannot get its host's peer URL {', '.join(one.wanted)} while {other.called} has it"
+            f"{one.seat.label} cannot get its host's peer URL {', '.join(one.wanted)} while {other.called} uses it"
         )
     return [update_peer_urls(ctx, contact, change.seat, change.peer_urls, detour=change.detour) for change in made]
 
@@ -178,8 +180,8 @@ def _postpone_additions(ctx: PlanContext, work: _Work) -> None:
         ctx.leave_out(
             node,
             LeftOutReason.VOTER_DISCONNECTED,
-            f"etcd takes no new member while {names} {verb} a member and not connected: when {each} back or declared "
-            "--dead, run the same command again",
+            f"etcd refuses new members while {names} {verb} disconnected: when {each} back or declared --dead, "
+            "run the same command again",
         )
         work.growing.remove((node, member))
         work.preparing.pop(node.name, None)
@@ -221,7 +223,7 @@ def _plan_host(
         if member is not None and learner:
             where = ctx.where(node)
             lane.append(Promote(*where, contact.name, member.peer_urls, ctx.instance_name(node)))
-        work.starting.append(stage(f"start-{node.name}", f"Start {node.name} as it is", [lane]))
+        work.starting.append(stage(f"start-{node.name}", f"Start etcd on {node.name}", [lane]))
         return False
     if why := cannot_join(ctx, node, contact):
         ctx.leave_out(node, LeftOutReason.CANNOT_JOIN, why)
@@ -259,8 +261,8 @@ def needed_for_quorum(ctx: PlanContext, node: NodeFacts, member: ClusterMember |
     if member is None or member.learner or not member.name or not node.up or healthy >= quorum(len(voters)):
         return None
     return (
-        f"its etcd runs and is a voter, and only {healthy} of {len(voters)} voters answer well, so quorum may rest on it: "
-        "when the others answer, run the same command again"
+        f"quorum may depend on this running voter, because only {healthy} of {len(voters)} voters are healthy: "
+        "when the others respond, run the same command again"
     )
 
 
@@ -278,7 +280,7 @@ def promotion_stage(ctx: PlanContext, node: NodeFacts, member: ClusterMember, co
     ):
         lane.append(RestorePolicy(*where, ctx.instance_name(node), original_restart_policy(node, own)))
     lane.append(Promote(*where, contact.name, member.peer_urls, ctx.instance_name(node) if first is not None else ""))
-    return stage(f"promote-{node.name}", f"Make {node.name} a voter", [lane])
+    return stage(f"promote-{node.name}", f"Promote {node.name} to voter", [lane])
 
 
 def _plan_healthy_host(
@@ -293,16 +295,16 @@ def _plan_healthy_host(
     forced = current is not None and current.role is None and current.forced
     if forced and own is not None:
         lane = [*fence(ctx, node), *start_own_instance(ctx, node)]
-        return [stage(f"unforce-{node.name}", f"Take --force-new-cluster away from {node.name}", [lane])]
+        return [stage(f"unforce-{node.name}", f"Remove --force-new-cluster on {node.name}", [lane])]
     if own is not None and current is not None and (current is own or current.role is Role.MEMBER):
         policy = replacement_restart_policy(node, own)
         if current.restart_policy != policy:
             given = RestorePolicy(*ctx.where(node), ctx.instance_name(node), policy)
-            return [stage(f"policy-{node.name}", f"Give {node.name} its restart policy back", [[given]])]
+            return [stage(f"policy-{node.name}", f"Restore the restart policy on {node.name}", [[given]])]
     left = remove_leftovers(ctx, node)
     if left:
         lane = start_own_instance(ctx, node) if own is not None else left
-        return [stage(f"own-{node.name}", f"Take away what an earlier run left on {node.name}", [lane])]
+        return [stage(f"own-{node.name}", f"Remove leftover containers on {node.name}", [lane])]
     return []
 
 
@@ -320,10 +322,10 @@ def _plan_replacement(
     if member is not None and not begun:
         why = "its data is gone" if node.log is None else "its data belongs to another member"
         if node.log is not None and node.log.node_id == member.id:
-            why = "its etcd does not run on its data"
+            why = "its etcd fails to run with its data"
         if Replica.of(node).lost_wal_entries:
-            why = "its log ends before what its database has applied"
-        why = "its data was begun anew, and is empty" if node.name in rebootstrapped(ctx.survey) else why
+            why = "its WAL ends before its database's applied index"
+        why = "it bootstrapped a new, empty cluster" if node.name in rebootstrapped(ctx.survey) else why
         work.removing.append(_remove(ctx, member, contact, why))
         work.of[member.id] = node.name
     if begun:

@@ -60,9 +60,10 @@ def make_restore_plan(
     known = situation.open_run
     # The only copy of a member's data may be in that run's directory, where a restore would not back it up.
     if known is not None and known.kind != KIND and known.pinned:
-        back = f", or take it back with `fleetrecover undo {known.run}`" if can_undo(survey, known.run) else ""
+        back = f", or roll it back with `fleetrecover undo {known.run}`" if can_undo(survey, known.run) else ""
         raise Refused(
-            f"run {known.run} ({known.kind}) is open on {', '.join(known.nodes)} and has moved data; nothing was changed",
+            f"run {known.run} ({known.kind}) is unfinished on {', '.join(known.nodes)} and has moved data; "
+            "nothing was changed",
             hint=f"finish it with `fleetrecover recover`{back}",
         )
     check_accounted(survey, situation)
@@ -76,8 +77,8 @@ def make_restore_plan(
             "" if same else f"finish it with `fleetrecover snapshot restore {quote(str(note.get('snapshot')))}`, or "
         )
         raise Refused(
-            f"run {run_open} is restoring {note.get('snapshot')}, which is another snapshot",
-            hint=f"{finish}take it back: `fleetrecover undo {run_open}`",
+            f"run {run_open} is already restoring another snapshot, {note.get('snapshot')}",
+            hint=f"{finish}roll it back: `fleetrecover undo {run_open}`",
         )
     check_matches(survey, situation)
     ctx = PlanContext(
@@ -107,7 +108,7 @@ def check_restore(fleet: Fleet, plan: RestorePlan) -> None:
     }
     sent = {(s.sha256, s.size) for s in plan.steps if isinstance(s, SendSnapshot)}
     if len(identities) > 1 or len(sent) > 1:
-        raise FleetRecoverError("invariant broken: the nodes would not all get the same")
+        raise FleetRecoverError("invariant broken: the nodes would not all get the same snapshot and members")
     started = False
     for step in plan.steps:
         done = seen.setdefault(step.node, set())

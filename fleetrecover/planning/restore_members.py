@@ -26,14 +26,14 @@ def select_targets(ctx: PlanContext, job: RestoreJob) -> list[NodeFacts]:
             ctx.leave_out(
                 node,
                 LeftOutReason.RESTORE_UNDER_WAY,
-                "the restore has begun without it: `fleetrecover recover` brings it in afterwards",
+                "the restore began without it: `fleetrecover recover` adds it afterwards",
             )
         elif not ctx.leave_out_if_absent(node):
             found.append(node)
     if not found and begun:
         raise Refused(
-            f"run {ctx.run} restores on {', '.join(sorted(begun))}, and none of them can be reached",
-            hint="if these hosts were called so: call them so in hosts.toml again",
+            f"run {ctx.run} is restoring on {', '.join(sorted(begun))}, and none of them is reachable",
+            hint="if you renamed these hosts, restore their previous names in hosts.toml",
         )
     if not found:
         raise Refused("there is no node left to restore on")
@@ -61,7 +61,7 @@ def _model_definition(ctx: PlanContext, job: RestoreJob) -> tuple[Definition, st
     typed = runtime_of(ctx.survey.fleet).hand.definition()
     raise Refused(
         f"no node has an etcd {noun_for(ctx.survey)}, so its command is not known; nothing was changed",
-        hint=f"give {typed} as --like FILE: every run keeps it as containers.json",
+        hint=f"pass {typed} as --like FILE (every run saves it as containers.json)",
     )
 
 
@@ -82,17 +82,17 @@ def initial_cluster(
         # The staged data already lists all members, so fewer than a quorum of them could never elect a leader.
         if len(here) < quorum(len(hosts)):
             raise Refused(
-                f"run {ctx.run} restores on {', '.join(hosts)}; now it would be {', '.join(here)}",
-                hint=f"`fleetrecover undo {ctx.run}`, then restore anew",
+                f"run {ctx.run} began restoring on {', '.join(hosts)}, but would now restore on {', '.join(here)}",
+                hint=f"`fleetrecover undo {ctx.run}`, then restore again",
             )
         return listed
     found: dict[str, tuple[str, ...]] = {}
     for node in targets:
         config = ctx.runtime(node).config(member_definition(ctx, job, node)[0])
         if not config.advertise_peer_urls:
-            raise Unsupported(f"{node.name}: its etcd's command gives no --name or no --initial-advertise-peer-urls")
+            raise Unsupported(f"{node.name}: its etcd command lacks --name or --initial-advertise-peer-urls")
         if config.name in found:
-            raise Refused(f"{node.name}: another node's etcd is called {config.name}, too")
+            raise Refused(f"{node.name}: another node uses the same member name, {config.name}")
         found[config.name] = config.advertise_peer_urls
     return tuple(found.items())
 
@@ -154,7 +154,7 @@ def _needs_patch(job: RestoreJob, targets: Sequence[NodeFacts]) -> bool:
 def add_notes(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts], bump: int, members: set[str]) -> None:
     """Add what the operator should know before confirming."""
     if bump:
-        ctx.notes.append(f"the revision is raised by {bump} and what is below is compacted, so that watches start anew")
+        ctx.notes.append(f"the revision is bumped by {bump} and older revisions are compacted, so that watches restart")
     else:
         ctx.notes.append(
             "this restore was started without a revision bump: it restarts what [kubernetes] restart names on these hosts; "
@@ -162,13 +162,13 @@ def add_notes(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts], b
         )
     gone = [member.label for member in ctx.members if member.host not in {node.name for node in targets}]
     if gone and not job.note:
-        ctx.notes.append(f"{', '.join(gone)} will not be a member any more")
+        ctx.notes.append(f"{', '.join(gone)} will no longer be a member")
     were = {member.name for member in job.inputs.chosen.members}
     if were and were != members:
-        ctx.notes.append(f"when it was taken the members were {', '.join(sorted(were))}")
+        ctx.notes.append(f"when the snapshot was taken, the members were {', '.join(sorted(were))}")
     if is_from_other_cluster(ctx.survey, job.inputs):
-        ctx.notes.append("the snapshot is of ANOTHER CLUSTER; what is here is replaced by it")
+        ctx.notes.append("the snapshot is from ANOTHER CLUSTER, and replaces this cluster's data")
     if job.inputs.chosen.auth:
         ctx.notes.append(
-            "authentication is on in this snapshot: users, roles and passwords are restored as they were then"
+            "authentication is enabled in this snapshot: users, roles and passwords are restored as they were then"
         )

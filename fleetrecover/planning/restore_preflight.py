@@ -28,7 +28,7 @@ def check_accounted(survey: Survey, situation: RestoreInputs) -> None:
     missing = tuple(dict.fromkeys([*away, *sorted(hosts)]))
     if missing:
         verb = "is" if len(missing) == 1 else "are"
-        so = f"{', '.join(missing)} {verb} neither reachable nor declared dead, and may go on serving the old data"
+        so = f"{', '.join(missing)} {verb} neither reachable nor declared dead, and may keep serving the old data"
         again = f"snapshot restore {quote(situation.chosen.name)}"
         found = away_finding(survey, missing, situation.seats, so, dead=situation.dead, command=again)
         raise Undetermined(f"{found.message}; nothing was changed", hint=found.advice)
@@ -39,20 +39,23 @@ def check_accounted(survey: Survey, situation: RestoreInputs) -> None:
     if better:
         raise Refused(
             f"{beyond_finding(survey, better).message}; nothing was changed",
-            hint="`fleetrecover diagnose` says how to go on from it; to restore the snapshot instead of both: --replace-living",
+            hint=(
+                "`fleetrecover diagnose` shows how to recover from that data; to restore the snapshot anyway: "
+                "--replace-living"
+            ),
         )
     if living:
         raise Refused(
-            f"the cluster has quorum and serves ({', '.join(living)}); a restore throws away what was written since the "
-            "snapshot; nothing was changed",
-            hint="if that is what you want: --replace-living",
+            f"the cluster has quorum and is available ({', '.join(living)}), and a restore discards every "
+            "write since the snapshot; nothing was changed",
+            hint="to restore anyway: --replace-living",
         )
     unresponsive = unqueried_quorum(survey, situation.seats)
     may_serve = mute_finding(survey, unresponsive) if unresponsive else led_finding(survey, situation.seats)
     if may_serve is not None:
         raise Undetermined(
             f"{may_serve.message}; nothing was changed",
-            hint=f"{may_serve.advice}; to restore the snapshot whatever is there: --replace-living",
+            hint=f"{may_serve.advice}; to restore the snapshot anyway: --replace-living",
         )
 
 
@@ -76,13 +79,13 @@ def check_matches(survey: Survey, situation: RestoreInputs) -> None:
     if too_old:
         details = ", ".join(f"{name} has {version}" for name, version in too_old.items())
         raise Refused(
-            f"{chosen.name} is of a cluster of version {chosen.cluster_version}, too new for the etcd images here: {details}; "
-            "etcd cannot go back to an older version; nothing was changed",
-            hint="choose a snapshot from before the upgrade, or put the newer image on the nodes",
+            f"{chosen.name} is from etcd {chosen.cluster_version}, too new for the etcd images here "
+            f"({details}), and etcd cannot downgrade its data; nothing was changed",
+            hint="choose a snapshot from before the upgrade, or install the newer image on the nodes",
         )
     if not situation.other_cluster and is_from_other_cluster(survey, situation):
         theirs = ", ".join(f"{member.name or '?'} at {', '.join(member.peer_urls)}" for member in chosen.members)
         raise Refused(
-            f"{chosen.name} is of another cluster: its members were {theirs}, none of which is known here; nothing was changed",
-            hint="if that is what you want (these hosts replace those): --other-cluster",
+            f"{chosen.name} is from another cluster: none of its members ({theirs}) is known here; nothing was changed",
+            hint="if these hosts replace that cluster: --other-cluster",
         )

@@ -68,7 +68,9 @@ def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> R
     )
     stages = _stages(ctx, job, targets, specs, cluster, bump, trial_node)
     closing = stage(
-        "finish", "Close the run", [[FinishRun(*ctx.where(n))] for n in [*targets, *stopped_only(ctx, targets)]]
+        "finish",
+        "Mark the run as finished",
+        [[FinishRun(*ctx.where(n))] for n in [*targets, *stopped_only(ctx, targets)]],
     )
     add_notes(ctx, job, targets, bump, members)
     return RestorePlan(
@@ -108,7 +110,7 @@ def _stages(
     stages: list[Stage | None] = [
         stage(
             "open",
-            "Record the run on the nodes",
+            "Record run state",
             [
                 *(_open_target(ctx, job, node, note) for node in targets),
                 *(_open_stopped(ctx, job, node, note) for node in stopped_only(ctx, targets)),
@@ -120,20 +122,20 @@ def _stages(
         else _trial_stage(ctx, job, trial_node, specs[trial_node.name][0], bump if patched else 0),
         stage(
             "prepare",
-            "Restore on every node, beside what is there; nothing is stopped yet",
+            "Restore the snapshot next to the old data",
             [_stage_data(ctx, job, node, specs[node.name][0], cluster, bump, patched=patched) for node in targets],
             hosts,
         ),
-        stage("fence", "Stop what lives by etcd, and etcd", _fence_lanes(ctx, job, targets), hosts),
-        stage("switch", "Old data aside, new data in", [_switch_data(ctx, job, n) for n in targets], hosts),
-        stage("start", "Start every node's etcd", [_start(ctx, job, n, *specs[n.name]) for n in targets]),
+        stage("fence", "Stop etcd and its dependents", _fence_lanes(ctx, job, targets), hosts),
+        stage("switch", "Back up old data and install new data", [_switch_data(ctx, job, n) for n in targets], hosts),
+        stage("start", "Start etcd", [_start(ctx, job, n, *specs[n.name]) for n in targets]),
     ]
     if any(part is not None for part in stages[2:]) or not any(node.healthy for node in targets):
         wait = AwaitQuorum(*ctx.where(trial_node), tuple(node.name for node in targets))
         stages.append(stage("quorum", "Wait for a leader", [[wait]], [trial_node.name]))
     stages = _with_units(ctx, stages, targets)
     again = [_start_dependents(ctx, job, node) for node in ctx.survey.nodes if node.accessible]
-    return [*stages, stage("kubernetes", "Start again what lives by etcd", again)]
+    return [*stages, stage("kubernetes", "Start etcd's dependents", again)]
 
 
 def _with_units(ctx: PlanContext, stages: Sequence[Stage | None], targets: Sequence[NodeFacts]) -> list[Stage | None]:
@@ -144,8 +146,8 @@ def _with_units(ctx: PlanContext, stages: Sequence[Stage | None], targets: Seque
     for node in stopped_only(ctx, targets):
         for step in units.hold(node):
             ctx.notes.append(
-                f"the unit {step.unit} on {node.name}, which is declared dead, is kept from starting for good: "
-                f"`systemctl disable {step.unit}` there before the run is cleaned away"
+                f"the unit {step.unit} on {node.name}, which is declared dead, stays blocked: run `systemctl "
+                f"disable {step.unit}` there before you clean this run"
             )
     return units.around(stages, spared=spared, alone=frozenset(), release=True, kept=kept)
 
@@ -197,7 +199,7 @@ def _trial_stage(ctx: PlanContext, job: RestoreJob, node: NodeFacts, spec: Defin
         environment,
         patch,
     )
-    title = f"Prove the snapshot on {node.name}: restore it aside and boot it without network"
+    title = f"Test the snapshot on {node.name}"
     return stage("prove", title, [[_send(ctx, job, node), trial]], [node.name])
 
 
@@ -242,7 +244,7 @@ def _require_space(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> None:
     if data is not None and data.wal_mount and data.has_member and not job.state(node).adopted:
         raise Refused(
             f"{node.name}: its WAL directory {data.wal} is a mount point, so it cannot be moved",
-            hint="etcd being stopped, move the WAL into a directory below that one and name it with --wal-dir",
+            hint="stop etcd, move the WAL into a subdirectory of the mount point and set --wal-dir to it",
         )
     if data is not None and data.wal and not data.wal_shared and data.wal_free < SPACE_MARGIN:
         raise Refused(
@@ -253,7 +255,7 @@ def _require_space(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> None:
     free = data.free if data else None
     if free is not None and free < need:
         raise Refused(
-            f"{node.name}: the restore needs {need / 1e6:,.0f} MB beside its data, only {free / 1e6:,.0f} MB are free",
+            f"{node.name}: the restore needs {need / 1e6:,.0f} MB next to its data, only {free / 1e6:,.0f} MB are free",
             hint=f"free {(need - free) / 1e6:,.0f} MB on the filesystem of {ctx.data_dir(node)}",
         )
 
@@ -322,7 +324,7 @@ def _start(
         return []
     plain = ctx.runtime(node).plain(spec, name=ctx.instance_name(node), run=ctx.run, role=Role.MEMBER)
     reason = (
-        f"{own.name} carries --force-new-cluster"
+        f"{own.name} has --force-new-cluster"
         if own
         else f"the node has no etcd {noun_for(ctx.survey, node)} of its own"
     )

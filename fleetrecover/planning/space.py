@@ -47,9 +47,15 @@ def copy_size(ctx: PlanContext, node: NodeFacts) -> tuple[int, bool]:
     need = size + again + SPACE_MARGIN
     raise Refused(
         f"{node.name}: the copy of its data needs {_mb(need)}, only {_mb(free)} are free there",
-        hint=f"free {_mb(need - free)} on the filesystem of {ctx.data_dir(node)} on {node.name}; or name a "
-        f"directory on another filesystem of {node.name} with {_mb(need)} free: --work-dir DIR"
-        + (" (first `fleetrecover undo`, since its data was moved already)" if run_dir and run_dir.original else ""),
+        hint=(
+            f"free {_mb(need - free)} on the filesystem of {ctx.data_dir(node)} on {node.name}, or choose a "
+            f"directory on another filesystem of {node.name} with {_mb(need)} free: --work-dir DIR"
+        )
+        + (
+            " (run `fleetrecover undo` first, because its data was already moved)"
+            if run_dir and run_dir.original
+            else ""
+        ),
     )
 
 
@@ -110,16 +116,18 @@ def back_up_to_work_dir(
     assert ctx.work_dir is not None
     where = f"--work-dir {ctx.work_dir.path} on {node.name}"
     if ctx.work_dir.problem:
-        raise Refused(f"{where}: {ctx.work_dir.problem}", hint="name another one, that belongs to the login user alone")
+        raise Refused(
+            f"{where}: {ctx.work_dir.problem}", hint="choose another directory that only the login user can write to"
+        )
     # A backup inside the data directory would share the fate of the data that it protects.
     if ctx.work_dir.real == data or ctx.work_dir.real.startswith(f"{data}/"):
-        raise Refused(f"{where} is inside of the data directory", hint="name one on another filesystem")
+        raise Refused(f"{where} is inside the data directory", hint="choose a directory on another filesystem")
     free = node.data.free if node.data else 0
     least = SPACE_MARGIN + wal_size(ctx, node) + extra_wal_space(ctx, node)
     if free < least:
         raise Refused(
-            f"{node.name}: even with --work-dir {_mb(least)} must be free where its data lies, since etcd allocates "
-            f"a whole segment of its log; only {_mb(free)} are",
+            f"{node.name}: even with --work-dir, the data directory needs {_mb(least)} free, because etcd "
+            f"preallocates a full WAL segment. Only {_mb(free)} are free",
             hint=f"free {_mb(least - free)} on the filesystem of {data} on {node.name}",
         )
     if ctx.work_dir.free < size + SPACE_MARGIN:
@@ -141,7 +149,7 @@ def lacks_space(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> str | 
     for where, free, need in places:
         if free < need:
             return (
-                f"its old data is kept, and the new needs {_mb(need)}, but only {_mb(free)} are free there: free "
+                f"the new data needs {_mb(need)} next to the backup, but only {_mb(free)} are free there: free "
                 f"{_mb(need - free)} on the filesystem of {where}"
             )
     return None

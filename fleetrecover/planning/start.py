@@ -27,9 +27,9 @@ def start_stages(ctx: PlanContext, names: tuple[str, ...]) -> list[Stage | None]
     they = "it" if len(called) == 1 else "they"
     if rest:
         are = "is" if len(rest) == 1 else "are"
-        ctx.notes.append(f"when quorum stands, {', '.join(rest)} {are} looked at again and repaired member by member")
+        ctx.notes.append(f"once there is quorum, {', '.join(rest)} {are} re-checked and repaired one member at a time")
     return [
-        stage("still", f"Stop {', '.join(called)} first: {they} could vote without the data", stopping, called),
-        stage("start", "Start the members that have their data", lanes, essential=names),
+        stage("still", f"Stop {', '.join(called)} ({they} could vote without data)", stopping, called),
+        stage("start", "Start the members that have data", lanes, essential=names),
         stage("quorum", "Wait for a leader", [[wait]], essential=names),
     ]

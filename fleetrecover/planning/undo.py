@@ -104,22 +104,21 @@ class UndoPlan:
         what = "the restore" if self.kind == RESTORE else "the recovery"
         if self.written_since:
             details.append(
-                f"{_revisions(self.written_since)} {'was' if self.written_since == 1 else 'were'} written since {what}: the "
-                "cluster LOSES them by this; they stay on the disks of the nodes, in the run's directory, below withdrawn/"
+                f"{_revisions(self.written_since)} {'was' if self.written_since == 1 else 'were'} written "
+                f"since {what}. The cluster LOSES these writes. A copy stays on the nodes, under withdrawn/ in "
+                "the run's directory"
             )
         elif self.written_since is None and self.stages:
-            details.append(
-                "it cannot be told what clients have written since: whatever it is, the cluster loses it by this"
-            )
+            details.append("cannot tell what clients have written since the run. The cluster loses any such writes")
         if self.entries_since and self.stages:
             details.append(
-                f"the log has grown by {self.entries_since} {'entry' if self.entries_since == 1 else 'entries'} since "
-                f"{what}: leases, users and roles among them, which have no revision, are lost by this, too"
+                f"the Raft log has grown by {self.entries_since} "
+                f"{'entry' if self.entries_since == 1 else 'entries'} since {what}. Changes without a revision "
+                "(leases, users and roles) are lost too"
             )
         if self.gains and self.stages:
             details.append(
-                f"what is put back is {_revisions(self.gains)} ahead of what serves: by this "
-                + ("it comes back" if self.gains == 1 else "they come back")
+                f"the backup is {_revisions(self.gains)} ahead of the live cluster, so the undo recovers those writes"
             )
         if self.lowers_revision and self.stages:
             details.append(
@@ -129,10 +128,11 @@ class UndoPlan:
         works = self.finished and self.serving
         if works and self.kind == RESTORE:
             details.append(
-                "the cluster works now; after this it is what it was before the restore, without quorum if it was so"
+                "the cluster is available now. The undo returns it to its state before the restore, which may "
+                "have had no quorum"
             )
         elif works and not self.serves_on:
-            details.append("the cluster works now, and will be without quorum again after this")
+            details.append("the cluster is available now, and will lose quorum again after the undo")
         details += [f"{name} is left out: {why}" for name, why in self.away.items()]
         details += [f"{node}: {name} is not started: {why}" for (node, name), why in self.held_back.items()]
         return (*details, *self.losses)
@@ -141,7 +141,8 @@ class UndoPlan:
     def losses(self) -> tuple[str, ...]:
         """A message for each container that cannot be restored."""
         return tuple(
-            f"{text} is gone and cannot be put back; its inspect is in the run's containers.json" for text in self.gone
+            f"{text} no longer exists and cannot be restored. Its definition is in the run's containers.json"
+            for text in self.gone
         )
 
 
@@ -151,7 +152,7 @@ def _stages(survey: Survey, run: str, kind: str, todo: Sequence[NodeFacts], star
     return [
         stage(
             "stop",
-            "Stop what the run has started, and remove it",
+            "Stop and remove the run's containers",
             [
                 [
                     BeginUndo(n.name, *where(n, run)),
@@ -162,11 +163,11 @@ def _stages(survey: Survey, run: str, kind: str, todo: Sequence[NodeFacts], star
                 for n in todo
             ],
         ),
-        stage("data", "Put the data back", [_data(survey, n, run) for n in todo]),
-        stage("containers", "Put every etcd back", first),
-        stage("containers-rest", "Start the others", rest),
+        stage("data", "Restore the original data", [_data(survey, n, run) for n in todo]),
+        stage("containers", "Restore the original containers", first),
+        stage("containers-rest", "Start the remaining members", rest),
         *_release(survey, run, todo, starting),
-        stage("neighbours", "Start what had been stopped beside etcd", [_neighbours(survey, n, run) for n in todo]),
+        stage("neighbours", "Start etcd's dependents", [_neighbours(survey, n, run) for n in todo]),
         stage("undone", "Mark the run as undone", [[MarkUndone(n.name, *where(n, run))] for n in todo]),
     ]
 
@@ -226,7 +227,7 @@ def where(node: NodeFacts, run: str) -> tuple[RunPaths, str]:
 def why_unreachable(node: NodeFacts) -> str:
     """Return why no steps can run on a node."""
     problem = node.cli_problem if node.reachable else node.problem
-    return problem.message if problem else "it cannot be reached"
+    return problem.message if problem else "it is unreachable"
 
 
 def _revisions(count: int) -> str:
@@ -271,7 +272,7 @@ def _release(survey: Survey, run: str, todo: Sequence[NodeFacts], starting: Star
         if runs or node.name not in starting.not_these:
             held = frozenset({node.name} if moved else ())
             lane = units.release(node, waits=node.name == starting.first, held=held)
-            stages.append(stage(f"{RELEASE}-{node.name}", f"Give the units of {node.name} back", [lane]))
+            stages.append(stage(f"{RELEASE}-{node.name}", f"Unblock the units on {node.name}", [lane]))
     return stages
 
 
@@ -442,7 +443,7 @@ def remains(survey: Survey, run: str, held_back: Collection[tuple[str, str]] = (
         run_dir = node.keep(run)
         if run_dir is None or not node.accessible:
             continue
-        wrong += [f"{node.name}: {called(survey, node, c)} of the run is still there" for c in _ours(node, run)]
+        wrong += [f"{node.name}: {called(survey, node, c)}, created by the run, still exists" for c in _ours(node, run)]
         own = {c.id: c for c in node.containers if c.id in run_dir.names} | _replacements(node, run_dir)
         for old, container in own.items():
             name = run_dir.names[old]
@@ -453,11 +454,11 @@ def remains(survey: Survey, run: str, held_back: Collection[tuple[str, str]] = (
                     f"{node.name}: {called(survey, node, container)}, restart {now[1]}, was {was[0]}, restart {was[1]}"
                 )
             elif started(survey, node, run_dir, replace(container, id=old)):
-                wrong.append(f"{node.name}: {noun_for(survey, node)} {name} runs, and did not before the run")
+                wrong.append(f"{node.name}: {noun_for(survey, node)} {name} is running, but was not before the run")
         if run_dir.original:
-            wrong.append(f"{node.name}: its original data still lies in {run_dir.path}")
+            wrong.append(f"{node.name}: its original data is still in {run_dir.path}")
         if run_dir.parted:
-            wrong.append(f"{node.name}: the WAL of its data still lies aside, of run {run}")
+            wrong.append(f"{node.name}: its WAL is still in the backup of run {run}")
         if run_dir.no_data and node.has_member and not run_dir.ran:
-            wrong.append(f"{node.name}: it had no data, and has some now")
+            wrong.append(f"{node.name}: it had no data before the run, but has data now")
     return wrong

@@ -34,7 +34,9 @@ def left_behind(survey: Survey, run: str) -> Mapping[str, str]:
         return {}
     names = ", ".join(node.name for node in given)
     return {
-        "hides": f"{names} {'has' if len(given) == 1 else 'have'} the last copy at hand of the data of {open_run.survivor}",
+        "hides": (
+            f"{names} {'has' if len(given) == 1 else 'have'} the last reachable copy of the data of {open_run.survivor}"
+        ),
         "instead": without_survivor(survey, frozenset(), open_run),
     }
 
@@ -60,10 +62,8 @@ def refuse_younger(survey: Survey, run: str) -> None:
     try:
         refuse_repair(survey, last, run_of(survey, last).kind)
     except Refused as refused:
-        raise Refused(
-            f"{after}, and cannot be taken back itself: {refused.message}", hint=_back_to(survey, run)
-        ) from refused
-    raise Refused(f"{after}; nothing was changed", hint=f"undo the younger one first: fleetrecover undo {last}")
+        raise Refused(f"{after}, and cannot be undone: {refused.message}", hint=_back_to(survey, run)) from refused
+    raise Refused(f"{after}; nothing was changed", hint=f"undo the later run first: fleetrecover undo {last}")
 
 
 def _back_to(survey: Survey, run: str) -> str:
@@ -71,11 +71,11 @@ def _back_to(survey: Survey, run: str) -> str:
     kept = [(node, run_dir) for node in survey.nodes if (run_dir := node.keep(run)) is not None and run_dir.original]
     best = next(((n, k) for n, k in kept if k.pin is not None and k.pin.survivor == n.name), next(iter(kept), None))
     if best is None:
-        return "`fleetrecover verify` looks whether all is well"
+        return "`fleetrecover verify` checks the cluster"
     line = to_restore(survey, best[0], "--replace-living", where=posixpath.join(best[1].path, "original"))
     return (
-        f"`fleetrecover verify` looks whether all is well; if all are to go back to what {best[0].name} had before that run, and "
-        f"lose what was written since: {line}"
+        f"`fleetrecover verify` checks the cluster. To return every member to the data that {best[0].name} had "
+        f"before that run, and lose all later writes: {line}"
     )
 
 
@@ -89,7 +89,8 @@ def refuse_beside(survey: Survey, run: str, todo: Sequence[NodeFacts]) -> None:
     if stay and living:
         names, old = ", ".join(node.name for node in stay), ", ".join(sorted(back))
         raise Refused(
-            f"{names} came in after run {run}, and would go on beside the old data of {old}; nothing was changed",
+            f"{names} joined after run {run}, and would keep running alongside the old data of {old}; nothing "
+            "was changed",
             hint=_back_to(survey, run),
         )
 
@@ -134,13 +135,13 @@ def refuse_repair(survey: Survey, run: str, kind: str) -> None:
     closed = any(run_dir.finished for run_dir in run_dirs)
     if not aside and not any(run_dir.original or run_dir.partial for run_dir in run_dirs):
         raise Refused(
-            "that run has set nothing aside, so there is nothing to put back; nothing was changed",
-            hint="`fleetrecover verify` looks whether all is well" if closed else "`fleetrecover recover` finishes it",
+            "that run made no backups, so there is nothing to undo; nothing was changed",
+            hint="`fleetrecover verify` checks the cluster" if closed else "`fleetrecover recover` finishes it",
         )
     raise Refused(
-        "that run repaired a cluster that has quorum: its members were exchanged by vote, and what was set aside belongs "
-        "to members that are no more; nothing was changed",
-        hint="`fleetrecover verify` looks whether all is well; `fleetrecover clean` removes what was set aside"
+        "cannot undo a repair of a cluster that has quorum: the run changed its membership, and the backups "
+        "belong to members that were removed; nothing was changed",
+        hint="`fleetrecover verify` checks the cluster; `fleetrecover clean` deletes the backups"
         if closed
         else "`fleetrecover recover` finishes it",
     )

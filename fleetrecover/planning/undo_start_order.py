@@ -49,17 +49,17 @@ def who_starts(survey: Survey, run: str, todo: Sequence[NodeFacts]) -> StartOrde
     without = [node.name for node in stay if node.name in (*behind, *wiped)]
     if without:
         beside = (
-            f"{', '.join(without)} serve without what {best} has, and it would follow them; it has no restart policy now. "
-            "`fleetrecover diagnose` shows both sides"
+            f"{', '.join(without)} would keep serving without the writes of {best}, and it would follow them. Its "
+            "restart policy is disabled. `fleetrecover diagnose` shows both sides"
         )
         return StartOrder(None, {**{node.name: beside for node in todo}, **held})
-    bare = f"it has no write, unlike {best}, and would vote for any other; it has no restart policy now. "
-    held |= {node.name: f"{bare}`fleetrecover recover` brings it in" for node in todo if node.name in wiped}
+    bare = f"it has no writes, unlike {best}, and would vote for any other member. Its restart policy is disabled. "
+    held |= {node.name: f"{bare}`fleetrecover recover` adds it back" for node in todo if node.name in wiped}
     forgetful = [name for name in disks if disks[name] is None or name in wiped]
     if voters and len(behind) + len(forgetful) >= quorum(len(voters)):
         lag = (
-            f"its log ends before what {best} knows to be decided, and with others it could begin a quorum without it; it has no "
-            f"restart policy now. `fleetrecover diagnose` shows both sides"
+            f"its WAL ends before the commit index of {best}, and it could form a quorum without those "
+            "entries. Its restart policy is disabled. `fleetrecover diagnose` shows both sides"
         )
         held |= {node.name: lag for node in todo if node.name in behind}
     return StartOrder(best, held)
@@ -70,14 +70,18 @@ def _never_started(
 ) -> dict[str, str]:
     """Return why a host must stay stopped whatever the others have: it has no data, or has --force-new-cluster."""
     held = {
-        node.name: "it had no data before the run, and would begin an empty cluster; it has no restart policy now. "
-        "`fleetrecover recover` brings it in"
+        node.name: (
+            "it had no data before the run, and would bootstrap an empty cluster. Its restart policy is disabled. "
+            "`fleetrecover recover` adds it back"
+        )
         for node in todo
         if disks.get(node.name) is None
     }
     held |= {
-        node.name: f"its {noun_for(survey, node)} carries --force-new-cluster: started, it would expel every other "
-        "member; it has no restart policy now. `fleetrecover recover` brings it in"
+        node.name: (
+            f"its {noun_for(survey, node)} has --force-new-cluster, so starting it would remove every other "
+            "member. Its restart policy is disabled. `fleetrecover recover` adds it back"
+        )
         for node in todo
         if node.name not in held and _expels(node, run, disks.get(node.name))
     }
@@ -107,7 +111,7 @@ def _after(node: NodeFacts, run: str) -> KeptData | None:
     if run_dir is not None and run_dir.no_data:
         return None
     if node.data is None:
-        return KeptData("its data directory, which could not be looked at")
+        return KeptData("its data directory, which could not be inspected")
     if not node.data.has_member:
         return None
     log = node.log

@@ -71,8 +71,8 @@ class Units:
         held = {step.node for lane in holding for step in lane}
         back = [node for node in nodes if node.name not in kept]
         given = [step for node in back for step in self.release(node, waits=node.name not in alone, held=held)]
-        first = s.stage(HOLD, "Keep the units that start etcd from starting", holding, sorted(held))
-        last = s.stage(RELEASE, "Give the units back, one after another", [given], [step.node for step in given])
+        first = s.stage(HOLD, "Block the units that start etcd", holding, sorted(held))
+        last = s.stage(RELEASE, "Unblock the units, one at a time", [given], [step.node for step in given])
         return [first, *stopping, last if release else None]
 
     def hold(self, node: NodeFacts) -> list[s.HoldUnit]:

@@ -84,8 +84,8 @@ class PastRun:
     def told(self) -> str:
         """The outcome for display, with the member count if there were fewer members than hosts."""
         if self.members is None or self.members[0] == self.members[1]:
-            return self.outcome or "did not end"
-        return f"{self.outcome or 'did not end'} ({self.members[0]} of {self.members[1]})"
+            return self.outcome or "did not finish"
+        return f"{self.outcome or 'did not finish'} ({self.members[0]} of {self.members[1]})"
 
 
 def read_events(path: Path) -> list[dict[str, Any]]:

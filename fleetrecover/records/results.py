@@ -60,7 +60,7 @@ class RecoveryReport:
     next: str = ""
     method: str | None = None
     excluded: tuple[Excluded, ...] = ()
-    again: str = "when that is mended, run the same command again"
+    again: str = "fix that, then run the same command again"
     losses: Losses | None = None
     revision: RevisionChange | None = None
 

@@ -67,9 +67,9 @@ def read_plan(path: Path) -> SavedPlan:
         )
     if values.get("digest") != digest(values):
         raise Refused(
-            f"{path} is not as `fleetrecover plan -o` wrote it; a plan is made from what the nodes show, so an edited one is "
-            "not done; nothing was changed",
-            hint=f"{again}; --survivor, --dead, --method and --work-dir change it",
+            f"{path} was edited after `fleetrecover plan -o` wrote it, and an edited plan cannot be run; "
+            "nothing was changed",
+            hint=f"{again}; to change the plan, use --survivor, --dead, --method or --work-dir",
         )
     method = values.get("method")
     keep = "revision" not in values or values["revision"] == {"action": "kept", "bump": 0}

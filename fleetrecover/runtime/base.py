@@ -93,7 +93,7 @@ class ManualCommands(Protocol):
 
     @property
     def engine(self) -> str:
-        """The word for the runtime: "container engine", "systemd" or "container runtime"."""
+        """The word for the runtime: "container runtime" or "systemd"."""
         ...
 
     def of_version(self, version: str) -> str:

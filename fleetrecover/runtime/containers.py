@@ -54,7 +54,7 @@ class ContainerManualCommands:
     @property
     def engine(self) -> str:
         """The word for the runtime."""
-        return "container engine"
+        return "container runtime"
 
     def of_version(self, version: str) -> str:
         """Describe a container with this version of etcd."""
@@ -96,13 +96,14 @@ class ContainerManualCommands:
         """Return advice for a container runtime that does not respond."""
         if "permission denied" in said:
             return (
-                "the login user may not talk to the container engine: set `sudo = true` below [ssh] in hosts.toml, or add the "
-                "user to the engine's group there (`sudo usermod -aG docker USER`, then log in anew)"
+                "the login user may not use the container runtime: set `sudo = true` under [ssh] in "
+                "hosts.toml, or add the user to the runtime's group on that host (`sudo usermod -aG docker "
+                "USER`, then log in again)"
             )
         if "not found" in said or ("no such file" in said and "sock" not in said):
-            return f"there is no `{self.cli}` in the login user's path: set `cli` below [etcd] in hosts.toml"
+            return f"there is no `{self.cli}` in the login user's PATH: set `cli` under [etcd] in hosts.toml"
         start = typed("systemctl start docker")
-        return f"`{start}` starts the container engine there; until then its etcd can neither be stopped nor started"
+        return f"start the container runtime with `{start}`. Until then, etcd cannot be stopped or started there"
 
     def logs(self, name: str) -> str:
         """Return the command that shows a container's last log lines."""
@@ -120,7 +121,7 @@ class ContainerManualCommands:
 
     def definition(self) -> str:
         """Describe the input that `--like` takes."""
-        return f"`{self.cli} inspect` of one from before"
+        return f"the `{self.cli} inspect` output of an earlier etcd container"
 
 
 @dataclass(frozen=True)
@@ -242,7 +243,9 @@ class Containers(ContainerDefinitions):
     def _make(self, spec: ContainerSpec, name: str, verb: Literal["run", "create"]) -> Action:
         inherited = env_inherited(spec)
         if inherited:
-            raise Unsupported(f"variables of {name} with several lines or odd names: {', '.join(inherited)}")
+            raise Unsupported(
+                f"{name} has environment variables with several lines or invalid names: {', '.join(inherited)}"
+            )
         argv = to_argv(spec, cli=self.cli, verb=verb, env_file="/dev/stdin" if spec.env else None)
         shown = to_argv(masked(spec), cli=self.cli, verb=verb)
         return containers.make_container(f"{verb} {name}", argv, env_file_lines(spec), shown)

@@ -88,20 +88,20 @@ def _refuse(pod: Mapping[str, Any], own: Mapping[str, Any], name: str) -> None:
     others = [str(each.get("name")) for each in _list(spec, "containers") if each is not own]
     if others or spec.get("initContainers"):
         more = others or [str(each.get("name")) for each in _list(spec, "initContainers")]
-        raise Unsupported(f"the pod of manifest {name} has more containers than its etcd: {', '.join(more)}")
+        raise Unsupported(f"the pod of manifest {name} has containers other than etcd: {', '.join(more)}")
     if (own.get("name"), meta.get("namespace") or "default") != (NAME, NAMESPACE):
         where = f"{meta.get('namespace') or 'default'}, container {own.get('name')}"
-        raise Unsupported(f"the pod of manifest {name} is in {where}; a static etcd is known as {NAMESPACE}, {NAME}")
+        raise Unsupported(f"the pod of manifest {name} is in {where}; expected {NAMESPACE}, container {NAME}")
     for each in _list(own, "env"):
         if each.get("valueFrom"):
             raise Unsupported(
-                f"manifest {name}: the variable {each.get('name')} has its value from elsewhere (valueFrom)"
+                f"manifest {name}: the variable {each.get('name')} uses valueFrom, which is not supported"
             )
     if own.get("envFrom"):
-        raise Unsupported(f"manifest {name}: its variables come from elsewhere (envFrom)")
+        raise Unsupported(f"manifest {name}: envFrom is not supported")
     for word in (*_list(own, "command"), *_list(own, "args")):
         if re.search(r"\$\(\w+\)", str(word)):
-            raise Unsupported(f"manifest {name}: the kubelet replaces a variable in {str(word)[:80]!r}")
+            raise Unsupported(f"manifest {name}: the kubelet expands a variable in {str(word)[:80]!r}")
 
 
 def _binds(pod: Mapping[str, Any], own: Mapping[str, Any], name: str) -> tuple[str, ...]:
@@ -111,9 +111,7 @@ def _binds(pod: Mapping[str, Any], own: Mapping[str, Any], name: str) -> tuple[s
         volume = volumes.get(str(mount.get("name"))) or {}
         path = (volume.get("hostPath") or {}).get("path")
         if not path or mount.get("subPath") or mount.get("subPathExpr"):
-            raise Unsupported(
-                f"manifest {name}: the volume {mount.get('name')} is no plain path of the host (hostPath)"
-            )
+            raise Unsupported(f"manifest {name}: the volume {mount.get('name')} is not a plain hostPath")
         found.append(Bind(str(path), str(mount["mountPath"]), ("ro",) if mount.get("readOnly") else ()).text)
     return tuple(found)
 

@@ -29,7 +29,7 @@ KINDS: dict[str, Callable[[Fleet, Host | None], Runtime]] = {
 }
 """The supported runtimes by inventory name. Each factory takes a host, or None for the cluster's default."""
 
-FENCES_FROM = "podman from 5.1 on, systemd from 218 on, CRI-O with podman beside it"
+FENCES_FROM = "podman 5.1 or later, systemd 218 or later, CRI-O with podman installed"
 """The requirements for fencing. Without them a runtime cannot keep etcd from starting (see `cannot_fence`)."""
 
 

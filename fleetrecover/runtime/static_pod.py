@@ -94,16 +94,19 @@ class PodManualCommands:
         own = next((name for name in ("rke2", "k3s") if f"{name} has its own etcd" in said), None)
         if own is not None:
             service = "rke2-server" if own == "rke2" else own
-            return f'it is a service for us: runtime = "systemd" and unit = "{service}" below [etcd] in hosts.toml'
+            return (
+                f'etcd runs inside a systemd service there: set runtime = "systemd" and unit = "{service}" under '
+                "[etcd] in hosts.toml"
+            )
         if "not found" in said:
             return (
-                "the login user's path has neither `ctr` of containerd nor, where the kubelet has CRI-O, `crictl` (package "
-                'cri-tools); where etcd is a container of docker, take `runtime = "static-pod"` out of hosts.toml'
+                "the PATH of the login user has neither `ctr` (for containerd) nor `crictl` (for CRI-O, "
+                'package cri-tools). If etcd runs in Docker, remove `runtime = "static-pod"` from hosts.toml'
             )
         if "permission denied" in said:
-            return "only root may talk to the container runtime: set `sudo = true` below [ssh] in hosts.toml"
+            return "only root may use the container runtime: set `sudo = true` under [ssh] in hosts.toml"
         start = typed(f"systemctl start {'crio' if 'crio' in said else 'containerd'}")
-        return f"`{start}` starts it; until then its etcd can neither be stopped nor started"
+        return f"start the container runtime with `{start}`. Until then, etcd cannot be stopped or started there"
 
     def logs(self, name: str) -> str:
         """Return the command that shows the pod's last log lines."""
@@ -121,7 +124,7 @@ class PodManualCommands:
 
     def definition(self) -> str:
         """Describe the input that `--like` takes."""
-        return "what a run has recorded of one"
+        return "a definition saved by an earlier run"
 
 
 @dataclass(frozen=True)
@@ -141,7 +144,7 @@ class StaticPods(ContainerDefinitions):
         """Return a reason if the host has CRI-O without Podman, since CRI-O's tools cannot run a copy without a network."""
         if not version.endswith(pods.NO_PODMAN):
             return ""
-        return "it has CRI-O and no podman, by which copies of its etcd are run (apt or dnf: install podman)"
+        return "it has CRI-O and no podman, which is needed to run isolated copies of etcd (apt or dnf: install podman)"
 
     # --- probes ---
 
@@ -162,7 +165,8 @@ class StaticPods(ContainerDefinitions):
         other = next((row for row in etcds if row["id"] not in ids and _pod_name(row) == pod_manifest.NAME), None)
         if other is not None and all(_pod_name(row) != pod_manifest.NAME for row in own.rows):
             raise FormatError(
-                f"{listed.wanted} is a second static etcd beside {other['file']}; only the pod named etcd is supported",
+                f"{listed.wanted} is a second static etcd pod, next to {other['file']}; only the pod named "
+                "etcd is supported",
                 source="manifests",
             )
         return tuple(_instance(row, own) for row in own.rows)
@@ -229,7 +233,10 @@ class StaticPods(ContainerDefinitions):
         """Start an instance through the container runtime, or through the kubelet if it has a restart policy."""
         spec = container_spec(definition)
         if env_inherited(spec):
-            raise Unsupported(f"variables of {name} with several lines or odd names: {', '.join(env_inherited(spec))}")
+            raise Unsupported(
+                f"{name} has environment variables with several lines or invalid names: "
+                f"{', '.join(env_inherited(spec))}"
+            )
         text, shown = pod_manifest.written(spec), self.shown(spec)
         if spec.restart not in ("no", ""):
             return pods.write_manifest(name, text, shown)
@@ -280,11 +287,11 @@ class StaticPods(ContainerDefinitions):
 
     def stop_unit(self, paths: RunPaths, unit: str, name: str, targets: Sequence[tuple[str, str, bool]]) -> Action:
         """Raise Unsupported: only the kubelet may start a static pod."""
-        raise Unsupported(f"the unit {unit} starts an etcd beside the kubelet's")
+        raise Unsupported(f"the unit {unit} starts an etcd in addition to the kubelet's")
 
     def release_unit(self, paths: RunPaths, unit: str, name: str, *, remakes: bool) -> Action:
         """Raise Unsupported, as in `stop_unit`."""
-        raise Unsupported(f"the unit {unit} starts an etcd beside the kubelet's")
+        raise Unsupported(f"the unit {unit} starts an etcd in addition to the kubelet's")
 
     # --- images ---
 
@@ -329,7 +336,7 @@ class StaticPods(ContainerDefinitions):
         """Parse etcd's manifest from the output of `record`."""
         rows = [each for each in value if isinstance(each, dict)] if isinstance(value, list) else []
         if not rows or not all(isinstance(each.get("Manifest"), str) for each in rows):
-            raise FormatError("not what a run records of static pods", source=source)
+            raise FormatError("not a run's record of static pods", source=source)
         name = str(rows[0].get("Name", "")).lstrip("/")
         return pod_manifest.definition(_pod({"file": name, "text": rows[0]["Manifest"]}), name, "always"), ""
 
@@ -433,19 +440,19 @@ def _instance(row: Mapping[str, Any], listed: Listed) -> Container:
 
 def _no_restore() -> Unsupported:
     return Unsupported(
-        "snapshots are not restored into static pods by this version; nothing was changed",
+        "this version cannot restore snapshots into static pods; nothing was changed",
         hint=_by_etcdutl(),
     )
 
 
 def _by_etcdutl(words: str = "") -> str:
-    return f"`etcdutl snapshot restore{words}` for each host, with its manifest moved out of the kubelet's directory meanwhile"
+    return f"`etcdutl snapshot restore{words}` on each host, while its manifest is moved out of the kubelet's directory"
 
 
 def _no_schedule() -> Unsupported:
     return Unsupported(
-        "snapshots of static pods are not scheduled by this version",
-        hint="`fleetrecover snapshot save` from a timer of the bastion",
+        "this version cannot schedule snapshots of static pods",
+        hint="run `fleetrecover snapshot save` from a timer on the bastion",
     )
 
 
@@ -492,7 +499,7 @@ def _as_root(spec: ContainerSpec) -> None:
     """
     if spec.user not in ("", "0", "0:0"):
         raise Unsupported(
-            f"its etcd runs as user {spec.user}, and what makes its data is run as root only",
+            f"its etcd runs as user {spec.user}, but its new data can only be created as root",
             hint="give every member the survivor's data: --method reseed",
         )
 

@@ -44,11 +44,11 @@ def _kubelet(labels: Mapping[str, str]) -> Manager | None:
     return Manager(
         "kubelet",
         pod,
-        f"is part of the pod {pod}: the kubelet starts it again",
-        "note its command first (run-config prints it); then move its manifest out of "
-        "/etc/kubernetes/manifests, which removes the container, and make it by hand, with --network=host, without the labels "
-        "io.kubernetes.…, on the same data: it is then recovered as any other; pods of containerd and CRI-O are recovered as "
-        'they are, with runtime = "static-pod" in hosts.toml',
+        f"is part of the pod {pod}: the kubelet restarts it",
+        "save its command first (run-config prints it). Then move its manifest out of "
+        "/etc/kubernetes/manifests, which removes the container. Recreate it by hand on the same data, with "
+        "--network=host and without the io.kubernetes.… labels, and recover as usual. For pods of containerd "
+        'and CRI-O, just set runtime = "static-pod" in hosts.toml',
     )
 
 
@@ -60,9 +60,9 @@ def _swarm(labels: Mapping[str, str]) -> Manager | None:
     return Manager(
         "swarm",
         name,
-        f"is a task of the swarm service {name}: swarm starts another one",
-        f"`docker service scale {shlex.quote(name)}=0` on a manager of the swarm, and run etcd as plain "
-        "containers while it is recovered",
+        f"is a task of the swarm service {name}: swarm replaces it when it stops",
+        f"`docker service scale {shlex.quote(name)}=0` on a swarm manager, and run etcd as plain containers "
+        "during the recovery",
     )
 
 
@@ -75,7 +75,7 @@ def _scheduler(labels: Mapping[str, str]) -> Manager | None:
     ):
         if label in labels:
             return Manager(
-                "scheduler", labels[label], f"is managed by {what}, which starts it again", f"stop it in {what} first"
+                "scheduler", labels[label], f"is managed by {what}, which restarts it", f"stop it in {what} first"
             )
     return None
 
@@ -84,7 +84,7 @@ def _podman_unit(labels: Mapping[str, str]) -> Manager | None:
     unit = labels.get("PODMAN_SYSTEMD_UNIT")
     if unit is None:
         return None
-    return Manager("unit", unit, f"belongs to the unit {unit}, which makes it and removes it", _quadlet_advice(unit))
+    return Manager("unit", unit, f"belongs to the unit {unit}, which creates and removes it", _quadlet_advice(unit))
 
 
 def _compose(labels: Mapping[str, str]) -> Manager | None:
@@ -94,8 +94,8 @@ def _compose(labels: Mapping[str, str]) -> Manager | None:
     return Manager(
         "compose",
         project,
-        f"was made by docker compose (project {project}), which touches it only when asked",
-        "do not run `docker compose up` there before the cluster is whole",
+        f"was created by docker compose (project {project}), which only changes it on request",
+        "do not run `docker compose up` there until the cluster is healthy",
         harmless=True,
     )
 
@@ -103,9 +103,9 @@ def _compose(labels: Mapping[str, str]) -> Manager | None:
 def _quadlet_advice(unit: str) -> str:
     name = shlex.quote(unit)
     return (
-        f"a stop of {name} removes the container, so note its command first (`podman inspect`, `systemctl cat {name}`); then "
-        f"`systemctl stop {name}`, put its .container file aside, `systemctl daemon-reload`, and make the container by hand, "
-        "without --rm, on the same data: it is then recovered as any other"
+        f"stopping {name} removes the container, so save its command first (`podman inspect`, `systemctl cat "
+        f"{name}`). Then run `systemctl stop {name}`, move its .container file away and run `systemctl "
+        "daemon-reload`. Recreate the container by hand on the same data, without --rm, and recover as usual"
     )
 
 
@@ -113,7 +113,7 @@ def _unit_off(unit: str) -> str:
     return f"systemctl disable --now {shlex.quote(unit)}"
 
 
-BACK = "when the cluster is whole, the same with `enable` gives the unit back"
+BACK = "once the cluster is healthy, re-enable the unit by running the same command with `enable`"
 
 
 _LABELLED = (_kubelet, _swarm, _scheduler, _podman_unit)
@@ -164,13 +164,13 @@ def _of_starter(starter: Supervisor, container: Container) -> Manager | None:
         "unit",
         starter.name,
         f"is started by the unit {starter.name}",
-        f"leaves the container to be recovered as any other; {BACK}",
+        f"lets the container be recovered as usual; {BACK}",
         starter=starter,
         command=_unit_off(starter.name),
     )
 
 
-OFF = "makes a comment of that line; `fleetrecover diagnose` tells how it is given back, once the cluster is whole"
+OFF = "comments out that line; once the cluster is healthy, `fleetrecover diagnose` shows how to restore it"
 
 
 def _off(file: str, line: str, word: str) -> str:
@@ -216,8 +216,8 @@ def _by_compose(starter: Supervisor, container: Container) -> Manager | None:
         command = _unit_off(starter.name)
         what = f"runs docker compose on its project {project}"
         advice = (
-            "stops it; if that removed the container, `docker compose up --no-start` in its directory makes it anew on the same "
-            f"data; {BACK}"
+            "stops it. If that removes the container, `docker compose up --no-start` in its directory "
+            f"recreates it on the same data; {BACK}"
         )
     return Manager(
         "unit" if starter.kind is SupervisorKind.UNIT else "cron",

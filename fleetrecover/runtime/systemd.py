@@ -56,7 +56,7 @@ class ServiceManualCommands:
 
     def of_version(self, version: str) -> str:
         """Describe the binaries of this version of etcd."""
-        return f"the programs of etcd {version}"
+        return f"the binaries of etcd {version}"
 
     def list(self) -> str:
         """Return the command that lists the etcd units."""
@@ -94,20 +94,22 @@ class ServiceManualCommands:
         """Return advice for a host on which systemd or etcd's binaries cannot be used."""
         if "theirs inside" in said:
             return (
-                "put `etcd` and `etcdctl` of the version that they have inside into /usr/local/bin there (the same release's "
-                "archive): by them it is asked, and a copy is booted; nothing starts them by itself"
+                "install `etcd` and `etcdctl` in /usr/local/bin there, from the release archive of the "
+                "embedded etcd's version. They are used to query etcd and to boot a test copy, and are never "
+                "started automatically"
             )
         if "etcdctl" in said:
             return (
-                "put etcdctl beside etcd on that host (the package etcd-client, or the same release's archive): every question "
-                "to an etcd goes through it"
+                "install etcdctl next to etcd on that host (package etcd-client, or the same release's "
+                "archive): it is needed to query etcd"
             )
         if "not found" in said or "not been booted" in said:
             return (
-                'no systemd runs there: say what runs its etcd, runtime = "docker" in the [[hosts]] table in hosts.toml'
+                'systemd is not running there: set the runtime of its etcd, such as runtime = "docker", in '
+                "its [[hosts]] table in hosts.toml"
             )
         look = typed("systemctl status")
-        return f"see what `{look}` says: until systemd answers, its etcd can neither be stopped nor started"
+        return f"check `{look}`. Until systemd responds, etcd cannot be stopped or started there"
 
     def logs(self, name: str) -> str:
         """Return the command that shows a service's last log lines."""
@@ -124,7 +126,7 @@ class ServiceManualCommands:
 
     def definition(self) -> str:
         """Describe the input that `--like` takes."""
-        return "what a run has recorded of one"
+        return "a definition saved by an earlier run"
 
 
 @dataclass(frozen=True)
@@ -152,9 +154,7 @@ class Systemd(ServiceDefinitions):
         """Return why this version of systemd cannot keep a unit from starting; empty if it can."""
         found = re.match(r"\d+", version)
         if found and int(found[0]) < FIRST:
-            return (
-                f"systemd {version} knows no AssertPathExists= (from {FIRST} on), by which a unit is kept from starting"
-            )
+            return f"systemd {version} lacks AssertPathExists= (added in {FIRST}), which is needed to block a unit"
         return ""
 
     # --- probes ---
@@ -230,8 +230,9 @@ class Systemd(ServiceDefinitions):
             return ""
         path = quote(database)
         return (
-            f"`cp {path} /root/etcd.db && openssl dgst -sha256 -binary {path} >> /root/etcd.db` there, as root, gives a copy its "
-            f"checksum, and `{own} server --cluster-reset --cluster-reset-restore-path=/root/etcd.db` restores it"
+            f"as root on that host, `cp {path} /root/etcd.db && openssl dgst -sha256 -binary {path} >> "
+            f"/root/etcd.db` makes a copy with a checksum, and `{own} server --cluster-reset "
+            "--cluster-reset-restore-path=/root/etcd.db` restores it"
         )
 
     def restore_tool(self, image: str) -> Probe[RestoreTool]:
@@ -378,7 +379,7 @@ class Systemd(ServiceDefinitions):
 
     def save_by_copy(self, ctl: Etcdctl, inside: str, work: str, *, need: int) -> Action:
         """Raise Unsupported: a service's data is always on the host's filesystem."""
-        raise Unsupported(f"{inside} is not on the host, where its service has its data")
+        raise Unsupported(f"{inside}, the service's data directory, is not on the host")
 
     def schedule_script(
         self, ctl: Etcdctl, name: str, inside: str, on_host: str, paths: SchedulePaths, wanted: Schedule

@@ -62,15 +62,16 @@ class ServiceDefinitions:
         port = 9345 if own == "rke2" else 6443
         if spec.unsettled:
             return (
-                f"its disk is empty, and {own} joins by itself: with `server: https://A-SERVER-THAT-SERVES:{port}` in "
-                f"/etc/rancher/{own}/config.yaml (without it, it would begin a cluster of its own), `systemctl start "
-                f"{spec.name}` there"
+                f"its disk is empty, and {own} joins by itself: set `server: https://A-HEALTHY-SERVER:{port}` "
+                f"in /etc/rancher/{own}/config.yaml (or it bootstraps a new cluster), then run `systemctl "
+                f"start {spec.name}` there"
             )
         home = quote(EtcdConfig.of(spec).data_dir)
         return (
-            f"its data cannot be used, and {own} joins by itself: with `server: https://A-SERVER-THAT-SERVES:{port}` in /etc/"
-            f"rancher/{own}/config.yaml, `systemctl stop {spec.name}; mv {home} {home}.old; systemctl start {spec.name}` there"
-            "; if it has bootstrapped a cluster of its own, move server/tls, server/cred and server/token away before the start"
+            f"its data cannot be used, and {own} joins by itself: set `server: "
+            f"https://A-HEALTHY-SERVER:{port}` in /etc/rancher/{own}/config.yaml, then run `systemctl stop "
+            f"{spec.name}; mv {home} {home}.old; systemctl start {spec.name}` there. If it has bootstrapped "
+            "its own cluster, move server/tls, server/cred and server/token away before the start"
         )
 
     def within(self, definition: Definition) -> str:
@@ -104,7 +105,7 @@ class ServiceDefinitions:
         if not documents:
             return None
         if not all(isinstance(each.get("Service"), str) for each in documents):
-            raise FormatError("no services are written down there", source=source)
+            raise FormatError("not a run's record of services", source=source)
 
         def read() -> tuple[Definition, str]:
             document = documents[0]

@@ -63,7 +63,7 @@ def _unpacked(text: str) -> str:
     try:
         return base64.b64decode(text, validate=True).decode("utf-8", "surrogateescape").encode().decode()
     except UnicodeError as error:
-        raise FormatError("a service's words are not UTF-8", source="services") from error
+        raise FormatError("a service's settings are not UTF-8", source="services") from error
     except ValueError as error:
         raise FormatError(f"{text[:40]!r} is not base64", source="services") from error
 
@@ -342,7 +342,7 @@ def exec_line(argv: tuple[str, ...]) -> str:
 
 def _word(word: str) -> str:
     if "\n" in word:
-        raise Unsupported("a word of etcd's command has several lines, which a unit's file cannot hold")
+        raise Unsupported("an argument of etcd's command contains a newline, which a unit file cannot hold")
     plain = word.replace("%", "%%").replace("$", "$$")
     if re.fullmatch(r"[^\s\"'\\;]+", word):
         return plain
@@ -352,5 +352,5 @@ def _word(word: str) -> str:
 def quoted_value(value: str) -> str:
     """Quote a value for an environment file. Raises Unsupported if it has several lines."""
     if "\n" in value:
-        raise Unsupported("a variable of etcd's has several lines, which are not written down for a service")
+        raise Unsupported("an environment variable of etcd contains a newline, which is not supported for a service")
     return '"' + re.sub(r'([\\"$`])', r"\\\1", value) + '"'

@@ -69,8 +69,8 @@ def check_name(name: str) -> str:
     bare = name.removesuffix(".zip")
     if not _NAME.fullmatch(bare):
         raise InputError(
-            f"{name!r} cannot be the name of a snapshot",
-            hint="letters, digits and . _ : + @ = - are allowed, up to 200, the first a letter or digit",
+            f"{name!r} is not a valid snapshot name",
+            hint="use up to 200 letters, digits and . _ : + @ = -, starting with a letter or digit",
         )
     return bare
 
@@ -83,13 +83,13 @@ def recognise(head: bytes, size: int, name: str, *, source: str = "") -> Archive
     if head.startswith(b"PK\x03\x04"):
         return ArchiveKind.GZ_ZIP if name.endswith(".gz") else ArchiveKind.ZIP
     if head.startswith(b"PK\x05\x06"):
-        raise FormatError("a zip with nothing in it", source=source)
+        raise FormatError("the zip is empty", source=source)
     if head.startswith(b"\x1f\x8b"):
         return ArchiveKind.GZIP
     if is_database(head):
         return ArchiveKind.BARE if has_trailer(size) else ArchiveKind.RAW
     if not any(head):
-        raise FormatError("it begins with zeros: not written to its end, or a disk has failed", source=source)
+        raise FormatError("it begins with zeros: the write was incomplete, or a disk has failed", source=source)
     raise FormatError("neither an etcd database nor a zip of one", source=source)
 
 
@@ -152,7 +152,7 @@ def _gunzip(file: IO[bytes], source: str) -> Iterator[bytes]:
     except zlib.error as error:
         raise FormatError(f"damaged gzip: {error}", source=source) from error
     if not stream.eof:
-        raise FormatError("the gzip is cut off", source=source)
+        raise FormatError("the gzip is truncated", source=source)
 
 
 def _write(
@@ -165,15 +165,15 @@ def _write(
         if len(head) < 20:
             head += chunk[:64]
             if len(head) >= 20 and not is_database(head):
-                raise FormatError("what is packed in it is no etcd database", source=source)
+                raise FormatError("the archive does not contain an etcd database", source=source)
         written += len(chunk)
         if written > limit:
-            raise FormatError(f"more than {limit} bytes come out of it: it is not read any further", source=source)
+            raise FormatError(f"it unpacks to more than the limit of {limit} bytes", source=source)
         sink.write(chunk)
         if progress is not None:
             progress(len(chunk))
     if not is_database(head):
-        raise FormatError("what is packed in it is no etcd database", source=source)
+        raise FormatError("the archive does not contain an etcd database", source=source)
     return written
 
 
@@ -192,7 +192,7 @@ def _unpack_zip(
     except (zipfile.BadZipFile, zlib.error, EOFError, NotImplementedError, RuntimeError, ValueError) as error:
         raise FormatError(f"damaged zip: {error}", source=name) from error
     if size != entry.file_size:
-        raise FormatError(f"{size} bytes came out of the zip, {entry.file_size} were announced", source=name)
+        raise FormatError(f"the zip unpacked to {size} bytes, but declares {entry.file_size}", source=name)
     return Unpacked(kind, size, entry.orig_filename, _zip_notes(entry, name))
 
 
@@ -209,31 +209,27 @@ def choose_entry(entries: list[zipfile.ZipInfo], source: str) -> zipfile.ZipInfo
     Exactly one of `/backup/NAME`, `backup/NAME` and `NAME` must be present. A `.rkestate` entry is ignored.
     """
     if len(entries) > MAX_ENTRIES:
-        raise FormatError(f"a zip with {len(entries)} entries is no snapshot", source=source)
+        raise FormatError(f"a zip with {len(entries)} entries is not a snapshot", source=source)
     found: list[zipfile.ZipInfo] = []
     for entry in entries:
         path = entry.orig_filename
         # Neither RKE nor Rancher writes such a name, so the archive was made or changed by something else.
         if "\0" in path or "\\" in path or ".." in path.split("/"):
-            raise FormatError(
-                f"the zip has an entry {path!r}, which points outside: it is not to be trusted", source=source
-            )
+            raise FormatError(f"unsafe zip: the entry {path!r} points outside the archive", source=source)
         if path.endswith("/"):
             continue
         folder, base = posixpath.split(path)
         if base.endswith(".rkestate") and folder in ("/etc/kubernetes", "etc/kubernetes", ""):
             continue
         if folder not in ("/backup", "backup", ""):
-            raise FormatError(
-                f"the zip has an entry {path!r}, which no snapshot has: it is not to be trusted", source=source
-            )
+            raise FormatError(f"unsafe zip: the entry {path!r} does not belong in a snapshot", source=source)
         found.append(entry)
     if not found:
         raise FormatError("there is no snapshot in the zip", source=source)
     if len(found) > 1:
         names = ", ".join(entry.orig_filename for entry in found)
         raise FormatError(
-            f"there are {len(found)} files in the zip, so it is not known which is meant: {names}", source=source
+            f"cannot tell which of the {len(found)} files in the zip is the snapshot: {names}", source=source
         )
     return found[0]
 
@@ -242,14 +238,14 @@ def _check_sizes(entry: zipfile.ZipInfo, source: str, limit: int) -> None:
     if entry.flag_bits & 0x1:
         raise FormatError("the zip is encrypted", source=source)
     if entry.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
-        raise FormatError(f"the zip is packed by method {entry.compress_type}, not by deflate", source=source)
+        raise FormatError(f"the zip uses compression method {entry.compress_type}, not deflate", source=source)
     if entry.file_size > limit:
         raise FormatError(
-            f"the zip announces {entry.file_size} bytes, more than {limit}: a zip bomb, or no snapshot", source=source
+            f"the zip declares {entry.file_size} bytes, more than {limit}: a zip bomb, or not a snapshot", source=source
         )
     if entry.file_size > BOMB_SIZE and entry.file_size > MAX_RATIO * max(1, entry.compress_size):
         raise FormatError(
-            f"{entry.compress_size} bytes in the zip announce {entry.file_size}: a zip bomb, not a snapshot",
+            f"{entry.compress_size} bytes in the zip would unpack to {entry.file_size}: a zip bomb, not a snapshot",
             source=source,
         )
 

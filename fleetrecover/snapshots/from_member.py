@@ -48,12 +48,13 @@ class MemberFetcher:
         """Fetch a member's own database. Raises Undetermined, Refused, or InputError if it does not exist."""
         node, wanted, reason = self.survey.node(name), f"{name}:{path}", ""
         if not node.accessible:
-            why = node.problem.message if node.problem else f"{name} cannot be looked at"
-            raise Undetermined(f"{why}; nothing was changed", hint="when that is mended, give the same command again")
+            why = node.problem.message if node.problem else f"{name} cannot be inspected"
+            raise Undetermined(f"{why}; nothing was changed", hint="fix that, then run the same command again")
         size = NodeReader(node.host, self.transport).read(commands.file_size(path))
         if not size:
             raise InputError(
-                f"{wanted}: there is no such file", hint="`fleetrecover diagnose` says whose data is left, and where"
+                f"{wanted}: there is no such file",
+                hint="`fleetrecover diagnose` shows which members still have data, and where",
             )
         for _ in range(_ATTEMPTS):
             try:
@@ -62,7 +63,10 @@ class MemberFetcher:
                 reason = error.message
         raise Refused(
             f"{wanted} could not be read: {reason}; nothing was changed",
-            hint=f"if its etcd is writing there: `{to_stop(self.survey, node)}`; then give the same command again",
+            hint=(
+                f"if etcd is writing to it, stop etcd with `{to_stop(self.survey, node)}`, then run the same "
+                "command again"
+            ),
         )
 
     def sent(self, run: str, states: Mapping[str, RestoreState], note: Mapping[str, Any]) -> Obtained | None:

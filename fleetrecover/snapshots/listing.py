@@ -146,7 +146,7 @@ def named_by_path(catalogue: Catalogue, wanted: str, directory: str) -> str:
     if not any(_same_path(path, file, directory) for file in here):
         raise InputError(
             f"{wanted}: there is no such file here, and no node has it in {directory}",
-            hint="`fleetrecover snapshot list` shows what is on the nodes; its name alone, without the path, will do",
+            hint="`fleetrecover snapshot list` shows what is on the nodes. Pass a snapshot's name without the path",
         )
     return f"{match}@{node}" if node else match
 

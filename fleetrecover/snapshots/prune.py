@@ -115,17 +115,20 @@ def plan(fleet: Fleet, transport: Transport, keep: int, keep_for: int, progress:
     if not survey.healthy:
         raise Refused(
             "the cluster has no quorum, so any snapshot may be needed; nothing was removed",
-            hint="bring it back first: `fleetrecover recover`",
+            hint="recover the cluster first: `fleetrecover recover`",
         )
     away = [node.name for node in survey.nodes if not node.reachable]
     if away:
-        raise Refused(f"{', '.join(away)} cannot be looked at, so it is not known what is newest; nothing was removed")
+        raise Refused(
+            f"cannot tell which snapshots are newest, because {', '.join(away)} cannot be inspected; nothing was "
+            "removed"
+        )
     refuse_without_snapshots(fleet, transport)
     found = list_snapshots(replace(fleet, s3=None), transport, progress=progress)
     # With an incomplete listing, retention could delete a snapshot that should be kept.
     if found.problems:
         told = "; ".join(f"{name}: {why}" for name, why in found.problems)
-        raise Refused(f"it is not known what is newest; nothing was removed ({told})")
+        raise Refused(f"cannot tell which snapshots are newest; nothing was removed ({told})")
     every = [row.status.every for row in schedule.status(fleet, transport) if row.status and row.status.installed]
     revision = max(said.revision for said in survey.serving)
     nodes = superfluous(found, keep, keep_for, time_there(survey), max([*every, 0]) or PERIOD, revision)
@@ -177,4 +180,6 @@ def apply(fleet: Fleet, transport: Transport, pruning: Pruning) -> None:
         except StoreError as error:
             failed.append(error.message)
     if failed:
-        raise StoppedPartWay(f"some could not be removed: {'; '.join(failed)}", hint="the same command again goes on")
+        raise StoppedPartWay(
+            f"some snapshots could not be removed: {'; '.join(failed)}", hint="run the same command again to resume"
+        )

@@ -82,7 +82,7 @@ def source_of(survey: Survey) -> NodeFacts:
     ]
     if not asked:
         raise Refused(
-            "no etcd runs that could be asked for a snapshot; nothing was changed",
+            "no running etcd can provide a snapshot; nothing was changed",
             hint="`fleetrecover survey` shows why; to bring the cluster back: `fleetrecover recover`",
         )
 
@@ -111,13 +111,13 @@ def save(
     refuse_without_rights([node], write=False)
     refuse_without_snapshots(fleet, transport)
     if not node.healthy:
-        events.note(f"there is no quorum; what {node.name} has applied is taken, which may lack the last writes")
+        events.note(f"there is no quorum: saving {node.name}'s applied state, which may lack the latest writes")
     with scratch() as directory:
         raw, plain, packed = directory / "raw", directory / "db", directory / f"{bare}.zip"
         take(fleet, transport, node, bare, raw, progress)
         content = look_inside(raw, bare, plain)
         if content.state is not SnapshotState.WHOLE:
-            raise CommandFailed(node.name, f"what etcdctl wrote is {content.state.value}", exit_code=0)
+            raise CommandFailed(node.name, f"the snapshot that etcdctl wrote is {content.state.value}", exit_code=0)
         with raw.open("rb") as source, packed.open("wb") as sink:
             archive.pack(source, sink, bare, content.size, comment=recorded_members(survey, events))
         check_packed(packed, content, plain)
@@ -183,7 +183,7 @@ def take(fleet: Fleet, transport: Transport, node: NodeFacts, name: str, target:
         reader = NodeReader(node.host, transport)
         found = reader.read(commands.file_size(work))
         if not found:
-            raise CommandFailed(node.name, "snapshot save: the file is not there afterwards", exit_code=0)
+            raise CommandFailed(node.name, "snapshot save: the file is missing afterwards", exit_code=0)
         digest = reader.read(commands.digest(work, found))
         if not digest.sound:
             raise CommandFailed(node.name, "snapshot save: the file's checksum is wrong on the node", exit_code=0)
@@ -196,7 +196,7 @@ def check_packed(packed: Path, content: Content, plain: Path) -> None:
     """Read the zip back. Raises FormatError if its contents differ from the original."""
     again = look_inside(packed, packed.name, plain, count_keys=False)
     if (again.identity, again.state, again.size) != (content.identity, SnapshotState.WHOLE, content.size):
-        raise FormatError("the zip does not hold what was put in", source=packed.name)
+        raise FormatError("the zip does not match the snapshot that was packed", source=packed.name)
 
 
 def place(
@@ -219,7 +219,9 @@ def place(
             placed[node.name] = node.problem.message if node.problem else "not reachable"
     if all(placed.values()):
         told = "; ".join(f"{name}: {why}" for name, why in placed.items())
-        raise StoppedPartWay(f"the snapshot could be put on no node: {told}", hint="`--fetch DIR` keeps it here")
+        raise StoppedPartWay(
+            f"the snapshot could not be stored on any node: {told}", hint="`--fetch DIR` saves it on this machine"
+        )
     return placed
 
 

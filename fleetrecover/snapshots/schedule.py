@@ -65,18 +65,18 @@ def schedule(fleet: Fleet, transport: Transport, events: Events, wanted: Schedul
     for name, means in found.items():
         if means == LOOP:
             events.note(
-                f"{name} runs neither systemd nor cron: a loop was started there, which ends at its next reboot; "
-                "then run `fleetrecover snapshot schedule` again"
+                f"{name} has neither systemd nor cron, so a background loop takes the snapshots. After each "
+                "reboot, run `fleetrecover snapshot schedule` again"
             )
     if fleet.etcd.user:
         events.note(f"the password of etcd user {fleet.etcd.user} is stored on each node in {paths.login} (mode 0600)")
     rows = status(fleet, transport)
     for row in rows:
         if row.rolling is not None and row.rolling.running:
-            events.note(f"{row.node}: RKE's {ROLLING} runs there, too; each of the two removes only its own snapshots")
+            events.note(f"{row.node}: RKE's {ROLLING} also runs there. Each schedule removes only its own snapshots")
     if failed:
         told = "; ".join(f"{name}: {why}" for name, why in failed.items())
-        raise StoppedPartWay(f"not scheduled everywhere: {told}", hint="the same command again goes on")
+        raise StoppedPartWay(f"not scheduled everywhere: {told}", hint="run the same command again to resume")
     return rows
 
 
@@ -112,7 +112,9 @@ def unschedule(fleet: Fleet, transport: Transport) -> tuple[ScheduleRow, ...]:
     rows = status(fleet, transport)
     if failed:
         told = "; ".join(f"{name}: {why}" for name, why in failed.items())
-        raise StoppedPartWay(f"the schedule is still on some nodes: {told}", hint="the same command again goes on")
+        raise StoppedPartWay(
+            f"the schedule is still on some nodes: {told}", hint="run the same command again to resume"
+        )
     return rows
 
 
@@ -146,17 +148,17 @@ def problem_of(status: ScheduleStatus) -> str:
     if not status.installed:
         return ""
     if not status.means:
-        return "the script is there, but nothing runs it; `fleetrecover snapshot schedule` again"
+        return "the script is installed, but nothing runs it; run `fleetrecover snapshot schedule` again"
     if status.outcome == "failed":
         return f"{status.message} ({status.failures} in a row); nothing was removed"
     if 0 < status.revision < status.most:
         return (
-            f"etcd is at revision {status.revision:,}, and {status.most:,} was saved before: it was emptied or rolled back, so "
-            "no snapshot is removed any more; `fleetrecover diagnose` says more, and `fleetrecover snapshot schedule` again "
-            "says that it is right so"
+            f"pruning is paused: etcd is at revision {status.revision:,}, but {status.most:,} was saved "
+            "before, so it was wiped or rolled back. Check with `fleetrecover diagnose`. If this is expected, "
+            "run `fleetrecover snapshot schedule` again"
         )
     if status.good is not None and status.clock - status.good > LATE * max(status.every, 60):
-        return f"the last good one is {(status.clock - status.good) / 60:,.0f} min old"
+        return f"the last good snapshot is {(status.clock - status.good) / 60:,.0f} min old"
     return ""
 
 

@@ -111,9 +111,9 @@ def look_inside(path: Path, name: str, plain: Path, *, count_keys: bool = True) 
     )
     reason = {
         SnapshotState.WHOLE: "",
-        SnapshotState.DAMAGED: "its SHA-256 does not match: the file was cut or changed after it was written",
+        SnapshotState.DAMAGED: "its SHA-256 does not match: the file was truncated or changed after it was written",
         SnapshotState.UNCHECKED: (
-            "it has no checksum: a copied database, which may lag behind its log, or a snapshot that was cut"
+            "it has no checksum: a copied database, which may lag behind its WAL, or a truncated snapshot"
         ),
     }[state]
     return Content(
@@ -158,8 +158,8 @@ def fetch(
     """Download a file from a node, and check it if `sha256` is given. A broken transfer restarts. Raises FormatError."""
     if shutil.disk_usage(target.parent).free < size + _SPARE:
         raise Refused(
-            f"{size / 1e6:,.0f} MB of {host.name} do not fit on this machine ({target.parent})",
-            hint="set TMPDIR to a directory with more room",
+            f"{size / 1e6:,.0f} MB from {host.name} do not fit on this machine ({target.parent})",
+            hint="set TMPDIR to a directory with more free space",
         )
 
     def attempt() -> Result:
@@ -172,7 +172,10 @@ def fetch(
     if not result.ok:
         raise FormatError(result.error_text[-300:] or f"exit code {result.exit_code}", source=f"{host.name}:{path}")
     if sha256 and (target.stat().st_size != size or sha256_of(target) != sha256):
-        raise FormatError("what arrived is not what lies there; it is being written, or a disk fails", source=path)
+        raise FormatError(
+            "the download does not match the file on the node: it is still being written, or a disk is failing",
+            source=path,
+        )
 
 
 @contextmanager
@@ -193,7 +196,7 @@ def push(host: Host, transport: Transport, action: Action, source: Path, progres
         with source.open("rb") as file:
             result = transport.upload(host, action.command, file, lambda done: progress(f"to {host.name}", done, size))
         if result.exit_code in MAY_RUN_STILL:
-            raise OutcomeUnknown(host.name, f"{action.command.name} has not ended in time")
+            raise OutcomeUnknown(host.name, f"{action.command.name} timed out")
         return result
 
     result = RECONNECT_POLICY.run(attempt)
@@ -211,7 +214,7 @@ def accepted(found: Obtained) -> Obtained:
     if found.content.state is not SnapshotState.WHOLE:
         raise Refused(
             f"{found.name} ({found.source}) is {found.content.state.value}: {found.content.reason}; nothing was changed",
-            hint="choose another: `fleetrecover snapshot list` shows which are whole",
+            hint="choose another snapshot: `fleetrecover snapshot list` shows the state of each",
         )
     return found
 

@@ -52,7 +52,7 @@ class Step:
 
     def explain(self, rt: Runtime) -> Explained:
         """Return the step's description and exact commands. `rt` is the runtime of its node."""
-        raise NotImplementedError(f"no words are known for {type(self).__name__}")
+        raise NotImplementedError(f"{type(self).__name__} has no description")
 
     def longest_wait(self) -> float:
         """Return the seconds that this step may wait, in addition to its commands' timeouts."""
@@ -70,7 +70,7 @@ class ActionStep(Step):
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         """Return the actions in order. Each checks the node's state first, so it is safe to repeat."""
-        raise NotImplementedError(f"nothing is known that {type(self).__name__} would do")
+        raise NotImplementedError(f"{type(self).__name__} defines no actions")
 
     def told(self) -> str:
         """Return the detail that the progress line shows when the step is done."""

@@ -29,7 +29,7 @@ class FenceTarget:
 class Fence(ActionStep):
     """Stop every etcd on the node gracefully, remove the restart policies, and rename the containers as backups."""
 
-    words: ClassVar[str] = "stop and set aside"
+    words: ClassVar[str] = "stop and fence etcd"
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
     passing: ClassVar[bool] = True
 
@@ -41,9 +41,9 @@ class Fence(ActionStep):
     def explain(self, rt: Runtime) -> Explained:
         names = ", ".join(target.name for target in self.targets)
         return self.said(
-            f"stop {names} gently, take its restart policy away, set it aside under another name",
-            "the survey right before",
-            "no etcd runs on the node, and its log is read once more",
+            f"stop {names} gracefully, disable its restart policy and rename it as a backup",
+            "the nodes were just re-checked",
+            "no etcd runs on the node, and its WAL is read again",
             rt=rt,
         )
 
@@ -55,7 +55,7 @@ class Fence(ActionStep):
 class Preserve(ActionStep):
     """Create a stopped twin of a container that a unit runs with `--rm`, because later steps need one that persists."""
 
-    words: ClassVar[str] = "keep a container like it"
+    words: ClassVar[str] = "back up the container"
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
 
     spec: Definition
@@ -66,8 +66,8 @@ class Preserve(ActionStep):
         return (rt.preserve(self.spec, self.keep_as, self.paths.run),)
 
     def explain(self, rt: Runtime) -> Explained:
-        title = f"make {self.keep_as} like {self.name}, which is destroyed when it stops; it is not started"
-        return self.said(title, after="it is there", rt=rt)
+        title = f"create {self.keep_as} as a stopped copy of {self.name}, which is deleted when it stops"
+        return self.said(title, after="the copy exists", rt=rt)
 
     def told(self) -> str:
         return self.keep_as
@@ -77,7 +77,7 @@ class Preserve(ActionStep):
 class EnsureImage(Step, OwnAffair):
     """Check that the node has the etcd image, and copy it from the host `source` if not."""
 
-    words: ClassVar[str] = "bring etcd itself"
+    words: ClassVar[str] = "ensure the etcd image"
     tasks: ClassVar[tuple[str, ...]] = (
         "member-add",
         "join",
@@ -91,17 +91,23 @@ class EnsureImage(Step, OwnAffair):
     def explain(self, rt: Runtime) -> Explained:
         commands = (
             rt.has_image(self.image).command.display.strip(),
-            f"{rt.save_image(self.image).display.strip()}   (on {self.source}, its output is sent)",
+            f"{rt.save_image(self.image).display.strip()}   (on {self.source}, piped to this node)",
             rt.load_image(self.image, self.image_id).command.display,
         )
-        return Explained(f"bring etcd itself: {self.image} from {self.source}", commands, "", "it is there", "it stays")
+        return Explained(
+            f"ensure the etcd image: copy {self.image} from {self.source} if it is missing",
+            commands,
+            "",
+            "the image is present",
+            "the image stays",
+        )
 
 
 @dataclass(frozen=True)
 class CheckFiles(Step, OwnAffair):
     """Check that every file in the joiner's command exists on the node. `hint` is shown if one is missing."""
 
-    words: ClassVar[str] = "check the files that etcd needs"
+    words: ClassVar[str] = "check etcd's files"
     tasks: ClassVar[tuple[str, ...]] = (
         "member-add",
         "join",
@@ -113,10 +119,10 @@ class CheckFiles(Step, OwnAffair):
 
     def explain(self, rt: Runtime) -> Explained:
         return Explained(
-            "see that every file that its command names is there",
+            "check that every file named in the etcd command exists",
             tuple(f"[ -e {quote(path)} ]" for path in self.files),
             "",
-            "none is missing",
+            "no file is missing",
             "",
         )
 
@@ -130,7 +136,7 @@ class StartOriginal(Step):
     member is the only voter, to trigger an election at once.
     """
 
-    words: ClassVar[str] = "start its own etcd"
+    words: ClassVar[str] = "start etcd"
     tasks: ClassVar[tuple[str, ...]] = ("start",)
 
     container_id: str
@@ -144,10 +150,10 @@ class StartOriginal(Step):
         gone = [rt.remove(self.replaces, self.paths.run)] if self.replaces else []
         called = [election.call(self.candidate)] if self.candidate is not None else []
         return said(
-            f"start {self.name} with its own original command, restart policy {self.restart_policy}",
+            f"start {self.name} with its original command, restart policy {self.restart_policy}",
             [*gone, *together(self, rt), self.start(rt), *called],
-            "nothing else has the name",
-            "a linearizable read succeeds" if self.waits_for == "health" else "it runs",
+            "the name is free",
+            "a linearizable read succeeds" if self.waits_for == "health" else "etcd is running",
         )
 
     def start(self, rt: Runtime) -> Action:
@@ -162,7 +168,7 @@ class StartOriginal(Step):
 class StartRebuilt(Step):
     """Start a rebuilt container instead of an original that has --force-new-cluster and must not start again."""
 
-    words: ClassVar[str] = "start it rebuilt, without the force flag"
+    words: ClassVar[str] = "start etcd without --force-new-cluster"
     tasks: ClassVar[tuple[str, ...]] = ("start",)
     patience: ClassVar[float] = limits.HEALTHY
 
@@ -173,11 +179,11 @@ class StartRebuilt(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         return Explained(
-            f"start {self.name} rebuilt without the force flag: {self.reason}",
+            f"recreate and start {self.name}: {self.reason}",
             (rt.shown(self.spec),),
-            "the force flag is not on it",
+            "--force-new-cluster is not set",
             "a linearizable read succeeds",
-            "it is removed; the original lies kept",
+            "remove it (the original is backed up)",
         )
 
 
@@ -207,7 +213,7 @@ class AwaitQuorum(Step):
 class GiveNameBack(ActionStep):
     """Rename a running container from `was` to its own name, without stopping etcd."""
 
-    words: ClassVar[str] = "give its etcd its name back"
+    words: ClassVar[str] = "restore the container name"
     tasks: ClassVar[tuple[str, ...]] = ("start",)
     passing: ClassVar[bool] = True
 
@@ -219,8 +225,8 @@ class GiveNameBack(ActionStep):
         return (rt.rename(self.container_id, self.was, self.name),)
 
     def explain(self, rt: Runtime) -> Explained:
-        title = f"call {rt.hand.noun} {self.was} {self.name} again; its etcd runs on"
-        return self.said(title, "nothing else has the name", "it has it", rt=rt)
+        title = f"rename {rt.hand.noun} {self.was} back to {self.name} while etcd keeps running"
+        return self.said(title, "the name is free", "the name is restored", rt=rt)
 
     def told(self) -> str:
         return f"{self.name}, was {self.was}"
@@ -230,7 +236,7 @@ class GiveNameBack(ActionStep):
 class RestorePolicy(ActionStep):
     """Set the restart policy of a container that stays after the run."""
 
-    words: ClassVar[str] = "give the restart policy back"
+    words: ClassVar[str] = "restore the restart policy"
     tasks: ClassVar[tuple[str, ...]] = ("start",)
     passing: ClassVar[bool] = True
 
@@ -241,7 +247,9 @@ class RestorePolicy(ActionStep):
         return (rt.autostart(self.name, self.restart_policy),)
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said(f"give {self.name} the restart policy {self.restart_policy}", after="it has it", rt=rt)
+        return self.said(
+            f"set the restart policy of {self.name} to {self.restart_policy}", after="the policy is set", rt=rt
+        )
 
     def told(self) -> str:
         return self.restart_policy
@@ -256,7 +264,7 @@ class Reopen(Step):
     and TLS settings.
     """
 
-    words: ClassVar[str] = "see that it takes clients"
+    words: ClassVar[str] = "check client access"
     tasks: ClassVar[tuple[str, ...]] = ("start",)
     patience: ClassVar[float] = limits.HEALTHY
 
@@ -269,9 +277,9 @@ class Reopen(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         return said(
-            f"see that {self.name} takes clients; if not, start it again, as the voter that it is now",
+            f"check that {self.name} accepts clients, and restart it as a voter if not",
             [self.restart(rt)],
-            "it does not answer `etcdctl endpoint status`",
+            "`etcdctl endpoint status` gets no response",
             "a linearizable read succeeds",
         )
 
@@ -280,7 +288,7 @@ class Reopen(Step):
 class RemoveLeftover(ActionStep):
     """Stop and remove a temporary container that an earlier run, `made_by`, left behind."""
 
-    words: ClassVar[str] = "remove what an earlier run left"
+    words: ClassVar[str] = "remove a leftover container"
     tasks: ClassVar[tuple[str, ...]] = ("start",)
     passing: ClassVar[bool] = True
 
@@ -291,8 +299,8 @@ class RemoveLeftover(ActionStep):
         return (rt.remove(self.name, self.made_by),)
 
     def explain(self, rt: Runtime) -> Explained:
-        title = f"stop and remove {self.name}, which run {self.made_by} left"
-        return self.said(title, "it carries that run's label", rt=rt)
+        title = f"stop and remove {self.name}, left by run {self.made_by}"
+        return self.said(title, "it has that run's label", rt=rt)
 
     def told(self) -> str:
         return f"{self.name} of run {self.made_by}"
@@ -302,7 +310,7 @@ class RemoveLeftover(ActionStep):
 class RemoveOurs(ActionStep):
     """Stop and remove the containers that the run made."""
 
-    words: ClassVar[str] = "remove what the run made"
+    words: ClassVar[str] = "remove the run's containers"
 
     names: tuple[str, ...]
 
@@ -310,8 +318,8 @@ class RemoveOurs(ActionStep):
         return tuple(rt.remove(name, self.paths.run) for name in self.names)
 
     def explain(self, rt: Runtime) -> Explained:
-        title = f"stop and remove {', '.join(self.names)}, which the run made"
-        return self.said(title, "they carry the run's label", rt=rt)
+        title = f"stop and remove {', '.join(self.names)}, created by the run"
+        return self.said(title, "they have the run's label", rt=rt)
 
     def told(self) -> str:
         return ", ".join(self.names)
@@ -324,7 +332,7 @@ class PutContainerBack(ActionStep):
     With `wait`, wait until it responds before other members are started.
     """
 
-    words: ClassVar[str] = "put its etcd back"
+    words: ClassVar[str] = "restore the original container"
     alone: ClassVar[bool] = True
 
     container_id: str
@@ -339,8 +347,8 @@ class PutContainerBack(ActionStep):
 
     def explain(self, rt: Runtime) -> Explained:
         end = "and start it" if self.start else "and leave it stopped"
-        title = f"give {self.name} its name and its restart policy {self.restart_policy} back, {end}"
-        return self.said(title, "nothing else has the name", rt=rt)
+        title = f"restore the name of {self.name} and its restart policy {self.restart_policy}, {end}"
+        return self.said(title, "the name is free", rt=rt)
 
     def told(self) -> str:
         return f"{self.name}, restart policy {self.restart_policy}, {'started' if self.start else 'stopped'}"
@@ -353,7 +361,7 @@ class PutContainerBack(ActionStep):
 class RemoveKept(ActionStep):
     """Remove the run's backup containers that are no longer needed, given as (id, name)."""
 
-    words: ClassVar[str] = "remove what was set aside"
+    words: ClassVar[str] = "delete backup containers"
 
     containers: tuple[tuple[str, str], ...]
 
@@ -361,7 +369,7 @@ class RemoveKept(ActionStep):
         return tuple(rt.remove_kept(cid, name) for cid, name in self.containers)
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said(f"remove {self.told()}", "it does not run", "it is gone", rt=rt)
+        return self.said(f"remove {self.told()}", "it is not running", "it is removed", rt=rt)
 
     def told(self) -> str:
         return ", ".join(name for _, name in self.containers)

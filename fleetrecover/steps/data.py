@@ -33,7 +33,7 @@ def bump_in_place(step: Step, rt: Runtime, container: str, part: str, boot: str)
 class KeepData(ActionStep):
     """Move all of the node's data into the run's directory. `part` is original/, or discarded-N/ after a failed join."""
 
-    words: ClassVar[str] = "move the data aside"
+    words: ClassVar[str] = "back up the data"
     tasks: ClassVar[tuple[str, ...]] = ("keep-data",)
 
     part: str = "original"
@@ -43,9 +43,9 @@ class KeepData(ActionStep):
 
     def explain(self, rt: Runtime) -> Explained:
         return self.said(
-            f"move the data, whole, to {self.paths.at(self.part)}",
-            "no etcd runs on it",
-            "it is there and the data directory is empty",
+            f"move the contents of the data directory to {self.paths.at(self.part)}",
+            "no etcd is using the data",
+            "the backup exists and the data directory is empty",
             rt=rt,
         )
 
@@ -57,18 +57,18 @@ class KeepData(ActionStep):
 class ProbeReflink(ActionStep):
     """Check that the node's filesystem can make reflink copies, before anything is stopped."""
 
-    words: ClassVar[str] = "see that a copy takes no space"
+    words: ClassVar[str] = "check reflink support"
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         return (actions.probe_reflink(self.paths),)
 
     def explain(self, rt: Runtime) -> Explained:
-        title = "see that a copy takes no space here: there is not enough for one that does"
-        return self.said(title, after="it takes none", rt=rt)
+        title = "check reflink support, because there is no space for a full copy"
+        return self.said(title, after="a reflink copy succeeds", rt=rt)
 
     def told(self) -> str:
-        return "a copy takes no space"
+        return "reflinks supported"
 
 
 @dataclass(frozen=True)
@@ -78,7 +78,7 @@ class KeepElsewhere(ActionStep):
     `work` is the real path of that directory, and `need` is in bytes.
     """
 
-    words: ClassVar[str] = "keep a compared copy in the work directory"
+    words: ClassVar[str] = "back up the data to the work directory"
     tasks: ClassVar[tuple[str, ...]] = ("keep-data",)
     passing: ClassVar[bool] = True
 
@@ -92,21 +92,21 @@ class KeepElsewhere(ActionStep):
 
     def explain(self, rt: Runtime) -> Explained:
         return self.said(
-            f"copy the data to {self.work}, where it is kept as the original; what stands in place becomes the working copy",
-            f"no etcd runs on it; {self.need / 1e6:,.0f} MB and a margin are free in {self.work}",
-            "both are equal, byte by byte",
+            f"copy the data to {self.work} as the backup, and use the data in place as the working copy",
+            f"no etcd is using the data, and {self.work} has {self.need / 1e6:,.0f} MB free plus a margin",
+            "the copy matches byte for byte",
             rt=rt,
         )
 
     def told(self) -> str:
-        return f"{self.need / 1e6:,.1f} MB to {self.work}, compared byte by byte"
+        return f"{self.need / 1e6:,.1f} MB to {self.work}, verified byte for byte"
 
 
 @dataclass(frozen=True)
 class CopyData(ActionStep):
     """Copy the backup and compare the copy byte by byte. `need` is in bytes; `reflink` requires a reflink copy."""
 
-    words: ClassVar[str] = "copy the data and compare"
+    words: ClassVar[str] = "copy and verify the data"
     tasks: ClassVar[tuple[str, ...]] = ("reset",)
     passing: ClassVar[bool] = True
 
@@ -119,16 +119,16 @@ class CopyData(ActionStep):
         return (*quarantine_removed(self, rt, self.quarantine), did)
 
     def explain(self, rt: Runtime) -> Explained:
-        enough = f"{self.need / 1e6:,.0f} MB and a margin are free"
+        enough = f"{self.need / 1e6:,.0f} MB plus a margin is free"
         return self.said(
-            "make a copy of what was moved aside; the original is only read",
-            "the filesystem can copy without taking space" if self.reflink else enough,
-            "the copy equals the original, byte by byte",
+            "make a working copy of the backup, which is only read",
+            "the filesystem supports reflinks" if self.reflink else enough,
+            "the copy matches byte for byte",
             rt=rt,
         )
 
     def told(self) -> str:
-        return f"{self.need / 1e6:,.1f} MB, compared byte by byte"
+        return f"{self.need / 1e6:,.1f} MB, verified byte for byte"
 
 
 @dataclass(frozen=True)
@@ -138,7 +138,7 @@ class RaiseCommit(Step):
     `append` is None if the commit index is already there.
     """
 
-    words: ClassVar[str] = "raise the copy's commit"
+    words: ClassVar[str] = "advance the commit index"
     tasks: ClassVar[tuple[str, ...]] = ("reset",)
 
     append: Append | None
@@ -149,10 +149,10 @@ class RaiseCommit(Step):
         did = [actions.append_to_wal(self.paths, self.append)] if self.append else []
         did.append(actions.rename_part(self.paths, "partial", "work"))
         return said(
-            f"on the copy, raise the commit to the last entry: term {self.term}, index {self.last}",
+            f"advance the commit index of the copy to its last entry: term {self.term}, index {self.last}",
             did,
             "the WAL has only zeros after its end",
-            "the log of the copy, read again, ends there and has that commit",
+            "the copy's WAL, read again, ends at that entry and has that commit index",
         )
 
 
@@ -163,7 +163,7 @@ class Quarantine(Step):
     With `bump`, the revision is raised by that much once the reset has applied the log.
     """
 
-    words: ClassVar[str] = "reset the copy in quarantine"
+    words: ClassVar[str] = "reset the copy in isolation"
     tasks: ClassVar[tuple[str, ...]] = ("reset",)
     patience: ClassVar[float] = limits.QUARANTINE
 
@@ -187,11 +187,11 @@ class Quarantine(Step):
             rt.remove(self.container, self.paths.run).command.display,
         )
         return Explained(
-            "reset the copy in quarantine: no network, no restart policy"
+            "reset the copy in isolation: no network, no restart policy"
             + (f"; raise its revision by {self.bump:,} and compare its keys" if self.bump else ""),
             commands,
-            "the force flag is only on this one",
-            f"one member, {self.member_id:x}; revision at least {self.min_revision}; its content hash is recorded",
+            "only this isolated etcd has --force-new-cluster",
+            f"one member ({self.member_id:x}), revision at least {self.min_revision}, content hash recorded",
             "only the copy is changed",
         )
 
@@ -200,7 +200,7 @@ class Quarantine(Step):
 class Adopt(ActionStep):
     """Move the verified copy into the survivor's data directory."""
 
-    words: ClassVar[str] = "put the proven copy in place"
+    words: ClassVar[str] = "install the verified copy"
     tasks: ClassVar[tuple[str, ...]] = ("reset",)
     quarantine: tuple[str, ...] = ()
 
@@ -209,7 +209,12 @@ class Adopt(ActionStep):
         return (*quarantine_removed(self, rt, self.quarantine), did)
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said("move the proven copy into place", "the data directory is empty", "it is there", rt=rt)
+        return self.said(
+            "install the verified copy in the data directory",
+            "the data directory is empty",
+            "the data is installed",
+            rt=rt,
+        )
 
     def told(self) -> str:
         return self.data
@@ -219,7 +224,7 @@ class Adopt(ActionStep):
 class PutDataBack(ActionStep):
     """Move out the data that the run installed, and move the original back. A rename restores it byte for byte."""
 
-    words: ClassVar[str] = "put the data back"
+    words: ClassVar[str] = "restore the original data"
 
     server: str = ""  # the `server` directory of k3s or RKE2
 
@@ -232,9 +237,9 @@ class PutDataBack(ActionStep):
 
     def explain(self, rt: Runtime) -> Explained:
         return self.said(
-            "move what the run put in place aside, and the original data back",
-            "no etcd runs on it",
-            "the original is in its place",
+            "move the run's data out of the data directory, and the backup back in",
+            "no etcd is using the data",
+            "the original data is in the data directory",
             rt=rt,
         )
 

@@ -70,8 +70,8 @@ def limit_text(seconds: float | None) -> str:
     """Format a time limit.
 
     >>> limit_text(90.0), limit_text(3600.0), limit_text(None)
-    ('at most 90 s', 'at most 60 min', 'for as long as anything moves')
+    ('at most 90 s', 'at most 60 min', 'no timeout while data is transferred')
     """
     if seconds is None:
-        return "for as long as anything moves"
+        return "no timeout while data is transferred"
     return f"at most {seconds / 60:.0f} min" if seconds > 300 else f"at most {seconds:.0f} s"

@@ -35,7 +35,7 @@ class RemoveMember(Step):
             asked(rt, self.leader, f"member remove {self.member_id:x}"),
             "it is in the member list",
             "it is not in the member list",
-            "it comes back as a new member",
+            "add it again as a new member",
         )
 
 
@@ -46,7 +46,7 @@ class UpdateMember(Step):
     `detour` marks a temporary URL, which frees the member's current URL for another member.
     """
 
-    words: ClassVar[str] = "give the member its host's peer URL"
+    words: ClassVar[str] = "update the peer URL"
     tasks: ClassVar[tuple[str, ...]] = ("member-add",)
     patience: ClassVar[float] = limits.MEMBER.total
 
@@ -58,16 +58,16 @@ class UpdateMember(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         urls = ",".join(self.peer_urls)
-        title = f"give {self.member_name} the peer URL of the host that it runs on"
+        title = f"update the peer URL of {self.member_name} to that of its host"
         if self.detour:
-            other = "another spelling of its host's peer URL for a moment, so that its present one is free"
+            other = "a temporary spelling of its host's peer URL, to free its current URL"
             title = f"give {self.member_name} {other}"
         return Explained(
             title,
             asked(rt, self.leader, f"member update {self.member_id:x} --peer-urls={urls}"),
             "no other member has that URL",
-            "the member list has it so",
-            "member update with the URL of before",
+            "the member list shows the new URL",
+            "member update with the previous URL",
         )
 
 
@@ -75,7 +75,7 @@ class UpdateMember(Step):
 class AddMember(Step):
     """Add the node as a member, as a learner on etcd 3.4 and later. The request goes to `leader`."""
 
-    words: ClassVar[str] = "add as a member"
+    words: ClassVar[str] = "add the member"
     tasks: ClassVar[tuple[str, ...]] = ("member-add",)
     patience: ClassVar[float] = limits.MEMBER.total
 
@@ -90,7 +90,7 @@ class AddMember(Step):
         return Explained(
             f"add {self.member_name} as a {'learner' if self.learner else 'voter'}",
             asked(rt, self.leader, f"member add {self.member_name} --peer-urls={urls}{learner}"),
-            "it is not in the member list; etcd is ready for a change",
+            "it is not in the member list, and etcd is ready for a membership change",
             "it is in the member list",
             "member remove",
         )
@@ -122,19 +122,19 @@ class Join(Step):
         shaped = rt.joiner(
             self.spec,
             name=self.name,
-            initial_cluster=f"{self.member_name}={self.peer_urls[0]},…=<as member list gives it>",
+            initial_cluster=f"{self.member_name}={self.peer_urls[0]},…=<from member list>",
         )
         diff = ("exchanged:", *self.replacements) if self.replacements else ()
         return Explained(
-            f"start {self.name} empty, to join as {self.member_name}",
+            f"start {self.name} with no data, to join as {self.member_name}",
             (
-                *(f"make the WAL directory {self.paths.wal}, empty" for _ in self.paths.wal[:1]),
+                *(f"create the empty WAL directory {self.paths.wal}" for _ in self.paths.wal[:1]),
                 rt.shown(shaped),
                 *diff,
             ),
-            "image and files are there, the data directory is empty",
-            "it has started under its member id",
-            "it is stopped and removed, its data moved aside",
+            "the image and files exist, and the data directory is empty",
+            "etcd has started with its member id",
+            "stop and remove it, and back up its data",
         )
 
 
@@ -142,7 +142,7 @@ class Join(Step):
 class Promote(Step):
     """Promote the learner once it has caught up. If `waits` names a container, wait until its etcd is healthy."""
 
-    words: ClassVar[str] = "make it a voter"
+    words: ClassVar[str] = "promote the learner"
     tasks: ClassVar[tuple[str, ...]] = ("promote",)
     patience: ClassVar[float] = limits.PROMOTE.total
 
@@ -152,7 +152,7 @@ class Promote(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         return Explained(
-            "make it a voter when it has caught up",
+            "promote the learner once it has caught up",
             asked(rt, self.leader, "member promote <its id>"),
             "it is a learner and has started",
             "it is a voter, and a linearizable read succeeds there" if self.waits else "it is a voter",

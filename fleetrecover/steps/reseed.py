@@ -23,7 +23,7 @@ from fleetrecover.steps.data import quarantine_removed
 def removals(made: Seed) -> str:
     """Describe which members the seed's log removes."""
     names = ", ".join(f"{member:x}" for member in made.removed)
-    return f"removes {names}" if names else "removes nobody"
+    return f"removes {names}" if names else "removes no member"
 
 
 @dataclass(frozen=True)
@@ -36,7 +36,7 @@ class SeedData(Step):
     data directory must be created. `part` names the source under `kept`: the backup, or a copy that was staged from it.
     """
 
-    words: ClassVar[str] = "make the survivor's data its own, beside what it has"
+    words: ClassVar[str] = "stage the survivor's data"
     moves: ClassVar[bool] = True
 
     source: str
@@ -62,16 +62,18 @@ class SeedData(Step):
             *(action.command.display for action in quarantine_removed(self, rt, self.quarantine)),
             self.begin().command.display,
             f"cat {quote(source)}/snap/db   (on {self.source}) > {quote(part)}/member/snap/db   (its SHA-256 is compared)",
-            f"write {part}/member/snap/*.snap and {part}/member/wal/*.wal: {self.source}'s, the log as member "
-            f"{self.seed.node_id:x}'s, its end in term {self.seed.term}: {removals(self.seed)}, commit {self.seed.end}",
+            f"write {part}/member/snap/*.snap and {part}/member/wal/*.wal: from {self.source}, rewritten for "
+            f"member {self.seed.node_id:x}, ending in term {self.seed.term}: {removals(self.seed)}, commit "
+            f"{self.seed.end}",
             actions.rename_part(self.paths, "partial", "work").command.display,
         )
         return Explained(
-            f"make new data beside the old: {self.source}'s, as that of member {self.seed.node_id:x}",
+            f"copy the data of {self.source} next to the old data, as member {self.seed.node_id:x}",
             commands,
-            f"{self.need / 1e6:,.0f} MB and a margin are free",
-            f"its log, read again, has all that {self.source}'s has, and that end; the databases have one SHA-256",
-            f"rm -rf {quote(part)} (a copy of ours)",
+            f"{self.need / 1e6:,.0f} MB plus a margin is free",
+            f"the WAL, read again, has every entry of {self.source} and the new ending, and the database "
+            "SHA-256 matches",
+            f"rm -rf {quote(part)} (only a copy)",
         )
 
 
@@ -83,7 +85,7 @@ class BootSeed(Step):
     left. With `itself`, the data that will be installed is booted instead of a copy.
     """
 
-    words: ClassVar[str] = "boot a copy of the new data in quarantine"
+    words: ClassVar[str] = "boot the staged data in isolation"
     moves: ClassVar[bool] = True
 
     spec: Definition
@@ -102,18 +104,19 @@ class BootSeed(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         copied = (
-            f"copy the new data to {self.paths.at('booted')}, its log in term {self.seed.term}: {removals(self.seed)}"
+            f"copy the staged data to {self.paths.at('booted')}, with its WAL in term {self.seed.term}: "
+            f"{removals(self.seed)}"
         )
         made = [action.command.display for action in self.boot()] if self.itself else [copied]
         removed = (action.command.display for action in quarantine_removed(self, rt, self.quarantine))
         return Explained(
-            "boot the new data in quarantine: no network, no restart policy"
+            "boot the staged data in isolation: no network, no restart policy"
             if self.itself
-            else "boot a copy of the new data in quarantine: no network, no restart policy",
+            else "boot the staged data in isolation, from a copy: no network, no restart policy",
             (*removed, *made, rt.shown(self.spec)),
-            "its new data is whole" if self.itself else f"{self.need / 1e6:,.0f} MB and a margin are free",
-            "it is asked when the new data is made",
-            "only new data is changed" if self.itself else "the copy is thrown away",
+            "the staged data is complete" if self.itself else f"{self.need / 1e6:,.0f} MB plus a margin is free",
+            "it is verified once the data is staged",
+            "only the staged data is changed" if self.itself else "the copy is deleted",
         )
 
 
@@ -125,7 +128,7 @@ class ProveSeed(Step):
     ends. If an earlier step has raised the revision by `bump`, the keys must be the same as before that.
     """
 
-    words: ClassVar[str] = "ask the new data in quarantine"
+    words: ClassVar[str] = "verify the staged data"
     patience: ClassVar[float] = limits.QUARANTINE
 
     container: str
@@ -152,12 +155,12 @@ class ProveSeed(Step):
             f"write {self.paths.proof}",
         )
         return Explained(
-            "ask the new data in quarantine, and end it",
+            "verify the staged data (revision and hash), then stop the isolated etcd",
             commands,
-            "it answers within two minutes",
-            f"one member, {self.member_id:x}; revision at least {self.min_revision + self.bump}; its content hash is recorded"
+            "etcd responds within two minutes",
+            f"one member ({self.member_id:x}), revision at least {self.min_revision + self.bump}, content hash recorded"
             + ("; it has the same keys as before the bump" if self.bump else ""),
-            "only new data is changed" if self.itself else "the copy is thrown away",
+            "only the staged data is changed" if self.itself else "the copy is deleted",
         )
 
 
@@ -165,7 +168,7 @@ class ProveSeed(Step):
 class AdoptSeed(Step):
     """Move the staged data into the data directory, if its log has the expected member id, term and commit index."""
 
-    words: ClassVar[str] = "put the new data in place"
+    words: ClassVar[str] = "install the staged data"
 
     member_id: int
     cluster_id: int
@@ -184,5 +187,7 @@ class AdoptSeed(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         did = (*quarantine_removed(self, rt, self.quarantine), *self.server_files(), self.adopt())
-        before = f"the data directory is empty; the new data's log is member {self.member_id:x}'s, in term {self.term}"
-        return said("move the new data into place", did, before, "it is there")
+        before = (
+            f"the data directory is empty, and the staged WAL belongs to member {self.member_id:x}, in term {self.term}"
+        )
+        return said("install the staged data in the data directory", did, before, "the data is installed")

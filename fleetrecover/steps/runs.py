@@ -18,7 +18,7 @@ from fleetrecover.steps.base import ActionStep, Explained, together
 class OpenRun(ActionStep):
     """Create the run's directory, record the survivor, and save the state of the containers."""
 
-    words: ClassVar[str] = "note the run down"
+    words: ClassVar[str] = "record run state"
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
 
     pin: RunManifest
@@ -31,7 +31,7 @@ class OpenRun(ActionStep):
         )
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said("note the run down, and what there is", after="the record reads back", rt=rt)
+        return self.said("record run state and the current containers", after="the record can be read back", rt=rt)
 
     def told(self) -> str:
         return self.paths.root
@@ -51,7 +51,7 @@ class FinishRun(ActionStep):
         return (*together(self, rt), *staged, actions.mark(self.paths, "finished", proof))
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said("mark the run as finished", "the final check was good", rt=rt)
+        return self.said("mark the run as finished", "the final verification passed", rt=rt)
 
     def told(self) -> str:
         return self.paths.run
@@ -71,7 +71,7 @@ class CloseEarlier(ActionStep):
 
     def explain(self, rt: Runtime) -> Explained:
         title = f"mark the earlier run {self.earlier.run} as finished"
-        return self.said(title, "nothing is to be done for it any more", rt=rt)
+        return self.said(title, "that run has no work left", rt=rt)
 
     def told(self) -> str:
         return self.earlier.run
@@ -81,7 +81,7 @@ class CloseEarlier(ActionStep):
 class BeginUndo(ActionStep):
     """Record on the node that an undo has begun, before anything is changed there."""
 
-    words: ClassVar[str] = "note that the run is taken back"
+    words: ClassVar[str] = "record the start of the undo"
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         return (actions.mark(self.paths, "undoing"),)
@@ -113,7 +113,7 @@ class MarkUndone(ActionStep):
 class RemoveRun(ActionStep):
     """Remove the run's directory. `frees` is in bytes."""
 
-    words: ClassVar[str] = "remove what was kept"
+    words: ClassVar[str] = "delete the run's backups"
 
     frees: int
 
@@ -122,7 +122,7 @@ class RemoveRun(ActionStep):
 
     def explain(self, rt: Runtime) -> Explained:
         title = f"remove {self.paths.root} ({self.frees / 1e6:,.1f} MB)"
-        return self.said(title, "the cluster is whole", "it is gone", rt=rt)
+        return self.said(title, "the cluster is healthy", "it is removed", rt=rt)
 
     def told(self) -> str:
         return f"{self.frees / 1e6:,.1f} MB"

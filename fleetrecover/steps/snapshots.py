@@ -20,7 +20,7 @@ from fleetrecover.steps.data import bump_in_place
 class NoteRestore(ActionStep):
     """Write restore.json with the snapshot, the cluster token and the members, so that any bastion can resume."""
 
-    words: ClassVar[str] = "note the restore down"
+    words: ClassVar[str] = "record the restore"
 
     note: Mapping[str, Any]
 
@@ -28,7 +28,9 @@ class NoteRestore(ActionStep):
         return (write_note(self.paths, "restore.json", self.note),)
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said("note what is restored, with which token and members", undo="a record", rt=rt)
+        return self.said(
+            "record the restore: snapshot, cluster token and members", undo="only a record is written", rt=rt
+        )
 
     def told(self) -> str:
         return f"token {self.note['token']}"
@@ -38,7 +40,7 @@ class NoteRestore(ActionStep):
 class SendSnapshot(Step):
     """Upload the snapshot to the node. It is kept only if its size (in bytes) and SHA-256 match."""
 
-    words: ClassVar[str] = "bring the snapshot"
+    words: ClassVar[str] = "upload the snapshot"
     moves: ClassVar[bool] = True
 
     name: str
@@ -47,7 +49,7 @@ class SendSnapshot(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         did = [commands.receive(self.paths.at("snapshot.db"), self.size, self.sha256)]
-        return said(f"bring {self.name} there", did, "", "size and SHA-256 are right")
+        return said(f"upload the snapshot {self.name}", did, "", "size and SHA-256 match")
 
 
 @dataclass(frozen=True)
@@ -57,7 +59,7 @@ class TrialBoot(Step):
     With `bump`, the patch that RestoreAndBump applies is tried on it, too, and must leave its keys unchanged.
     """
 
-    words: ClassVar[str] = "try the snapshot in quarantine"
+    words: ClassVar[str] = "test the snapshot in isolation"
     patience: ClassVar[float] = limits.TRIAL
 
     image: str
@@ -79,11 +81,11 @@ class TrialBoot(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         trial = said(
-            "restore into a scratch directory and boot it without network",
+            "restore into a scratch directory and boot it without a network",
             [self.make(rt), self.boot(rt)],
             "",
-            f"it answers, at revision {self.revision}; its content hash is kept; then it is removed",
-            "nothing else is touched",
+            f"etcd reports revision {self.revision}, its content hash is recorded, and the test copy is removed",
+            "nothing else is changed",
         )
         if not self.bump:
             return trial
@@ -96,7 +98,7 @@ class TrialBoot(Step):
 class RestoreData(ActionStep):
     """Restore next to the old data, in a container without a network. `owner` is uid:gid, and `size` is in bytes."""
 
-    words: ClassVar[str] = "make the data from the snapshot"
+    words: ClassVar[str] = "restore the snapshot"
 
     image: str
     tool: RestoreTool
@@ -119,10 +121,10 @@ class RestoreData(ActionStep):
         return (made,)
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said("restore beside the old data", after="a database and a WAL stand there", rt=rt)
+        return self.said("restore the snapshot next to the old data", after="a database and a WAL exist there", rt=rt)
 
     def told(self) -> str:
-        raised = f", revision raised by {self.bump}" if self.bump else ""
+        raised = f", revision bumped by {self.bump}" if self.bump else ""
         return f"{self.tool.name}, as {self.identity.name}{raised}"
 
 
@@ -130,13 +132,13 @@ class RestoreData(ActionStep):
 class AdoptRestored(ActionStep):
     """Move the restored data into the data directory."""
 
-    words: ClassVar[str] = "put the restored data in place"
+    words: ClassVar[str] = "install the restored data"
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         return (adopt_restored(self.paths, self.data),)
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said("move the restored data in", rt=rt)
+        return self.said("install the restored data in the data directory", rt=rt)
 
     def told(self) -> str:
         return self.data
@@ -164,7 +166,7 @@ class StartNew(Step):
     def explain(self, rt: Runtime) -> Explained:
         changed = [line for text in self.replacements for line in text.splitlines()]
         shown = (rt.shown(self.spec), *changed)
-        return Explained(f"start a new {rt.hand.noun} {self.name}: {self.reason}", shown, "", "", "it is removed")
+        return Explained(f"start a new {rt.hand.noun} {self.name}: {self.reason}", shown, "", "", "remove it")
 
 
 def trial_identity(run: str) -> RestoredIdentity:

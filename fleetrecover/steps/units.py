@@ -17,7 +17,7 @@ from fleetrecover.steps.containers import FenceTarget
 class HoldUnit(ActionStep):
     """Add a drop-in that keeps a systemd unit from starting etcd. This does not stop the unit."""
 
-    words: ClassVar[str] = "keep the unit from starting"
+    words: ClassVar[str] = "block the unit"
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
 
     unit: str
@@ -26,8 +26,8 @@ class HoldUnit(ActionStep):
         return (units.hold_unit(self.paths, self.unit),)
 
     def explain(self, rt: Runtime) -> Explained:
-        title = f"keep the unit {self.unit} from starting, whatever starts it"
-        return self.said(title, after="systemd has the drop-in", rt=rt)
+        title = f"block the unit {self.unit}, so that nothing can start it"
+        return self.said(title, after="systemd has loaded the drop-in", rt=rt)
 
     def told(self) -> str:
         return self.unit
@@ -50,9 +50,9 @@ class StopUnit(ActionStep):
 
     def explain(self, rt: Runtime) -> Explained:
         return self.said(
-            f"stop the unit {self.unit} and its container {self.name} gently",
-            "the unit is kept from starting",
-            f"the unit is stopped, and no container is called {self.name}",
+            f"stop the unit {self.unit} and its container {self.name} gracefully",
+            "the unit is blocked",
+            f"the unit is stopped, and no container is named {self.name}",
             rt=rt,
         )
 
@@ -68,7 +68,7 @@ class ReleaseUnit(Step):
     succeeds.
     """
 
-    words: ClassVar[str] = "give the unit back"
+    words: ClassVar[str] = "unblock the unit"
     tasks: ClassVar[tuple[str, ...]] = ("start",)
 
     unit: str
@@ -84,9 +84,9 @@ class ReleaseUnit(Step):
     def explain(self, rt: Runtime) -> Explained:
         how = "start it" if self.starts else "leave it stopped, as it was"
         if self.starts and self.remakes:
-            how += f", by which it makes {self.name} anew with its own command on the data that lies there"
+            how += f", which recreates {self.name} with the unit's own command on the current data"
         after = "a linearizable read succeeds" if self.waits else ""
-        return said(f"give the unit {self.unit} back: {how}", [self.release(rt)], "", after)
+        return said(f"unblock the unit {self.unit}: {how}", [self.release(rt)], "", after)
 
     def longest_wait(self) -> float:
         return limits.HEALTHY if self.waits else 0.0

@@ -119,7 +119,7 @@ def _take(
 def _told(transport: Transport, names: Sequence[str], most: float) -> AbstractContextManager[None]:
     """Return a context that reports the wait for an election, if the transport can report."""
     if isinstance(transport, ReportingTransport):
-        return transport.pausing(names, "its etcd has no leader yet: it is given the time of an election", most)
+        return transport.pausing(names, "etcd has no leader yet: waiting for an election", most)
     return nullcontext()
 
 
@@ -419,7 +419,7 @@ def _second_look(
 def _not_allowed(node: NodeFacts, data: DataDir) -> NodeFacts:
     problem = Problem(
         FORBIDDEN,
-        f"the login user {data.who} may not read {data.forbidden}: it is not root there, so nothing is known of the data",
+        f"the login user {data.who} is not root and may not read {data.forbidden}, so the state of the data is unknown",
         what_to_add(data.who, node.name, data.no_engine),
     )
     return replace(node, log_problem=problem, db_problem=problem)
@@ -559,7 +559,7 @@ def _read_evidence(
 
 
 def _read_files(reader: NodeReader, node: NodeFacts, root: str, files: Sequence[probes.WalFile]) -> NodeFacts:
-    log, bad = reader.tried("its log", lambda: read_remote_log(reader, files))
+    log, bad = reader.tried("its WAL", lambda: read_remote_log(reader, files))
     if bad is not None:
         absent = not any(file.path.endswith(".wal") for file in files)
         bad = Problem("missing", "no WAL there") if absent else Problem("corrupt", bad.message)
@@ -577,7 +577,7 @@ def _with_names(reader: NodeReader, node: NodeFacts) -> NodeFacts:
     log, db = node.log, node.db
     if log is None or not log.by_record:
         return node
-    found, bad = reader.tried("its log", lambda: stores.named(log, db))
+    found, bad = reader.tried("its WAL", lambda: stores.named(log, db))
     return replace(node, log=found, log_problem=Problem("corrupt", bad.message) if bad else None)
 
 

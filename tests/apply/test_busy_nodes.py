@@ -59,7 +59,7 @@ def test_an_earlier_script_is_waited_for_far_longer_than_a_connection(tmp_path: 
     tried, notes, took = keep_data(tmp_path, *[RUNS] * 600, 0)
     assert tried == 601
     assert took >= 1800
-    assert any("copy" in note and "of at most 3000 s" in note for note in notes)
+    assert any("copy" in note and "timeout 3000 s" in note for note in notes)
     assert len(notes) > 50
 
 
@@ -67,7 +67,7 @@ def test_a_lost_connection_in_a_long_copy_looks_again(tmp_path: Path) -> None:
     """The node answers again, the copy still runs there: it is waited for, and then looked at by the same script."""
     tried, notes, _ = keep_data(tmp_path, 0, *[RUNS] * 100, 0, cut=True)
     assert tried == 102
-    assert any("looking at what is there" in note for note in notes)
+    assert any("re-checking the node" in note for note in notes)
 
 
 def test_a_connection_that_is_lost_again_while_it_is_waited(tmp_path: Path) -> None:
@@ -77,7 +77,7 @@ def test_a_connection_that_is_lost_again_while_it_is_waited(tmp_path: Path) -> N
 
 def test_what_does_not_even_end_at_its_limit_is_told(tmp_path: Path) -> None:
     """Never a success, and never an endless wait."""
-    with pytest.raises(OutcomeUnknown, match=r"copy.* still runs there") as told:
+    with pytest.raises(OutcomeUnknown, match=r"copy.* is still running there") as told:
         keep_data(tmp_path, RUNS)
     assert "same command again" in (told.value.hint or "")
 
@@ -87,5 +87,5 @@ def test_what_the_node_itself_has_ended_is_tried_again(tmp_path: Path) -> None:
 
 
 def test_a_full_disk_is_named(tmp_path: Path) -> None:
-    with pytest.raises(CommandFailed, match="no space is left there"):
+    with pytest.raises(CommandFailed, match="no space is left on the disk"):
         keep_data(tmp_path, failed(1, "mv: cannot create: No space left on device"))

@@ -120,7 +120,7 @@ def test_a_holder_whose_counter_stands_still_is_broken_after_a_while() -> None:
     asked, notes, slept = held({"take-hold": [actions.HELD, 0], "data-listing": listing(other, "1")})
     assert asked.count("break-hold") == 1
     assert sum(slept) >= limits.WATCH
-    assert any("held by run r9 of ann" in note for note in notes)
+    assert any("locked by run r9 of ann" in note for note in notes)
 
 
 def test_a_dead_hold_that_is_seen_half_gone_is_no_life() -> None:
@@ -151,7 +151,7 @@ def test_what_an_earlier_run_has_begun_is_waited_for_before_anything_is_looked_a
 def test_what_does_not_end_holds_the_node() -> None:
     """At its limit the node ends it by itself; one that is there still is told, and the hold is let go."""
     busy = failed(BUSY, "busy: copy, at most 30 s more\n")
-    with pytest.raises(Held, match=r"copy.*still runs there after 30 s; nothing was changed"):
+    with pytest.raises(Held, match=r"copy.*is still running after 30 s; nothing was changed"):
         held({"still-held": busy})
 
 
@@ -159,10 +159,10 @@ def test_a_hold_that_cannot_be_taken_says_why() -> None:
     full = failed(2, "mkdir: cannot create directory '/var/lib/etcd.fleetrecover': No space left on device\n")
     with pytest.raises(Refused, match="no space is left on the filesystem of /var/lib") as told:
         held({"take-hold": full})
-    assert "the disk that has /var/lib on etcd1" in (told.value.hint or "")
+    assert "the filesystem of /var/lib on etcd1" in (told.value.hint or "")
     with pytest.raises(Refused, match="symbolic link"):
         held({"take-hold": actions.NOT_OURS})
-    with pytest.raises(StoppedPartWay, match="could not be taken: Read-only"):
+    with pytest.raises(StoppedPartWay, match="cannot lock the node: Read-only"):
         held({"take-hold": failed(2, "Read-only file system")})
 
 

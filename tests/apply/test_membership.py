@@ -132,7 +132,7 @@ def test_one_that_never_answers_is_told_with_its_last_words(bench: Bench) -> Non
     bench.cluster.serving.clear()
     bench.cluster.told["etcd1"] = "C | etcdmain: open /ca.pem: no such file"
     bench.cluster.engines["etcd1"].containers["etcd"] = ("exited", "", "own1")
-    with pytest.raises(WaitTimeout, match=r"container etcd is exited; it last said: C \| etcdmain: open /ca.pem"):
+    with pytest.raises(WaitTimeout, match=r"container etcd is exited; last log output: C \| etcdmain: open /ca.pem"):
         bench.applier.do(START)
     assert limits.CRASHED <= bench.now <= limits.CRASHED + 1
     assert bench.applier.moments == {}
@@ -170,7 +170,7 @@ def test_one_that_has_ended_or_is_another_runs_is_made_anew(bench: Bench, state:
 def test_a_joiner_that_ends_is_told_at_once(bench: Bench) -> None:
     bench.comes = False
     bench.cluster.told["etcd2"] = "C | etcdmain: error validating peerURLs"
-    with pytest.raises(CommandFailed, match=r"the joiner ended: .*error validating peerURLs"):
+    with pytest.raises(CommandFailed, match=r"the joining etcd exited: .*error validating peerURLs"):
         bench.applier.do(JOIN)
     assert bench.now < 1
 
@@ -261,9 +261,9 @@ def test_one_that_takes_no_clients_is_started_again(bench: Bench) -> None:
         return ""
 
     bench.transport.script("etcd2", "restart", restarts)
-    assert bench.applier.do(REOPEN) == "etcd-join, started again"
+    assert bench.applier.do(REOPEN) == "etcd-join, restarted"
     assert bench.names("etcd2") == ["restart", "endpoint-health"]
-    assert bench.applier.do(REOPEN) == "it takes clients"
+    assert bench.applier.do(REOPEN) == "accepts clients"
     assert bench.names("etcd2") == ["restart", "endpoint-health"]
 
 
@@ -273,7 +273,7 @@ def test_one_that_takes_no_clients_is_started_again(bench: Bench) -> None:
 @pytest.mark.parametrize(
     ("step", "asks", "told", "again"),
     [
-        (REMOVE, "member-remove", "n2 (7)", "already gone"),
+        (REMOVE, "member-remove", "n2 (7)", "already removed"),
         (UPDATE, "member-update", "n2 (7) at https://10.0.0.9:2380", "n2 (7) at https://10.0.0.9:2380 already"),
         (ADD, "member-add", "learner 7", "already a member (7)"),
         (replace(ADD, learner=False), "member-add", "voter 7", "already a member (7)"),
@@ -335,7 +335,7 @@ def test_one_that_never_catches_up_is_told(bench: Bench) -> None:
 
 def test_one_that_is_gone_is_not_promoted(bench: Bench) -> None:
     bench.cluster.members.pop()
-    with pytest.raises(CommandFailed, match="it is not in the member list any more"):
+    with pytest.raises(CommandFailed, match="it is no longer in the member list"):
         bench.applier.do(PROMOTE)
 
 
@@ -352,7 +352,7 @@ def test_the_learner_of_a_join_that_failed_is_removed(bench: Bench) -> None:
     bench.applier.events = seen = Onlooker()
     remove_failed_learner(bench.applier, failed_join())
     assert [member.id for member in bench.cluster.members] == [1]
-    assert seen.of("note") == ["etcd2 did not come in; its learner is removed again, so that the others can"]
+    assert seen.of("note") == ["etcd2 failed to join; removing its learner so that the others can join"]
 
 
 @pytest.mark.parametrize("why", ["a voter", "gone", "added as a voter"])

@@ -77,9 +77,9 @@ def test_a_quarantine_that_answers_as_it_must(tmp_path: Path) -> None:
     ("more", "said"),
     [
         ({"endpoint-status": status(revision=39)}, "the revision is 39; its database was at 40 before"),
-        ({"member-list": members(m1="https://a:1", m2="https://b:1")}, "the members are 1, 2; expected 1 alone"),
-        ({"member-list": members(m2="https://b:1")}, "the members are 2; expected 1 alone"),
-        ({"endpoint-status": status(member=2)}, "expected 1 alone"),
+        ({"member-list": members(m1="https://a:1", m2="https://b:1")}, "the members are 1, 2; expected only 1"),
+        ({"member-list": members(m2="https://b:1")}, "the members are 2; expected only 1"),
+        ({"endpoint-status": status(member=2)}, "expected only 1"),
     ],
 )
 def test_a_quarantine_with_less_or_with_others_is_no_proof(tmp_path: Path, more: dict[str, Any], said: str) -> None:
@@ -135,7 +135,7 @@ BOTH = (surveys.node(1, log(1, [(3, 60)]), status=surveys.status(1, healthy=True
 def test_a_member_that_runs_elsewhere_is_never_taken_for_the_one_to_be_added(tmp_path: Path) -> None:
     """A survivor whose peer URL was another host's: "already a member" was itself, and the join failed for ever."""
     listed = members(m1="https://10.0.0.2:2380")
-    with pytest.raises(CommandFailed, match="is that of member 1, which runs on etcd1"):
+    with pytest.raises(CommandFailed, match="belongs to member 1, which runs on etcd1"):
         applier(tmp_path, {"etcd1": {"member-list": listed}}, BOTH).do(ADD)
     listed = members(m1="https://10.0.0.1:2380", m5="https://10.0.0.2:2380")
     assert applier(tmp_path, {"etcd1": {"member-list": listed}}, BOTH).do(ADD) == "already a member (5)"

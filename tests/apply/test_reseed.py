@@ -288,7 +288,7 @@ def test_nothing_is_put_over_what_lies_in_place(tmp_path: Path) -> None:
 def test_a_survivor_whose_log_is_another_than_was_chosen_ends_it(tmp_path: Path) -> None:
     made = world(tmp_path)
     wrong = replace(made.make(2), end=replace(made.log.last, index=made.log.last.index - 1))
-    with pytest.raises(CommandFailed, match="its log ends at"):
+    with pytest.raises(CommandFailed, match="its WAL ends at"):
         made.do([wrong])
     assert not Path(made.paths("etcd2").at("work")).exists()
 

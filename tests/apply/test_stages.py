@@ -151,10 +151,10 @@ def test_another_run_that_has_taken_a_node_over_ends_this_one_whatever_the_node(
     """It is the reason behind any failure there, such as a container that is gone; the failure itself says little."""
     bench.transport.script("etcd2", "keep-data", failed(1, "No such container"))
     bench.transport.script("etcd2", "still-held", LOST_HOLD)
-    with pytest.raises(Held, match="etcd2: this run no longer holds the node"):
+    with pytest.raises(Held, match="etcd2: this run lost its lock on the node"):
         bench.stage([keep(1)], [keep(2)])
     [result] = [row for row in bench.written("result") if row["node"] == "etcd2"]
-    assert "no longer holds" in result["error"]
+    assert "lost its lock" in result["error"]
 
 
 def test_a_failure_is_its_own_reason_where_nobody_can_tell_who_holds_the_node(bench: Bench) -> None:
@@ -188,7 +188,7 @@ def test_what_came_of_a_step_is_kept_with_its_time(bench: Bench) -> None:
 
 def test_a_step_that_nobody_knows_how_to_do_fails_by_its_name(bench: Bench) -> None:
     outcome = bench.applier.step(s.StartStopped("etcd1", PATHS, "/d", ("kubelet",)))
-    assert "no way is known to do this: start what had been stopped beside etcd" in str(outcome.error)
+    assert "this step has no handler: start the stopped dependents" in str(outcome.error)
 
 
 # --- several commands in one go ---
@@ -235,7 +235,7 @@ def test_what_comes_after_a_step_that_failed_is_told_as_not_begun(bench: Bench) 
     assert "Read-only" in failures["etcd1"].message
     assert (bench.seen.of("ends"), bench.seen.of("fails")) == ([keep(1)], [WALLED, begin_undo(1), keep(1)])
     errors = [row["error"] for row in bench.written("result")]
-    assert errors[2:] == ["not begun, since the step before it failed"] * 2
+    assert errors[2:] == ["skipped, because the previous step failed"] * 2
     assert "mark-undoing" not in bench.transport.names()
 
 
@@ -270,7 +270,7 @@ def test_a_connection_that_is_lost_in_several_commands_is_told(bench: Bench) -> 
     bench.transport.cut("etcd1", "mark-finished")
     bench.applier.do(WALLED)
     assert [(row["node"], row["name"]) for row in bench.written("unknown")] == [("etcd1", "reunite")]
-    assert ["looking at what is there" in note for note in bench.seen.of("note")] == [True]
+    assert ["re-checking the node" in note for note in bench.seen.of("note")] == [True]
 
 
 def test_what_is_asked_along_with_the_commands_is_not_asked_again(bench: Bench) -> None:
@@ -302,9 +302,9 @@ def test_it_is_told_at_once_and_then_now_and_then_what_is_waited_for(bench: Benc
     assert (limits.TELL_AGAIN, limits.BUSY) == (10, 3)
     bench.transport.script("etcd1", "keep-data", failed(BUSY, "busy: copy, at most 30 s more"))
     assert isinstance(bench.applier.step(keep(1)).error, OutcomeUnknown)
-    waited = [note.partition("has ended (")[2].partition(" of")[0] for note in bench.seen.of("note")]
+    waited = [note.partition("to exit (")[2].partition(" elapsed")[0] for note in bench.seen.of("note")]
     assert waited[:3] == ["0 s", "12 s", "24 s"]
-    assert bench.written("unknown")[0]["error"].endswith("(copy) still runs there 30 s later")
+    assert bench.written("unknown")[0]["error"].endswith("(copy) is still running there after 30 s")
 
 
 @pytest.mark.parametrize(
@@ -318,7 +318,7 @@ def test_it_is_told_at_once_and_then_now_and_then_what_is_waited_for(bench: Benc
         (failed(1, "x" * 100 + "y" * 400), "act: " + "y" * 400),
         (
             failed(1, "cp: No space left on device"),
-            "act: no space is left there, so nothing can be written; cp: No space",
+            "act: no space is left on the disk; cp: No space",
         ),
         (failed(1), "act: "),
     ],

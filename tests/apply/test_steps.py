@@ -113,7 +113,7 @@ def test_who_serves_under_his_own_name_again_is_asked_under_that(bench: Bench) -
 def test_a_leader_of_several_is_waited_for(bench: Bench) -> None:
     del bench.cluster.serving["etcd1"]
     bench.now = 3.0
-    assert bench.applier.do(s.AwaitQuorum(*BASE, ("etcd1", "etcd2"))) == "quorum stands"
+    assert bench.applier.do(s.AwaitQuorum(*BASE, ("etcd1", "etcd2"))) == "leader elected"
     assert bench.applier.moments == {"writable": 3.0}
 
 
@@ -178,21 +178,21 @@ def test_the_very_image_is_brought_and_no_other_of_its_name(
     bench.applier.events = seen = Onlooker()
     step = s.EnsureImage(*BASE, "etcd:3", wanted, "etcd2")
     if brings is None:
-        with pytest.raises(CommandFailed, match="it does not have the image etcd:3, nor has etcd2") as refused:
+        with pytest.raises(CommandFailed, match="the image etcd:3 is missing here and on etcd2") as refused:
             bench.applier.do(step)
         assert "docker pull etcd:3" in (refused.value.hint or "")
         return
-    assert bench.applier.do(step) == ("etcd:3 from etcd2, 2 MB" if brings else "already there")
+    assert bench.applier.do(step) == ("etcd:3 from etcd2, 2 MB" if brings else "already present")
     saved = [asked.command.script for asked in bench.transport.asked if asked.name == "image-save"]
     assert saved == ([f"docker save {brings}\n"] if brings else [])
-    assert seen.of("note") == ["etcd1: bringing the image etcd:3 from etcd2"] * bool(brings)
+    assert seen.of("note") == ["etcd1: copying the image etcd:3 from etcd2"] * bool(brings)
 
 
 def test_files_that_are_missing_are_named(bench: Bench) -> None:
     step = s.CheckFiles(*BASE, ("/ssl/ca.pem", "/ssl/etcd.pem"))
     answer(bench, missing_files=[b"", b"/ssl/ca.pem\n/ssl/etcd.pem\n"])
     assert bench.applier.do(step) == "2 files"
-    with pytest.raises(CommandFailed, match=r"are not there: /ssl/ca\.pem, /ssl/etcd\.pem"):
+    with pytest.raises(CommandFailed, match=r"are missing: /ssl/ca\.pem, /ssl/etcd\.pem"):
         bench.applier.do(step)
 
 
@@ -211,7 +211,7 @@ def test_those_that_had_run_are_started_again_snapshots_last(bench: Bench) -> No
     answer(bench, restore_state=f"part=adopted\nstopped={s.ROLLING}\nstopped={API}\n", start_neighbours=b"")
     answer(bench, neighbours=up(API, s.ROLLING))
     bench.now = 3.0
-    assert bench.applier.do(NEIGHBOURS) == f"{API}, {s.ROLLING} run"
+    assert bench.applier.do(NEIGHBOURS) == f"{API}, {s.ROLLING} running"
     [started] = [asked.command.display for asked in bench.transport.asked if asked.name == "start-neighbours"]
     assert started.index(API) < started.index(s.ROLLING)
     assert SCHEDULER not in started
@@ -220,7 +220,7 @@ def test_those_that_had_run_are_started_again_snapshots_last(bench: Bench) -> No
 
 def test_where_none_had_run_none_is_started(bench: Bench) -> None:
     answer(bench, restore_state=b"part=adopted\n")
-    assert bench.applier.do(NEIGHBOURS) == "none had run"
+    assert bench.applier.do(NEIGHBOURS) == "none was running"
     assert bench.transport.names() == ["restore-state"]
 
 
@@ -239,7 +239,7 @@ def test_one_that_does_not_stay_up_is_told_with_its_last_words(bench: Bench, bef
     answer(bench, restore_state=f"stopped={API}\nstopped={SCHEDULER}\n", start_neighbours=b"")
     answer(bench, neighbours=[before, after])
     if not ill:
-        assert bench.applier.do(NEIGHBOURS) == f"{API}, {SCHEDULER} run"
+        assert bench.applier.do(NEIGHBOURS) == f"{API}, {SCHEDULER} running"
         return
     first = ill.partition(",")[0]
     with pytest.raises(CommandFailed, match=f"etcd1: {ill} did not stay up: container {first} is gone"):

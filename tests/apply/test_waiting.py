@@ -81,9 +81,9 @@ def test_a_long_wait_is_told_now_and_then_with_what_was_seen(bench: Bench) -> No
 
     wait(bench.applier, look, what="it", timeout=60, host="etcd1")
     assert notes(bench) == [
-        "waiting for it (10 s of at most 60 s)",
-        "waiting for it (20 s of at most 60 s); etcd1: refused",
-        "waiting for it (30 s of at most 60 s)",
+        "waiting for it (10 s elapsed, timeout 60 s)",
+        "waiting for it (20 s elapsed, timeout 60 s); etcd1: refused",
+        "waiting for it (30 s elapsed, timeout 60 s)",
     ]
 
 
@@ -99,7 +99,9 @@ def test_a_reset_that_has_ended_is_not_waited_for(bench: Bench) -> None:
     states = [b"[]", *[b'[{"State": {"Status": "%s"}}]' % state for state in (b"created", b"running", b"exited")]]
     bench.transport.script("etcd1", "container-state", states)
     bench.cluster.told["etcd1"] = "C | etcdmain: walpb: crc mismatch"
-    with pytest.raises(CommandFailed, match=r"the reset ended: container q is exited; it last said: C .* crc mismatch"):
+    with pytest.raises(
+        CommandFailed, match=r"the isolated etcd exited: container q is exited; last log output: C .* crc mismatch"
+    ):
         await_proof(bench.applier, QUARANTINE)
     assert bench.now < 3 * limits.POLL_QUARANTINE + 0.1
 
@@ -144,7 +146,9 @@ def test_one_that_stands_when_the_connection_is_lost_is_not_made_again(bench: Be
 
 def test_a_container_that_cannot_be_made_is_told_with_its_node(bench: Bench) -> None:
     spec = replace(SPEC, env=("NOTE=two\nlines",))
-    with pytest.raises(Unsupported, match="etcd1: variables of etcd with several lines or odd names: NOTE"):
+    with pytest.raises(
+        Unsupported, match="etcd1: etcd has environment variables with several lines or invalid names: NOTE"
+    ):
         bench.applier.do(s.StartRebuilt(*BASE, spec, "etcd", "always", "why"))
 
 
@@ -215,9 +219,9 @@ def test_a_change_that_is_refused_for_long_is_told_now_and_then(bench: Bench) ->
     bench.transport.script("etcd1", "member-remove", refuses)
     with pytest.raises(CommandFailed, match="unhealthy cluster"):
         bench.applier.do(REMOVE)
-    told = "trying again (12 s of at most 90 s): etcd1: member-remove: Error: etcdserver: unhealthy cluster"
+    told = "retrying (12 s elapsed, timeout 90 s): etcd1: member-remove: Error: etcdserver: unhealthy cluster"
     assert notes(bench)[0] == told
-    assert [note.split()[2] for note in notes(bench)] == ["(12", "(24", "(36", "(48", "(60", "(72", "(84"]
+    assert [note.split()[1] for note in notes(bench)] == ["(12", "(24", "(36", "(48", "(60", "(72", "(84"]
 
 
 # --- what it said ---
@@ -225,7 +229,7 @@ def test_a_change_that_is_refused_for_long_is_told_now_and_then(bench: Bench) ->
 
 def test_a_node_without_an_etcd_cannot_be_asked(bench: Bench) -> None:
     bench.applier.survey = surveys.survey(surveys.node(1, containers=()))
-    with pytest.raises(FleetRecoverError, match="etcd1: it is not known how its etcd is asked"):
+    with pytest.raises(FleetRecoverError, match="etcd1: cannot work out how to query its etcd"):
         bench.applier.do(START)
 
 
@@ -259,7 +263,7 @@ def test_a_member_is_heard_with_its_reason_and_its_last_two_lines(bench: Bench) 
 
 def test_an_error_quotes_the_last_five_lines_of_a_container(bench: Bench) -> None:
     bench.cluster.told["etcd1"] = "\n".join("1234567")
-    assert describe_instance(bench.applier, "etcd1", "etcd") == "container etcd is gone; it last said: 3\n4\n5\n6\n7"
+    assert describe_instance(bench.applier, "etcd1", "etcd") == "container etcd is gone; last log output: 3\n4\n5\n6\n7"
 
 
 FRAME = (
@@ -272,7 +276,9 @@ STACK = ("", "goroutine 98 [running]:", *FRAME * 100, "created by github.com/cor
 @pytest.mark.parametrize("prefix", ["", "2026-01-01T00:00:00.1Z stderr F "], ids=["container", "pod"])
 def test_an_error_quotes_the_panic_and_not_its_stack(bench: Bench, prefix: str) -> None:
     bench.cluster.told["etcd1"] = "\n".join(prefix + line for line in ("I | starting", PANIC, *STACK))
-    assert describe_instance(bench.applier, "etcd1", "etcd") == f"container etcd is gone; it last said: {prefix}{PANIC}"
+    assert (
+        describe_instance(bench.applier, "etcd1", "etcd") == f"container etcd is gone; last log output: {prefix}{PANIC}"
+    )
     assert describe_member(bench.applier, "etcd1").splitlines() == [
         *(f"  etcd1: container etcd is gone: {prefix}{PANIC}", f"  etcd1: {prefix}I | starting")
     ]
@@ -297,7 +303,7 @@ def down(bench: Bench, status: str, *, crashing: bool) -> None:
 @pytest.mark.parametrize("step", [START, s.AwaitQuorum(*BASE, ("etcd1", "etcd2"))], ids=["one", "quorum"])
 def test_a_crash_loop_ends_the_wait(bench: Bench, step: s.Step) -> None:
     down(bench, "restarting", crashing=True)
-    with pytest.raises(WaitTimeout, match=f"stay up.*(\n.*)?is restarting.*{PANIC}"):
+    with pytest.raises(WaitTimeout, match=f"(keeps exiting|stay up for a quorum).*(\n.*)?is restarting.*{PANIC}"):
         bench.applier.do(step)
     assert bench.now < limits.CRASHED
 
@@ -312,7 +318,7 @@ def test_a_learner_that_has_exited_is_not_waited_for(bench: Bench) -> None:
     bench.cluster.lagging = 10_000
     bench.cluster.engines["etcd2"].containers["etcd"] = ("exited", "r1", "j")
     bench.cluster.told["etcd2"] = PANIC
-    with pytest.raises(WaitTimeout, match=f"etcd2: etcd does not stay up: .*{PANIC}"):
+    with pytest.raises(WaitTimeout, match=f"etcd2: etcd keeps exiting: .*{PANIC}"):
         bench.applier.do(PROMOTE)
     assert bench.now < limits.CRASHED + 1
 
@@ -356,9 +362,7 @@ def test_a_question_runs_in_place(bench: Bench) -> None:
 
 def test_an_election_that_was_called_is_told(bench: Bench) -> None:
     bench.transport.script("etcd1", "call-election", f"{election.CALLED}\n".encode())
-    assert (
-        bench.applier.do(s.AwaitQuorum(*BASE, ("etcd1",), candidate=MEMBER)) == "quorum stands; an election was called"
-    )
+    assert bench.applier.do(s.AwaitQuorum(*BASE, ("etcd1",), candidate=MEMBER)) == "leader elected (election triggered)"
     assert notes(bench) == []
 
 
@@ -372,5 +376,5 @@ def test_an_election_that_was_called_is_told(bench: Bench) -> None:
 )
 def test_an_election_that_could_not_be_called_is_waited_for(bench: Bench, answer: Any, why: str) -> None:
     bench.transport.script("etcd1", "call-election", answer)
-    assert bench.applier.do(s.AwaitQuorum(*BASE, ("etcd1",), candidate=MEMBER)) == "quorum stands"
-    assert notes(bench) == [f"etcd1: no election could be called ({why}); it comes by itself"]
+    assert bench.applier.do(s.AwaitQuorum(*BASE, ("etcd1",), candidate=MEMBER)) == "leader elected"
+    assert notes(bench) == [f"etcd1: could not trigger an election ({why}); waiting for the election timeout"]

@@ -113,7 +113,7 @@ def test_two_inventories_of_one_name_are_not_one_row(tmp_path: Path) -> None:
     first, second = check_many(tmp_path, lambda _: transport())
     assert (first.cluster, first.verdict != "") == ("same", True)
     assert (second.cluster, second.exit_code, second.verdict) == ("b", 3, "")
-    assert f"like that of {tmp_path / 'a.toml'}" in second.error
+    assert f"also used by {tmp_path / 'a.toml'}" in second.error
 
 
 def test_all_of_nothing_and_both_options(run: Any, tmp_path: Path) -> None:

@@ -100,7 +100,10 @@ def test_steps_on_other_threads_are_named_too(tmp_path: Path) -> None:
     """
     code, said = interrupted(tmp_path, body, "recover", "--yes", "prod")
     assert code == 130
-    assert "in the middle of etcd1: wait for a leader; etcd2: make it a voter. It may still run on etcd1, etcd2" in said
+    assert (
+        "in the middle of etcd1: wait for a leader; etcd2: promote the learner. It may still run on etcd1, etcd2"
+        in said
+    )
 
 
 @pytest.mark.long

@@ -135,7 +135,7 @@ def test_the_member_that_leads_is_not_removed_whatever_is_declared() -> None:
         node(n, log(n, [(2, 20)]), status=status(n, healthy=True, leader=1), members=members(1, 2, 3)) for n in (2, 3)
     )
     seen, wish = survey(away(1, "unreachable"), *followers), RecoverOptions(frozenset({"etcd1"}))
-    with pytest.raises(Refused, match="member 1 leads the cluster that serves"):
+    with pytest.raises(Refused, match="member 1 is the leader of the live cluster"):
         make_plan(seen, diagnose(seen, wish), wish, run=RUN, started="2026-01-01T00:00:00Z")
 
 

@@ -265,7 +265,7 @@ def test_it_removes_nothing_when_the_cluster_was_emptied(shell: list[str], tmp_p
     probe = schedule_status(node.paths)
     status = probe.parse(run(shell, probe.command))
     assert (status.outcome, status.revision, status.most) == ("saved", 3, 50000)
-    assert "no snapshot is removed any more" in problem_of(replace(status, means="cron"))
+    assert "pruning is paused" in problem_of(replace(status, means="cron"))
     (tmp_path / "revision").write_text("50001")
     assert node.run() == 0
     assert len(node.names) == 2, "what was there serves again"

@@ -340,7 +340,7 @@ def test_an_emptied_disk_is_replaced_and_not_started() -> None:
     fleet.nodes[2].data = log(own, [(7, 12)], writes=0, cluster=CLUSTER)
     plan = of(fleet)
     [removed] = [step for step in plan.steps if isinstance(step, RemoveMember)]
-    assert (removed.member_id, removed.why) == (own, "its data was begun anew, and is empty")
+    assert (removed.member_id, removed.why) == (own, "it bootstrapped a new, empty cluster")
     assert plan.joins == ("n3",)
     fleet.nodes[2].data = log(own, [(7, 12)], writes=1, cluster=CLUSTER)
     assert diagnose(fleet.survey(), RecoverOptions()).remedy is Remedy.BLOCKED

@@ -555,7 +555,7 @@ class TestAway:
         down = self.engine(2, "Cannot connect to the Docker daemon at unix:///var/run/docker.sock")
         message, advice = self.told(node(1, log(1, [(2, 20)]), containers=DOWN), down, off(3))
         assert "etcd2: answers SSH, but `docker` does not: Cannot connect" in message
-        assert "starts the container engine" in advice
+        assert "start the container runtime" in advice
         assert "--dead etcd3" in advice
         assert "--dead etcd2" not in advice
 
@@ -563,13 +563,13 @@ class TestAway:
         denied = self.engine(2, "permission denied while trying to connect to the Docker daemon socket")
         _, advice = self.told(node(1, log(1, [(2, 20)]), containers=DOWN), denied, node(3, None))
         assert "sudo = true" in advice
-        assert "start the container engine" not in advice
+        assert "start the container runtime" not in advice
         assert "--dead" not in advice
 
     def test_an_engine_that_is_not_there(self) -> None:
         none = self.engine(2, "exit code 127: sh: 1: docker: not found")
         _, advice = self.told(node(1, log(1, [(2, 20)]), containers=DOWN), none, node(3, None))
-        assert "below [etcd]" in advice
+        assert "under [etcd]" in advice
 
     @pytest.mark.parametrize("kind", ["host-key", "login", "sudo"])
     def test_a_host_that_does_not_let_us_in(self, kind: str) -> None:

@@ -53,8 +53,8 @@ def test_the_work_directory_is_advised_only_where_it_helps() -> None:
     [
         (1 << 30, b"mkdir: No space left on device", "no space is left on the filesystem of /keep"),
         (0, b"", "no space is left on the filesystem of /keep"),
-        (1 << 30, b"mkdir: Read-only file system", "its hold could not be taken: mkdir: Read-only file system"),
-        (1 << 30, b"", "its hold could not be taken: exit code 1"),
+        (1 << 30, b"mkdir: Read-only file system", "cannot lock the node: mkdir: Read-only file system"),
+        (1 << 30, b"", "cannot lock the node: exit code 1"),
     ],
 )
 def test_a_hold_that_cannot_be_taken_says_why(free: int, said: bytes, word: str) -> None:

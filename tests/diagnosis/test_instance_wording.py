@@ -95,7 +95,7 @@ def test_each_host_of_a_mixed_fleet_has_its_own_word() -> None:
     assert noun_for(found) == "container"
 
 
-@pytest.mark.parametrize(("runtime", "engine"), [("docker", "container engine"), ("systemd", "systemd")])
+@pytest.mark.parametrize(("runtime", "engine"), [("docker", "container runtime"), ("systemd", "systemd")])
 def test_what_does_not_answer_is_named(runtime: str, engine: str) -> None:
     """On a host that was declared dead and answers."""
     found = run_by(runtime, node(1), replace(node(2, containers=()), cli_version=None))

@@ -109,7 +109,7 @@ def test_step_by_step_with_fabric(fleet: Fleet) -> None:
     yes = ("--yes", lab.name)
     early = fab(tool, "reset", *yes)
     assert early.returncode == 20, early.stderr
-    assert "first comes" in early.stderr
+    assert "first run" in early.stderr
     first = others[0]
     order = [
         ("fence",), ("keep-data",), ("reset",), ("start",),

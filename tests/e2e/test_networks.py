@@ -121,7 +121,7 @@ def test_the_jump_host_drops_in_the_middle(fleet: Fleet, tmp_path: Path) -> None
         out, err = running.communicate(timeout=300)
         assert running.returncode == 0, err
         assert json.loads(out)["outcome"] == "recovered"
-        assert "looking at what is there before going on, for which it is waited up to" in err
+        assert "re-checking the node before continuing (timeout" in err
         assert proxy.dropped
     for host in lab.hosts:
         assert lab.client().verify(written, host.name).whole

@@ -47,7 +47,7 @@ def test_a_majority_lost(fleet: Fleet, nodes: int, version: str) -> None:
     kinds = {step["step"] for step in done["steps"]}
     assert {"BootSeed", "SeedData", "ProveSeed", "AdoptSeed"} <= kinds
     [waited] = [step["detail"] for step in done["steps"] if step["step"] == "AwaitQuorum"]
-    assert waited == "quorum stands; an election was called"
+    assert waited == "leader elected (election triggered)"
     assert not kinds & {"AddMember", "Join", "Promote", "RemoveMember"}
     assert_whole(lab, tool, acknowledged)
     assert (original_containers(lab), ids_of(tool)) == (before, ids)

@@ -47,8 +47,8 @@ def test_what_is_not_to_be_trusted_is_refused_before_anything_is_touched(fleet: 
         "cut.zip": (packed[:-200], "zip"),
         "flipped.zip": (packed[:300] + bytes([packed[300] ^ 1]) + packed[301:], "damaged"),
         "outside.zip": (zip_of({"../../etc/passwd": plain}), "outside"),
-        "absolute.zip": (zip_of({"/etc/passwd": plain}), "not to be trusted"),
-        "other.zip": (zip_of({"/backup/other": b"no database" * 50}), "no etcd database"),
+        "absolute.zip": (zip_of({"/etc/passwd": plain}), "unsafe zip"),
+        "other.zip": (zip_of({"/backup/other": b"no database" * 50}), "does not contain an etcd database"),
         "bomb.zip": (zip_of({"/backup/bomb": plain[:4096] + bytes(300 << 20)}), "bomb"),
         "two.zip": (zip_of({"/backup/a": plain, "/backup/b": plain}), "2 files"),
     }
@@ -81,7 +81,7 @@ def test_what_is_not_to_be_trusted_is_refused_before_anything_is_touched(fleet: 
     lab.start_dockerd("etcd3")
     assert ran.code == 12, "an unreachable node may go on serving (no split brain by a partial restore)"
     assert "--dead" not in ran.err, "it answers SSH: the cause is named, not a word that would make it dead"
-    assert "starts the container engine" in ran.err
+    assert "start the container runtime" in ran.err
     assert {host.name: state_of(lab, host.name) for host in lab.hosts} == before
     assert lab.client().count("/k/") == 200
 
@@ -144,7 +144,7 @@ def test_what_does_not_belong_here_is_refused(fleet: Fleet, tmp_path: Path) -> N
     (tmp_path / "bad").write_bytes(broken_inside(plain))
     ran = attempt(str(tmp_path / "bad"))
     assert ran.code == 21, ran.err
-    assert "Prove the snapshot" in ran.err
+    assert "Test the snapshot" in ran.err
     containers = lab.shell("etcd1", "docker ps -a --format '{{.Names}} {{.State}}'").splitlines()
     assert containers == ["etcd running"], "the trial leaves nothing, and etcd was not touched"
     assert lab.client().count("/k/") == 200

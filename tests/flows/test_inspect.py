@@ -72,10 +72,10 @@ def test_what_is_unpacked_is_gone_afterwards(tmp_path: Path, monkeypatch: pytest
 @pytest.mark.parametrize(
     ("name", "data", "why"),
     [
-        ("cut.gz", gzip.compress(WHOLE)[:-20], "cut off"),
+        ("cut.gz", gzip.compress(WHOLE)[:-20], "truncated"),
         ("damaged.gz", gzip.compress(WHOLE)[:40] + b"!" * 40 + gzip.compress(WHOLE)[80:], "damaged gzip"),
-        ("pki.bundle.tar.gz", gzip.compress(b"./etc/kubernetes" + bytes(1000)), "no etcd database"),
-        ("empty.zip", zip_of(), "nothing in it"),
+        ("pki.bundle.tar.gz", gzip.compress(b"./etc/kubernetes" + bytes(1000)), "does not contain an etcd database"),
+        ("empty.zip", zip_of(), "the zip is empty"),
         ("two.zip", zip_of(("a", WHOLE), ("b", WHOLE)), "2 files in the zip"),
         ("cut.zip", rke_zip("x", WHOLE)[:-60], "damaged zip"),
         ("zero", b"", "empty"),

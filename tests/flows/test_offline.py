@@ -143,7 +143,7 @@ def refused(document: Any, *, seal: bool = True) -> str:
 def test_a_file_that_is_too_new_is_refused_by_name() -> None:
     document = good() | {"schema": 3, "tool": "fleetrecover 9.9"}
     told = refused(document)
-    assert "s.json: schema: it is of version 3, written by fleetrecover 9.9" in told
+    assert "s.json: schema: version 3, written by fleetrecover 9.9" in told
 
 
 @pytest.mark.parametrize(
@@ -166,7 +166,7 @@ def test_a_file_that_is_too_new_is_refused_by_name() -> None:
             lambda d: d["saved"]["survey"]["nodes"][0]["log"]["entries"].update(digests="AAA"),
             "entries.digests: not base64",
         ),
-        (lambda d: d["saved"]["survey"]["nodes"].pop(), "saved.survey.nodes: not one for each host"),
+        (lambda d: d["saved"]["survey"]["nodes"].pop(), "saved.survey.nodes: expected one node for each host"),
         (lambda d: d.update(kind="x"), "s.json: not a saved survey: kind is not"),
         (lambda d: d.update(schema=True), "s.json: schema: 'True' is none"),
     ],

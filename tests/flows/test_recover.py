@@ -162,7 +162,7 @@ def test_who_asks_nobody_looks_once_if_that_was_a_moment_ago(
 
 def test_a_task_of_fab_looks_again_too(world: Callable[..., World]) -> None:
     seen = world(broken(), mended())
-    with pytest.raises(Refused, match="changed while the plan was being read; nothing was changed"):
+    with pytest.raises(Refused, match="changed while you reviewed the plan; nothing was changed"):
         single_step.do_next(seen.means(), RecoverOptions(), "fence")
     assert (seen.looks, seen.done) == (2, [])
     same = world(broken())
@@ -213,7 +213,7 @@ def test_a_saved_plan_is_done_as_it_is_or_not_at_all(world: Callable[..., World]
     assert other.nodes[2].container is not None
     other.nodes[2].container = replace(other.nodes[2].container, id="made anew")
     changed = world(other.survey())
-    with pytest.raises(Refused, match="not as it was when that plan was made; nothing was changed"):
+    with pytest.raises(Refused, match="changed since that plan was made; nothing was changed"):
         flow.recover(changed.means(confirm), RecoverOptions(), agreed=read_plan(saved))
     assert changed.done == []
 
@@ -348,9 +348,9 @@ class TestLivingDead:
     def test_an_engine_that_does_not_answer_is_named(self, world: Callable[..., World]) -> None:
         seen = answering(cli_version=None, cli_problem=Problem("format", "Cannot connect to the Docker daemon"))
         error = self.refused(world, seen, "etcd1", "etcd3")
-        assert "its container engine does not: Cannot connect" in error.message
+        assert "its container runtime does not: Cannot connect" in error.message
         assert error.hint is not None
-        assert "starts the container engine" in error.hint
+        assert "start the container runtime" in error.hint
         assert "switch etcd1 off" in error.hint
 
     @pytest.mark.parametrize("kind", ["host-key", "login", "sudo"])
@@ -543,9 +543,9 @@ def to_reseed(**parts: Any) -> Survey:
 def test_a_reseed_is_not_done_step_by_step(world: Callable[..., World]) -> None:
     """A single step goes on with the other hosts where one has failed: nothing might be whole, and be put in place."""
     seen = world(to_reseed())
-    with pytest.raises(Refused, match="done as a whole; nothing was changed") as caught:
+    with pytest.raises(Refused, match="cannot be run step by step; nothing was changed") as caught:
         single_step.do_next(seen.means(), RecoverOptions(method=RESEED), "fence")
-    assert "`fleetrecover recover` goes on with it" in (caught.value.hint or "")
+    assert "`fleetrecover recover` resumes it" in (caught.value.hint or "")
     assert seen.done == []
 
 

@@ -106,7 +106,7 @@ def test_what_serves_now_with_less_than_was_seen_is_not_healthy(play: Callable[.
     )
     ill = changed(changed(well, "n2", status=None, members=None), "n3", log=further)
     with pytest.raises(
-        Undetermined, match="at index 50, revision 30; a moment ago index 83, revision 30 was known by n3's log"
+        Undetermined, match="index 50, revision 30, but index 83, revision 30 was seen a moment ago in n3's WAL"
     ):
         play(looked(ill), (well, diagnose(well, RecoverOptions()), None))
 
@@ -146,7 +146,7 @@ def test_an_edited_plan_is_refused(tmp_path: Path, where: str) -> None:
     else:
         document[where] = "r8"
     path.write_text(json.dumps(document))
-    with pytest.raises(Refused, match="is not as `fleetrecover plan -o` wrote it"):
+    with pytest.raises(Refused, match="was edited after `fleetrecover plan -o` wrote it"):
         read_plan(path)
 
 
@@ -178,9 +178,9 @@ def test_a_saved_plan_of_another_fleet_or_another_run_is_refused(
     path, _ = saved(tmp_path, seen)
     agreed = read_plan(path)
     other = looked(changed(seen, "n2", log=make_log(2, 3, 19)))
-    with pytest.raises(Refused, match="not as it was when that plan was made"):
+    with pytest.raises(Refused, match="changed since that plan was made"):
         play(other, other, agreed=agreed)
-    with pytest.raises(Refused, match="and run r9 is under way"):
+    with pytest.raises(Refused, match="but run r9 is in progress"):
         play(looked(seen, "r9"), looked(seen, "r9"), agreed=agreed)
 
 
@@ -191,7 +191,7 @@ def test_a_saved_plan_that_was_done_is_not_done_again(tmp_path: Path, play: Call
     fleet.node("n1").keeps = {keep.run: keep} | {"r7": type(keep)("r7", "/d/r7", keep.pin, finished=True)}
     seen = fleet.survey()
     assert first[2] is not None
-    with pytest.raises(Refused, match="run r7 of that plan has been closed on n1"):
+    with pytest.raises(Refused, match="the saved plan's run r7 is already closed on n1"):
         play((seen, first[1], first[2]), first, agreed=read_plan(path))
 
 
@@ -229,7 +229,7 @@ def test_a_plan_of_the_first_format_is_carried_out(play: Callable[..., list[str 
 def test_a_plan_of_the_first_format_is_refused_if_the_fleet_has_changed(play: Callable[..., list[str | None]]) -> None:
     agreed = read_plan(FIRST_FORMAT)
     other = by_method(changed(FakeFleet.broken(3, wiped=2).survey(), "n1", log=make_log(1, 3, 40)), agreed.method)
-    with pytest.raises(Refused, match="the fleet, or what was asked for, is not as it was"):
+    with pytest.raises(Refused, match="the cluster or the options have changed"):
         play(other, other, agreed=agreed)
 
 

@@ -86,6 +86,6 @@ def test_one_that_was_interrupted_is_not_called_tried(monkeypatch: pytest.Monkey
 
 
 def test_where_nobody_could_survive_nothing_is_tried() -> None:
-    with pytest.raises(Refused, match="nothing to try"):
+    with pytest.raises(Refused, match="nothing to test"):
         tried(survey(node(1, containers=()), node(2, reachable=False), node(3, reachable=False)))
     assert list(past_runs()) == []

@@ -99,7 +99,7 @@ def test_clean_removes_what_a_finished_run_kept(world: World) -> None:
 def test_clean_looks_again_after_the_question(world: World) -> None:
     """Two hosts burn down while the operator reads: the originals stay."""
     world.meanwhile = lambda: world.fleet.live.__delitem__(slice(1, None))
-    with pytest.raises(Refused, match="not whole"):
+    with pytest.raises(Refused, match="not healthy"):
         undo.clean(world.means, RUN)
     assert (world.asked, world.done) == (1, [])
 
@@ -121,7 +121,7 @@ def test_clean_compares_what_is_kept_before_the_question_and_after_it(world: Wor
 def test_clean_of_what_cannot_be_read_wants_a_word_of_its_own(world: World) -> None:
     unread = KeptData("/original", problem="not a WAL")
     world.shown = lambda survey: with_kept(survey, unread)
-    with pytest.raises(Refused, match="cannot be told"):
+    with pytest.raises(Refused, match="cannot tell whether the backups"):
         undo.clean(world.means, RUN)
     assert undo.clean(world.means, RUN, AcceptedLoss(unknown=True)).outcome == "cleaned"
 
@@ -147,7 +147,7 @@ def test_undo_says_at_its_end_what_cannot_be_put_back(world: World) -> None:
     [keep] = [node.keeps[RUN] for node in world.fleet.nodes if node.name == "n2"]
     world.fleet.node("n2").keeps[RUN] = replace(keep, names={**keep.names, "joined": "etcd"})
     assert undo.undo(world.means, RUN).notes == (
-        "n2: container etcd is gone and cannot be put back; its inspect is in the run's containers.json",
+        "n2: container etcd no longer exists and cannot be restored. Its definition is in the run's containers.json",
     )
 
 
@@ -157,14 +157,14 @@ def test_undo_without_the_survivor_is_refused_unless_that_is_said(world: World) 
         node.keeps[RUN] = replace(node.keeps[RUN], no_data=True)
     world.fleet.node("n1").accessible = False
     before = picture(world.fleet)
-    with pytest.raises(Refused, match="cannot be told") as told:
+    with pytest.raises(Refused, match="cannot tell what clients have written") as told:
         undo.undo(world.means, RUN)
     assert "--accept-loss unknown" in (told.value.hint or "")
     assert "n1" in told.value.message
     assert (world.asked, world.done, picture(world.fleet)) == (0, [], before)
     with pytest.raises(Refused):
         undo.undo(world.means, RUN, AcceptedLoss(5000))
-    with pytest.raises(Exception, match="what remains: n1"):
+    with pytest.raises(Exception, match="still to do: n1"):
         undo.undo(world.means, RUN, AcceptedLoss(unknown=True))
     assert world.done[0] == "BeginUndo"
 
@@ -172,7 +172,7 @@ def test_undo_without_the_survivor_is_refused_unless_that_is_said(world: World) 
 def test_undo_looks_again_after_the_question(world: World) -> None:
     """The survivor goes away while the operator reads: what was known is not known any more."""
     world.meanwhile = lambda: setattr(world.fleet.node("n1"), "accessible", False)
-    with pytest.raises(Refused, match="cannot be told"):
+    with pytest.raises(Refused, match="cannot tell what clients have written"):
         undo.undo(world.means, RUN)
     assert world.done == []
 

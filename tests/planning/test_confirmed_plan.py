@@ -47,7 +47,7 @@ def test_another_one_should_survive(fleet: FakeFleet) -> None:
     plan, choice = look(fleet)
     fence(fleet, plan)
     fresh, judged = look(fleet)
-    with pytest.raises(StoppedPartWay, match="the logs say n2 should survive, not n1"):
+    with pytest.raises(StoppedPartWay, match="the WALs now point to n2, not n1"):
         check_agreement(plan, choice, replace(fresh, survivor="n2"), judged)
     with pytest.raises(StoppedPartWay, match="nobody"):
         check_agreement(plan, choice, None, None)
@@ -58,12 +58,17 @@ def test_less_is_proven_than_was_confirmed(fleet: FakeFleet) -> None:
     fence(fleet, plan)
     fresh, judged = look(fleet)
     assert judged.proof is ProofKind.BEST
-    with pytest.raises(StoppedPartWay, match="2 of the 3 logs"):
+    with pytest.raises(StoppedPartWay, match="2 of the 3 required WALs"):
         check_agreement(plan, replace(choice, proof=ProofKind.COMPLETE), fresh, judged)
     enough = replace(judged, logs_read=3, doubts=("etcd9 knows more",))
-    with pytest.raises(StoppedPartWay, match="it is not any more: etcd9 knows more; no data"):
+    with pytest.raises(
+        StoppedPartWay, match="no longer proven to have every acknowledged write: etcd9 knows more; no data"
+    ):
         check_agreement(plan, replace(choice, proof=ProofKind.COMPLETE), fresh, enough)
-    for read, doubts, told in ((2, ("etcd9 knows more",), "2 of the 3 logs"), (3, (), "3 of the 3 logs")):
+    for read, doubts, told in (
+        (2, ("etcd9 knows more",), "2 of the 3 required WALs"),
+        (3, (), "3 of the 3 required WALs"),
+    ):
         with pytest.raises(StoppedPartWay, match=told):
             found = replace(judged, logs_read=read, doubts=doubts)
             check_agreement(plan, replace(choice, proof=ProofKind.COMPLETE), fresh, found)
@@ -77,7 +82,7 @@ def test_an_etcd_that_comes_back(fleet: FakeFleet) -> None:
     own = fleet.nodes[1].containers[0]
     fleet.nodes[1].others.append(replace(own, id="other", name="etcd", state="running"))
     fresh, judged = look(fleet)
-    with pytest.raises(StoppedPartWay, match="an etcd on n2 came back"):
+    with pytest.raises(StoppedPartWay, match="something else restarted etcd on n2"):
         check_agreement(plan, choice, fresh, judged)
 
 
@@ -87,5 +92,5 @@ def test_it_would_go_by_another_method(fleet: FakeFleet) -> None:
     fresh, judged = look(fleet)
     assert plan.method is not None
     other = replace(fresh, method=replace(plan.method, name="another"))
-    with pytest.raises(StoppedPartWay, match=f"it would go by another, not by {plan.method.name}"):
+    with pytest.raises(StoppedPartWay, match=f"the method changed from {plan.method.name} to another"):
         check_agreement(plan, choice, other, judged)

@@ -85,8 +85,8 @@ def test_with_a_work_directory_nothing_is_copied_where_there_is_no_space() -> No
     [
         (replace(WORK, free=SIZE), SPACE_MARGIN, "only 1,000 MB are free"),
         (replace(WORK, problem="everybody may write there"), SPACE_MARGIN, "everybody may write there"),
-        (replace(WORK, real="/var/lib/etcd/x"), SPACE_MARGIN, "inside of the data directory"),
-        (WORK, SPACE_MARGIN - 1, "a whole segment"),
+        (replace(WORK, real="/var/lib/etcd/x"), SPACE_MARGIN, "inside the data directory"),
+        (WORK, SPACE_MARGIN - 1, "a full WAL segment"),
     ],
 )
 def test_a_work_directory_that_will_not_do(work: WorkDir, free: int, why: str) -> None:
@@ -133,4 +133,4 @@ def test_a_joiner_without_space_for_new_data() -> None:
     survey = survey_with(FakeFleet.broken(5, wiped=3), "n2", free=10**8)
     db = DbFacts(4096, 1, SIZE, 1, 1, 1, 0, 0, None, (), frozenset(), "3.4.0", "", (), False, ())
     plan = plan_of(replace(survey, nodes=tuple(replace(n, db=db) if n.name == "n1" else n for n in survey.nodes)))
-    assert "the new needs 1,134 MB, but only 100 MB are free" in plan.left_out["n2"]
+    assert "the new data needs 1,134 MB next to the backup, but only 100 MB are free" in plan.left_out["n2"]

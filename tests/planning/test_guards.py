@@ -42,7 +42,7 @@ def test_the_order_of_a_reset() -> None:
     check_plan(fleet, of(add))  # the survivor was started before the interruption
     with pytest.raises(FleetRecoverError, match=f"{join.node} would join without having been added"):
         check_plan(fleet, of(start, join))
-    with pytest.raises(FleetRecoverError, match="data would be copied before it was moved aside"):
+    with pytest.raises(FleetRecoverError, match="data would be copied before it was backed up"):
         check_plan(fleet, of(one(CopyData)))
     for harmless in (of(add, start, remedy=Remedy.REPAIR), of(join, resumed=True)):
         check_plan(fleet, harmless)

@@ -330,7 +330,7 @@ def test_who_is_held_back_is_left_as_it_is() -> None:
     empty = replace(four.data, has_member=False)
     seen = changed(seen, "n4", status=None, members=None, log=None, data=empty, containers=(aside, joiner))
     plan = made(seen)
-    assert "n5 is a member and not connected" in plan.left_out["n4"]
+    assert "n5 is disconnected" in plan.left_out["n4"]
     assert not [step for step in plan.steps if step.node == "n4"]
 
 
@@ -347,7 +347,7 @@ def test_whose_log_ends_before_what_its_database_has_is_replaced() -> None:
     seen = degraded(3, 0).survey()
     stopped = replace(seen.node("n3").containers[0], state="exited")
     behind = {"status": None, "members": None, "containers": (stopped,), "log": make_log(3, 3, 9)}
-    for applied, why in ((13, ["its log ends before what its database has applied"]), (12, [])):
+    for applied, why in ((13, ["its WAL ends before its database's applied index"]), (12, [])):
         plan = made(changed(seen, "n3", **behind, db=database(9, applied=applied)))
         assert [step.why for step in plan.steps if isinstance(step, s.RemoveMember)] == why
 
@@ -381,7 +381,7 @@ def test_what_another_run_had_joined_is_started_as_the_nodes_own() -> None:
 
 def test_nothing_is_planned_where_an_etcd_cannot_be_kept_from_starting() -> None:
     seen = changed(BROKEN, "n3", host=replace(BROKEN.node("n3").host, runtime="systemd"), cli_version="208")
-    with pytest.raises(Unsupported, match=r"n3: systemd 208 knows no .*; nothing was changed"):
+    with pytest.raises(Unsupported, match=r"n3: systemd 208 lacks .*; nothing was changed"):
         make_plan(seen, diagnose(BROKEN, RecoverOptions()), RecoverOptions(), run=RUN, started="")
 
 
@@ -414,12 +414,12 @@ def test_a_start_promises_no_repair_of_who_is_left_out(facts: dict[str, Any], de
     assert build_plan(making, diagnose(seen, RecoverOptions())).notes == ()
 
 
-@pytest.mark.parametrize(("hosts", "said"), [(["n5"], "Stop n5 first: it"), (["n4", "n5"], "Stop n4, n5 first: they")])
+@pytest.mark.parametrize(("hosts", "said"), [(["n5"], "Stop n5 (it"), (["n4", "n5"], "Stop n4, n5 (they")])
 def test_a_start_says_who_is_stopped_first(hosts: list[str], said: str) -> None:
     seen = FakeFleet.broken(5, wiped=2).survey()
     for name in hosts:
         seen = changed(seen, name, containers=(replace(seen.node(name).containers[0], state="running"),))
-    assert made(seen).stages[0].title == f"{said} could vote without the data"
+    assert made(seen).stages[0].title == f"{said} could vote without data)"
 
 
 def test_only_the_survivor_needs_space_for_a_copy() -> None:

@@ -69,7 +69,7 @@ def test_nothing_is_copied_before_it_was_moved_aside() -> None:
         for part in plan.stages
     ]
     assert any(isinstance(step, s.CopyData) for step in plan.steps)
-    with pytest.raises(FleetRecoverError, match="would be copied before it was moved aside"):
+    with pytest.raises(FleetRecoverError, match="would be copied before it was backed up"):
         check_plan(known, replace(plan, stages=tuple(bare)))
 
 
@@ -161,7 +161,7 @@ def test_who_has_no_peer_url_cannot_be_added() -> None:
     spec = container_spec(node.containers[0].spec)
     assert member_identity(context(seen), node, spec) == ("etcd-n1", ("https://10.0.0.1:2380",))
     less = replace(spec, command=tuple(word for word in spec.command or () if "advertise-peer-urls" not in word))
-    with pytest.raises(Unsupported, match="gives no --name or no --initial-advertise-peer-urls"):
+    with pytest.raises(Unsupported, match="lacks --name or --initial-advertise-peer-urls"):
         member_identity(context(seen), node, less)
 
 
@@ -395,7 +395,7 @@ def test_nobody_is_replaced_while_a_voter_is_away_that_stays() -> None:
     assert diagnosis.verdict is Verdict.DEGRADED
     assert plan is not None
     assert plan.steps == ()
-    assert "n5 is a member and not connected" in plan.left_out["n4"]
+    assert "n5 is disconnected" in plan.left_out["n4"]
 
 
 def test_a_member_of_another_id_is_replaced_and_never_started() -> None:
@@ -419,7 +419,7 @@ def test_a_running_voter_is_not_stopped_while_quorum_may_rest_on_it() -> None:
     assert diagnosis.remedy is Remedy.REPAIR
     plan = made(seen)
     assert not steps_of(plan, s.Fence) + steps_of(plan, s.RemoveMember)
-    assert "quorum may rest on it" in plan.left_out["n3"]
+    assert "quorum may depend on this running voter" in plan.left_out["n3"]
 
 
 # --- our own joiner ---

@@ -89,7 +89,7 @@ def its(**parts: Any) -> dict[str, Any]:
 
 NAMES = RunManifest(NEXT, "fake", "", "2026-01-02T00:00:00Z", "repair", names_only=True)
 ANEW = ["AddMember n3", "Join n3", "StartOriginal n3 always", "Promote n3 etcd"]
-PANICS = ["OpenRun n1", "Fence n3", "KeepData n3", "RemoveMember n1 its etcd does not run on its data", *ANEW]
+PANICS = ["OpenRun n1", "Fence n3", "KeepData n3", "RemoveMember n1 its etcd fails to run with its data", *ANEW]
 
 
 @pytest.mark.parametrize(
@@ -121,7 +121,7 @@ PANICS = ["OpenRun n1", "Fence n3", "KeepData n3", "RemoveMember n1 its etcd doe
         ),
         pytest.param(
             ILL | {"containers": (own(),), "data": BARE["data"]},
-            [*("OpenRun n1", "OpenRun n3", "Fence n3"), "RemoveMember n1 its etcd does not run on its data", *ANEW],
+            [*("OpenRun n1", "OpenRun n3", "Fence n3"), "RemoveMember n1 its etcd fails to run with its data", *ANEW],
             id="its data lies aside",
         ),
         pytest.param(
@@ -200,7 +200,7 @@ PANICS = ["OpenRun n1", "Fence n3", "KeepData n3", "RemoveMember n1 its etcd doe
             ILL | {"containers": (own(),), "log": log(3, [(1, 3)], writes=0, cluster=CLUSTER), "db": database(1)},
             [
                 *("OpenRun n1", "OpenRun n3", "Fence n3", "KeepData n3"),
-                *("RemoveMember n1 its data was begun anew, and is empty", *ANEW),
+                *("RemoveMember n1 it bootstrapped a new, empty cluster", *ANEW),
             ],
             id="begun anew",
         ),
@@ -247,7 +247,7 @@ FOLLOWS: dict[str, Any] = ILL | {"status": replace(SAID, is_learner=True, health
         (
             ILL | {"containers": (own(),), "data": BARE["data"]},
             {"name": "", "peer_urls": ("https://10.0.0.2:2380",)},
-            [*("OpenRun n1", "OpenRun n3", "Fence n3"), "RemoveMember n1 its etcd does not run on its data", *ANEW],
+            [*("OpenRun n1", "OpenRun n3", "Fence n3"), "RemoveMember n1 its etcd fails to run with its data", *ANEW],
         ),
     ],
     ids=[
@@ -302,7 +302,7 @@ def test_changes_are_asked_of_who_leads() -> None:
     away = replace(one, healthy=False, leader_id=1)
     four = changed(whole(4), "n3", **BARE, containers=(own(),))
     assert "RemoveMember n2 its data is gone" in told(changed(led_by(four, 0), "n1", status=away, members=None))
-    with pytest.raises(Refused, match="and member 3 leads the cluster"):
+    with pytest.raises(Refused, match="member 3 is the leader of the live cluster"):
         told(led_by(changed(whole(), "n3", **OFF), 3), DEAD)
 
 
@@ -318,7 +318,7 @@ def test_nobody_is_added_while_a_voter_is_away(
     seen = changed(changed(whole(5), "n5", **OFF), "n4", **BARE, containers=(stopped,))
     plan = made(listed(listed(seen, 5, **away), 4, **lost), run=NEXT)
     assert plan.joins == joins
-    assert ("n5 is a member and not connected" in plan.left_out.get("n4", "")) is not bool(joins)
+    assert ("n5 is disconnected" in plan.left_out.get("n4", "")) is not bool(joins)
 
 
 def test_who_was_added_already_comes_in_before_anybody_else_is_added() -> None:
@@ -342,7 +342,7 @@ def test_a_peer_url_that_one_who_is_away_has_is_not_given_to_another() -> None:
     away = changed(seen, "n4", **OFF)
     plan = made(away, run=NEXT)
     assert plan.steps == ()
-    assert plan.notes == (f"n3 cannot get its host's peer URL https://{address(3)}:2380 while member etcd-n4 has it",)
+    assert plan.notes == (f"n3 cannot get its host's peer URL https://{address(3)}:2380 while member etcd-n4 uses it",)
     assert told(away, RecoverOptions(dead=frozenset({"n4"})))[-1] == "UpdateMember n1"
 
 
@@ -457,4 +457,4 @@ def test_one_that_was_begun_anew_is_known_by_a_log_at_rest_where_those_that_serv
         seen = changed(seen, name, log=None)
     anew = log(3, [(1, 3)], writes=0, cluster=CLUSTER)
     seen = changed(seen, "n3", **ILL, containers=(own(),), log=anew, db=database(1))
-    assert "RemoveMember n1 its data was begun anew, and is empty" in told(seen)
+    assert "RemoveMember n1 it bootstrapped a new, empty cluster" in told(seen)

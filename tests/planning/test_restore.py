@@ -108,7 +108,7 @@ def test_the_revision_is_raised_on_all_hosts_in_the_same_way(
 def test_a_node_that_is_away_blocks_until_it_is_declared_dead() -> None:
     """rke#2424, rancher#30915: a partial restore beside a member that goes on serving is a split brain."""
     survey = FakeFleet.broken(3, dead=1).survey()
-    with pytest.raises(Undetermined, match="n3 is neither reachable nor declared dead, and may go on serving"):
+    with pytest.raises(Undetermined, match="n3 is neither reachable nor declared dead, and may keep serving"):
         make(survey)
     with pytest.raises(Undetermined, match="n2, n3 are neither reachable"):
         make(FakeFleet.broken(3, dead=2).survey())
@@ -153,7 +153,7 @@ def test_a_serving_cluster_is_not_overwritten_unasked() -> None:
     [node] = survey.nodes
     status = EtcdStatus("3.4.23", 1, 2, 1, 3, 9, 9, 100, False, True)
     living = replace(survey, nodes=(replace(node, status=status),))
-    with pytest.raises(Refused, match="serves"):
+    with pytest.raises(Refused, match="is available"):
         make(living)
     assert make(living, replace_living=True).targets == ("n1",)
 
@@ -163,7 +163,7 @@ def test_etcds_that_run_and_cannot_be_asked_may_serve() -> None:
     nodes = [surveys.node(n, log(n, [(2, 20)]), status_problem=mute) for n in (1, 2, 3)]
     with pytest.raises(Undetermined, match=r"could not be asked: .*; nothing was changed") as told:
         make(surveys.survey(*nodes))
-    assert (told.value.hint or "").endswith("to restore the snapshot whatever is there: --replace-living")
+    assert (told.value.hint or "").endswith("to restore the snapshot anyway: --replace-living")
 
 
 def test_data_that_is_ahead_of_what_serves_is_told_first() -> None:
@@ -186,7 +186,9 @@ def test_another_clusters_snapshot_is_refused_unless_it_is_meant() -> None:
     plan = make(survey, chosen=theirs, other_cluster=True)
     assert any("ANOTHER CLUSTER" in note for note in plan.notes)
     same_address = replace(CHOSEN, members=(Member(0x77, "x", ("https://10.0.0.2:2380",)),))
-    assert any("when it was taken the members were x" in note for note in make(survey, chosen=same_address).notes)
+    assert any(
+        "when the snapshot was taken, the members were x" in note for note in make(survey, chosen=same_address).notes
+    )
     assert make(survey, chosen=replace(CHOSEN, members=(Member(1, "x", ("https://192.0.2.1:2380",)),))).targets
 
 
@@ -320,7 +322,7 @@ def test_another_snapshot_cannot_slip_into_an_open_restore() -> None:
     for name, hint in (("snap", ""), ("later", "finish it with `fleetrecover snapshot restore snap`, or ")):
         with pytest.raises(Refused, match="another snapshot") as told:
             make(survey, states=states, chosen=replace(CHOSEN, name=name, identity="c" * 64))
-        assert told.value.hint == f"{hint}take it back: `fleetrecover undo r0`"
+        assert told.value.hint == f"{hint}roll it back: `fleetrecover undo r0`"
 
 
 def test_a_plan_is_checked_before_anybody_sees_it(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -457,7 +459,7 @@ def test_other_steps_are_not_what_was_agreed_to() -> None:
 def test_without_a_host_to_restore_on_it_is_told_why() -> None:
     with pytest.raises(Refused, match="there is no node left to restore on"):
         make(THREE, dead=("n1", "n2", "n3"))
-    with pytest.raises(Refused, match="run r0 restores on a, b, and none of them can be reached"):
+    with pytest.raises(Refused, match="run r0 is restoring on a, b, and none of them is reachable"):
         make(OPEN, states={"n1": state("original", note={**(state().note or {}), "hosts": ["a", "b"]})})
 
 
@@ -486,7 +488,7 @@ def test_a_learner_of_the_snapshot_is_not_noted_as_a_voter() -> None:
 
 def test_a_raised_revision_is_told_and_none_is_raised_half_way() -> None:
     tools = dict.fromkeys(("n1", "n2", "n3"), NEW)
-    assert any(note.startswith(f"the revision is raised by {BUMP} ") for note in make(THREE, tools=tools).notes)
+    assert any(note.startswith(f"the revision is bumped by {BUMP} ") for note in make(THREE, tools=tools).notes)
     assert make(OPEN, states=HALF, tools=tools).bump == 0
 
 

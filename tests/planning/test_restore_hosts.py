@@ -234,7 +234,7 @@ def test_a_restore_goes_on_with_the_members_that_it_began_with(
     note = {"identity": CHOSEN.identity, "token": "first", "bump": 5, "cluster": listed, "hosts": hosts}
     states = {name: state(note=note) for name in ("n1", "n2", "n3")}
     if not fits:
-        with pytest.raises(Refused, match=f"run r0 restores on {', '.join(hosts)}; now it would be n1"):
+        with pytest.raises(Refused, match=f"run r0 began restoring on {', '.join(hosts)}, but would now restore on n1"):
             make(begun(3), states=states, dead=dead)
         return
     plan = make(begun(3), states=states, dead=dead)
@@ -246,8 +246,8 @@ def test_a_restore_goes_on_with_the_members_that_it_began_with(
 @pytest.mark.parametrize(
     ("change", "why"),
     [
-        (("--initial-advertise-peer-urls=https://10.0.0.2:2380", ""), "gives no --name or no --initial"),
-        (("--name=etcd-n2", "--name=etcd-n1"), "another node's etcd is called etcd-n1, too"),
+        (("--initial-advertise-peer-urls=https://10.0.0.2:2380", ""), "lacks --name or --initial"),
+        (("--name=etcd-n2", "--name=etcd-n1"), "another node uses the same member name, etcd-n1"),
     ],
 )
 def test_every_member_has_a_name_of_its_own_and_a_peer_url(change: tuple[str, str], why: str) -> None:
@@ -289,18 +289,20 @@ def test_what_the_operator_should_know_is_said() -> None:
 
     def notes(**more: Any) -> list[str]:
         plan = make(seen, **({"tools": dict.fromkeys(("n1", "n2", "n3"), NEW)} | more))
-        return [note for note in plan.notes if "revision is raised by 1000000000" not in note]
+        return [note for note in plan.notes if "revision is bumped by 1000000000" not in note]
 
     assert notes() == notes(chosen=replace(CHOSEN, members=same)) == []
-    assert notes(dead=("n3",)) == ["n3 will not be a member any more"]
-    assert notes(chosen=replace(CHOSEN, members=same[:2])) == ["when it was taken the members were etcd-n1, etcd-n2"]
+    assert notes(dead=("n3",)) == ["n3 will no longer be a member"]
+    assert notes(chosen=replace(CHOSEN, members=same[:2])) == [
+        "when the snapshot was taken, the members were etcd-n1, etcd-n2"
+    ]
     [said] = notes(chosen=replace(CHOSEN, auth=True))
-    assert said.startswith("authentication is on in this snapshot")
+    assert said.startswith("authentication is enabled in this snapshot")
     assert notes(tools={"n1": NEW, "n2": NEW, "n3": OLD}) == []
     hosts = {"identity": CHOSEN.identity, "token": "t", "bump": 0, "hosts": ["n1", "n2"]}
     states = {name: state(note=hosts | {"cluster": [["a", []], ["b", []]]}) for name in ("n1", "n2")}
     again = make(begun(3), states=states, dead=("n3",))
-    assert not any("not be a member any more" in note for note in again.notes), "it was said when the run began"
+    assert not any("no longer be a member" in note for note in again.notes), "it was said when the run began"
     assert any("restart every other client that watches" in note for note in again.notes)
 
 
@@ -312,7 +314,7 @@ APART = {"wal": "/w", "free": NEED}
     ("data", "parts", "why"),
     [
         ({"free": NEED}, (), ""),
-        ({"free": NEED - 1}, (), "the restore needs 136 MB beside its data, only 136 MB are free"),
+        ({"free": NEED - 1}, (), "the restore needs 136 MB next to its data, only 136 MB are free"),
         ({"free": 0}, READY, ""),
         (APART | {"wal_free": SPACE_MARGIN}, (), ""),
         (APART | {"wal_free": SPACE_MARGIN - 1}, (), "the restore needs 67 MB in /w"),

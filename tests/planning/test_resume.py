@@ -81,7 +81,7 @@ def test_enough_members_with_their_data_are_started() -> None:
     assert plan is not None
     assert plan.remedy is Remedy.START
     assert not any(type(step).__name__ == "CopyData" for step in plan.steps)
-    assert plan.notes == ("when quorum stands, n4, n5 are looked at again and repaired member by member",)
+    assert plan.notes == ("once there is quorum, n4, n5 are re-checked and repaired one member at a time",)
 
 
 def test_whoever_runs_without_its_data_has_no_vote_when_the_others_are_started() -> None:

@@ -90,7 +90,7 @@ def test_a_copy_needs_its_size_and_a_segment_beside_what_the_run_has_there(
     assert copy_size(room(enough), enough) == (size, False)
     with pytest.raises(Refused, match="the copy of its data needs") as caught:
         copy_size(room(short), short)
-    assert ("first `fleetrecover undo`" in (caught.value.hint or "")) is (keep is not None and keep.original)
+    assert ("`fleetrecover undo` first" in (caught.value.hint or "")) is (keep is not None and keep.original)
 
 
 def test_it_is_said_how_much_is_to_be_freed() -> None:
@@ -113,7 +113,7 @@ def test_a_log_that_is_in_its_place_needs_no_room_any_more() -> None:
     ("data", "keep", "why"),
     [
         ({}, None, ""),
-        ({"inner": ("member/wal is a link",)}, None, "member/wal is a link; it would not be moved or copied whole"),
+        ({"inner": ("member/wal is a link",)}, None, "member/wal is a link, so a move or copy would be incomplete"),
         ({"inner": ("member/wal is a link",)}, its(), "member/wal is a link"),
         ({"inner": ("member/wal is a link",)}, its(original=True), ""),
         (APART | {"wal_mount": True}, None, "its WAL directory /w is a mount point"),
@@ -220,7 +220,7 @@ def test_new_data_must_fit_beside_the_old(least: int, at: str, data: dict[str, A
     enough, short = disk(0, None, **(data | {at: least})), disk(0, None, **(data | {at: least - 1}))
     site = room(enough, chief)
     assert lacks_space(site, enough, chief) is None
-    assert "its old data is kept, and the new needs" in (lacks_space(site, short, chief) or "")
+    assert "the new data needs" in (lacks_space(site, short, chief) or "")
     assert lacks_space(site, short, replace(chief, db=None)) is None, "nobody knows how much it is"
     assert lacks_space(site, disk(0, None, has_member=False, **(data | {at: 0})), chief) is None, "nothing is kept"
 
@@ -228,11 +228,11 @@ def test_new_data_must_fit_beside_the_old(least: int, at: str, data: dict[str, A
 @pytest.mark.parametrize(
     ("free", "wal", "work", "why"),
     [
-        (M + LOG - 1, APART, WORK, "even with --work-dir 167 MB must be free"),
-        (M + 2 * LOG - 1, SHARED, WORK, "even with --work-dir 267 MB must be free"),
+        (M + LOG - 1, APART, WORK, "even with --work-dir, the data directory needs 167 MB free"),
+        (M + 2 * LOG - 1, SHARED, WORK, "even with --work-dir, the data directory needs 267 MB free"),
         (M + 2 * LOG, SHARED, WORK, ""),
         (M + LOG, APART, replace(WORK, free=SIZE + M - 1), "1,067 MB are needed, only 1,067 MB are free there"),
-        (M + LOG, APART, replace(WORK, free=SIZE + M, real="/var/lib/etcd"), "inside of the data directory"),
+        (M + LOG, APART, replace(WORK, free=SIZE + M, real="/var/lib/etcd"), "inside the data directory"),
         (M + LOG, APART, replace(WORK, free=SIZE + M, real="/var/lib/etcd-spare"), ""),
     ],
 )

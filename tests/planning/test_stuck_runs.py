@@ -112,7 +112,7 @@ def test_what_the_run_has_started_is_stopped_again() -> None:
     assert stops(own)
     assert not stops(own, ran=frozenset({own.id}))
     assert not stops(container("exited"))
-    assert u.remains(survey(after(own)), RUN) == ["etcd1: container etcd runs, and did not before the run"]
+    assert u.remains(survey(after(own)), RUN) == ["etcd1: container etcd is running, but was not before the run"]
     assert u.remains(survey(after(own, ran=frozenset({own.id}))), RUN) == []
     assert u.remains(survey(after(container("exited"))), RUN) == []
 

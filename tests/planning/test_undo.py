@@ -108,10 +108,10 @@ def test_a_repair_is_not_undone_while_the_cluster_serves() -> None:
         keep = node.keeps[RUN]
         assert keep.pin is not None
         node.keeps[RUN] = replace(keep, pin=replace(keep.pin, kind="repair"))
-    with pytest.raises(Refused, match="by vote"):
+    with pytest.raises(Refused, match="changed its membership"):
         u.make_undo(fleet.survey(), RUN)
     fleet.nodes[0].keeps[RUN] = replace(fleet.nodes[0].keeps[RUN], undone=True)
-    with pytest.raises(Refused, match="by vote"):
+    with pytest.raises(Refused, match="changed its membership"):
         u.make_undo(fleet.survey(), RUN)
 
 
@@ -138,12 +138,12 @@ def test_a_run_that_only_started_members_has_nothing_to_put_back() -> None:
     _, plan = planned(fleet, RecoverOptions())
     assert plan is not None and plan.remedy is Remedy.START
     finish(fleet, RecoverOptions())
-    with pytest.raises(Refused, match="has set nothing aside"):
+    with pytest.raises(Refused, match="made no backups"):
         u.make_undo(fleet.survey(), RUN)
     own = fleet.nodes[0].container
     assert own is not None
     fleet.nodes[0].others.append(replace(own, id="x", name=f"etcd.fleetrecover-{NEXT}", state="exited"))
-    with pytest.raises(Refused, match="has set nothing aside"):  # another run has
+    with pytest.raises(Refused, match="made no backups"):  # another run has
         u.make_undo(fleet.survey(), RUN)
 
 
@@ -206,7 +206,7 @@ def test_the_undo_of_a_restore_counts_from_the_snapshot() -> None:
         assert u.make_undo(survey, RUN, states).written_since == since
     unknown = {node.name: replace(state, note=None) for node in survey.nodes}
     assert u.make_undo(survey, RUN, unknown).written_since is None, "nobody knows with which revision it began"
-    assert not any("will be without quorum" in text for text in plan.warnings)
+    assert not any("will lose quorum" in text for text in plan.warnings)
     states = {node.name: replace(state, note={"revision": n, "bump": 8}) for n, node in enumerate(survey.nodes, 10)}
     ahead = survey.node("n2").status
     assert ahead is not None
@@ -264,7 +264,7 @@ def test_clean_refuses_an_open_run() -> None:
         node.keeps[RUN] = replace(node.keeps[RUN], finished=False)
     with pytest.raises(Refused, match="neither finished nor undone") as refused:
         make_clean(fleet.survey(), RUN)
-    assert refused.value.hint == "finish it with `fleetrecover recover`, or take it back with `fleetrecover undo`"
+    assert refused.value.hint == "finish it with `fleetrecover recover`, or roll it back with `fleetrecover undo`"
 
 
 def test_a_run_is_found_by_its_beginning() -> None:

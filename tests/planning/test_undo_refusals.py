@@ -68,7 +68,7 @@ def test_what_older_runs_keep_is_cleaned_first(older: dict[str, Any], younger: s
     last = kept(NEXT, younger, finished=True)
     seen = survey(serving(1, kept(**older), last), serving(2, kept(NEXT, "repair", finished=True)))
     if refused:
-        with pytest.raises(Refused, match=f"run {RUN} keeps data, too"):
+        with pytest.raises(Refused, match=f"run {RUN} also has backups"):
             make_clean(seen, NEXT)
     else:
         assert make_clean(seen, NEXT).stages
@@ -77,7 +77,7 @@ def test_what_older_runs_keep_is_cleaned_first(older: dict[str, Any], younger: s
 
 def test_a_run_that_is_being_taken_back_is_not_removed() -> None:
     undone, begun = kept(undone=True), kept(undoing=True)
-    with pytest.raises(Refused, match="is being taken back, and not yet on etcd2"):
+    with pytest.raises(Refused, match=r"the undo of run .* is not finished on etcd2"):
         make_clean(survey(serving(1, undone), serving(2, begun)), RUN)
     assert make_clean(survey(serving(1, undone), serving(2, undone)), RUN).stages
 
@@ -86,10 +86,10 @@ def test_what_to_do_with_a_run_that_is_open_depends_on_what_it_does() -> None:
     """A repair of what serves cannot be taken back."""
     for nodes, hint in (
         ((serving(1, kept(kind="repair")),), "finish it with `fleetrecover recover`"),
-        ((serving(1, kept()),), "finish it with `fleetrecover recover`, or take it back with `fleetrecover undo`"),
+        ((serving(1, kept()),), "finish it with `fleetrecover recover`, or roll it back with `fleetrecover undo`"),
         (
             (node(1, keeps=(kept(kind="repair"),)),),
-            "finish it with `fleetrecover recover`, or take it back with `fleetrecover undo`",
+            "finish it with `fleetrecover recover`, or roll it back with `fleetrecover undo`",
         ),
     ):
         with pytest.raises(Refused) as refused:
@@ -102,8 +102,8 @@ def test_what_clean_frees_and_what_it_cannot_reach() -> None:
     plan = make_clean(survey(serving(1, one), serving(2, kept(bytes=5)), AWAY), RUN)
     assert (dict(plan.frees), plan.bytes) == ({"etcd1": 111, "etcd2": 5}, 116)
     assert plan.notes == (
-        "etcd2: the run was not marked as finished there, as on the others",
-        "etcd3 cannot be looked at: no answer; what it keeps stays there",
+        "etcd2: the run is marked as finished on the other nodes, but not here",
+        "etcd3 cannot be inspected, so its backups stay: no answer",
     )
 
 
@@ -171,10 +171,10 @@ def test_who_came_in_after_a_run_does_not_go_on_beside_old_data() -> None:
     back = kept(undone=True)
     for other in (serving(2), serving(2, back, kept(NEXT, finished=True, containers=False))):
         with pytest.raises(
-            Refused, match=f"etcd2 came in after run {RUN}, and would go on beside the old data of etcd1"
+            Refused, match=f"etcd2 joined after run {RUN}, and would keep running alongside the old data of etcd1"
         ) as no:
             u.make_undo(survey(moved, other), RUN)
-        assert "if all are to go back to what etcd1 had before that run" in (no.value.hint or "")
+        assert "To return every member to the data that etcd1 had before that run" in (no.value.hint or "")
     for other in (
         serving(2, back),
         serving(2, back, kept(NEXT, undone=True)),
@@ -231,7 +231,7 @@ def test_what_a_reseed_has_given_to_others_is_not_left_behind() -> None:
         (survivor(method=RESEED, original=False, proof=None), False),
     ):
         plan = u.make_undo(survey(first, ready(2), adopted(3)), RUN)
-        assert (plan.hides == "etcd2, etcd3 have the last copy at hand of the data of etcd1") is hidden
+        assert (plan.hides == "etcd2, etcd3 have the last reachable copy of the data of etcd1") is hidden
         assert bool(plan.instead) is hidden
     assert not u.make_undo(survey(gone(), node(2)), RUN).hides
 
@@ -246,7 +246,7 @@ def test_that_the_cluster_works_now_is_said_only_where_it_does() -> None:
     first = kept(finished=True, original=True)
     for there, told in ((serving(1, first), True), (node(1, log(1, [(2, 9)]), keeps=(first,)), False)):
         warnings = u.make_undo(survey(there), RUN).warnings
-        assert any("works now" in text for text in warnings) is told
+        assert any("is available now" in text for text in warnings) is told
 
 
 def test_a_run_is_what_it_became_though_a_host_was_away_since_it_began() -> None:
@@ -266,9 +266,9 @@ def test_the_survivor_of_another_run_that_is_open_is_not_missed() -> None:
 @pytest.mark.parametrize(("original", "old", "best"), [(True, "etcd1, etcd2", "etcd1"), (False, "etcd2", "etcd2")])
 def test_the_way_back_is_by_the_survivors_data_where_that_is_kept(original: bool, old: str, best: str) -> None:
     seen = survey(serving(2, kept(original=True)), serving(1, kept(original=original)), serving(3))
-    with pytest.raises(Refused, match=f"beside the old data of {old};") as refused:
+    with pytest.raises(Refused, match=f"alongside the old data of {old};") as refused:
         u.make_undo(seen, RUN)
-    assert f"go back to what {best} had" in (refused.value.hint or "")
+    assert f"to the data that {best} had" in (refused.value.hint or "")
 
 
 @pytest.mark.parametrize(
@@ -297,10 +297,10 @@ FAILED = KeptData("/k/discarded-1", 99)
 @pytest.mark.parametrize(
     ("there", "more", "why"),
     [
-        (container(labels={RUN_LABEL: RUN, ROLE_LABEL: "joining"}), {}, "has set nothing aside"),
-        (container("exited", name=f"etcd.fleetrecover-{RUN}"), {}, "exchanged by vote"),
-        (OWN, {"partial": True}, "exchanged by vote"),
-        (OWN, {"original": True, "kept": (KeptData("/k/original", 10), FAILED)}, "exchanged by vote"),
+        (container(labels={RUN_LABEL: RUN, ROLE_LABEL: "joining"}), {}, "made no backups"),
+        (container("exited", name=f"etcd.fleetrecover-{RUN}"), {}, "changed its membership"),
+        (OWN, {"partial": True}, "changed its membership"),
+        (OWN, {"original": True, "kept": (KeptData("/k/original", 10), FAILED)}, "changed its membership"),
     ],
     ids=["only a joiner", "a container", "a part of the data", "data that is not ahead"],
 )
@@ -348,14 +348,16 @@ def test_what_is_not_as_it_was_is_named() -> None:
     assert remains(container(id="anew", restart_policy="no")) == [
         "etcd1: container etcd, restart no, was etcd, restart always"
     ]
-    assert remains(container(id="anew"), ran=frozenset()) == ["etcd1: container etcd runs, and did not before the run"]
+    assert remains(container(id="anew"), ran=frozenset()) == [
+        "etcd1: container etcd is running, but was not before the run"
+    ]
     ours = container("exited", id="j", name="j", labels={RUN_LABEL: RUN, ROLE_LABEL: "joining"})
-    assert remains(OWN, ours) == ["etcd1: container j of the run is still there"]
-    assert remains(original=True) == [f"etcd1: its original data still lies in /k/{RUN}"]
+    assert remains(OWN, ours) == ["etcd1: container j, created by the run, still exists"]
+    assert remains(original=True) == [f"etcd1: its original data is still in /k/{RUN}"]
     assert remains(no_data=True, ran=frozenset(), policies={}) != []
     idle = container("exited", restart_policy="no")
     empty: dict[str, Any] = {"no_data": True, "ran": frozenset(), "policies": {OWN.id: "no"}}
-    assert remains(idle, **empty) == ["etcd1: it had no data, and has some now"]
+    assert remains(idle, **empty) == ["etcd1: it had no data before the run, but has data now"]
     assert remains(idle, has_member=False, **empty) == []
     assert remains(no_data=True) == [], "its etcd ran there, and has begun anew by itself"
     away = replace(node(1, keeps=(kept(original=True),)), cli_version=None)

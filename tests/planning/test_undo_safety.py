@@ -64,7 +64,7 @@ def test_without_the_survivor_nobody_knows_what_was_written_since() -> None:
     plan = u.make_undo(fleet.survey(), RUN)
     assert plan.written_since is None
     assert plan.blind
-    assert any("cannot be told" in text for text in plan.warnings)
+    assert any("cannot tell what clients have written" in text for text in plan.warnings)
 
 
 def test_nor_without_what_the_run_has_written_down_there() -> None:
@@ -119,7 +119,7 @@ def test_only_members_of_the_recovered_cluster_count_as_what_was_written_since()
     plan = u.make_undo(survey, RUN)
     assert (plan.written_since, plan.gains) == (0, 46)
     assert not any("LOSES" in text for text in plan.warnings)
-    assert any("46 revisions ahead" in text and "come back" in text for text in plan.warnings)
+    assert any("46 revisions ahead" in text and "recovers those writes" in text for text in plan.warnings)
 
 
 def replace_id(node: NodeFacts, number: int) -> Log:
@@ -167,7 +167,7 @@ def repaired(revision: int) -> Survey:
 
 def test_a_repair_is_undone_where_what_is_kept_is_ahead_of_what_serves() -> None:
     """An emptied quorum has exchanged the one member that had the data."""
-    with pytest.raises(Refused, match="by vote"):
+    with pytest.raises(Refused, match="changed its membership"):
         u.make_undo(repaired(30), RUN)
     plan = u.make_undo(repaired(61), RUN)
     assert (plan.written_since, plan.gains) == (0, 31)
@@ -330,7 +330,7 @@ def test_clean_refuses_what_cannot_be_told() -> None:
     survey = recovered().survey()
     blind = kept(survey, "n1", kept=(KeptData(f"{PATH}/original", problem="not a WAL"),))
     for seen in (blind, kept(survey, "n1", kept=None)):
-        with pytest.raises(Refused, match="cannot be told") as told:
+        with pytest.raises(Refused, match="cannot tell whether the backups") as told:
             check_kept(seen, RUN, AcceptedLoss(99))
         assert "--accept-loss unknown" in (told.value.hint or "")
         check_kept(seen, RUN, AcceptedLoss(unknown=True))
@@ -383,7 +383,7 @@ def test_a_younger_run_where_this_one_is_undone_already_does_not_either() -> Non
     for node in fleet.nodes[1:]:
         node.keeps[RUN] = replace(node.keeps[RUN], undone=True)
         node.keeps[younger.run] = younger
-    with pytest.raises(Refused, match="n2, n3 came in after run"):
+    with pytest.raises(Refused, match="n2, n3 joined after run"):
         u.make_undo(fleet.survey(), RUN)
     back = changed(fleet.survey(), "n1", status=None, members=None)
     assert u.make_undo(back, RUN).nodes == ("n1",)
@@ -527,7 +527,7 @@ def test_what_an_undo_has_begun_or_ended_is_not_called_nothing() -> None:
         assert undo_change(seen, RUN, "reset", seen.nodes) == UndoChange(lost)
 
 
-BEHIND, BARE, EMPTY = "its log ends before", "it has no write", "it had no data"
+BEHIND, BARE, EMPTY = "its WAL ends before", "it has no writes", "it had no data"
 
 
 @pytest.mark.parametrize(
@@ -594,7 +594,7 @@ def test_nobody_follows_those_who_serve_without_what_is_put_back(keep: RunDir | 
     behind = serves(2, 30, keep=keep)
     found = who_starts(survey(ahead, behind, disk(3, 30, 60)), RUN, [ahead])
     assert found.first is None
-    assert found.not_these["etcd1"].startswith("etcd2 serve without what etcd1 has")
+    assert found.not_these["etcd1"].startswith("etcd2 would keep serving without the writes of etcd1")
     moved = replace(behind, keeps=(its(original=True, kept=(part("original", 30, 20),)),))
     for other in (moved, disk(2, 30, keep=keep)):
         assert who_starts(survey(ahead, other, disk(3, 30, 60)), RUN, [ahead]) == StartOrder("etcd1")
@@ -624,4 +624,4 @@ def test_one_that_would_expel_all_others_is_not_started(
     aside = {"original": True, "kept": (kept,)} if kept else {"no_data": True}
     node = disk(1, 30, keep=its(ran=frozenset(ran), **aside), containers=containers)
     found = who_starts(survey(node), RUN, [node]).not_these
-    assert any("would expel every other member" in why for why in found.values()) is held
+    assert any("would remove every other member" in why for why in found.values()) is held

@@ -465,11 +465,11 @@ def test_the_words_say_what_becomes_of_the_unit(unit: Unit) -> None:
     fleet = lost(unit)
     plan = first_plan(fleet)
     said = {type(step).__name__: headline(step, fleet.survey().fleet) for step in plan.steps}
-    assert "keep the unit" in said["HoldUnit"][0]
+    assert "block the unit" in said["HoldUnit"][0]
     assert "50-fleetrecover.conf" in " ".join(said["HoldUnit"][1].commands)
     assert "daemon-reload" in said["HoldUnit"][1].undo
     assert "systemctl stop etcd.service" in " ".join(said["StopUnit"][1].commands)
-    assert ("makes etcd anew" in said["ReleaseUnit"][0]) is unit.remakes
+    assert ("recreates etcd" in said["ReleaseUnit"][0]) is unit.remakes
     waits = [limit_of(step, fleet.survey().fleet) for step in plan.steps if isinstance(step, s.ReleaseUnit)]
     assert all(limit is not None and limit > 200 for limit in waits)
 

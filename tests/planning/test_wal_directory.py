@@ -129,7 +129,7 @@ def test_etcd_makes_no_log_in_a_mount_of_its_container(mounted: set[str], bare: 
         node.container = replace(node.container, spec=spec, config=EtcdConfig.of(spec))
     plan = plan_of(fleet.survey())
     assert plan.survivor == "n1" and set(plan.joins) == {"n2", "n3"} - out
-    assert {name for name, why in plan.left_out.items() if "cannot make a new log in /wal/etcd" in why} == out
+    assert {name for name, why in plan.left_out.items() if "cannot create a WAL in /wal/etcd" in why} == out
 
 
 def test_a_new_member_needs_room_on_both() -> None:
@@ -156,7 +156,7 @@ def test_parted_data_is_still_to_be_moved_by_an_undo() -> None:
     keep = RunDir(RUN, "/k/r1", None)
     assert not moves(one, keep) and moves(one, replace(keep, parted=True))
     seen = Survey(FakeFleet.broken(1).survey().fleet, (replace(one, keeps=(replace(keep, parted=True),)),), "t")
-    assert u.remains(seen, RUN) == ["n1: the WAL of its data still lies aside, of run r1"]
+    assert u.remains(seen, RUN) == ["n1: its WAL is still in the backup of run r1"]
 
 
 def test_by_hand_both_are_set_aside() -> None:
@@ -167,6 +167,6 @@ def test_by_hand_both_are_set_aside() -> None:
 def test_a_command_that_was_changed_while_a_run_is_open_is_refused() -> None:
     """The run has moved a log that the container's command says nothing of now."""
     seen = FakeFleet.broken(3, wiped=2).survey()
-    with pytest.raises(Refused, match="n1: the run that is open there has moved a WAL") as caught:
+    with pytest.raises(Refused, match="n1: the unfinished run moved a separate WAL") as caught:
         plan_of(changed(seen, "n1", wal=WAL, wal_free=10**10))
     assert "--wal-dir" in (caught.value.hint or "")

@@ -297,7 +297,7 @@ def test_the_story_of_a_run_calls_the_steps_so_too() -> None:
     ]
     screen = Screen(100)
     console.print_story(screen.out, timeline.tell(RUN, "prod", events))
-    assert "n1: stop what lives by etcd (1.0 s): x" in screen.text
+    assert "n1: stop etcd's dependents (1.0 s): x" in screen.text
     assert "StopNeighbours" not in screen.text
 
 

@@ -41,19 +41,19 @@ def test_a_look_says_who_has_answered_and_how_long_the_others_may_take() -> None
 
 
 def test_a_step_stands_below_its_stage_which_has_its_number_in_the_plan() -> None:
-    step = Wait("etcd1", "", 0.0, step="stop and set aside", limit=90.0)
+    step = Wait("etcd1", "", 0.0, step="stop and fence etcd", limit=90.0)
     asking = asked("etcd3", 0.0)  # who is asked while steps go on is asked for their sake
     last = {"etcd3": "it gave no answer"}
     found = Picture((step, asking), last, ("hold", "fence"), STAGE, {"etcd2": 1})
     assert frame(HOSTS, found, 65.0, (80, 24)) == [
         "2 of 2: Fence every node: 1 of 2 steps done",
-        "  etcd1  stop and set aside  1 min 5 s of at most 90 s",
+        "  etcd1  stop and fence etcd  1 min 5 s of at most 90 s",
         "  etcd2  done",
         "  etcd3  gave no answer",
     ]
     waiting = Picture((step,), {}, (), STAGE, {}, frozenset({"etcd3"}))
     assert frame(HOSTS, waiting, 5.0, (80, 24))[2:] == [
-        "  etcd2  waits for its turn: stop and set aside",
+        "  etcd2  waits for its turn: stop and fence etcd",
         "  etcd3  failed: see above",
     ]
 
@@ -254,12 +254,12 @@ with shown(waits, ["etcd1", "etcd2"]):
     )
     assert told.screens[0].splitlines() == [
         "Fence every node",
-        "   … etcd1: stop and set aside, at most 90 s",
-        "   … etcd2: stop and set aside, at most 90 s",
-        "   ✓ etcd1: stop and set aside (2.5 s): x",
+        "   … etcd1: stop and fence etcd, at most 90 s",
+        "   … etcd2: stop and fence etcd, at most 90 s",
+        "   ✓ etcd1: stop and fence etcd (2.5 s): x",
         "",
         "Fence every node: 1 of 2 steps done",
         "  etcd1  done",
-        "  etcd2  stop and set aside  0 s of at most 90 s",
+        "  etcd2  stop and fence etcd  0 s of at most 90 s",
     ]
-    assert told.screens[1].splitlines()[4:] == ["   ✓ etcd2: stop and set aside (2.5 s): x"]
+    assert told.screens[1].splitlines()[4:] == ["   ✓ etcd2: stop and fence etcd (2.5 s): x"]

@@ -70,9 +70,12 @@ def test_while_a_step_goes_on_the_questions_behind_it_are_not_told() -> None:
     ("step", "line"),
     [
         (AwaitQuorum("etcd1", PATHS, "/d", ("etcd1",)), "wait for a leader, at most 90 s"),
-        (Fence("etcd1", PATHS, "/d", (FenceTarget("c", "etcd", "x"),)), "stop and set aside, at most 90 s"),
-        (Promote("etcd1", PATHS, "/d", "etcd2", ()), "make it a voter, at most 15 min"),
-        (EnsureImage("etcd1", PATHS, "/d", "i", "", "etcd2"), "bring etcd itself, for as long as anything moves"),
+        (Fence("etcd1", PATHS, "/d", (FenceTarget("c", "etcd", "x"),)), "stop and fence etcd, at most 90 s"),
+        (Promote("etcd1", PATHS, "/d", "etcd2", ()), "promote the learner, at most 15 min"),
+        (
+            EnsureImage("etcd1", PATHS, "/d", "i", "", "etcd2"),
+            "ensure the etcd image, no timeout while data is transferred",
+        ),
     ],
 )
 def test_a_step_says_what_is_waited_for_where_and_how_long_at_most(step: Any, line: str) -> None:

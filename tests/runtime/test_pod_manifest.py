@@ -67,11 +67,11 @@ def test_one_of_ours_is_known_by_its_labels() -> None:
         (changed(name="db"), "container db"),
         (changed(env=[{"name": "A", "valueFrom": {"fieldRef": {}}}]), "variable A"),
         (changed(envFrom=[{}]), "envFrom"),
-        (changed(command=["etcd", "--name=$(HOST)"]), "replaces a variable"),
+        (changed(command=["etcd", "--name=$(HOST)"]), "expands a variable"),
         (changed(volumeMounts=[{"name": "gone", "mountPath": "/x"}]), "volume gone"),
         (
             {**POD, "spec": {**POD["spec"], "initContainers": [{"name": "first"}]}},
-            "more containers than its etcd: first",
+            "containers other than etcd: first",
         ),
         ({**POD, "spec": {"containers": [{"command": ["sleep"]}]}}, "runs no etcd"),
     ],

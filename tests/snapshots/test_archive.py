@@ -51,21 +51,21 @@ def test_every_kind_gives_the_database(data: bytes, name: str, kind: ArchiveKind
         (b"", "empty"),
         (bytes(4096), "zeros"),
         (b"hello" * 99, "neither"),
-        (zip_of(), "nothing in it"),
+        (zip_of(), "the zip is empty"),
         (zip_of(("../../etc/passwd", WHOLE)), "points outside"),
         (zip_of(("/backup/../../etc/passwd", WHOLE)), "points outside"),
         (zip_of(("..\\x", WHOLE)), "points outside"),
-        (zip_of(("/etc/passwd", WHOLE)), "not to be trusted"),
-        (zip_of((f"/backup/{NAME}", WHOLE), ("/root/.ssh/authorized_keys", b"x")), "not to be trusted"),
+        (zip_of(("/etc/passwd", WHOLE)), "unsafe zip"),
+        (zip_of((f"/backup/{NAME}", WHOLE), ("/root/.ssh/authorized_keys", b"x")), "unsafe zip"),
         (zip_of(("/backup/a", WHOLE), ("/backup/b", WHOLE)), "2 files"),
         (zip_of(("/backup/", b"")), "no snapshot in the zip"),
         (zip_of(("/etc/kubernetes/x.rkestate", b"{}")), "no snapshot in the zip"),
-        (zip_of((f"/backup/{NAME}", b"no database" * 99)), "no etcd database"),
+        (zip_of((f"/backup/{NAME}", b"no database" * 99)), "does not contain an etcd database"),
         (zip_of((f"/backup/{NAME}", WHOLE), method=zipfile.ZIP_BZIP2), "method 12"),
         (zip_of(*((f"/backup/{n}", b"") for n in range(99))), "99 entries"),
         (rke_zip(NAME, WHOLE)[:-40], "damaged zip"),
-        (gzip.compress(WHOLE)[:-40], "cut off"),
-        (gzip.compress(b"no database" * 99), "no etcd database"),
+        (gzip.compress(WHOLE)[:-40], "truncated"),
+        (gzip.compress(b"no database" * 99), "does not contain an etcd database"),
     ],
     ids=range(18),  # the bytes hold the time at which they were packed
 )
@@ -96,7 +96,7 @@ def test_a_bomb_that_lies_about_its_size_is_cut() -> None:
 @pytest.mark.long
 def test_a_gzip_bomb_is_cut_at_the_limit() -> None:
     sink = io.BytesIO()
-    with pytest.raises(FormatError, match="not read any further"):
+    with pytest.raises(FormatError, match="unpacks to more than the limit"):
         unpack(io.BytesIO(gzip.compress(WHOLE + bytes(64 << 20))), sink, "x.gz", limit=2 << 20)
     assert len(sink.getvalue()) <= 2 << 20
 

@@ -174,9 +174,9 @@ def test_nothing_goes_without_quorum_or_without_the_whole_picture(monkeypatch: p
     healthy = node(1, status=status(1, healthy=True, leader=1))
     with pytest.raises(Refused, match="no quorum"):
         looked(monkeypatch, node(1), node(2))
-    with pytest.raises(Refused, match="etcd2 cannot be looked at"):
+    with pytest.raises(Refused, match="etcd2 cannot be inspected"):
         looked(monkeypatch, healthy, node(2, reachable=False))
-    with pytest.raises(Refused, match=r"not known what is newest.*odd answer"):
+    with pytest.raises(Refused, match=r"cannot tell which snapshots are newest.*odd answer"):
         looked(monkeypatch, healthy, node(2), problems=(("etcd2", "odd answer"),))
 
 

@@ -62,7 +62,7 @@ def test_a_path_that_is_nowhere_says_that_the_name_alone_will_do(wanted: str) ->
     with pytest.raises(InputError, match="no such file here") as caught:
         named_by_path(MADE, wanted, DIRECTORY)
     assert "snapshot list" in str(caught.value.hint)
-    assert "its name alone, without the path" in str(caught.value.hint)
+    assert "name without the path" in str(caught.value.hint)
 
 
 def test_a_file_here_comes_first(tmp_path: Path) -> None:

@@ -75,7 +75,7 @@ def test_a_plan_can_be_done_task_by_task_as_each_says_which_is_next() -> None:
             done.append(first)
             told = single_step.what_next(plan, done)
         assert len(done) == len(plan.steps)
-        assert told == "every step is done; next: `fleetrecover recover` checks the result and closes the run"
+        assert told == "every step is done; next: `fleetrecover recover` verifies the cluster and finishes the run"
 
 
 def test_what_must_come_first_is_told_as_a_task() -> None:

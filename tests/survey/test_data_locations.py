@@ -161,7 +161,7 @@ def test_what_is_only_forbidden_is_said_so_with_what_to_add() -> None:
     _, node = surveyed(data_listing=listing)
     assert node.log_problem is not None
     assert node.log_problem.kind == "forbidden"
-    assert "op (uid 1000) may not read /var/lib/etcd" in node.log_problem.message
+    assert "op (uid 1000) is not root and may not read /var/lib/etcd" in node.log_problem.message
     assert "sudo = true" in (node.log_problem.hint or "")
 
 

@@ -81,7 +81,7 @@ def test_another_write_at_the_same_revision_is_seen_and_nothing_is_removed(fleet
     assert ahead_of_serving(fleet.look(), RUN).unknown == (
         f"etcd2: {fleet.keep}/original: what serves has another write at its revision 9",
     )
-    with pytest.raises(Refused, match="it cannot be told whether what is kept is ahead of what serves"):
+    with pytest.raises(Refused, match="cannot tell whether the backups are ahead of the live cluster"):
         check_kept(fleet.look(), RUN, AcceptedLoss())
     check_kept(fleet.look(), RUN, AcceptedLoss(unknown=True))
 

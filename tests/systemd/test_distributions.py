@@ -73,7 +73,7 @@ def test_one_whose_disk_was_emptied_can_be_given_data_and_joins_by_itself(name: 
     assert one.spec is not None
     said = Systemd().joins_itself(one.spec)
     assert Systemd().within(one.spec) == own
-    assert f"https://A-SERVER-THAT-SERVES:{port}` in /etc/rancher/{own}/config.yaml" in said
+    assert f"https://A-HEALTHY-SERVER:{port}` in /etc/rancher/{own}/config.yaml" in said
     assert f"`systemctl start {name}`" in said
 
 
@@ -192,7 +192,10 @@ def test_another_clusters_files_are_moved_aside_and_restored(tmp_path, shell):
 
 def test_without_etcds_own_programs_it_is_said_which_and_where() -> None:
     said = "etcd and etcdctl: not found on this host, and k3s and rke2 have theirs inside"
-    assert "of the version that they have inside into /usr/local/bin" in Systemd().hand.when_mute(said, str)
+    assert (
+        "in /usr/local/bin there, from the release archive of the embedded etcd's version"
+        in Systemd().hand.when_mute(said, str)
+    )
 
 
 def test_a_database_is_restored_by_the_program_itself() -> None:

@@ -25,7 +25,8 @@ _SAME = re.compile(
     r"(?:the|run the|give the) same command again|the same command goes on|run it again|run this again|look again"
 )
 _MEND = re.compile(
-    r"reachable|bring|switch|power|mended|\bback\b|start the container engine|user and key|make it|let us in|systemctl start"
+    r"reachable|bring|switch|power|mended|fix that|\bback\b|start the container (?:engine|runtime)"
+    r"|user and key|make it|let us in|systemctl start"
 )
 BEYOND = re.compile(
     r"snapshot|inspect|copy the data|clocks|firewall|inventory|hosts\.toml|etcdctl|fleetrecover plan|addresses|network|the load"

@@ -74,9 +74,9 @@ class TimeEstimates:
         """Return the estimates as a note for the operator."""
         reset, reseed = self.reset, self.reseed
         return (
-            f"{self._all / 1e6:,.0f} MB, at 1 Gbit/s: a reset takes writes after about {reset.writable:.0f} s and is whole after "
-            f"{reset.whole:.0f} s; --method reseed does both after {reseed.whole:.0f} s, and with --writable-first takes writes "
-            f"after {self.quorum_first.writable:.0f} s"
+            f"{self._all / 1e6:,.0f} MB at 1 Gbit/s: a reset accepts writes after about {reset.writable:.0f} s "
+            f"and has all members after {reset.whole:.0f} s. --method reseed needs {reseed.whole:.0f} s for "
+            f"both, or accepts writes after {self.quorum_first.writable:.0f} s with --writable-first"
         )
 
 

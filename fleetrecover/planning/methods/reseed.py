@@ -86,8 +86,8 @@ BUILTIN_NETWORKS = frozenset({"", "host", "none", "bridge", "default"})
 def reseed_error(refusals: Sequence[Refusal]) -> Refused:
     """Return the error for a cluster that cannot be reseeded."""
     return Refused(
-        f"it cannot be reseeded: {join_reasons(refusals)}; nothing was changed",
-        hint="mend that, or let the survivor be reset and the others join it: --method reset",
+        f"cannot reseed: {join_reasons(refusals)}; nothing was changed",
+        hint="fix that, or reset the survivor and have the others rejoin: --method reset",
     )
 
 
@@ -97,8 +97,9 @@ def refusals(ctx: PlanContext) -> list[Refused]:
     if ctx.options.work_dir is not None:
         found.append(
             Refused(
-                "--work-dir is for a reset alone: a reseed makes new data beside the old on every node; nothing was changed",
-                hint="leave --work-dir out, or --method reseed",
+                "--work-dir only applies to a reset, because a reseed stages new data next to the old on "
+                "every node; nothing was changed",
+                hint="drop either --work-dir or --method reseed",
             )
         )
     # Once the survivor has adopted its data, members may have voted: the reseed has to be finished.
@@ -131,13 +132,11 @@ def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     planned = [
         _fence_stage(ctx, ()),
         _prepare_stage(ctx, reseed.hosts),
-        stage("keep", "Move the data of each aside", [_back_up(ctx, node) for node in aside], reseed.hosts),
+        stage("keep", "Back up data directories", [_back_up(ctx, node) for node in aside], reseed.hosts),
         bumping,
-        stage(
-            "seed", f"Give each the data of {ctx.survivor_node.name}, beside its own; boot a copy of it", seeding, hosts
-        ),
-        stage(FIRST, f"Put the new data in place on {ctx.survivor_node.name}", first, [ctx.survivor_node.name]),
-        stage(REST, "Put the new data in place on the others", rest, hosts),
+        stage("seed", f"Copy and test {ctx.survivor_node.name}'s data", seeding, hosts),
+        stage(FIRST, f"Install data on {ctx.survivor_node.name}", first, [ctx.survivor_node.name]),
+        stage(REST, "Install data on the other members", rest, hosts),
         *_start_stages(ctx, nodes, reseed.term, adopted=()),
         _follow_stage(ctx, wait, reseed),
     ]
@@ -178,7 +177,7 @@ def _follow_stage(ctx: PlanContext, targets: Sequence[SeedTarget], reseed: Resee
         ]
         for target in targets
     ]
-    return stage(FOLLOW, f"Give the others the data of {ctx.survivor_node.name}, and start them", lanes)
+    return stage(FOLLOW, "Reseed and start the remaining members", lanes)
 
 
 def _note_risks(ctx: PlanContext) -> None:
@@ -186,18 +185,20 @@ def _note_risks(ctx: PlanContext) -> None:
     db, version = ctx.survivor_node.db, version_of(ctx.survey, ctx.survivor_node)
     if re.match(r"3\.5\.[012](?!\d)", version):
         ctx.notes.append(
-            f"etcd {version} is known to lose writes of its database in a crash: `fleetrecover diagnose --trial` compares "
-            "the copies' hashes, and with --survivor another is chosen; then upgrade"
+            f"etcd {version} can lose database writes in a crash. `fleetrecover diagnose --trial` compares the "
+            "members' hashes, and --survivor selects another member. Upgrade etcd afterwards"
         )
     for alarm in db.alarms if db is not None else ():
-        ctx.notes.append(f"the alarm {alarm.kind} is raised in {ctx.survivor_node.name}'s data, and stays so on all")
+        ctx.notes.append(
+            f"the alarm {alarm.kind} is active in {ctx.survivor_node.name}'s data, and will be active on every member"
+        )
 
 
 def resume_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     """Resume after the survivor has adopted its new data. Every other member has adopted its own, or has it staged."""
     run_dir, log = ctx.run_dir(ctx.survivor_node), ctx.survivor_node.log
     if run_dir is None or run_dir.proof is None or log is None:
-        raise Refused(f"{ctx.survivor_node.name}: what lies in place there cannot be read")
+        raise Refused(f"{ctx.survivor_node.name}: cannot read the data that the run installed")
     ready: list[NodeFacts] = []
     adopted: list[str] = []
     adopting: list[list[Step]] = []
@@ -216,7 +217,7 @@ def resume_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     hosts = [node.name for node in ready]
     planned = [
         _fence_stage(ctx, adopted),
-        stage(REST, "Put the new data in place on the others", adopting, hosts),
+        stage(REST, "Install data on the other members", adopting, hosts),
         *_start_stages(ctx, ready, log.hard_state.term, adopted),
     ]
     return planned, _later_joiners(ctx, hosts)
@@ -241,7 +242,7 @@ def _fence_stage(ctx: PlanContext, adopted: Sequence[str]) -> Stage | None:
         fences = [] if node.name in adopted else fence(ctx, node)
         opening = [*close_stale_runs(ctx, node), *open_run(ctx, node, ctx.survivor_node.name)]
         lanes.append([*opening, *remove_leftovers(ctx, node), *stop_rolling_snapshots(ctx, node), *fences])
-    return stage("fence", "Fence every node", lanes, essential=[node.name for node in ctx.reachable])
+    return stage("fence", "Stop and fence etcd", lanes, essential=[node.name for node in ctx.reachable])
 
 
 def _prepare_stage(ctx: PlanContext, hosts: Sequence[str]) -> Stage | None:
@@ -402,7 +403,7 @@ def _start_stages(
     )
     wait = AwaitQuorum(*ctx.where(ctx.survivor_node), nodes=tuple(hosts), else_reset=False, candidate=called)
     return [
-        stage("start", "Start all, as they were", lanes, hosts),
+        stage("start", "Start etcd", lanes, hosts),
         stage("quorum", "Wait for a leader", [[wait]], hosts),
     ]
 
@@ -444,5 +445,5 @@ def _later_joiners(ctx: PlanContext, hosts: Sequence[str]) -> list[str]:
             later.append(node.name)
     if later:
         names = ", ".join(later)
-        ctx.notes.append(f"when quorum stands, {names} {'is' if len(later) == 1 else 'are'} brought in as new")
+        ctx.notes.append(f"once there is quorum, {names} will rejoin with no data")
     return later

@@ -50,13 +50,15 @@ def _check_start(fleet: Fleet, order: Sequence[Step]) -> None:
         if isinstance(step, SeedData | BootSeed | KeepData | Fence) and begun & {*STARTS}:
             raise FleetRecoverError(f"invariant broken: {step.node}'s data would be touched after another was started")
         if isinstance(step, SeedData) and AdoptSeed in begun:
-            raise FleetRecoverError(f"invariant broken: {step.node}'s data would be made after another's was in place")
+            raise FleetRecoverError(
+                f"invariant broken: {step.node}'s data would be staged after another's was installed"
+            )
         if isinstance(step, AdoptSeed) and seeded and (ProveSeed not in begun or step.node not in seeded):
-            raise FleetRecoverError(f"invariant broken: {step.node} would get data that was not proven")
+            raise FleetRecoverError(f"invariant broken: {step.node} would get data that was not verified")
         if isinstance(step, AdoptSeed) and begun & {*STARTS}:
             raise FleetRecoverError(f"invariant broken: {step.node} would get its data after another was started")
         if isinstance(step, ProveSeed) and (step.node not in made or BootSeed not in begun):
-            raise FleetRecoverError(f"invariant broken: {step.node}'s data would be proven before it is made")
+            raise FleetRecoverError(f"invariant broken: {step.node}'s data would be verified before it is staged")
         if isinstance(step, BootSeed | BumpSeed | BumpBooted):
             runtime_of(fleet, step.node).check_no_force(step.spec)
             runtime_of(fleet, step.node).check_isolated(step.spec)
@@ -67,7 +69,7 @@ def _check_start(fleet: Fleet, order: Sequence[Step]) -> None:
         begun.add(type(step))
         made |= {step.node} if isinstance(step, SeedData) else set()
     if seeded and not seeded == _nodes(order, AdoptSeed) == _nodes(order, *STARTS):
-        raise FleetRecoverError("invariant broken: some would be started on other data than the rest")
+        raise FleetRecoverError("invariant broken: some members would start with different data than the rest")
 
 
 def _check_followers(before: Sequence[Step], after: Sequence[Step]) -> None:
@@ -78,7 +80,7 @@ def _check_followers(before: Sequence[Step], after: Sequence[Step]) -> None:
     for name in _nodes(after, SeedData, AdoptSeed, *STARTS):
         does = [type(step) for step in after if step.node == name]
         if name in _nodes(before, *STARTS) or does[:-1] != [SeedData, AdoptSeed] or does[-1] not in STARTS:
-            raise FleetRecoverError(f"invariant broken: {name} would follow with other data than the rest")
+            raise FleetRecoverError(f"invariant broken: {name} would start later with different data than the rest")
 
 
 def _nodes(steps: Sequence[Step], *kinds: type[Step]) -> set[str]:

@@ -118,7 +118,7 @@ def specify_reseed(
     """
     source = survey.node(survivor)
     if source.log is None:
-        return (Refusal(survivor, "no-log", f"{survivor}'s log cannot be read"),)
+        return (Refusal(survivor, "no-log", f"{survivor}'s WAL is unreadable"),)
     log = source.log
     members = members_of(survey, log.configuration_at_end)
     targets = tuple(
@@ -158,11 +158,11 @@ def new_term(survey: Survey) -> int:
 def _fleet(survey: Survey, found: ReseedSpec) -> Iterator[Refusal]:
     if found.term > HIGHEST_TERM:
         yield Refusal(
-            None, "term-too-high", f"a term of {found.term - MARGIN} is known, which leaves no room for a new one"
+            None, "term-too-high", f"the highest known term, {found.term - MARGIN}, leaves no room for a new term"
         )
     # The targets are the only remaining members, so their number needs no check.
     if found.log.node_id not in found.voters:
-        yield Refusal(found.survivor, "not-a-voter", f"{found.survivor} is no voter of its own configuration")
+        yield Refusal(found.survivor, "not-a-voter", f"{found.survivor} is not a voter in its own member list")
     yield from _versions(survey, found)
     wrong = misplaced(survey, [target.member for target in found.heirs])
     for one in wrong:
@@ -176,7 +176,7 @@ def _duplicate_members(survey: Survey) -> Iterator[Refusal]:
     ids = Counter(node.log.node_id for node in survey.nodes if node.accessible and node.log is not None)
     for node in survey.nodes:
         if node.accessible and node.log is not None and ids[node.log.node_id] > 1:
-            text = f"{node.name}'s data is that of member {node.log.node_id:x}, and so is another host's"
+            text = f"{node.name} and another host both have the data of member {node.log.node_id:x}"
             yield Refusal(node.name, "same-member", text)
 
 
@@ -187,7 +187,7 @@ def _versions(survey: Survey, found: ReseedSpec) -> Iterator[Refusal]:
     minors = {version_numbers(version, 2) for version in said.values()}
     if len(set(images.values())) != 1 and not _are_compatible(minors):
         details = ", ".join(f"{host} {version or 'not known'}" for host, version in said.items())
-        text = f"the hosts' etcds are not surely of one version, or of two that follow each other: {details}"
+        text = f"cannot confirm that all hosts run the same or adjacent etcd versions: {details}"
         yield Refusal(None, "versions-differ", text)
     survivor = survey.node(found.survivor)
     stored = survivor.db.cluster_version if survivor.db is not None else ""
@@ -195,7 +195,9 @@ def _versions(survey: Survey, found: ReseedSpec) -> Iterator[Refusal]:
     newest = max(version_numbers(version, 2), *minors)
     if newest not in TESTED_VERSIONS:
         tried = ", ".join(f"{major}.{minor}" for major, minor in TESTED_VERSIONS)
-        yield Refusal(None, "version-untried", f"reseeding was tried on etcd {tried}; this is {version or 'not known'}")
+        yield Refusal(
+            None, "version-untried", f"reseed is tested on etcd {tried}, and this version is {version or 'not known'}"
+        )
     elif newest >= FROM_DATABASE:
         yield from _stores(survivor, found.log)
 
@@ -218,11 +220,12 @@ def _stores(survivor: NodeFacts, log: Log) -> Iterator[Refusal]:
     }
     if details:
         names = ", ".join(details.values())
-        text = f"{survivor.name}'s database and its log disagree about {names}, and its etcd starts with the former"
+        text = f"{survivor.name}'s database and WAL disagree about {names}, and etcd uses the database at startup"
         yield Refusal(survivor.name, "stores-differ", text)
     if log.by_record:
         text = (
-            f"no .snap file goes with {survivor.name}'s log, only a record in it: reseeding was not tried on such a one"
+            f"{survivor.name}'s WAL has a snapshot record but no matching .snap file, and reseed is not tested "
+            "on such data"
         )
         yield Refusal(survivor.name, "no-snap", text)
 
@@ -235,26 +238,26 @@ def _data(survey: Survey, survivor: NodeFacts, log: Log) -> Iterator[Refusal]:
     if db is None:
         yield Refusal(name, "no-database", f"{name}'s database cannot be read")
     elif Replica.on_disk(survivor).applied_past_log:
-        text = f"{name}'s database has applied entry {db.consistent_index}, its log ends at {log.last.index}"
+        text = f"{name}'s database has applied entry {db.consistent_index}, but its WAL ends at {log.last.index}"
         yield Refusal(name, "database-ahead", text)
     if db is not None and db.downgrade:
-        text = "a downgrade of the cluster is enabled: no etcd of 3.5 starts again on such data, reseeded or not"
+        text = "a cluster downgrade is enabled, and etcd 3.5 cannot restart on such data, reseeded or not"
         yield Refusal(name, "downgrade", text)
     if db is not None and any(index > db.consistent_index for index in survivor.received):
-        text = f"beside {name}'s database lies a newer one that a leader has sent it and that was never taken"
+        text = f"{name} received a newer database from a leader and never applied it"
         yield Refusal(name, "newer-database", text)
     if log.grafted:
-        yield Refusal(name, "grafted", f"{name}'s log has entries of one history behind those of another")
+        yield Refusal(name, "grafted", f"{name}'s WAL has entries of one history appended to those of another")
     wiped = rebootstrapped(survey)
     for node in survey.nodes:
         if node is survivor or node.log is None or not node.accessible or node.name in wiped:
             continue
         # Data from another cluster or a diverged log may hold acknowledged writes that the survivor lacks.
         if node.log.cluster_id != log.cluster_id:
-            text = f"{node.name}'s data is of cluster {node.log.cluster_id:x}, {name}'s of {log.cluster_id:x}"
+            text = f"{node.name}'s data belongs to cluster {node.log.cluster_id:x}, but {name}'s to {log.cluster_id:x}"
             yield Refusal(node.name, "other-cluster", text)
         elif compare_logs(node.log, log).fork is not None:
-            yield Refusal(node.name, "fork", f"{node.name}'s log and {name}'s are of different histories")
+            yield Refusal(node.name, "fork", f"the logs of {node.name} and {name} have diverged")
 
 
 # --- refusals: one host ---
@@ -271,15 +274,15 @@ def _host(survey: Survey, node: NodeFacts, member: ClusterMember, survivor: Node
         yield Refusal(name, "unit", f"{name}: the unit {next(iter(units_of(survey, node)))} starts its etcd")
     foreign = [c for c in node.theirs if c.armed and c.vanishes]
     if foreign:
-        yield Refusal(name, "cannot-fence", f"{name}: container {foreign[0].name} would be gone when it is stopped")
+        yield Refusal(name, "cannot-fence", f"{name}: container {foreign[0].name} would be deleted when it stops")
     if node.log is not None and node.log.node_id != member.id and not Replica.of(node).is_empty:
-        text = f"{name}'s data is that of member {node.log.node_id:x}, and the host is member {member.id:x}"
+        text = f"{name}'s data belongs to member {node.log.node_id:x}, but the host is member {member.id:x}"
         yield Refusal(name, "other-member", text)
     if data is None:
-        yield Refusal(name, "no-place", f"{name}: its data directory could not be looked at")
+        yield Refusal(name, "no-place", f"{name}: its data directory could not be inspected")
         return
     if data.wal:
-        yield Refusal(name, "wal-apart", f"{name}: its etcd keeps the WAL in a directory of its own, {data.wal}")
+        yield Refusal(name, "wal-apart", f"{name}: its etcd uses a separate WAL directory, {data.wal}")
     if data.inner:
         yield Refusal(name, "scattered", f"{name}: in its data directory, {', '.join(data.inner)}")
     if why := missing_token(survey, node, survivor):
@@ -296,13 +299,14 @@ def _definition(survey: Survey, node: NodeFacts, member: ClusterMember, survivor
             yield Refusal(node.name, "no-definition", text)
         return
     if own.forced:
-        yield Refusal(node.name, "force-flag", f"{node.name}: {called(survey, node, own)} carries --force-new-cluster")
+        yield Refusal(node.name, "force-flag", f"{node.name}: {called(survey, node, own)} has --force-new-cluster")
     if own.spec is None or own.config is None or own.config.opaque:
         text = f"{node.name}: {called(survey, node, own)} cannot be reproduced: {own.spec_problem or 'its command is not known'}"
         yield Refusal(node.name, "opaque", text)
     elif not _endpoints(own.peer_urls) & _endpoints(member.peer_urls):
         text = (
-            f"{node.name}: {own.name} gives itself {', '.join(own.peer_urls)}, its member {', '.join(member.peer_urls)}"
+            f"{node.name}: {own.name} advertises {', '.join(own.peer_urls)}, but its member is registered at "
+            f"{', '.join(member.peer_urls)}"
         )
         yield Refusal(node.name, "wrong-address", text)
     if files_missing(node):
@@ -343,12 +347,12 @@ def _cannot_build(survey: Survey, node: NodeFacts, member: ClusterMember, surviv
     try:
         spec, _ = derive_definition(survey, node, survivor, model.spec)
     except FleetRecoverError as error:
-        return f"{survivor.name}'s cannot be adapted: {error.message}"
+        return f"{survivor.name}'s definition cannot be adapted: {error.message}"
     config = rt.config(spec)
     if not _endpoints(config.advertise_peer_urls) & _endpoints(member.peer_urls):
-        return f"a copy of {survivor.name}'s would not advertise its peer URL {', '.join(member.peer_urls)}"
+        return f"a copy of {survivor.name}'s definition would not advertise its peer URL {', '.join(member.peer_urls)}"
     if node.data is not None and rt.on_host(spec, config.data_dir) not in (node.data.path, node.data.real):
-        return f"a copy of {survivor.name}'s would not use its data directory {node.data.path}"
+        return f"a copy of {survivor.name}'s definition would not use its data directory {node.data.path}"
     return ""
 
 
@@ -390,7 +394,10 @@ def _space(survey: Survey, node: NodeFacts, survivor: NodeFacts, more_copies: in
     # Data from an earlier attempt is either reused or deleted, so its space counts as free.
     made = sum((each.partial or each.work) + each.booted + each.bumped for each in run_dirs) * seed_size(survivor)
     if node.data.free + made < wanted:
-        short = f"{node.name}: {wanted / 1e6:,.0f} MB are needed beside its data, only {node.data.free / 1e6:,.0f} MB are free"
+        short = (
+            f"{node.name}: {wanted / 1e6:,.0f} MB are needed next to its data, only {node.data.free / 1e6:,.0f} MB "
+            "are free"
+        )
         yield Refusal(node.name, "no-space", short)
 
 

@@ -89,8 +89,8 @@ def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
         prepare_joiner(ctx, node, survivor, keeps_data=holds_voter_data(ctx, node, pending)) for node in joiners
     ]
     planned: list[Stage | None] = [
-        stage("fence", "Fence every node", fence_lanes, essential=[n.name for n in ctx.reachable]),
-        stage("reset", f"Reset a copy on {name}, prepare the others", reset_lanes, essential=[name]),
+        stage("fence", "Stop and fence etcd", fence_lanes, essential=[n.name for n in ctx.reachable]),
+        stage("reset", f"Reset a copy on {name}, prepare the rest", reset_lanes, essential=[name]),
         None if pending else correct_survivor_url(ctx, survivor),
     ]
     planned += [join_stage(ctx, node, survivor, pending.get(node.name)) for node in joiners]
@@ -114,7 +114,7 @@ def check(plan: Plan, fleet: Fleet) -> None:
         if isinstance(step, KeepData):
             backed_up.add(step.node)
         if isinstance(step, CopyData) and not plan.resumed and step.node not in backed_up:
-            raise FleetRecoverError(f"invariant broken: {step.node}'s data would be copied before it was moved aside")
+            raise FleetRecoverError(f"invariant broken: {step.node}'s data would be copied before it was backed up")
         if isinstance(step, AddMember):
             if not started:
                 raise FleetRecoverError(f"invariant broken: {step.node} would be added before the survivor was started")
@@ -132,7 +132,7 @@ def correct_survivor_url(ctx: PlanContext, survivor: NodeFacts) -> Stage | None:
     wrong = misplaced(ctx.survey, alone, sole=(survivor.name,))
     made, _ = changes(wrong, alone)
     steps = [update_peer_urls(ctx, survivor, change.seat, change.peer_urls, detour=False) for change in made]
-    return stage("place", f"Give {survivor.name} the peer URL of its host", [steps], essential=[survivor.name])
+    return stage("place", f"Update the peer URL of {survivor.name}", [steps], essential=[survivor.name])
 
 
 def _pending_voters(ctx: PlanContext, survivor: NodeFacts) -> Mapping[str, ClusterMember]:
@@ -167,7 +167,7 @@ def reset_steps(ctx: PlanContext, node: NodeFacts, run_dir: RunDir | None, paths
     own = require_instance(ctx, node)
     spec = require_definition(ctx, node, own)
     if node.log is None:
-        raise Refused(f"{node.name}: its log cannot be read, so it cannot be reset")
+        raise Refused(f"{node.name}: cannot reset, because its WAL is unreadable")
     has_member = node.has_member
     kept = run_dir is not None and run_dir.original
     steps: list[Step] = []

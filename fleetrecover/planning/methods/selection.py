@@ -54,40 +54,45 @@ def method_of(
     if run is not None and run.pinned:
         if wish.method not in (AUTO, run.method):
             raise Refused(
-                f"run {run.run} goes by {run.method} and has moved data; it cannot change to {wish.method} now; nothing was "
-                "changed",
-                hint=f"`fleetrecover recover` goes on with it; or `fleetrecover undo {run.run}`, and begin again",
+                f"cannot switch to {wish.method}: run {run.run} uses {run.method} and has already moved data; "
+                "nothing was changed",
+                hint=f"`fleetrecover recover` resumes the run; or `fleetrecover undo {run.run}`, then start again",
             )
-        return Method(run.method, f"run {run.run} goes by it")
+        return Method(run.method, f"run {run.run} uses it")
     if within and wish.method != RESEED:
         return _for_distribution(within, wish, reseeding)
     if wish.method != AUTO:
-        return Method(wish.method, "asked for with --method")
+        return Method(wish.method, "requested with --method")
     if run is not None and run.method == RESEED and isinstance(reseeding, ReseedSpec):
-        return Method(RESEED, f"run {run.run} has begun with it")
+        return Method(RESEED, f"run {run.run} started with it")
     if wish.work_dir is not None:
-        return Method(RESET, "--work-dir is its own")
+        return Method(RESET, "--work-dir requires it")
     if not isinstance(reseeding, ReseedSpec):
-        return Method(RESET, f"the way of the runbook; it cannot be reseeded: {join_reasons(reseeding)}")
+        return Method(RESET, f"the runbook's method; cannot reseed: {join_reasons(reseeding)}")
     if wish.writable_first:
-        return Method(RESEED, "a quorum starts first, as asked for with --writable-first")
+        return Method(RESEED, "a quorum starts first, as requested with --writable-first")
     if ways.large:
-        return Method(RESET, "with so much data it takes writes sooner, and etcd itself brings it to those who join")
-    return Method(RESEED, "every member stays who it is, and nobody has to join; the runbook's way: --method reset")
+        return Method(
+            RESET,
+            "with this much data a reset accepts writes sooner, and etcd replicates the data to the joining members",
+        )
+    return Method(RESEED, "members keep their ids and none has to rejoin; for the runbook's method: --method reset")
 
 
 def _for_distribution(within: str, options: RecoverOptions, reseeding: ReseedSpec | Sequence[Refusal]) -> Method:
     """Choose for k3s and RKE2. Their servers cannot be added from outside, so only a reseed works."""
     if options.method != AUTO or options.work_dir is not None:
         raise Refused(
-            f"{within}'s servers join by themselves alone, so a reset could bring none in; nothing was changed",
-            hint="without --method and --work-dir each is given the data under its own member id",
+            f"a reset cannot add members to {within}, whose servers manage their own membership; nothing was changed",
+            hint="drop --method and --work-dir to reseed each server under its own member id",
         )
     if not isinstance(reseeding, ReseedSpec):
         raise Refused(
-            f"{within}'s servers cannot be reseeded, and nothing else can be done for them here: "
-            f"{join_reasons(reseeding)}; nothing was changed",
-            hint=f"mend that, then run the same command again; or go {within}'s own way, which keeps less: `{within} server "
-            "--cluster-reset`",
+            f"cannot reseed {within}'s servers, and no other method supports them: {join_reasons(reseeding)}; "
+            "nothing was changed",
+            hint=(
+                f"fix that, then run the same command again; or use {within}'s own reset, which preserves less: "
+                f"`{within} server --cluster-reset`"
+            ),
         )
-    return Method(RESEED, f"{within}'s servers join by themselves alone, so each is given the data")
+    return Method(RESEED, f"{within}'s servers manage their own membership, so each gets a copy of the data")

@@ -226,7 +226,7 @@ def test_one_that_starts_from_the_database_is_enough_for_what_counts_there() -> 
     found = specify_reseed(survey, ALL, "n1")
     assert not isinstance(found, ReseedSpec)
     assert [(each.code, each.reason) for each in found] == [
-        ("stores-differ", "n1's database and its log disagree about etcd-n2, and its etcd starts with the former")
+        ("stores-differ", "n1's database and WAL disagree about etcd-n2, and etcd uses the database at startup")
     ]
 
 
@@ -349,9 +349,9 @@ def test_a_version_that_nobody_says_is_that_of_the_data() -> None:
             seen = container(seen, node.name, image="etcd", image_id="sha256:same")
         refused = specify_reseed(seen, ALL, "n1")
         assert not isinstance(refused, ReseedSpec)
-        assert [each.reason.rpartition("this is ")[2] for each in refused if each.code == "version-untried"] == [
-            version
-        ]
+        assert [
+            each.reason.rpartition("this version is ")[2] for each in refused if each.code == "version-untried"
+        ] == [version]
 
 
 def test_a_host_whose_engine_is_silent_is_not_judged_by_its_data() -> None:
@@ -476,7 +476,7 @@ def test_what_is_spread_to_all_is_told_before() -> None:
     for node in survey.nodes:
         survey = container(survey, node.name, image="etcd:v3.5.1")
     notes = make_plan(survey, diagnose(survey, ALL), ALL, run="r1", started="").notes
-    assert "known to lose writes" in notes[0]
+    assert "can lose database writes" in notes[0]
     assert "NOSPACE" in notes[1]
 
 
@@ -503,7 +503,7 @@ def test_the_plan_refuses_with_the_reasons_and_says_what_to_type() -> None:
     plan = make_plan(survey, diagnose(survey, RecoverOptions()), RecoverOptions(), run="r1", started="")
     assert plan.method is not None and plan.method.name == "reset"
     assert "n3 has no etcd container of its own" in plan.method.why
-    with pytest.raises(Refused, match="--work-dir is for a reset alone"):
+    with pytest.raises(Refused, match="--work-dir only applies to a reset"):
         away = replace(ALL, work_dir="/away")
         make_plan(fleet(3, 2), diagnose(fleet(3, 2), away), away, run="r1", started="")
 
@@ -525,7 +525,7 @@ def test_every_step_of_it_is_told_and_bounded() -> None:
             assert not has_force(spec)
             assert (spec.network, spec.restart) == ("none", "")
     document = plan_document(survey, diagnose(survey, wish), plan)
-    assert (document["method"], document["method_why"]) == (RESEED, "asked for with --method")
+    assert (document["method"], document["method_why"]) == (RESEED, "requested with --method")
     assert [(each["host"], each["code"]) for each in document["excluded"]] == [
         ("n2", "shorter-log"),
         ("n3", "log-missing"),
@@ -589,7 +589,7 @@ def test_the_invariants_bite() -> None:
         with pytest.raises(FleetRecoverError, match="invariant broken"):
             check_reseed(survey.fleet, parts)
     for name in ("adopt", "start"):
-        with pytest.raises(FleetRecoverError, match="other data than the rest"):
+        with pytest.raises(FleetRecoverError, match="different data than the rest"):
             check_reseed(survey.fleet, [part for part in plan.stages if part.name != name])
     keep, seed = plan.stage("keep"), plan.stage("seed")
     assert keep is not None and seed is not None
@@ -598,11 +598,11 @@ def test_the_invariants_bite() -> None:
     proven = next(lane for lane in seed.lanes if len(lane) > 1)
     early = stage("seed", "", [lane[::-1] if lane is proven else lane for lane in seed.lanes])
     assert early is not None
-    with pytest.raises(FleetRecoverError, match="proven before it is made"):
+    with pytest.raises(FleetRecoverError, match="verified before it is staged"):
         check_reseed(survey.fleet, [early if part.name == "seed" else part for part in plan.stages])
     unproven = stage("seed", "", [[step for step in lane if not isinstance(step, ProveSeed)] for lane in seed.lanes])
     assert unproven is not None
-    with pytest.raises(FleetRecoverError, match="would get data that was not proven"):
+    with pytest.raises(FleetRecoverError, match="would get data that was not verified"):
         check_reseed(survey.fleet, [unproven if part.name == "seed" else part for part in plan.stages])
     half = stage("seed", "", seed.lanes[:2])
     assert half is not None
@@ -629,12 +629,12 @@ def test_the_invariants_bite_in_the_middle_of_a_lane() -> None:
         with pytest.raises(FleetRecoverError, match=match):
             check_reseed(survey.fleet, stages)
 
-    broken(replaced(plan, "seed", [boot, ask, made], *others), "proven before it is made")
-    broken(replaced(plan, "seed", [made, ask], *others), "proven before it is made")
+    broken(replaced(plan, "seed", [boot, ask, made], *others), "verified before it is staged")
+    broken(replaced(plan, "seed", [made, ask], *others), "verified before it is staged")
     late = replaced(plan, "adopt-first", [*first.steps, *others[0]])
-    broken(late, "made after another's was in place")
+    broken(late, "staged after another's was installed")
     stranger = replace(first.steps[0], node="n9")
-    broken(replaced(plan, "adopt-first", [*first.steps, stranger]), "n9 would get data that was not proven")
+    broken(replaced(plan, "adopt-first", [*first.steps, stranger]), "n9 would get data that was not verified")
     own = container_spec(boot.spec)
     for spec in (replace(own, network="host"), replace(own, command=(*(own.command or ()), "--force-new-cluster"))):
         broken(replaced(plan, "seed", [replace(boot, spec=spec), made, ask], *others), "force-new-cluster|network")
@@ -649,12 +649,12 @@ def test_the_invariants_of_a_quorum_that_starts_first() -> None:
     one, other = follow.lanes
     assert [type(step) for step in one] == [SeedData, AdoptSeed, StartOriginal]
     for lanes in ([one[1:], other], [[*one[:1], *one[2:]], other], [one, other, one[2:]]):
-        with pytest.raises(FleetRecoverError, match="n4 would follow with other data than the rest"):
+        with pytest.raises(FleetRecoverError, match="n4 would start later with different data than the rest"):
             check_reseed(survey.fleet, replaced(plan, "follow", *lanes))
     started = plan.stage("start")
     assert started is not None
     twice = [replace(step, node=started.steps[0].node) for step in one]
-    with pytest.raises(FleetRecoverError, match=f"{started.steps[0].node} would follow with other data"):
+    with pytest.raises(FleetRecoverError, match=f"{started.steps[0].node} would start later with different data"):
         check_reseed(survey.fleet, replaced(plan, "follow", twice, other))
     fewer = [
         made
@@ -696,7 +696,7 @@ def test_one_image_is_one_version_whatever_its_tags_say() -> None:
 
 def test_how_long_each_way_takes_is_told_only_while_there_is_a_choice() -> None:
     def compared(survey: Survey) -> bool:
-        return any("--method reseed does both" in note for note in test_plan.made(survey).notes)
+        return any("--method reseed needs" in note for note in test_plan.made(survey).notes)
 
     large = database(fleet(3, 2), size=2 * 10**9)
     for node in large.nodes:
@@ -707,12 +707,12 @@ def test_how_long_each_way_takes_is_told_only_while_there_is_a_choice() -> None:
     assert not compared(container(large, "n2", image="etcd:latest", image_id="sha256:other")), "it cannot be reseeded"
 
 
-@pytest.mark.parametrize(("hosts", "who"), [(3, []), (4, ["n4 is"]), (5, ["n4, n5 are"])])
+@pytest.mark.parametrize(("hosts", "who"), [(3, []), (4, ["n4"]), (5, ["n4, n5"])])
 def test_hosts_that_were_no_members_are_announced(hosts: int, who: list[str]) -> None:
     survey = fleet(hosts, hosts - 1)
     plan = test_plan.made(replace(survey, nodes=(*fleet(3, 2).nodes, *survey.nodes[3:])), ALL)
-    assert [note for note in plan.notes if "as new" in note] == [
-        f"when quorum stands, {each} brought in as new" for each in who
+    assert [note for note in plan.notes if "will rejoin" in note] == [
+        f"once there is quorum, {each} will rejoin with no data" for each in who
     ]
 
 
@@ -722,7 +722,7 @@ def test_no_plan_gives_data_again_to_one_of_the_quorum_that_serves() -> None:
     follow = plan.stage("follow")
     assert follow is not None
     twice = [replace(step, node="n3") for step in follow.lanes[0]]
-    with pytest.raises(FleetRecoverError, match="n3 would follow with other data"):
+    with pytest.raises(FleetRecoverError, match="n3 would start later with different data"):
         check_plan(survey.fleet, replace(plan, stages=tuple(replaced(plan, "follow", twice))))
 
 

@@ -163,7 +163,7 @@ def test_a_run_goes_on_with_its_method() -> None:
     keep = plan.stage("keep") if plan else None
     assert keep is not None
     fleet.do(keep.steps)
-    with pytest.raises(Refused, match="goes by reseed and has moved data"):
+    with pytest.raises(Refused, match="uses reseed and has already moved data"):
         planned(fleet, replace(wish, method="reset"))
     end, _ = finish(fleet, plain)
     assert_whole(fleet, end, plain)
@@ -199,7 +199,7 @@ def test_once_data_was_moved_the_method_never_changes() -> None:
                 == method_of(RecoverOptions(method="reset"), begun, found).name
                 == "reset"
             )
-            with pytest.raises(Refused, match="r1 goes by reset and has moved data; it cannot change to reseed now"):
+            with pytest.raises(Refused, match="cannot switch to reseed: run r1 uses reset and has already moved data"):
                 method_of(RecoverOptions(method=RESEED), begun, found)
         else:
             assert method_of(RecoverOptions(method=RESEED), begun, found, large).name == RESEED
@@ -214,7 +214,7 @@ def test_nobody_joins_an_etcd_of_unknown_version() -> None:
     seen = fleet.survey()
     ctx = PlanContext.of(survey=seen, run="r1", started="", tool="", diagnosis=diagnose(seen, wish), options=wish)
     chief = replace(seen.nodes[0], log=None, db=None, status=None, containers=())
-    with pytest.raises(Refused, match="neither its database nor its image tells its etcd's version"):
+    with pytest.raises(Refused, match="cannot read the etcd version from its database or image"):
         joins_as_learner(ctx, chief)
 
 
@@ -330,7 +330,7 @@ def test_a_host_that_was_no_member_comes_in_when_quorum_stands(wiped: int) -> No
     assert plan is not None
     assert {step.node for step in plan.steps if isinstance(step, SeedData)} == {"n1", "n2", "n3"}
     assert (plan.joins, plan.left_out) == (("n4",), {})
-    assert any("n4 is brought in as new" in note for note in plan.notes)
+    assert any("n4 will rejoin with no data" in note for note in plan.notes)
     assert interrupted_everywhere(fleet, wish) > 10
     assert {member.id for member in fleet.live} == {1, 2, 3, 101}
 
@@ -352,15 +352,15 @@ def test_servers_that_join_by_themselves_alone_are_only_reseeded() -> None:
     fleet, wish = broken(3, 2, 0, "3.4.23")
     found = specify_reseed(fleet.survey(), wish, "n1")
     assert method_of(RecoverOptions(), None, found, TimeEstimates(700_000_000, 3), "k3s").name == "reseed"
-    assert method_of(RecoverOptions(method="reseed"), None, found, within="k3s").why == "asked for with --method"
+    assert method_of(RecoverOptions(method="reseed"), None, found, within="k3s").why == "requested with --method"
     for wish in (RecoverOptions(method="reset"), RecoverOptions(work_dir="/mnt")):
-        with pytest.raises(Refused, match=r"k3s's servers join by themselves alone.*nothing was changed"):
+        with pytest.raises(Refused, match=r"a reset cannot add members to k3s.*nothing was changed"):
             method_of(wish, None, found, within="k3s")
-    with pytest.raises(Refused, match=r"cannot be reseeded.*n1 carries it; nothing was changed"):
+    with pytest.raises(Refused, match=r"cannot reseed.*n1 carries it; nothing was changed"):
         method_of(RecoverOptions(), None, (Refusal("n1", "force-flag", "n1 carries it"),), within="k3s")
 
 
 def test_the_plan_knows_of_which_program_the_survivor_is_a_part(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ContainerDefinitions, "within", lambda *_: "k3s")
-    with pytest.raises(Refused, match=r"k3s's servers join by themselves alone"):
+    with pytest.raises(Refused, match=r"a reset cannot add members to k3s"):
         planned(broken(3, 2, 0, "3.4.23")[0], RecoverOptions(method="reset"))

@@ -27,8 +27,8 @@ def test_a_quorum_is_writable_before_all_are_whole() -> None:
 
 def test_the_operator_is_told_all_ways() -> None:
     assert TimeEstimates(1000 * MB, 3).told() == (
-        "1,000 MB, at 1 Gbit/s: a reset takes writes after about 7 s and is whole after 34 s; --method reseed does both after "
-        "26 s, and with --writable-first takes writes after 16 s"
+        "1,000 MB at 1 Gbit/s: a reset accepts writes after about 7 s and has all members after 34 s. --method reseed needs "
+        "26 s for both, or accepts writes after 16 s with --writable-first"
     )
 
 
