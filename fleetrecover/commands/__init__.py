@@ -1,5 +1,5 @@
-"""PURE: the only place where a remote command is spelled.
+"""Every remote command, defined once.
 
-`probes` read, `actions` write, `etcdctl` asks etcd. Nothing here runs anything: each function returns a Command, a Probe
-or an Action, and `remote/` carries it.
+`probes` read, `actions` write, and `etcdctl` queries etcd. Nothing here runs anything: each function returns a Command,
+a Probe or an Action for `remote/` to execute.
 """

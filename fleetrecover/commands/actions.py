@@ -1,7 +1,7 @@
-"""PURE: every write to a node, spelled once.
+"""Writes to a node's data directory, run directory and lock.
 
-Each script looks before it acts and can be run again: where the work was already done it does nothing and exits with 0.
-A state that it does not expect is refused with one of the exit codes below, and nothing is changed.
+Each script checks the state first and is idempotent: if the work is already done, it exits with 0. An unexpected state
+is refused with one of the exit codes below, and nothing is changed.
 """
 
 from __future__ import annotations
@@ -45,15 +45,15 @@ __all__ = [
     "OCCUPIED",
     "REFUSALS",
     "STILL_RUNNING",
-]  # the codes, which everybody looks for here
+]  # re-exported from `codes`
 
 
 Quiet = Callable[[str, str], list[str]]
-"""Lines of a script that exit with STILL_RUNNING where anything runs that may write below a data directory, or its WAL's own."""
+"""Given a data directory and a WAL directory, returns script lines that exit with STILL_RUNNING if either is in use."""
 
 
 def open_run(paths: RunPaths, pin: Mapping[str, object]) -> Action:
-    """Make the run's directory and write `run.json`, which pins the survivor."""
+    """Create the run's directory and write `run.json`, which pins the survivor."""
     content = json.dumps(pin, sort_keys=True, indent=1).encode() + b"\n"
     return Action.of(
         "open-run",
@@ -61,7 +61,7 @@ def open_run(paths: RunPaths, pin: Mapping[str, object]) -> Action:
             "umask 077",
             f"mkdir -p {quote(paths.root)}",
             f"chmod 700 {quote(paths.keep_root)} {quote(paths.root)}",
-            # a run that was undone here begins anew: what was before it is what is now; `undone` goes last
+            # A run that was undone here starts over from the current state. `undone` is removed last.
             f"if [ -e {quote(paths.at('undone'))} ]; then",
             f"  cd {quote(paths.root)}",
             "  for f in containers.json proof.json; do [ ! -e $f ] || mv -f $f $f.undone; done",
@@ -76,9 +76,10 @@ def open_run(paths: RunPaths, pin: Mapping[str, object]) -> Action:
 
 
 def move_aside(quiet: Quiet, paths: RunPaths, data: str, part: str = "original") -> Action:
-    """Move the data of a node, whole, into the run's directory. Renames, each on one filesystem: never a copy.
+    """Move a node's data into the run's directory, using only renames within one filesystem.
 
-    A WAL directory of its own goes first, beside itself; what an interruption has parted is put together before.
+    A separate WAL directory is moved first, to a directory beside it. A WAL that an interruption separated from its
+    data is moved back before that.
     """
     member, target = posixpath.join(data, "member"), posixpath.join(paths.at(part), "member")
     there = wal_dir.data_there(paths, member)
@@ -105,19 +106,19 @@ def move_aside(quiet: Quiet, paths: RunPaths, data: str, part: str = "original")
 
 
 def as_data(data: str, target: str) -> list[str]:
-    """Lines that give a copy's directory the owner, mode and SELinux label of the data directory."""
+    """Return lines that give a copy the owner, mode and SELinux label of the data directory."""
     return ownership.copy_access(quote(data), quote(target))
 
 
 def enough(where: str, need: int) -> list[str]:
-    """Lines that exit with NO_SPACE unless so many bytes, and a little, are free."""
+    """Return lines that exit with NO_SPACE unless `need` bytes and a small margin are free."""
     kib = kib_for(need)
     said = f'echo "{kib} KiB needed, $free KiB free in" {quote(where)} >&2; exit {NO_SPACE}'
     return unless_free(quote(where), str(kib), said)
 
 
 def probe_reflink(paths: RunPaths) -> Action:
-    """See that a copy takes no space here, before anything is stopped or moved for it."""
+    """Check that reflinks work, before anything is stopped or moved in reliance on them."""
     one, two = quote(paths.at("reflink-1")), quote(paths.at("reflink-2"))
     return Action.of(
         "probe-reflink",
@@ -128,12 +129,12 @@ def probe_reflink(paths: RunPaths) -> Action:
             f"rm -f {one} {two}",
             "exit $code",
         ],
-        undo="nothing stays",
+        undo="no files remain",
     )
 
 
 def _compared_copy(paths: RunPaths, member: str, away: str, need: int) -> list[str]:
-    """Lines that copy `member` to `away`/original unless an equal copy is there; one that differs is kept beside it."""
+    """Return lines that copy `member` to `away`/original unless an equal copy exists. A different one is renamed."""
     there = posixpath.join(away, "original")
     new = f"{there}.new"
     return [
@@ -146,7 +147,7 @@ def _compared_copy(paths: RunPaths, member: str, away: str, need: int) -> list[s
         f"  cp -a {quote(member)} {quote(new + '/member')}",
         f"  {synced(away)}",
         f"  diff -rq {quote(member)} {quote(new + '/member')} >&2 || exit {DIFFERS}",
-        # a WAL of its own is moved aside, since that takes no space: with the data, or not yet an original
+        # A separate WAL is moved, which needs no space. That happens before the copy is named `original`.
         *(f"  {line}" for line in wal_dir.out(paths, "original")),
         f"  mv {quote(new)} {quote(there)}",
         f"  {synced(away)}",
@@ -155,11 +156,11 @@ def _compared_copy(paths: RunPaths, member: str, away: str, need: int) -> list[s
 
 
 def keep_elsewhere(quiet: Quiet, paths: RunPaths, data: str, *, work: str, need: int) -> Action:
-    """Copy the data into a directory on another filesystem, compare, and let what stands in place be the working copy.
+    """Back up the data to another filesystem, verify the backup, and turn the data in place into the working copy.
 
-    For where there is no space for a copy: from then on the one elsewhere is the original, and is never written to; both
-    are equal byte by byte before any is changed. `original` in the run's directory is a link to it, made first, so that
-    every later look finds it; it leads nowhere until the copy is whole and compared.
+    This is for nodes without space for a copy. The backup becomes the original and is never written to. Both are
+    compared byte by byte before either changes. `original` in the run's directory links to the backup. The link is
+    created first, so that every later probe finds it, and dangles until the backup is verified.
     """
     away = posixpath.join(work, paths.run)
     there, link = posixpath.join(away, "original"), paths.at("original")
@@ -190,12 +191,12 @@ def keep_elsewhere(quiet: Quiet, paths: RunPaths, data: str, *, work: str, need:
             synced(paths.root),
         ],
         timeout=limits.COPY,
-        undo=f"it is copied back from {there} and compared",
+        undo=f"copy the data back from {there} and verify it",
     )
 
 
 def _wal_into_member(paths: RunPaths, partial: str) -> list[str]:
-    """Lines that make a working copy one piece: the copied WAL beside its `member` goes into it."""
+    """Return lines that move the working copy's WAL into its `member` directory."""
     if not paths.wal:
         return []
     beside, inside = quote(posixpath.join(partial, "wal")), quote(posixpath.join(partial, "member", "wal"))
@@ -203,10 +204,10 @@ def _wal_into_member(paths: RunPaths, partial: str) -> list[str]:
 
 
 def copy_original(paths: RunPaths, data: str, *, need: int, reflink: bool = False) -> Action:
-    """Copy the original and compare the copy with it, byte by byte. `need` is its size in bytes.
+    """Copy the original and compare the two byte by byte. `need` is its size in bytes.
 
-    Whatever an interrupted attempt left of its own copy is removed first; the original is only read. With `reflink` the
-    copy shares its space with the original until either is written to, or is not made at all.
+    Leftovers of an interrupted copy are removed first. The original is only read. With `reflink`, the copy must share
+    blocks with the original, or the action fails.
     """
     original, partial = quote(posixpath.join(paths.at("original"), "member")), paths.at("partial")
     copy = quote(posixpath.join(partial, "member"))
@@ -226,13 +227,13 @@ def copy_original(paths: RunPaths, data: str, *, need: int, reflink: bool = Fals
             synced(paths.root),
         ],
         timeout=limits.COMPARE,
-        undo=f"rm -rf {quote(partial)} (a copy of ours)",
+        undo=f"rm -rf {quote(partial)} (a temporary copy)",
         ends_alone=True,
     )
 
 
 def append_to_wal(paths: RunPaths, append: Append) -> Action:
-    """Write the record that raises the commit at the end of the copy's WAL, and read it back."""
+    """Append the record that advances the commit index to the copy's WAL, and read it back."""
     segment = quote(posixpath.join(paths.at("partial"), "member", "wal", append.segment))
     offset, size = append.offset, len(append.data)
     written = f"tail -c +{offset + 1} {segment} | head -c {size}"
@@ -254,7 +255,7 @@ def append_to_wal(paths: RunPaths, append: Append) -> Action:
 
 
 def rename_part(paths: RunPaths, source: str, target: str) -> Action:
-    """Give a part of the run's directory the name that says how far it is."""
+    """Rename a part of the run's directory. Its name records the run's progress."""
     old, new = quote(paths.at(source)), quote(paths.at(target))
     return Action.of(
         f"{source}-to-{target}",
@@ -272,19 +273,19 @@ def _json(proof: Mapping[str, object]) -> bytes:
 
 
 def write_proof(paths: RunPaths, proof: Mapping[str, object]) -> Action:
-    """Record what the quarantined reset answered."""
+    """Record the state that the reset copy reported in its isolated container."""
     return Action.of(
         "write-proof",
         [write_file(paths.proof, _json(proof))],
         shown=f"write {paths.proof}",
-        undo="nothing to take back",
+        undo="nothing to undo",
     )
 
 
 def adopt(paths: RunPaths, data: str, part: str = "reset") -> Action:
-    """Move the proven copy to where the node's etcd looks for its data, its WAL first where that has its own place."""
+    """Move the verified copy into etcd's data directory. A separate WAL is installed first."""
     source, member = posixpath.join(paths.at(part), "member"), posixpath.join(data, "member")
-    # the engine makes a mount's place there where a WAL directory lies in the data directory
+    # If the WAL directory is inside the data directory, the container runtime has created a mount point in the part.
     empty = f"rm -rf -- {quote(paths.at(part))}" if paths.wal else f"rmdir {quote(paths.at(part))}"
     return Action.of(
         "adopt",
@@ -305,25 +306,23 @@ def adopt(paths: RunPaths, data: str, part: str = "reset") -> Action:
 
 
 def _nothing_kept(paths: RunPaths) -> str:
-    """The line that notes, before new data comes, that there was none: it may have been lost since the run began."""
+    """Return the line that records that no data was backed up. The data may have been lost since the run began."""
     original = quote(paths.at("original"))
     return f"[ -e {original} ] || [ -L {original} ] || : > {quote(paths.no_data)}"
 
 
 def reunite(quiet: Quiet, paths: RunPaths, data: str) -> Action:
-    """Before an etcd is started: put a WAL of its own place back beside its data, where an interruption has parted them."""
+    """Move a separate WAL back in place if an interruption separated it from its data. Run this before starting etcd."""
     lines = wal_dir.reunite(paths, data, quiet(data, paths.wal))
-    return Action.of(
-        "reunite", lines or [":"], shown="see that the WAL lies with its data", undo="they belong together"
-    )
+    return Action.of("reunite", lines or [":"], shown="check that the WAL is in place", undo="nothing to undo")
 
 
 def ensure_data_dir(
     data: str, owner: str | None, mode: str | None, label: str = "", paths: RunPaths | None = None
 ) -> Action:
-    """Make the data directory of a node that has none, with the survivor's mode and SELinux label, and give it to `owner`.
+    """Create a missing data directory with the survivor's mode and SELinux label, owned by `owner`.
 
-    With `paths` that know of a WAL directory of its own that is made, too, where there is none.
+    If `paths` has a separate WAL directory, create that too if it is missing.
     """
     labelled = f" && {{ chcon {quote(label)} {quote(data)} 2>/dev/null || true; }}" if label else ""
     parents = f"(umask 022; mkdir -p {quote(posixpath.dirname(data))})"
@@ -339,13 +338,13 @@ def ensure_data_dir(
             f"[ -e {quote(posixpath.join(data, 'member'))} ] || {{ {_nothing_kept(paths)}; }}",
             *wal_dir.empty(paths, data),
         ]
-    return Action.of("data-dir", lines, undo="an empty directory stays")
+    return Action.of("data-dir", lines, undo="an empty directory remains")
 
 
 def mark(paths: RunPaths, word: str, proof: Mapping[str, object] | None = None) -> Action:
-    """Mark a run on a node: `finished`, `undone`, or `undoing`, which says that what was finished is being taken back.
+    """Mark a run on a node as `finished`, `undone`, or `undoing` (a finished run is being rolled back).
 
-    Who finishes a reset is told its `proof`, too: the survivor, which has it, may burn down.
+    The `finished` marker of a reset also stores its `proof`, because the survivor, which has it, may be lost.
     """
     ended = [f"rm -f {quote(paths.at('undoing'))}"] if word == "finished" else []
     marked = f": > {quote(paths.at(word))}" if proof is None else write_file(paths.at(word), _json(proof))
@@ -353,10 +352,10 @@ def mark(paths: RunPaths, word: str, proof: Mapping[str, object] | None = None) 
 
 
 def put_data_back(quiet: Quiet, paths: RunPaths, data: str) -> Action:
-    """Take what the run put in place out again, and move the original back. Renames on one filesystem: never a copy.
+    """Move out the data that the run installed and restore the original, using renames within one filesystem.
 
-    Where the run moved no data, nothing is moved; where there was none, what a join has made since is taken out. Where the
-    original lies elsewhere (`--work-dir`), both ways are copies that are compared.
+    If the run moved no data, nothing is moved. If the node had no data, the data of a later join is moved out. If the
+    original is on another filesystem (`--work-dir`), both directions are verified copies.
     """
     member, original = posixpath.join(data, "member"), posixpath.join(paths.at("original"), "member")
     there, kept = wal_dir.data_there(paths, member), f"[ -e {quote(original)} ]"
@@ -392,7 +391,7 @@ def put_data_back(quiet: Quiet, paths: RunPaths, data: str) -> Action:
 
 
 def _all_out(paths: RunPaths, member: str) -> list[str]:
-    """Lines that move what is in place into `$away`: the WAL first."""
+    """Return lines that move the current data into `$away`, the WAL first."""
     if not paths.wal:
         return [f'mv {quote(member)} "$away/member"']
     return [
@@ -403,7 +402,7 @@ def _all_out(paths: RunPaths, member: str) -> list[str]:
 
 
 def _all_back(paths: RunPaths, original: str, member: str) -> list[str]:
-    """Lines that move the original in place: the WAL last."""
+    """Return lines that move the original back in place, the WAL last."""
     if not paths.wal:
         return [f"[ -e {quote(original)} ] || exit 0", f"mv {quote(original)} {quote(member)}"]
     alone = quote(posixpath.join(paths.at("original"), wal_dir.NO_MEMBER))
@@ -415,15 +414,15 @@ def _all_back(paths: RunPaths, original: str, member: str) -> list[str]:
 
 
 def _proof_aside(paths: RunPaths) -> list[str]:
-    """Lines that set the reset's proof aside: from now on nothing that lies in place is the copy that it is of."""
+    """Return lines that rename the reset's proof, which no longer describes the data in place."""
     proof = quote(paths.proof)
     return [f"if [ -e {proof} ]; then mv -f {proof} {quote(paths.proof + '.undone')}; {synced(paths.root)}; fi"]
 
 
 def _put_back_from_elsewhere(quiet: Quiet, paths: RunPaths, data: str) -> list[str]:
-    """Lines that bring the original back from the work directory; what the run had put in place goes there instead.
+    """Return lines that restore the original from the work directory and move the run's data there instead.
 
-    Nothing is removed before what it was copied to has been compared with it, but for copies of ours.
+    Apart from temporary copies, nothing is removed until its copy has been verified.
     """
     member, back, gone = posixpath.join(data, "member"), paths.at("back"), paths.at("withdrawn-copied")
     ours = " ".join(quote(paths.at(part)) for part in ("partial", "work", "booted", "reset"))
@@ -469,7 +468,7 @@ def _put_back_from_elsewhere(quiet: Quiet, paths: RunPaths, data: str) -> list[s
 
 
 def remove_run(paths: RunPaths) -> Action:
-    """Remove a run's directory: all that it kept. `run.json` goes last, so that an interrupted removal can be told."""
+    """Remove a run's directory and all its backups. `run.json` goes last, so an interrupted removal is detectable."""
     root = quote(paths.root)
     return Action.of(
         "remove-run",
@@ -486,16 +485,16 @@ def remove_run(paths: RunPaths) -> Action:
             f"rm -rf -- {root}",
         ],
         timeout=limits.MOVE,
-        undo="it cannot be taken back",
+        undo="cannot be undone",
     )
 
 
 HELD = 75
-"""Somebody else holds the node."""
+"""Another run has the node's lock."""
 
 
 def take_hold(paths: RunPaths, holder: Mapping[str, object], token: str) -> Action:
-    """Hold the node for a run, if nobody else does: `mkdir` is the lock."""
+    """Lock the node for a run unless it is already locked. `mkdir` is the atomic operation."""
     hold = quote(paths.hold)
     return Action.of(
         "take-hold",
@@ -510,7 +509,7 @@ def take_hold(paths: RunPaths, holder: Mapping[str, object], token: str) -> Acti
             '  case $said in *"File exists"*) ;; *) printf "%s\\n" "$said" >&2; exit 1 ;; esac',
             f'  [ "$(cat {quote(paths.token)} 2>/dev/null)" = {quote(token)} ] && exit 0 || exit {HELD}',
             "fi",
-            # a hold that could not be written (a full disk) must not look like somebody's
+            # A lock that could not be written (a full disk) must not look like a held one.
             f"trap {quote(f'rm -rf {hold}')} EXIT",
             write_file(posixpath.join(paths.hold, "holder.json"), json.dumps(holder).encode() + b"\n", 0o600),
             write_file(paths.token, token.encode(), 0o600),
@@ -521,14 +520,14 @@ def take_hold(paths: RunPaths, holder: Mapping[str, object], token: str) -> Acti
 
 
 def break_hold(paths: RunPaths, dead_token: str) -> Action:
-    """Take away the hold of a holder that is known to be dead, and only that one."""
+    """Remove the lock of a holder that is known to be dead, but only if it still has that token."""
     stale = quote(f"{paths.hold}.stale")
     return Action.of(
         "break-hold",
         [
             f"[ -d {quote(paths.hold)} ] || exit 0",
             f'[ "$(cat {quote(paths.token)} 2>/dev/null)" = {quote(dead_token)} ] || exit {HELD}',
-            # what the dead holder has begun may run on: its mark stays, and is waited for
+            # The dead holder's command may still be running. Its marker stays, so later actions wait for it.
             *busy.clear_stale(paths.keep_root, paths.hold),
             f"rm -rf -- {stale}",
             f"mv {quote(paths.hold)} {stale}",
@@ -538,7 +537,7 @@ def break_hold(paths: RunPaths, dead_token: str) -> Action:
 
 
 def release_hold(paths: RunPaths, token: str) -> Action:
-    """Let go of the node, if it is still ours."""
+    """Release the node's lock if this run still has it."""
     return Action.of(
         "release-hold",
         [
@@ -551,12 +550,12 @@ def release_hold(paths: RunPaths, token: str) -> Action:
 
 
 def still_held() -> Action:
-    """Nothing but the guard that stands before every Action: LOST_HOLD where another run has taken the node over."""
+    """Run only the guard that precedes every Action. It exits with LOST_HOLD if another run has taken the lock."""
     return Action.of("still-held", [":"], timeout=limits.BEAT)
 
 
 def beat(paths: RunPaths, token: str, count: int) -> Action:
-    """Show that the holder lives."""
+    """Write the lock holder's heartbeat."""
     target = quote(posixpath.join(paths.hold, "beat"))
     lines = [f'[ "$(cat {quote(paths.token)} 2>/dev/null)" = {quote(token)} ] || exit 0', f"echo {count} > {target}"]
     return Action(replace(Action.of("beat", lines, timeout=limits.BEAT).command, by_the_way=True))

@@ -1,7 +1,7 @@
-"""Reads and writes as different types: a dry run holds no Action, so it cannot write.
+"""Reads and writes are different types: a dry run holds no Action, so it cannot write.
 
-A Probe may be repeated freely. An Action is never repeated without looking at the node first; its script is guarded by
-the run's hold, so that a controller that was asleep while another one took over can no longer write.
+A Probe may be repeated freely. An Action is never repeated without probing the node first. Its script checks the run's
+lock, so a controller that was suspended while another took over can no longer write.
 """
 
 from __future__ import annotations
@@ -20,24 +20,24 @@ from fleetrecover.util.parsing import understood
 T_co = TypeVar("T_co", covariant=True)
 
 TIMED_OUT = 124
-"""Exit code of a command that the node itself has ended at its time limit (as coreutils' timeout gives it)."""
+"""Exit code of a command that the node killed at its time limit, as with coreutils' timeout."""
 SIGNALLED = 128
-"""A shell's exit code is this and the number of the signal that ended it."""
+"""A shell that is killed by a signal exits with this plus the signal's number."""
 LOST_HOLD = 97
-"""Exit code of an Action whose run no longer holds the node; nothing was done."""
+"""Exit code of an Action whose run no longer has the node's lock. Nothing was done."""
 BUSY = 98
-"""Exit code of an Action that found an earlier one of ours still running on the node; nothing was done."""
+"""Exit code of an Action that found an earlier Action still running on the node. Nothing was done."""
 NOT_RUN = 99
-"""Exit code of a command that was to run only after a good one: the one before it in its batch was not."""
+"""Exit code of an `after_good` command that was skipped because the previous command in its batch failed."""
 MAY_RUN_STILL = (TIMED_OUT, BUSY)
-"""Exit codes that leave open what has come of an Action: the node is looked at before anything else is done."""
+"""Exit codes that leave an Action's result unknown. The node must be probed before anything else is done."""
 
 
 @dataclass(frozen=True)
 class Probe(Generic[T_co]):
     """A read: a command, and a pure function from its result to a value.
 
-    `parse` is given the result only if its exit code is accepted. Whatever is wrong with an answer is a FormatError.
+    `parse` receives the result only if its exit code is accepted. Any malformed output is a FormatError.
     """
 
     command: Command
@@ -47,20 +47,20 @@ class Probe(Generic[T_co]):
         object.__setattr__(self, "command", replace(self.command, in_place=True))
 
     def parse(self, result: Result) -> T_co:
-        """Make sense of a result. Raises FormatError, and nothing else."""
+        """Parse a result. Raises only FormatError."""
         return understood(self.command.name, lambda: self.meaning(result))
 
     def after_good(self) -> Self:
-        """The same, run only if what stands before it in its batch ended well."""
+        """Return a copy that runs only if the previous command in its batch succeeded."""
         return replace(self, command=replace(self.command, after_good=True))
 
 
 @dataclass(frozen=True)
 class Action:
-    """A write. `undo` says, for a person, how it is taken back. What it makes is for the login user alone (umask 077).
+    """A write. `undo` tells the operator how it is reverted. New files are private to the login user (umask 077).
 
-    `ends_alone`: it may be ended at any moment without harm (it makes a copy that is thrown away unless it is whole), so
-    it does not outlive the connection over which it was started, where the node notices that.
+    `ends_alone` means that it can be killed at any time without harm, because an incomplete copy is discarded. It then
+    exits when the node notices that its SSH connection is gone.
     """
 
     command: Command
@@ -78,15 +78,16 @@ class Action:
         shown: str = "",
         ends_alone: bool = False,
     ) -> Action:
-        """Of a script's lines, which end at the first that fails; without `shown` the lines are what is shown."""
+        """Build an Action from script lines that stop at the first failure. `shown` defaults to the lines."""
         script = "\n".join(["set -eu", "umask 077", *lines, ""])
         return cls(Command(name, script, timeout=timeout, shown=shown or "\n".join(lines)), undo, ends_alone)
 
     def guarded(self, hold: str, token: str) -> Command:
-        """Return the command that does nothing unless the run with `token` holds the node, and nothing else of ours runs.
+        """Return a command that runs only if the run with `token` has the node's lock and no other Action is running.
 
-        `hold` is the directory of the node's hold. Whether something runs is told by a mark beside it, which outlives the
-        hold: see `busy`. The token is looked at once more when the mark is set, since the hold may have been broken between.
+        `hold` is the lock directory. A marker beside it, which outlives the lock, shows whether an Action is running
+        (see `busy`). The token is checked again after the marker is set, because the lock may have been broken in
+        between.
         """
         held = f"holder=; {{ read -r holder <{quote(f'{hold}/token')}; }} 2>/dev/null || true"
         mine = f'{held}; [ "$holder" = {quote(token)} ] || '
@@ -113,14 +114,14 @@ class Action:
 
 @dataclass(frozen=True)
 class Busy:
-    """What a node said of the command of ours that runs there still: its name, and for how many seconds more it may."""
+    """An Action that is still running on a node: its name, and the seconds left until its time limit."""
 
     name: str
     seconds: float
 
 
 def busy_with(result: Result) -> Busy | None:
-    """Who is in the way, of a result with the exit code BUSY; None for another result. Bounded, whatever the node says."""
+    """Return the blocking Action if the exit code is BUSY, else None. The node's values are bounded."""
     if result.exit_code != BUSY:
         return None
     found = re.search(r"^busy: ([A-Za-z0-9._ -]{1,60}), at most (\d{1,6}) s more$", result.error_text, re.MULTILINE)
@@ -130,7 +131,7 @@ def busy_with(result: Result) -> Busy | None:
 def snapshot_action(
     name: str, lines: Sequence[str], *, timeout: float = limits.CHANGE, undo: str = "", shown: str = ""
 ) -> Action:
-    """As `Action.of`, but with the node's own umask: a schedule's unit is for systemd and cron to read."""
+    """Build an Action like `Action.of`, but with the node's umask, so that systemd and cron can read a schedule's files."""
     return Action(
         Command(name, "\n".join(["set -eu", *lines, ""]), timeout=timeout, shown=shown or "\n".join(lines)), undo=undo
     )

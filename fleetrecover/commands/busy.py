@@ -1,10 +1,10 @@
-"""PURE: the mark that one of our scripts runs on a node, in POSIX sh. No two of them ever run there at once.
+"""The marker that keeps two write scripts from running on a node at once, in POSIX sh.
 
-The mark is the file `busy` beside the hold, not in it: it outlives a hold that is let go, or broken after its holder died,
-for the script may go on on the node. It holds one line, `PID-BORN BOOT BEGUN LIMIT NAME`: a process is told from a later one
-of the same number by its start time (field 22 of /proc/PID/stat), and by the kernel's boot id from one of before a reboot. BEGUN
-is in seconds since the boot, so no clock is compared; LIMIT, in seconds, is when the node itself ends it. A mark whose process
-is gone is removed by whoever finds it. The version before kept `PID-BORN` in hold/busy, which is looked at, too.
+The marker is the file `busy` beside the lock directory. It outlives a released or broken lock, because the script may
+still be running. It holds one line, `PID-BORN BOOT BEGUN LIMIT NAME`. BORN (field 22 of /proc/PID/stat) detects PID
+reuse, and the kernel's boot id detects a reboot. BEGUN is in seconds since boot, so no clocks are compared. LIMIT is
+the number of seconds after which the node kills the script. Any script removes a marker whose process is gone. The
+previous version stored `PID-BORN` in hold/busy, which is also checked.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ from fleetrecover.commands.environment import LOGIN
 from fleetrecover.commands.shell import quote
 
 LONGEST = 8 * 3600
-"""No script of ours is waited for longer than this, in seconds."""
+"""The longest wait for a running script, in seconds."""
 GRACE = 10
-"""Seconds that the end of a script at its limit may take."""
+"""Seconds allowed for a script to exit after its time limit."""
 
 _FUNCTIONS = (
-    # all without a process: each change begins with these. A zombie does nothing any more
+    # Shell builtins only, because every write begins with these. A zombie counts as exited.
     "born() {",
     '  { read -r stat <"/proc/$1/stat"; } 2>/dev/null || return 0',
     "  # shellcheck disable=SC2086",
@@ -36,7 +36,7 @@ _FUNCTIONS = (
     "  { read -r now _ </proc/uptime; } 2>/dev/null || true",
     '  printf %s "${now%%.*}"',
     "}",
-    # $1: a mark's line; whether its process is there still
+    # $1: a marker's line. Succeeds if its process is alive.
     "lives() {",
     "  # shellcheck disable=SC2086",
     "  set -- $1",
@@ -44,15 +44,15 @@ _FUNCTIONS = (
     '  [ -z "${2:-}" ] || [ -z "$boot" ] || [ "$2" = "$boot" ] || return 1',
     '  [ -n "${1##*-}" ] && [ "$(born "${1%%-*}")" = "${1##*-}" ]',
     "}",
-    # $1: a mark's line; how many seconds its process may still take
+    # $1: a marker's line. Prints the seconds that its process has left.
     "left() {",
     "  # shellcheck disable=SC2086",
     "  set -- $1",
     f"  more=$(( ${{3:-$(up)}} + ${{4:-120}} + {GRACE} - $(up) ))",
     '  if [ "$more" -gt 0 ]; then echo "$more"; else echo 1; fi',
     "}",
-    # $1: a file, $2: what it said, of a process that is gone; takes it away. The right to that is a file, too, and only one
-    # can make it: while he has it nobody else takes away what is there, so what he finds unchanged is what he removes
+    # $1: a stale marker, $2: its content. Removes it. The right to do so is itself a file that only one process can
+    # create, so the marker cannot be replaced between the comparison and the removal.
     "oust() {",
     '  if ln "$busy.$$" "$1.${2%% *}" 2>/dev/null; then',
     '    [ "$(cat "$1" 2>/dev/null)" != "$2" ] || rm -f "$1"',
@@ -68,20 +68,20 @@ _FUNCTIONS = (
 
 
 def mark_of(hold: str) -> str:
-    """The path of the mark, for the node's hold at that path."""
+    """Return the path of the marker for the lock directory `hold`."""
     return posixpath.join(posixpath.dirname(hold), "busy")
 
 
 def old_mark_of(hold: str) -> str:
-    """Where the version before had it."""
+    """Return the path of the previous version's marker."""
     return posixpath.join(hold, "busy")
 
 
 def claim(hold: str, name: str, limit: float, *, refused: int) -> list[str]:
-    """Lines that set the mark for this shell, or exit with `refused` where another's process lives; `$busy` is its path then,
-    and what it was made from lies beside it as `$busy.$$`: both are to be removed at the end.
+    """Return lines that set the marker for this shell, or exit with `refused` if another script is running.
 
-    Of two that find none at the same time one gets it; of two that find a stale one, one takes it away.
+    They leave `$busy` and its hard link `$busy.$$`, which the caller must remove at the end. If two scripts race, only
+    one sets the marker, and only one removes a stale marker.
     """
     word = "".join(char if char.isalnum() or char in "._-" else "-" for char in name)[:60] or "command"
     return [
@@ -96,7 +96,7 @@ def claim(hold: str, name: str, limit: float, *, refused: int) -> list[str]:
         "old=",
         f"{{ read -r old <{quote(old_mark_of(hold))}; }} 2>/dev/null || true",
         'if lives "$old"; then other "$old - $(up) 120 command"; fi',
-        # made beside it and linked: it is there with what it says, or not at all, and only one can do that
+        # Writing and then linking makes the marker appear atomically with its content, and only one link can succeed.
         'echo "$me" > "$busy.$$" || exit 1',
         "tries=0",
         'until ln "$busy.$$" "$busy" 2>/dev/null; do',
@@ -110,7 +110,7 @@ def claim(hold: str, name: str, limit: float, *, refused: int) -> list[str]:
 
 
 def clear_stale(keep_root: str, hold: str) -> list[str]:
-    """Lines that remove a mark whose process is gone, and keep one of the version before whose hold is about to go."""
+    """Return lines that remove a stale marker, and preserve a live old-format marker before its lock is removed."""
     mark, old = quote(posixpath.join(keep_root, "busy")), quote(old_mark_of(hold))
     return [
         *_FUNCTIONS,
@@ -132,8 +132,8 @@ WITH_THE_CONNECTION: Sequence[str] = (
     '  set -- ${stat##*") "}',
     "  parent=${2:-1} group=${3:-}",
     "}",
-    # the process group of this script is its own (setsid); the ssh server's process of our connection is its ancestor
-    # (of a shell that the container engine gave, that of its client is)
+    # The script has its own process group (setsid). The connection's sshd process is its ancestor or, for a shell
+    # started through the container runtime, the ancestor of the runtime's client.
     f"sshd=${{{LOGIN}:-$$}}",
     'while [ "$sshd" -gt 1 ]; do',
     '  kin "$sshd"',
@@ -150,6 +150,6 @@ WITH_THE_CONNECTION: Sequence[str] = (
     "  watcher=$!",
     "fi",
 )
-"""Lines that end this script, and all that it has started, soon after the connection over which it came has gone."""
+"""Lines that kill the script and its children soon after its SSH connection is gone."""
 
 LET_GO: Sequence[str] = ('[ -z "$watcher" ] || kill "$watcher" 2>/dev/null || true',)

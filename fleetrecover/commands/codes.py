@@ -1,15 +1,15 @@
-"""The exit codes with which a script that writes refuses what it finds; nothing is changed then."""
+"""Exit codes with which a write script refuses an unexpected state. Nothing is changed in that case."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 
 OCCUPIED = 65
-"""There is data where there must be none."""
+"""The destination already contains data."""
 NOT_BLANK = 66
-"""The WAL has bytes where its end should be."""
+"""The WAL has non-zero bytes after its expected end."""
 MISWRITTEN = 67
-"""What was written did not read back."""
+"""The bytes read back differ from those written."""
 NAME_TAKEN = 68
 """Another container has the name."""
 NO_SPACE = 69
@@ -19,22 +19,24 @@ DIFFERS = 70
 STILL_RUNNING = 71
 """A container still runs on the data."""
 NOT_OURS = 72
-"""The place for what runs keep is a symbolic link, or belongs to somebody else."""
+"""The backup directory is a symbolic link or belongs to another user."""
 NO_REFLINK = 73
-"""The filesystem copies nothing without taking space."""
+"""The filesystem does not support reflinks."""
 ELSEWHERE = 74
-"""The WAL's directory is another one than when the run began."""
+"""The WAL directory has changed since the run began."""
 
 REFUSALS: Mapping[int, str] = {
-    OCCUPIED: "there is data where there must be none",
+    OCCUPIED: "the destination already contains data",
     NOT_BLANK: "the WAL has bytes after its end",
-    MISWRITTEN: "what was written did not read back as written",
+    MISWRITTEN: "the data read back differs from the data written",
     NAME_TAKEN: "another container has that name",
     NO_SPACE: "not enough free space",
     DIFFERS: "the copy differs from the original",
     STILL_RUNNING: "a container still runs on that data",
-    NOT_OURS: "the directory for what runs keep is a symbolic link or belongs to somebody else, so it is not used",
-    ELSEWHERE: "its etcd keeps its WAL in another directory now than when the run began, so what was kept of it would not be "
-    "put where it belongs; give its command the --wal-dir that it had",
-    NO_REFLINK: "the filesystem cannot copy without taking space (no reflinks), and there is not enough of it",
+    NOT_OURS: "the backup directory is a symbolic link or belongs to another user, so it is not used",
+    ELSEWHERE: (
+        "etcd's WAL directory has changed since the run began, so the backup would be restored to the wrong "
+        "place. Give etcd its previous --wal-dir"
+    ),
+    NO_REFLINK: "not enough free space for a copy, and the filesystem does not support reflinks",
 }

@@ -1,6 +1,6 @@
-"""PURE: containers, by the command line of docker or podman: every look at them and every change, spelled once.
+"""Reads and writes of containers through the Docker or Podman CLI.
 
-`cli` is that command line tool. Each change looks before it acts and can be run again, as those in `actions` do.
+`cli` is that program. Each write checks the state first and is idempotent, like those in `actions`.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from fleetrecover.util.parsing import json_object
 
 
 def cli_version(cli: str) -> Probe[str]:
-    """The version of the container engine; fails where its daemon does not answer."""
+    """Read the container runtime's version. Fails if its daemon does not respond."""
     side = "Client" if posixpath.basename(cli).startswith("podman") else "Server"
     script = f"{ONE_THREAD} {quote(cli)} version --format '{{{{.{side}.Version}}}}'\n"
     return Probe(Command("cli-version", script, timeout=limits.PEEK), lambda r: r.text.strip())
@@ -35,20 +35,21 @@ def cli_version(cli: str) -> Probe[str]:
 
 PODMANS = 125
 LOOKED = (0, 1, PODMANS)
-"""The exit codes of an `inspect` that has looked: docker's is 1 where it lacks one of those asked for, podman's another."""
+"""Exit codes of a completed `inspect`. If an object is missing, Docker exits with 1 and Podman with 125."""
 
 
 def _listed(result: Result) -> str:
-    """The list that an `inspect` has printed; podman prints none where it could not look, and has the same exit code then."""
+    """Return the list that `inspect` printed. Podman uses the same exit code for a failure, but then prints no list."""
     return result.text or ("" if result.exit_code == PODMANS else "[]")
 
 
 def containers(cli: str, name: str) -> Probe[tuple[Mapping[str, Any], ...]]:
-    """`inspect` of every container that may be an etcd, or is ours: running, stopped or renamed.
+    """Inspect every container that may be an etcd or belongs to a run, whether running, stopped or renamed.
 
-    One that the kernel runs while its engine says that it does not (see `UNSEEN`) has the status `running`, and `Unseen`.
+    A container that has processes although the runtime reports it stopped (see `UNSEEN`) gets the status `running` and
+    the flag `Unseen`.
     """
-    # labels are written differently by each engine, and each writes the whole name of one
+    # Runtimes format labels differently, but all print a label's full name.
     template = quote("{{.ID}} {{.Image}} {{.Names}} {{.Command}} {{.Labels}}")
     script = (
         f"export {ONE_THREAD}\n"
@@ -57,7 +58,7 @@ def containers(cli: str, name: str) -> Probe[tuple[Mapping[str, Any], ...]]:
         " | sed -n 's/^\\([0-9a-f][0-9a-f]*\\) .*/\\1/p')\n"
         f"[ -n \"$ids\" ] || {{ echo '[]'; exit 0; }}\n"
         f"{quote(cli)} inspect --type container $ids && code=0 || code=$?\n"
-        # behind the documents: those that the kernel runs
+        # After the documents, list the containers that have processes.
         "runs=$(grep -ohsE '(/|docker-|libpod-)[0-9a-f]{64}' /proc/[0-9]*/cgroup | sort -u) || :\n"
         f"printf '%s\\n' \"{RUNS}$runs\"\n"
         'exit "$code"\n'
@@ -85,14 +86,14 @@ def _as_it_runs(doc: Mapping[str, Any], running: Collection[str]) -> Mapping[str
 
 
 def _lends_rights(doc: Mapping[str, Any]) -> bool:
-    """Whether it is a container of ours that only lends us root's rights (`login_shell`)."""
+    """Return whether this is a helper container that only provides root access (see `login_shell`)."""
     details = doc.get("Config")
     labels = details.get("Labels") if isinstance(details, Mapping) else None
     return isinstance(labels, Mapping) and HELPER_LABEL in labels
 
 
 def images(cli: str, ids: Sequence[str]) -> Probe[dict[str, Mapping[str, Any]]]:
-    """`inspect` of the images that containers were made from, by id; one that is gone is left out."""
+    """Inspect images by id. Missing images are left out."""
     wanted = " ".join(quote(image) for image in ids)
     script = f"{ONE_THREAD} {quote(cli)} inspect --type image {wanted} 2>/dev/null\n" if ids else "echo '[]'\n"
 
@@ -104,7 +105,7 @@ def images(cli: str, ids: Sequence[str]) -> Probe[dict[str, Mapping[str, Any]]]:
 
 
 def engine_info(cli: str) -> Probe[dict[str, Any] | None]:
-    """The engine's `info`, which tells its defaults; None where it gives none (podman's has another shape)."""
+    """Read the runtime's `info`, which has its defaults, or None if there is none. Podman's has another shape."""
     script = f"{quote(cli)} info --format '{{{{json .}}}}' 2>/dev/null\n"
 
     def parse(result: Result) -> dict[str, Any] | None:
@@ -117,7 +118,7 @@ def engine_info(cli: str) -> Probe[dict[str, Any] | None]:
 
 
 def has_image(cli: str, reference: str) -> Probe[str | None]:
-    """The id of an image on the node, or None."""
+    """Read the id of an image on the node, or None if it is missing."""
     script = f"{quote(cli)} inspect --type image {quote(reference)} 2>/dev/null\n"
 
     def parse(result: Result) -> str | None:
@@ -128,7 +129,7 @@ def has_image(cli: str, reference: str) -> Probe[str | None]:
 
 
 def container_state(cli: str, name: str) -> Probe[dict[str, Any] | None]:
-    """One container's `State`, restart policy, id and labels; None where there is none of that name."""
+    """Inspect one container (state, restart policy, id, labels). The result is None if it does not exist."""
     script = f"{quote(cli)} inspect --type container {quote(name)} 2>/dev/null\n"
 
     def parse(result: Result) -> dict[str, Any] | None:
@@ -139,7 +140,7 @@ def container_state(cli: str, name: str) -> Probe[dict[str, Any] | None]:
 
 
 def container_logs(cli: str, name: str, lines: int = 15) -> Probe[str]:
-    """The last lines that a container has written."""
+    """Read the last lines of a container's log."""
     script = f"{quote(cli)} logs --tail {lines} {quote(name)} 2>&1\n"
     return Probe(Command("container-logs", script, timeout=limits.PEEK, ok_codes=LOOKED), lambda r: r.text)
 
@@ -150,15 +151,15 @@ _FULL_ID = re.compile("[0-9a-f]{64}")
 def ask_inside(
     cli: str, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str], by_engine: str
 ) -> str:
-    """A script for `CLI exec NAME PROGRAM …`, which `by_engine` is, in a third of its time (docs/runtimes.md).
+    """Return a script equivalent to `by_engine` (`CLI exec NAME PROGRAM …`) that takes a third of the time.
 
-    The kernel is asked for a process of the container, and its program is run with that one's mounts and network. Where there
-    is no such process, or no such program, or the container's own variables say as whom etcd is asked, the engine does it.
+    It finds a process of the container and runs the program in its mount and network namespaces. It falls back to
+    `by_engine` if the process or program is missing, or if the container's environment sets the etcd user.
     """
-    program = f"/usr/local/bin/{words[0]}"  # where etcd's own images have theirs, and RKE's
+    program = f"/usr/local/bin/{words[0]}"  # the location in etcd's and RKE's images
     process = f"{quote(cli)} inspect --type container --format '{{{{.State.Pid}}}}' {quote(name)} 2>/dev/null"
     if _FULL_ID.fullmatch(name):
-        # so each engine names the control group; that of its watcher has the id, too, with another word before it
+        # Each runtime names the cgroup like this. The monitor's cgroup also has the id, but with another prefix.
         process = f"grep -lsE '/(docker-|libpod-)?{name}' /proc/[0-9]*/cgroup"
     given = join(f"{key}={value}" for key, value in environment if value)
     return f"""p=$({process}) || :
@@ -172,7 +173,7 @@ exec {by_engine}
 
 
 def record_containers(cli: str, paths: RunPaths, container_ids: Sequence[str], data: str) -> Action:
-    """Save what `inspect` says of the node's etcd containers, and whether there is data, once, before anything is touched."""
+    """Save `inspect` of the node's etcd containers and whether it has data, once, before anything is changed."""
     cli = quote(cli)
     target, temporary = quote(paths.containers), quote(paths.containers + ".new")
     ids = " ".join(quote(container) for container in container_ids)
@@ -188,7 +189,7 @@ def record_containers(cli: str, paths: RunPaths, container_ids: Sequence[str], d
             f"mv {temporary} {target}",
             synced(paths.root),
         ],
-        undo="nothing to take back",
+        undo="nothing to undo",
     )
 
 
@@ -206,36 +207,37 @@ UNSEEN = f"""unseen() {{
   done
 }}
 theirs() {{ grep -lsE "/(docker-|libpod-)?$id(\\.scope)?(/|\\$)" /proc/[0-9]*/cgroup | tr -dc '0-9\\n'; }}"""
-"""`unseen CLI NAME` ends what runs of a container of which the engine says that it does not run; false where nothing does.
+"""`unseen CLI NAME` kills the processes of a container that the runtime reports as stopped. Fails if there are none.
 
-An engine that dies in the middle of a start forgets it, and etcd goes on: docker before 23 then refuses every start ("already
-exists", "id already in use"), and calls stopped what writes to the data. The kernel knows: its control group has the id.
+A runtime that dies while starting a container forgets it, and etcd keeps running. Docker before 23 then refuses every
+start ("already exists", "id already in use") and reports as stopped a container that still writes to the data. The
+processes are found by the container id in their cgroup.
 """
 
 
 def _stopped(cli: str, name: str, *, unless: str = "") -> list[str]:
-    """Lines that stop a container gently, whatever the engine knows of it; both words are quoted.
+    """Return lines that stop a container gracefully, even if the runtime has lost track of it. Arguments are quoted.
 
-    `unless` tells by its exit code that it has ended: the engine is not asked then, but the kernel is.
+    If the command `unless` succeeds, the container has exited: `stop` is skipped, but stray processes are still killed.
     """
     stop = f"{cli} stop -t {limits.STOP_GRACE} {name} >/dev/null"
     return [UNSEEN, f"{unless} || {stop}" if unless else stop, f"unseen {cli} {name} || :"]
 
 
 def _started(cli: str, name: str, how: str = "start") -> str:
-    """The command that starts a container, or starts it again, `UNSEEN` being defined; both words are quoted."""
+    """Return the command that starts or restarts a container. It needs `UNSEEN`, and its arguments are quoted."""
     return f"{{ {cli} {how} {name} >/dev/null || {{ unseen {cli} {name} && {cli} start {name} >/dev/null; }}; }}"
 
 
 def _minding(name: str, lines: Sequence[str], *, timeout: float, undo: str = "") -> Action:
-    """An action of lines with `UNSEEN`, of which a person is shown in one what it is for."""
+    """Build an action whose lines include `UNSEEN`, which is displayed as a one-line comment."""
     told = "# unseen: ends what runs of a container though its engine says that it does not"
     shown = "\n".join(told if line is UNSEEN else line for line in lines)
     return Action.of(name, [f"export {ONE_THREAD}", *lines], timeout=timeout, undo=undo, shown=shown)
 
 
 def fence(cli: str, container_id: str, name: str, kept_name: str, *, paused: bool = False) -> Action:
-    """Stop an etcd gently, so that it flushes its commit; take its restart policy away; give it another name."""
+    """Disable etcd's restart policy, stop it gracefully so that it flushes its commit index, and rename it."""
     cli = quote(cli)
     cid = quote(container_id)
     return _minding(
@@ -243,8 +245,8 @@ def fence(cli: str, container_id: str, name: str, kept_name: str, *, paused: boo
         [
             f"{cli} update --restart=no {cid} >/dev/null",
             *([f"{cli} unpause {cid} >/dev/null"] if paused else []),
-            # one that is started again and again may have begun this very moment: before it listens for signals the first process
-            # of a container ignores SIGTERM, and its grace would pass in vain
+            # A crash-looping container may have just started. Its PID 1 ignores SIGTERM until it installs a handler,
+            # which would waste the grace period.
             f"said=$({cli} inspect -f '{{{{.RestartCount}}}} {{{{.State.Status}}}} {{{{.Name}}}}' {cid})",
             "set -- $said",
             f'[ "$1" = 0 ] || sleep {limits.DEAF:g} 2>/dev/null || sleep 1',
@@ -253,17 +255,17 @@ def fence(cli: str, container_id: str, name: str, kept_name: str, *, paused: boo
             f'[ "${{3#/}}" = {quote(kept_name)} ] || {cli} rename {cid} {quote(kept_name)}',
         ],
         timeout=limits.CONTAINER,
-        undo=f"{cli} rename {kept_name} {name}, its restart policy put back, started if it ran",
+        undo=f"{cli} rename {kept_name} {name}, restore its restart policy, and start it if it was running",
     )
 
 
 def refuse_running(cli: str, data: str, wal: str = "") -> list[str]:
-    """Lines that exit with STILL_RUNNING if a running container may write below `data`, or `wal` where one is given.
+    """Return lines that exit with STILL_RUNNING if a running container may write below `data` or `wal`.
 
-    That is one with a bind on `data`, on something below it, or on a directory above it; symbolic links are followed. A
-    bind above counts unless it is read-only or the container is known not to be an etcd: agents of many kinds have a bind
-    on the whole host. One may end while they are looked at, then they are listed again; where they cannot be looked at, that
-    counts, too.
+    That is a container with a bind mount on, below or above the directory, following symbolic links. A mount above it
+    does not count if it is read-only or the container is clearly not an etcd, because many agents mount the whole host.
+    If a container exits during the check, the list is read again. If the containers cannot be inspected, the lines
+    refuse.
     """
     cli = quote(cli)
     which = "is={{json .Path}} {{json .Args}} {{.Config.Image}} {{println .Name}}"
@@ -299,17 +301,17 @@ def refuse_running(cli: str, data: str, wal: str = "") -> list[str]:
 
 
 def unless_there(cli: str, name: str, making: Action) -> Action:
-    """Make a container only where none has that name."""
+    """Wrap an action so that it creates its container only if the name is free."""
     there = f"if {quote(cli)} inspect --type container {quote(name)} >/dev/null 2>&1; then exit 0; fi\n"
     script = making.command.script.replace("set -eu\n", f"set -eu\n{there}", 1)
     return replace(making, command=replace(making.command, script=script))
 
 
 def make_container(name: str, argv: Sequence[str], env_file: Sequence[str], shown: Sequence[str]) -> Action:
-    """Make a container from a complete `docker run`, or `create`, argv whose `--env-file` is /dev/stdin.
+    """Create a container from a complete `docker run` or `create` argv whose `--env-file` is /dev/stdin.
 
-    The environment comes through a pipe from the shell's own `printf`, never over a command line or a file.
-    `shown` is the argv for a person's eye, secrets masked.
+    The environment is piped from the shell's builtin `printf`, so it is never on a command line or in a file. `shown`
+    is the argv to display, with secrets masked.
     """
     command = " ".join(quote(word) for word in argv) + " >/dev/null"
     lines = " ".join(quote(line) for line in env_file)
@@ -321,13 +323,13 @@ def make_container(name: str, argv: Sequence[str], env_file: Sequence[str], show
 
 
 def save_image(cli: str, reference: str) -> Command:
-    """Write an image to standard output, as `load` reads it; a read, though a long one."""
+    """Write an image to standard output in the format of `load`. This is a read, though a long one."""
     cli = quote(cli)
     return Command("image-save", f"{cli} save {quote(reference)}\n", timeout=limits.IMAGE, most=bounds.IMAGE)
 
 
 def load_image(cli: str, reference: str, image_id: str) -> Action:
-    """Load an image from standard input and see that it can be named as the joiner's command names it."""
+    """Load an image from standard input, and make sure that `reference` resolves to it."""
     cli = quote(cli)
     tag = [
         f"{cli} inspect --type image {quote(reference)} >/dev/null 2>&1 || {cli} tag {quote(image_id)} {quote(reference)}"
@@ -360,32 +362,32 @@ def remove_container(cli: str, name: str, run_label: str, run: str) -> Action:
             f'{cli} rm "$its" >/dev/null',
         ],
         timeout=limits.CONTAINER,
-        undo="it was ours, and is made again when needed",
+        undo="the run created this container and can create it again",
     )
 
 
 def restart_container(cli: str, name: str) -> Action:
-    """Stop a container gently and start it again, as it is."""
+    """Restart a container gracefully, unchanged."""
     how = f"restart -t {limits.STOP_GRACE}"
     return _minding("restart", [UNSEEN, _started(quote(cli), quote(name), how)], timeout=limits.CONTAINER)
 
 
 def stop_container(cli: str, name: str) -> Action:
-    """Stop a container gently, so that etcd flushes its commit."""
+    """Stop a container gracefully, so that etcd flushes its commit index."""
     cli = quote(cli)
     return _minding("stop", _stopped(cli, quote(name)), timeout=limits.CONTAINER)
 
 
 def _named(cli: str, cid: str, name: str) -> list[str]:
-    """Lines that give a container that name, unless another one has it; `cli` and `cid` are quoted.
+    """Return lines that rename a container unless the name is taken. `cli` and `cid` are quoted.
 
-    $3 and $4 then say whether it is paused, and whether it is waiting to be started again.
+    Afterwards, $3 says whether it is paused and $4 whether it is waiting to restart.
     """
     template = quote("{{.Id}} {{.Name}} {{.State.Paused}} {{.State.Restarting}}")
     return [
-        # ids, names and `true` have no blanks; who has that name comes second, if anybody has
+        # No field contains blanks. The container that has the name, if any, is printed second.
         f"said=$({cli} inspect --type container -f {template} {cid} {quote(name)} 2>/dev/null) || true",
-        "set -- $said",  # where the container itself is gone, what comes next says so
+        "set -- $said",  # if the container is gone, the next command reports it
         f'for holder in ${{1:-}} ${{5:-}}; do [ "$holder" = {cid} ] || exit {NAME_TAKEN}; done',
         "called=${2:-}",
         f'[ "${{called#/}}" = {quote(name)} ] || {cli} rename {cid} {quote(name)}',
@@ -393,7 +395,7 @@ def _named(cli: str, cid: str, name: str) -> list[str]:
 
 
 def start_original(cli: str, container_id: str, name: str, restart_policy: str) -> Action:
-    """Start a node's own container as it was: its name, its restart policy, its unchanged command. A paused one is woken."""
+    """Start a node's original container with its name, restart policy and command. Unpause it if it is paused."""
     cli = quote(cli)
     cid = quote(container_id)
     return _minding(
@@ -402,17 +404,17 @@ def start_original(cli: str, container_id: str, name: str, restart_policy: str) 
             *_named(cli, cid, name),
             f"{cli} update --restart={quote(restart_policy)} {cid} >/dev/null",
             f'[ "$3" != true ] || {cli} unpause {cid} >/dev/null',
-            # one that crashed again and again waits up to a minute for its next try, and `start` leaves it waiting
+            # A crash-looping container backs off for up to a minute, and `start` does not end that wait.
             UNSEEN,
             f'if [ "$4" = true ]; then {cli} restart -t 30 {cid} >/dev/null; else {_started(cli, cid)}; fi',
         ],
         timeout=limits.START_REBUILT,
-        undo="it is stopped and set aside again",
+        undo="stop and rename the container again",
     )
 
 
 def give_name_back(cli: str, container_id: str, was: str, name: str) -> Action:
-    """Give a container, which may run, its own name, unless another one has it."""
+    """Give a container, which may be running, its original name unless the name is taken."""
     cid, cli = quote(container_id), quote(cli)
     return Action.of(
         "give-name-back",
@@ -424,7 +426,7 @@ def give_name_back(cli: str, container_id: str, was: str, name: str) -> Action:
 
 
 def start_existing(cli: str, name: str) -> Action:
-    """Start a container that stands stopped; nothing happens if it runs."""
+    """Start a stopped container. Do nothing if it is running."""
     cli = quote(cli)
     return _minding("start", [UNSEEN, _started(cli, quote(name))], timeout=limits.CONTAINER)
 
@@ -451,7 +453,7 @@ def put_container_back(cli: str, container_id: str, name: str, restart_policy: s
 
 
 def remove_kept_container(cli: str, container_id: str, kept_name: str) -> Action:
-    """Remove a container that a run set aside, if it still has that name and does not run."""
+    """Remove a backup container if it still has its backup name and is not running."""
     cli = quote(cli)
     cid = quote(container_id)
     template = quote("{{.Name}} {{.State.Running}}")
@@ -463,5 +465,5 @@ def remove_kept_container(cli: str, container_id: str, kept_name: str) -> Action
             f'[ "${{said#/}}" = {quote(f"{kept_name} false")} ] || exit {STILL_RUNNING}',
             f"{cli} rm {cid} >/dev/null",
         ],
-        undo="it cannot be taken back",
+        undo="cannot be undone",
     )

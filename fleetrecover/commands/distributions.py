@@ -1,4 +1,4 @@
-"""PURE: the files of a k3s or RKE2 server around its etcd data: configuration, certificates, credentials and token."""
+"""The files of a k3s or RKE2 server around its etcd data: configuration, certificates, credentials and token."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ MOST_BYTES, MOST_FILES = 65_536, 32
 BOOTSTRAP = "token cred tls"
 """What a server generates when it bootstraps a cluster. `tls` is removed last: a rerun recognizes such a server by its CA."""
 KEPT = "server-files"
-"""Where a run keeps them, in its directory."""
+"""The name of their backup in the run's directory."""
 
 
 def configuration(path: str) -> Probe[tuple[tuple[str, bytes], ...]]:
-    """The configuration file and its drop-ins as (path, content), in the order in which the server reads them.
+    """Read the configuration file and its drop-ins as (path, content), in the order in which the server reads them.
 
-    They hold tokens, so `reading.DATA` lists this probe: its output is never quoted.
+    They hold tokens, so `reading.DATA` lists this probe and its output is never quoted.
     """
     script = f"""export LC_ALL=C
 n=0
@@ -61,7 +61,7 @@ class ServerFiles:
 
 
 def server_files(server: str) -> Probe[ServerFiles]:
-    """Look into the directory `server`. No secret is read."""
+    """Check which files exist in the directory `server`. No secret is read."""
     script = f"""s={quote(server)}
 [ ! -s "$s/{ETCD}/config" ] || echo config
 [ ! -s "$s/token" ] || echo token
@@ -120,7 +120,7 @@ def restore_bootstrap(quiet: Quiet, paths: RunPaths, data: str, server: str) -> 
 
 
 def _copy(target: str) -> list[str]:
-    """Lines that copy the bootstrap files of the current directory into a new one, completely or not at all."""
+    """Return lines that atomically copy the bootstrap files of the current directory into a new directory."""
     return [
         f"  rm -rf -- {target}.new; mkdir {target}.new",
         f"  for f in {BOOTSTRAP}; do",

@@ -1,8 +1,8 @@
-"""PURE: how a member that has just started is told to stand for election now, and not when its timer says so.
+"""Make a member that has just started campaign immediately, without waiting for its election timer.
 
-After a start etcd waits for up to ten heartbeats more than it needs to hear of a leader: with RKE's timeouts 1 to 5 s, and up to
-10 s where there are but two members. Where it is known that there is none that is time lost. Nothing depends on it: whoever
-does not hear this, or hears it too early, stands for election by itself. See docs/how-it-works.md.
+After a start, etcd waits up to ten heartbeats longer than it needs to hear from a leader: 1 to 5 s with RKE's timeouts,
+and up to 10 s with only two members. That time is wasted if there is known to be no leader. This is only an
+optimization: a member that misses the message, or gets it too early, campaigns by itself. See docs/how-it-works.md.
 """
 
 from __future__ import annotations
@@ -18,17 +18,17 @@ from fleetrecover.commands.shell import printf, quote
 from fleetrecover.etcd.messages import ANY_TERM, timeout_now
 
 TRIES = 60
-"""So many looks, 50 ms apart, are taken for its connections to the others."""
+"""How often the member's peer connections are checked, 50 ms apart."""
 CALLED = "called"
-"""What the script says where the member was told."""
+"""The script's output if the message was sent."""
 
 
 @dataclass(frozen=True)
 class ElectionCandidate:
-    """A member that is to stand for election. `url` is where it hears the others, who listen on `ports`.
+    """A member that should campaign. `url` is its peer URL, and its peers listen on `ports`.
 
-    It needs so many `votes` beside its own; where it needs none, it is enough that it listens on one of the `ports` itself.
-    `sender` is the id of a member that was not removed. The files are the member's own for its peers.
+    It needs `votes` votes besides its own. If that is 0, it only has to listen on one of the `ports` itself. `sender`
+    is the id of a member that was not removed. `files` are the member's peer TLS files.
     """
 
     url: str
@@ -42,7 +42,7 @@ class ElectionCandidate:
 
 
 def request(candidate: ElectionCandidate) -> bytes:
-    """What is sent to the member's own peer port (etcd's server/etcdserver/api/rafthttp/http.go)."""
+    """Return the HTTP request for the member's peer port (etcd's server/etcdserver/api/rafthttp/http.go)."""
     body = timeout_now(candidate.member_id, candidate.sender, candidate.term)
     lines = [
         "POST /raft HTTP/1.1",
@@ -59,16 +59,16 @@ def request(candidate: ElectionCandidate) -> bytes:
 
 
 def call(candidate: ElectionCandidate) -> Action:
-    """Wait until the member is connected to as many others as it needs, and have it stand for election."""
+    """Wait until the member is connected to enough peers, then make it campaign."""
     ports = "|".join(f"{port:04X}" for port in sorted(candidate.ports))
-    # a line for each socket: its own end in the second column, the other in the third, then 01 for established, 0A for listening
+    # One line per socket: local address in column 2, remote in column 3, then 01 for established or 0A for listening.
     state, end = ("01", "$3") if candidate.votes else ("0A", "$2")
     count = f"awk '$4 == \"{state}\" && {end} ~ /:({ports})$/ && !seen[$3]++ {{ n++ }} END {{ print n + 0 }}'"
     late = "it does not hear the others yet" if candidate.votes else "it does not listen yet"
     connected = f"cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | {count}"
     shows = candidate.files
     files = f"-cert {quote(shows.cert)} -key {quote(shows.key)} -CAfile {quote(shows.ca)} -verify_return_error"
-    # it ends with its input, and may else wait for seconds until the server closes
+    # Exit at the end of the input. Otherwise openssl may wait seconds for the server to close.
     sent = f"openssl s_client -quiet -no_ign_eof -connect {quote(urlsplit(candidate.url).netloc)} {files} 2>/dev/null"
     lines = [
         'command -v openssl >/dev/null || { echo "there is no openssl"; exit 0; }',
@@ -79,7 +79,7 @@ def call(candidate: ElectionCandidate) -> Action:
         "done",
         f"said=$({{ {printf(request(candidate))}; sleep 0.1 2>/dev/null || sleep 1; }} | {sent}) ||",
         '  { echo "it takes no message"; exit 0; }',
-        # on a busy host the answer comes after that moment, and etcd has read the message all the same
+        # On a busy host the response comes too late, but etcd has still read the message.
         f'case $said in "" | "HTTP/1.1 204 "*) echo {CALLED} ;; *) printf "%s\\n" "$said" | head -n 1 ;; esac',
     ]
     shown = f"a member's message to {candidate.url}: stand for election now"

@@ -1,22 +1,22 @@
-"""PURE: what a script of ours finds in its environment: how it came to the rights that it has (see `login_shell`)."""
+"""Environment variables that tell a script how it got its permissions (see `login_shell`)."""
 
 from __future__ import annotations
 
 LOGIN = "FLEETRECOVER_LOGIN"
-"""Of root's, through the container engine: the process of the ssh session that the script belongs to."""
+"""In a root shell started through the container runtime: the PID of the script's SSH session."""
 THROUGH = "FLEETRECOVER_THROUGH"
-"""The same: the engine's command."""
+"""In a root shell started through the container runtime: the runtime's CLI."""
 NO_ENGINE = "FLEETRECOVER_NO_ENGINE"
-"""Of a login that is not root: what keeps it from being root through the engine, for a person."""
+"""In a non-root shell: the reason why the runtime cannot provide root, as a message."""
 
 HELPER_LABEL = "fleetrecover.helper"
-"""Of a container that only lends us its rights while a script runs: never an etcd, whatever image it has."""
+"""Labels a container that only provides root while a script runs. It is never an etcd, whatever its image."""
 
 ONE_THREAD = "GOMAXPROCS=1"
-"""For a program in Go that asks one thing and ends, as docker and etcdctl do: a fifth of its time goes into threads otherwise."""
+"""Saves short-lived Go programs such as docker and etcdctl the fifth of their time that goes into starting threads."""
 
 WHO = f"""\
 printf 'who=%s (uid %s)\\n' "$(id -un 2>/dev/null)" "$(id -u)"
 echo "no-engine=${{{NO_ENGINE}:-}}"
 """
-"""Lines that say as whom a script looks, as `who=` and `no-engine=`."""
+"""Lines that print the script's user as `who=`, and NO_ENGINE as `no-engine=`."""

@@ -1,9 +1,9 @@
-"""PURE: every question to a running etcd, and every change of its membership, spelled once.
+"""Queries to a running etcd, and membership changes.
 
-All of them go through `etcdctl` inside the node's own container (`CLI exec`): no shell is needed in the image, and no port
-has to be reachable from the bastion. Endpoint and TLS files are given as ETCDCTL_* variables, not as options: RKE's
-containers have those variables, and etcdctl 3.4 and later dies of one that an option shadows, even of an empty one
-(pkg/flags/flag.go, "conflicting environment variable").
+All run `etcdctl` inside the node's own container (`CLI exec`), so the image needs no shell and no port has to be
+reachable from the bastion. The endpoint and TLS files are passed as ETCDCTL_* variables, not as flags. RKE's containers
+set those variables, and etcdctl 3.4 and later fails if a flag shadows one, even an empty one (pkg/flags/flag.go,
+"conflicting environment variable").
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from fleetrecover.etcd.membership import Member, hex_id
 from fleetrecover.model import Command, Result
 
 UNHEALTHY = "unhealthy cluster"
-"""What etcd says to a change of membership until all members have been connected for 5 s."""
+"""etcd's response to a membership change until all members have been connected for 5 s."""
 
 PASSING = (
     UNHEALTHY,
@@ -33,10 +33,10 @@ PASSING = (
     "no leader",
     "context deadline exceeded",
 )
-"""What etcd says where the same question a little later is answered well (etcdserver/errors.go, 3.3 to 3.5)."""
+"""Transient errors, after which a retry can succeed (etcdserver/errors.go, 3.3 to 3.5)."""
 
 NOT_IN_SYNC = "in sync with leader"
-"""What `member promote` says of a learner that has not caught up yet."""
+"""The error of `member promote` for a learner that has not caught up yet."""
 
 REFUSED = (
     UNHEALTHY,
@@ -44,10 +44,10 @@ REFUSED = (
     "too many learner members",
     NOT_IN_SYNC,
 )
-"""What it says where a change of membership was looked at and surely not done."""
+"""Errors which mean that a membership change was definitely not applied."""
 
 SHADOWED = "shadowed by corresponding command-line flag"
-"""What `endpoint health` of etcdctl 3.6.0 ends with wherever an ETCDCTL_* variable is set (etcd-io/etcd#20118)."""
+"""The error of `endpoint health` in etcdctl 3.6.0 if any ETCDCTL_* variable is set (etcd-io/etcd#20118)."""
 
 LOGIN = "_etcd_login"
 """The shell variable that holds `USER:PASSWORD`. The transport defines it (remote/etcd_login.py), and it is not exported."""
@@ -58,7 +58,7 @@ DENIED = ("permission denied", "user name is empty", "user not found")
 WRONG_PASSWORD = "authentication failed, invalid user ID or password"
 
 LEADERLESS = 3
-"""Exit code of `endpoint-status` where the member answers, and has no leader."""
+"""Exit code of `endpoint-status` if the member responds but has no leader."""
 
 
 ALARMED = "Active Alarm(s)"
@@ -105,10 +105,10 @@ printf '[{{"HashKV":{{"header":{{"revision":%s}},"hash":%s,"compact_revision":{a
 
 
 def insisting(command: Command, *, passing: Sequence[str] = (), unless: str = "") -> Command:
-    """The same, tried again and again on the node for limits.INSIST seconds, until it ends well: no round trip for each try.
+    """Return a command that retries on the node for limits.INSIST seconds, which saves a round trip per attempt.
 
-    With `passing` only while it says one of these; `unless` is what makes another try useless. What the last try has said is
-    told, and its output where it ended well.
+    With `passing`, only those errors are retried. The error `unless` ends the retries. The command prints the last
+    attempt's stderr, and its stdout if it succeeded.
     """
     ends = [f"*{quote(unless)}*) break ;;"] if unless else []
     if passing:
@@ -136,10 +136,10 @@ def insisting(command: Command, *, passing: Sequence[str] = (), unless: str = ""
 
 
 def _let_in(endpoint: str) -> str:
-    """A command that fails where callers of a port of this host wait to be let in, and nobody was (proc(5)).
+    """Return a command that fails if a local port has pending connections and has accepted none (proc(5)).
 
-    Who waits stands in the queue of the listening socket; a connection that was let in has an inode. A port that is another
-    network's is not there: nobody waits then.
+    Pending connections are in the listening socket's queue, and an accepted connection has an inode. A port in another
+    network namespace is not listed, so the command succeeds.
     """
     port = re.search(r":(\d{1,5})/?$", endpoint)
     local = f":{int(port[1]) if port else 2379:04X}"
@@ -150,7 +150,7 @@ def _let_in(endpoint: str) -> str:
 
 
 class Executor(Protocol):
-    """Runs a program where an instance of etcd runs: in its network, with its files."""
+    """Runs a program with the network and files of an etcd instance."""
 
     @property
     def has_login(self) -> bool:
@@ -158,19 +158,19 @@ class Executor(Protocol):
         ...
 
     def exec(self, name: str, environment: Sequence[tuple[str, str | None]], words: Sequence[str]) -> tuple[str, ...]:
-        """The words that do."""
+        """Return the argv that runs `words` there."""
         ...
 
     def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> str:
-        """A script that does the same, for what only asks."""
+        """Return an equivalent script for read-only queries."""
         ...
 
 
 @dataclass(frozen=True)
 class Etcdctl:
-    """How to reach one node's etcd: where which instance runs (`container`), at which endpoint, with which TLS files.
+    """How to reach one node's etcd: its instance (`container`), endpoint and TLS files.
 
-    `tls` are the files as that one sees them: CA, certificate and key; empty for plain HTTP.
+    `tls` has the CA, certificate and key paths as the instance sees them. It is empty for plain HTTP.
     """
 
     via: Executor
@@ -191,7 +191,7 @@ class Etcdctl:
 
     @property
     def environment(self) -> list[tuple[str, str]]:
-        """What etcdctl is told by its variables."""
+        """The ETCDCTL_* variables."""
         files = self.tls or ("", "", "")
         return [
             ("ETCDCTL_API", "3"),
@@ -280,22 +280,22 @@ class Etcdctl:
         return Probe(insisting(asked, unless=ALARMED) if insist else asked, _says_healthy)
 
     def members(self) -> Probe[tuple[Member, ...]]:
-        """The member list, linearizable from 3.5 on."""
+        """Read the member list, which is linearizable from 3.5 on."""
         return Probe(
             self.question("member-list", ["member", "list"]), lambda r: answers.parse_member_list(r.text).members
         )
 
     def alarms(self) -> Probe[tuple[str, ...]]:
-        """Alarms that are raised, as `NOSPACE 8e9e05c52164694d`."""
+        """Read the active alarms, as `NOSPACE 8e9e05c52164694d`."""
         return Probe(
             self.question("alarm-list", ["alarm", "list"]),
             lambda r: tuple(f"{alarm.kind} {hex_id(alarm.member_id)}" for alarm in answers.parse_alarm_list(r.text)),
         )
 
     def hashkv(self, revision: int) -> Probe[answers.HashKV]:
-        """The content hash at a revision (0: the present one). Large databases take long.
+        """Read the content hash at a revision (0: the current one). This is slow on large databases.
 
-        Where etcdctl or etcd has no `endpoint hashkv` (3.2), the answer is that of `hash_keys`.
+        If etcdctl or etcd has no `endpoint hashkv` (3.2), fall back to `hash_keys`.
         """
         asked = self.question("hashkv", ["endpoint", "hashkv", f"--rev={revision}"], timeout=limits.HASH)
         script = (  # where it fails, its standard output (3.2's usage text) is kept with its errors
@@ -321,7 +321,7 @@ class Etcdctl:
         return Probe(command, lambda r: answers.parse_endpoint_hashkv(r.text)[0])
 
     def key_count(self) -> Probe[int]:
-        """How many keys there are, which etcd counts whatever the limit is; linearizable."""
+        """Count the keys with a linearizable read. etcd counts all of them regardless of the limit."""
         words = ["get", "", "--prefix", "--limit=1", "--keys-only"]
         return Probe(self.question("key-count", words, timeout=limits.COUNT), lambda r: answers.parse_count(r.text))
 
@@ -357,15 +357,15 @@ class Etcdctl:
         """Remove a member."""
         return Action(
             self.change("member-remove", ["member", "remove", hex_id(member_id)], json=False),
-            undo="it is added anew, as a new member",
+            undo="add it again, as a new member",
         )
 
     def update(self, member_id: int, peer_urls: Sequence[str]) -> Action:
-        """Give a member other peer URLs; etcd refuses one that another member has."""
+        """Change a member's peer URLs. etcd refuses a URL that another member has."""
         words = ["member", "update", hex_id(member_id), f"--peer-urls={','.join(peer_urls)}"]
         return Action(
             self.change("member-update", words, json=False),
-            undo="member update with the URLs of before",
+            undo="member update with the previous URLs",
         )
 
     def promote(self, member_id: int) -> Action:
@@ -377,7 +377,7 @@ class Etcdctl:
 
 
 def settings(endpoint: str, tls: Sequence[str]) -> list[str]:
-    """The variables with which a person has etcdctl reach an etcd, as sh takes them: KEY=VALUE.
+    """Return the KEY=VALUE shell words that an operator needs to point etcdctl at an etcd.
 
     >>> settings("http://127.0.0.1:2379", ())
     ['ETCDCTL_API=3', 'ETCDCTL_ENDPOINTS=http://127.0.0.1:2379']
@@ -387,7 +387,7 @@ def settings(endpoint: str, tls: Sequence[str]) -> list[str]:
 
 
 def _argv(words: Sequence[str], timeout: float, *, json: bool, login: bool = False) -> tuple[str, ...]:
-    """etcdctl and its words, with limits of its own."""
+    """Return etcdctl's argv with its timeouts."""
     told = ("-w", "json") if json else ()
     dial = limits.ETCD_LOGIN if login else min(limits.DIAL, timeout)  # etcdctl logs in as part of dialling
     return ("etcdctl", f"--dial-timeout={dial}s", f"--command-timeout={timeout}s", *words, *told)

@@ -1,4 +1,4 @@
-"""PURE: reads that tell how sound a node is: when it last wrote, what its certificates say, whom it can reach."""
+"""Reads of a node's condition: its last writes, its certificates, and the peers that it can reach."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ MAX_CERTIFICATE = 65536
 
 
 def signs(member: str, wal: str = "") -> Probe[tuple[LastWrite, ...]]:
-    """When the files below a `member` directory were last written; `wal` is the WAL's own directory, if it has one."""
+    """Read the modification times of the files in a `member` directory. `wal` is its separate WAL directory, if any."""
     segments = f"{quote(wal)}/*.wal" if wal else "wal/*.wal"
     script = (
         f"cd {quote(member)} 2>/dev/null || exit 0\n"
@@ -38,9 +38,9 @@ def signs(member: str, wal: str = "") -> Probe[tuple[LastWrite, ...]]:
 
 
 def kept_files(member: str, wal_link: str = "") -> Probe[tuple[WalFile, ...] | None]:
-    """The files of a `member` directory that a run keeps; None where there is no such directory.
+    """List the files of a backed-up `member` directory, or None if it does not exist.
 
-    `wal_link` is the link that says where its WAL lies, if that has a directory of its own.
+    `wal_link` is the link to its separate WAL directory, if any.
     """
     link = quote(wal_link)
     script = (
@@ -63,9 +63,9 @@ def kept_files(member: str, wal_link: str = "") -> Probe[tuple[WalFile, ...] | N
 
 
 def made(member: str, wal: str = "") -> Probe[float | None]:
-    """When the WAL of a `member` directory, or `wal`, was begun, in seconds by the node's clock; None where that cannot be told.
+    """Read the creation time of the WAL directory, in epoch seconds by the node's clock, or None if unknown.
 
-    A move keeps it, a copy does not.
+    A move preserves it, a copy does not.
     """
     script = f"stat -c %W {quote(wal or member + '/wal')} 2>/dev/null\n"
 
@@ -87,10 +87,9 @@ class CertificateFiles:
 
 @dataclass(frozen=True)
 class CertificateBytes:
-    """What came of CertificateFiles. `key_digest` is the SHA-256 of the key's public half (DER), None if not known.
+    """The contents of CertificateFiles. `key_digest` is the SHA-256 of the public key (DER), or None if unknown.
 
-    `states` says of each of the three files (certificate, key, CA) how it lies on the node: one word of `FILE_STATES`.
-    The private key itself never leaves the node.
+    `states` has one of `FILE_STATES` each for the certificate, key and CA. The private key never leaves the node.
     """
 
     files: CertificateFiles
@@ -101,8 +100,9 @@ class CertificateBytes:
 
 
 FILE_STATES = ("", "there", "missing", "empty", "directory", "foreign", "dangling", "hidden")
-"""How a file lies: not named, with something in it, not there, without any content, a directory in its place, without
-anything in PEM of the kind that it should hold, a link that leads nowhere on the host, not for our eyes."""
+"""A file is: not configured, present, missing, empty, a directory, without PEM of the expected kind, a dangling link,
+or unreadable.
+"""
 
 _STATE = r"""state() {
   if [ -z "$1" ]; then echo
@@ -124,11 +124,11 @@ _KEY = (
     "k=${{k%% *}}\n"
     "case $k in e3b0c442*|'') k= ;; esac\n"
 )
-"""The digest of nothing stands for a key that could not be read."""
+"""The digest of empty input means that the key could not be read."""
 
 
 def certificates(wanted: Sequence[CertificateFiles]) -> Probe[tuple[CertificateBytes, ...]]:
-    """The public files as they are, of each private key only a digest of its public half, and how each file lies there."""
+    """Read the certificates, a digest of each key's public half, and the state of each file."""
     lines = [_STATE] if wanted else []
     for files in wanted:
         lines.append("k=\n" + (_KEY.format(quote(files.key)) if files.key else ""))
@@ -162,9 +162,10 @@ def _plain(text: str) -> bytes:
 
 
 def ports(targets: Sequence[tuple[str, str, int]]) -> Probe[tuple[PeerPort, ...]]:
-    """Whether the node reaches these (name, address, port) over TCP: open, refused, silent, or not known.
+    """Test TCP connections from the node to each (name, address, port): open, refused, silent or unknown.
 
-    bash's /dev/tcp does it where there is bash, else nc; nothing is sent. All at once: in a partition each takes its time.
+    This uses bash's /dev/tcp, or else nc, and sends nothing. All run in parallel, because in a partition each times
+    out.
     """
     timed = f"timeout {limits.PORT}"
     lines = [

@@ -1,4 +1,4 @@
-"""PURE: what a container engine's `inspect` gives, and `containers.json` of a run's directory, which has that shape."""
+"""Parse the output of a container runtime's `inspect`, and a run's `containers.json`, which has the same shape."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from fleetrecover.util.parsing import load_json
 
 
 def inspected(text: str, source: str) -> tuple[Mapping[str, Any], ...]:
-    """Documents of `inspect`, of containers or images; their parts are of the kinds that they must be. Raises FormatError."""
+    """Parse `inspect` documents of containers or images and check their field types. Raises FormatError."""
     value = load_json(text, source)
     if not isinstance(value, list) or not all(isinstance(each, dict) for each in value):
         raise FormatError("not a JSON list of objects", source=source)
@@ -42,5 +42,5 @@ def restart_policy(inspect: Mapping[str, Any]) -> str:
 
 
 def is_up(state: Mapping[str, Any]) -> bool:
-    """Whether a container with that `State` runs, or does so by itself in a moment."""
+    """Return whether a container with that `State` is running, paused or about to restart."""
     return str(state.get("Status", "")) in ("running", "restarting", "paused")

@@ -1,18 +1,18 @@
-"""PURE: the `sh` that scripts are fed to: the login's own, the one of `sudo -n`, or root's through the container engine.
+"""The `sh` that runs scripts: the login user's, that of `sudo -n`, or root's through the container runtime.
 
-Who may talk to docker's socket is root already: he may start a container that has the host's file system. So a login of the
-docker group without sudo becomes root by one short-lived container for each conversation:
+Access to Docker's socket is equivalent to root, because it allows mounting the host's filesystem. A user in the docker
+group without sudo therefore becomes root through one short-lived container per conversation:
 
-- The image only has to be there. Its own files are covered by the host's /usr, /lib and so on, read-only, so that the
-  host's `nsenter` runs in any image, also in etcd's, which has no shell. Nothing is pulled.
-- `nsenter -t 1 -m` enters the host's own mounts (process numbers, network and name are the host's by `--pid host` …), so a
-  script sees and does what it would see and do with sudo; a bind of / would hide what is mounted later.
-- Capabilities by name, and not `--privileged`: it needs no devices, and asks the kernel for no more than it uses.
-- Standard input and outputs are those of the ssh session itself, opened anew through /proc/PID/fd of the engine's client.
-  Nothing of a script or its output passes through the engine or its logs, and a session that is cut is noticed as ever: the
-  next separator cannot be written. That these are the same pipes proves that the engine is this host's, and not another's.
-- The container has our label and a name of its own, and is removed when the script ends (`--rm`). When the engine is
-  stopped, it ends the container and so our script, as if the connection had been cut.
+- Any local image works, and nothing is pulled. The host's /usr, /lib and so on are mounted read-only over it, so the
+  host's `nsenter` runs even in etcd's image, which has no shell.
+- `nsenter -t 1 -m` enters the host's mount namespace, and `--pid host` and similar flags share the others, so a script
+  behaves as under sudo. A bind mount of / would hide later mounts.
+- Capabilities are named instead of using `--privileged`, because no devices are needed.
+- stdin, stdout and stderr are the SSH session's pipes, reopened through /proc/PID/fd of the runtime's client. No script
+  or output passes through the runtime or its logs, and a dropped session is noticed as usual: the next separator cannot
+  be written. That the pipes are the same proves that the runtime is on this host.
+- The container has the helper label and a unique name, and is removed when the script exits (`--rm`). Stopping the
+  runtime kills the script, like a dropped connection.
 """
 
 from __future__ import annotations
@@ -30,16 +30,16 @@ from fleetrecover.model import Command, Result
 
 _DIRECTORIES = "/bin /sbin /usr /lib /lib32 /lib64 /libx32"
 _CAPABILITIES = ("SYS_ADMIN", "SYS_PTRACE", "DAC_READ_SEARCH", "LINUX_IMMUTABLE", "SYS_NICE")
-"""Beside the engine's default ones (CHOWN, DAC_OVERRIDE, FOWNER, KILL, SYS_CHROOT …): to enter the host's mounts, read
-everything, see all processes, keep files' attributes, and be nice.
+"""Added to the runtime's defaults (CHOWN, DAC_OVERRIDE, FOWNER, KILL, SYS_CHROOT …) to enter the host's mounts, see all
+processes, read all files, preserve file attributes and set priorities.
 """
 
 
 @dataclass(frozen=True)
 class LoginShell:
-    """`words` are for the login's own shell, quoted already; `by` is "" (nobody: as the login is), "sudo" or the engine.
+    """How to start a shell. `words` are already quoted for the login shell. `by` is "", "sudo" or the runtime's CLI.
 
-    `patience`: for how many seconds more than a plain `sh` it may take to start.
+    `patience` is how many seconds longer than a plain `sh` it may take to start.
     """
 
     words: tuple[str, ...]
@@ -48,12 +48,12 @@ class LoginShell:
 
     @property
     def sudo(self) -> bool:
-        """Whether it is sudo's."""
+        """Whether the shell runs under sudo."""
         return self.by == SUDO.by
 
     @property
     def engine(self) -> str:
-        """The command of the engine that gives it; empty where none does."""
+        """The CLI of the container runtime that provides the shell, or empty."""
         return "" if self.sudo else self.by
 
 
@@ -63,13 +63,13 @@ SUDO = LoginShell(("sudo", "-n", "sh"), "sudo")
 
 @dataclass(frozen=True)
 class RootAccess:
-    """What a host has to become root with through its engine: `problem` says in words what is missing, else ""."""
+    """What a host offers for becoming root through its container runtime. `problem` says what is missing, if anything."""
 
     root: bool = False
     image: str = ""
     nsenter: str = ""
     problem: str = ""
-    passing: bool = False  # the engine does not answer now, and may do so later
+    passing: bool = False  # the runtime is not responding, but may later
 
 
 # One line without single quotes, `!` and backslashes: the login's shell may be of any kind.
@@ -93,24 +93,24 @@ _INNER = (
 
 
 def through_engine(cli: str, offer: RootAccess) -> LoginShell:
-    """Root's `sh` in a container of the engine that `cli` talks to, with what the host has offered."""
+    """Return a root shell in a container of the runtime `cli`, using the offered image and nsenter."""
     words = ("sh", "-c", quote(_OUTER), "sh", *map(quote, (cli, offer.nsenter, offer.image, _INNER)))
     return LoginShell(words, cli, limits.ENGINE_SHELL)
 
 
 def not_enough(cli: str, why: str) -> str:
-    """What to say where the engine's container did not give root."""
+    """Return the message for a helper container that did not provide root."""
     return _NOT_ENOUGH.format(cli=cli) + why
 
 
 def without_root(why: str) -> LoginShell:
-    """The login's own `sh`, which can say what keeps it from being root through the engine."""
+    """Return the login user's shell, with the reason why the runtime cannot provide root in its environment."""
     word = " ".join(re.sub(r"[^A-Za-z0-9.,:;/()=_-]+", " ", why).split())[:300]
     return LoginShell(("env", quote(f"{NO_ENGINE}={word}"), "sh"))
 
 
 def is_root() -> Probe[bool]:
-    """Whether a script can read what only root can, of the first process of the host."""
+    """Check for real root access by reading the mount namespace of the host's PID 1."""
     script = "[ $(id -u) = 0 ] && readlink /proc/1/ns/mnt >/dev/null && echo root=1\n"
     command = Command("is-root", script, timeout=limits.PEEK, ok_codes=(0, 1))
     return Probe(command, lambda result: result.text == "root=1\n")
@@ -135,17 +135,17 @@ echo problem=image
 """
 _NOT_ENOUGH = "being in the group of `{cli}` is not enough there: "
 _PROBLEMS = {
-    "engine": "with the rights to use `{cli}` it needs no more, but that does not answer there",
-    "denied": "a login that may use `{cli}` (the docker group: log in anew) needs no more",
+    "engine": "access to `{cli}` would be enough, but it is not responding there",
+    "denied": "access to `{cli}` would be enough (join the docker group and log in again)",
     "nsenter": _NOT_ENOUGH + "the host has no `nsenter`",
     "image": _NOT_ENOUGH + "`{cli}` has no image",
 }
 
 
 def engine_offer(cli: str) -> Probe[RootAccess]:
-    """Whether the login is root already, and else what there is to become root with through the engine.
+    """Check whether the login is root, or else what is available for becoming root through the container runtime.
 
-    Containers of ours that never started, since their client was killed at that moment, are removed after an hour.
+    Also removes helper containers older than an hour that never started because their client was killed.
     """
     script = _OFFER.replace("@CLI@", quote(cli)).replace("@LABEL@", HELPER_LABEL)
 

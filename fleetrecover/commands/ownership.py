@@ -1,7 +1,7 @@
-"""PURE: script lines that give files to etcd's user, in numbers, and read the result back.
+"""Script lines that give files to etcd's user by numeric id, and verify the result.
 
-busybox's chown and chmod have no `--reference`, so owners and modes are read with `stat`. chown runs only where the owner
-differs, because a filesystem may refuse it even when nothing would change.
+busybox's chown and chmod have no `--reference`, so owners and modes are read with `stat`. chown runs only where the
+owner differs, because a filesystem may refuse it even when nothing would change.
 """
 
 from __future__ import annotations

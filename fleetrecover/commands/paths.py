@@ -1,4 +1,4 @@
-"""Where a run keeps its things on a node. The one place that knows; see docs/reference.md."""
+"""The paths of a run's files on a node. See docs/reference.md."""
 
 from __future__ import annotations
 
@@ -38,22 +38,22 @@ class RunPaths:
 
     @classmethod
     def of(cls, data: DataDir | None, run: str) -> RunPaths:
-        """The paths of that run on the node with that data directory."""
+        """Return the paths of `run` on the node with that data directory."""
         if data is None:
             return cls(DEFAULT_DATA + ".fleetrecover", run)
         return cls(data.keep_root, run, data.wal)
 
     @property
     def wal_keep_root(self) -> str:
-        """Where runs keep WALs, where etcd has a WAL directory of its own."""
+        """The backup directory for WALs, if etcd has a separate WAL directory."""
         return f"{self.wal}.fleetrecover"
 
     def wal_at(self, part: str) -> str:
-        """Where the WAL of a part that was moved whole lies."""
+        """Return the path of the separate WAL of a moved part."""
         return posixpath.join(self.wal_keep_root, self.run, part)
 
     def wal_link(self, part: str) -> str:
-        """The link that says where the WAL of that part lies. It leads nowhere where there is none."""
+        """Return the path of the link to that part's WAL. It dangles if the part has no WAL."""
         return self.at(f"wal-of-{part}")
 
     @property
@@ -62,7 +62,7 @@ class RunPaths:
         return posixpath.join(self.keep_root, self.run)
 
     def at(self, name: str) -> str:
-        """The path of one of its parts."""
+        """Return the path of an entry in the run's directory."""
         return posixpath.join(self.root, name)
 
     @property
@@ -72,33 +72,33 @@ class RunPaths:
 
     @property
     def containers(self) -> str:
-        """What `inspect` said of the node's etcd containers before anything was done."""
+        """The saved `inspect` output of the node's etcd containers from before the run."""
         return self.at("containers.json")
 
     @property
     def proof(self) -> str:
-        """What the quarantined reset answered."""
+        """The state that the reset copy reported in its isolated container."""
         return self.at("proof.json")
 
     @property
     def hold(self) -> str:
-        """The directory that says who holds this node, for all runs."""
+        """The node's lock directory, shared by all runs."""
         return posixpath.join(self.keep_root, "hold")
 
     @property
     def token(self) -> str:
-        """The file with the token of the run that holds this node."""
+        """The file with the token of the run that has the lock."""
         return posixpath.join(self.hold, "token")
 
     @property
     def no_data(self) -> str:
-        """A mark: the node had no data when the run began."""
+        """A marker that the node had no data when the run began."""
         return self.at("no-data")
 
     def kept_name(self, container: str) -> str:
-        """The name under which this run sets a container aside."""
+        """Return the name that this run gives to a backup container."""
         return f"{container}{KEPT_INFIX}{self.run}"
 
     def quarantine_name(self, container: str) -> str:
-        """The name of this run's quarantined container."""
+        """Return the name of this run's isolated container."""
         return f"{container}-quarantine-{self.run}"

@@ -1,17 +1,17 @@
-"""PURE: static pods: every look at a manifest and at what the kubelet runs of it, and every change, spelled once.
+"""Reads and writes of static pods: their manifests, and the containers that the kubelet runs for them.
 
-A manifest in the kubelet's directory is an etcd that starts by itself; one that is set aside lies in the directory beside it,
-whose name ends in `.fleetrecover`, never in the kubelet's own. There lies, too, the manifest of each etcd that we run ourselves
-for a while: a copy in quarantine, one that joins. That one's log lies beside it.
+A manifest in the kubelet's directory is an etcd that starts by itself. A fenced manifest is stored in a sibling
+directory whose name ends in `.fleetrecover`, never in the kubelet's own. That directory also has the manifest and log
+of each temporary etcd that fleetrecover runs: an isolated copy or a joining member.
 
-What the kubelet runs, and what we run, is containerd's, asked by `ctr`; or the kubelet's is CRI-O's, asked by `crictl`, and ours
-is run by podman, which has CRI-O's images: CRI gives no pod a network of its own that only the loopback is in. Which of the two
-it is, each script finds out on its node.
+With containerd, all containers are managed through `ctr`. With CRI-O, the kubelet's are queried through `crictl`, and
+temporary ones are run by Podman, which shares CRI-O's images, because CRI cannot give a pod a loopback-only network.
+Each script detects the runtime on its node.
 
-The kubelet ends a pod whose manifest has gone, but not one that has not reached the apiserver since it started, which is how it
-is where quorum was lost: it goes on with the pod, and starts it again when it is killed. So where the pod has not gone soon,
-the kubelet is stopped (its pods run on), etcd is ended gently, and the kubelet, which has forgotten it now, is started again. The
-file KUBELET says that it is to be, to whoever comes after an interruption between the two.
+The kubelet normally stops a pod whose manifest is removed. It does not if it has not reached the apiserver since it
+started, as after quorum loss: it keeps the pod and restarts it when killed. So if the pod does not stop soon, the
+script stops the kubelet (its pods keep running), stops etcd gracefully, and starts the kubelet again. After an
+interruption, the marker file KUBELET tells the next script that the kubelet still has to be started.
 """
 
 from __future__ import annotations
@@ -31,11 +31,11 @@ from fleetrecover.model import Command, Result
 MANIFESTS = "/etc/kubernetes/manifests"
 KUBELET = "kubelet-to-start"
 CRIO = "CRI-O"
-"""What a listing calls that engine."""
+"""The name of that runtime in a listing."""
 NO_PODMAN = " without podman"
-"""How the version of a CRI-O ends that has nothing beside it to run a copy of ours."""
+"""The suffix of the version of a CRI-O host that has no Podman to run temporary containers."""
 OWN = "kubelet"
-"""In place of a container's name: the one that the kubelet runs."""
+"""Used in place of a container name for the etcd that the kubelet runs."""
 MOST = 262_144
 """Bytes of a manifest that are read."""
 _THEIRS = 'labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
@@ -46,7 +46,7 @@ _IS_CRIO = (
     'grep -qs "crio[.]sock" /var/lib/kubelet/config.yaml /var/lib/kubelet/kubeadm-flags.env'
     " || { ! command -v ctr && command -v crio; } >/dev/null"
 )
-"""The kubelet's settings name its engine; where they do not, the programs tell."""
+"""Detects CRI-O from the kubelet's configuration, or else from the installed programs."""
 _MEMBER = (
     'pod_names() { sed -n "s/^  name: *[^a-z0-9]*\\([a-z0-9.-]*\\).*/\\1/p" "$@" 2>/dev/null || true; }; '
     'label() { echo "$2" | sed -n "s/.*io.kubernetes.pod.$1\\": *\\"\\([^\\"]*\\).*/\\1/p" | head -n 1; }; '
@@ -62,7 +62,7 @@ Other pods in kube-system have a container called etcd, too. It drops those of w
 pod's has none), and those of other manifests beside kubeadm's pod `etcd` (a pod is named after its manifest's, then the node).
 """
 _TAKE_OVER = 6
-"""Seconds after which a kubelet that has not ended the pod is taken not to do it."""
+"""Seconds to wait for the kubelet to stop a pod."""
 
 _DIRECTORIES = rf"""
 m=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || m=
@@ -167,7 +167,7 @@ def _lines(functions: str) -> list[str]:
 
 
 def file_of(name: str) -> str:
-    """The file's name of the manifest that we call `name`.
+    """Return the file name of the manifest called `name`.
 
     >>> file_of("etcd"), file_of("etcd.yml"), file_of("etcd.yaml.bak")
     ('etcd.yaml', 'etcd.yml', 'etcd.yaml.bak')
@@ -177,15 +177,15 @@ def file_of(name: str) -> str:
 
 
 def name_of(file: str) -> str:
-    """What we call the manifest in a file of that name."""
+    """Return the name of the manifest in `file`."""
     return file.removesuffix(".yaml")
 
 
 def _action(
     name: str, lines: Sequence[str], *, timeout: float = limits.CONTAINER, undo: str = "", shown: str = ""
 ) -> Action:
-    """With the functions before the lines; a person sees the lines alone."""
-    # an engine that does not answer would look like one that runs nothing
+    """Build an action from the shell functions and `lines`. Only `lines` are displayed."""
+    # `answers` comes first, because an unresponsive runtime would look like one without containers.
     return Action.of(
         name,
         [*_lines(_CHANGE), "answers", *lines],
@@ -195,11 +195,11 @@ def _action(
     )
 
 
-# --- looks ---
+# --- reads ---
 
 
 def version() -> Probe[str]:
-    """The engine and its version; fails where it does not answer, and where RKE2 or k3s runs etcd in ways of its own."""
+    """Read the runtime and its version. Fails if it does not respond, or if RKE2 or k3s manages etcd."""
     script = f"""for own in rke2 k3s; do
   if [ -d "/var/lib/rancher/$own/server/db/etcd" ]; then echo "$own has its own etcd here" >&2; exit 1; fi
 done
@@ -215,10 +215,11 @@ fi
 
 
 def listing(name: str | None = None) -> Probe[tuple[Mapping[str, Any], ...]]:
-    """Every manifest that may be an etcd's, in place or aside, with its text and how what it describes is; or that called `name`.
+    """List every active or fenced manifest that may be etcd's, or only the one called `name`, with its text and state.
 
-    A row has `file`, `placed` (whether it is the kubelet's), `id`, `changed` (seconds), `running` (what we run under its
-    name), and of the node `engine`, `pods` (whether the kubelet's etcd runs) and `kubelet` (whether the kubelet does).
+    A row has `file`, `placed` (in the kubelet's directory), `id`, `changed` (epoch seconds) and `running` (a temporary
+    container of that name is running). It also has the node's `engine`, `pods` (the kubelet's etcd is running) and
+    `kubelet` (the kubelet is running).
     """
     wanted = f'[ "${{f##*/}}" = {quote(file_of(name))} ] || continue' if name is not None else ":"
     body = f"""
@@ -257,7 +258,7 @@ def _rows(result: Result) -> tuple[Mapping[str, Any], ...]:
 
 
 def logs(name: str, lines: int) -> Probe[str]:
-    """The last lines of one that we run, else of the kubelet's etcd."""
+    """Read the last log lines of a temporary container, or else of the kubelet's etcd."""
     log = f'"$a"/{quote(name + ".log")}'
     script = f"""{_DIRECTORIES.strip()}
 l={log}
@@ -269,7 +270,7 @@ l={log}
 
 
 def has_image(reference: str) -> Probe[str | None]:
-    """The digest of an image on the node, CRI-O's id of it, or None."""
+    """Read an image's digest (with CRI-O, its id), or None if it is missing."""
     script = f"""if {_IS_CRIO}; then
   {_CRICTL} images --quiet {quote(reference)}
 else
@@ -295,10 +296,10 @@ _EXEC = (
 
 
 def inside(name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> tuple[str, ...]:
-    """The words that run a program with that container's files and network. `name`: of one that we run, of a
-    manifest in its place, or OWN.
+    """Return the argv that runs a program with a container's files and network.
 
-    Neither `ctr tasks exec` nor `crictl exec` can give it variables, and there is no `env` in the image.
+    `name` is a temporary container, an active manifest, or OWN. nsenter is used because neither `ctr tasks exec` nor
+    `crictl exec` can set variables, and the image has no `env`.
     """
     return ("sh", "-c", _EXEC, name, *(f"{key}={value}" for key, value in environment), *words)
 
@@ -307,9 +308,9 @@ def inside(name: str, environment: Sequence[tuple[str, str]], words: Sequence[st
 
 
 def quiet(data: str) -> list[str]:
-    """Lines that exit with STILL_RUNNING where any etcd of the node, whoever runs it, has its data in the directory `data`.
+    """Return lines that exit with STILL_RUNNING if any etcd process on the node uses the data directory `data`.
 
-    The kernel is asked, not an engine: the directory is compared as the process itself sees it.
+    They read /proc instead of asking a runtime, and compare the directory as the process sees it.
     """
     return [
         f"d=$(stat -L -c %d:%i {quote(data)} 2>/dev/null) || d=none",
@@ -324,7 +325,7 @@ def quiet(data: str) -> list[str]:
 
 
 def record(paths: RunPaths, ids: Sequence[str], data: str) -> Action:
-    """Write down what undo needs, in the shape of `inspect`, and the manifests themselves."""
+    """Save the manifests and the state that undo needs, in the shape of `inspect`."""
     target, new = quote(paths.containers), quote(paths.containers + ".new")
     one = (
         '{"Id":"%s","Name":"/%s","State":{"Status":"%s"},"HostConfig":{"RestartPolicy":{"Name":"%s"}},"Manifest":"%s"}'
@@ -355,12 +356,12 @@ def record(paths: RunPaths, ids: Sequence[str], data: str) -> Action:
             f"mv {new} {target}",
             synced(paths.root),
         ],
-        undo="nothing to take back",
+        undo="nothing to undo",
     )
 
 
 def fence(identity: str, name: str, keep_as: str) -> Action:
-    """Move the manifest out of the kubelet's directory, and see that its etcd has ended: no container, no listener."""
+    """Move the manifest out of the kubelet's directory, and check that no etcd container or listener remains."""
     kept = quote(file_of(keep_as))
     return _action(
         "fence",
@@ -385,9 +386,9 @@ def fence(identity: str, name: str, keep_as: str) -> Action:
 
 
 def place(identity: str, name: str, *, start: bool) -> Action:
-    """Move a manifest to its place, under its name, and see that the kubelet runs it; without `start` the kubelet is stopped.
+    """Move a manifest into the kubelet's directory and wait for its pod. Without `start`, stop the kubelet first.
 
-    That is how it was found: a manifest in place beside a kubelet that runs is an etcd that starts.
+    An etcd that was found stopped can only stay stopped that way, because a running kubelet starts every manifest.
     """
     return _action(
         "start" if start else "put-container-back",
@@ -398,7 +399,7 @@ def place(identity: str, name: str, *, start: bool) -> Action:
             "start_pod" if start else 'pods | while read -r _ pid; do end "$pid"; done',
         ],
         timeout=limits.START_REBUILT,
-        undo="its manifest is set aside again",
+        undo="move the manifest out of the kubelet's directory again",
         shown=f"mv {_ASIDE.format(file_of(name) + '…')} {_THERE.format(file_of(name))}; "
         f"systemctl {'start' if start else 'stop'} kubelet",
     )
@@ -410,12 +411,12 @@ def _to(name: str) -> list[str]:
 
 
 def set_aside(identity: str, name: str) -> Action:
-    """Give one that is not to start by itself its name: it lies aside under it."""
+    """Store a manifest that must not start under its own name, outside the kubelet's directory."""
     return fence(identity, name, name)
 
 
 def write_manifest(name: str, text: str, shown: str) -> Action:
-    """Put a new manifest in place, whole at once, and see that the kubelet runs it."""
+    """Install a new manifest atomically, and wait for the kubelet to start it."""
     return _action(
         f"run {name}",
         [
@@ -436,15 +437,16 @@ def write_manifest(name: str, text: str, shown: str) -> Action:
 def run(
     name: str, text: str, image: str, ctr: Sequence[str], podman: Sequence[str], env: Sequence[str], shown: str
 ) -> Action:
-    """Run one, by the words that follow `ctr run` or `podman run`; its manifest lies aside. Its environment comes through a
-    pipe, never over a command line.
+    """Run a temporary container with the arguments for `ctr run` or `podman run`, and store its manifest.
+
+    The environment is passed through a pipe, never on a command line.
     """
     absent = f"the image {image} is not on this node any more: crictl pull {quote(image)}"
     given = f"printf '%s\\n' {join(env)} | " if env else ""
     return _action(
         f"run {name}",
         [
-            # CRI-O throws all away after a power cut
+            # CRI-O deletes all images after a power failure.
             f"has {quote(image)} || {{ echo {quote(absent)} >&2; exit 1; }}",
             'mkdir -p "$a"',
             f'l="$a"/{quote(name + ".log")}',
@@ -452,12 +454,13 @@ def run(
             f'{{ {printf(text.encode())}; }} >"$a/new"',
             f'mv "$a/new" "$a"/{quote(file_of(name))}',
             f'{given}if [ "$(engine)" = {CRIO} ]; then',
-            # the node's registry may be down with its cluster; and what podman runs may have no other's label of SELinux
+            # Never pull: the registry may be down with the cluster. A Podman container could not use files with another
+            # container's SELinux label.
             '  podman run --pull never --security-opt label=disable --log-driver k8s-file --log-opt "path=$l"'
             f" {join(podman)} >/dev/null",
             "else",
             f'  c run --detach --log-uri "file://$l" {join(ctr)} >/dev/null',
-            # its manifest would pass for one that has run and ended
+            # A leftover manifest would look like a container that ran and exited.
             f'fi || {{ code=$?; drop {quote(name)}; rm -f "$a"/{quote(file_of(name))} "$l"; exit "$code"; }}',
         ],
         timeout=limits.RUN,
@@ -467,7 +470,7 @@ def run(
 
 
 def start(name: str) -> Action:
-    """Start one that stands stopped."""
+    """Start a stopped container."""
     return _action(
         "start",
         [
@@ -480,7 +483,7 @@ def start(name: str) -> Action:
 
 
 def restart(name: str) -> Action:
-    """Stop one gently; the kubelet starts its own again, the others are."""
+    """Stop a container gracefully and start it again. The kubelet restarts its own."""
     return _action(
         "restart",
         [
@@ -497,13 +500,13 @@ def restart(name: str) -> Action:
 
 
 def stop(name: str) -> Action:
-    """Stop one that we run; what the kubelet runs is fenced."""
+    """Stop a temporary container. The kubelet's etcd has to be fenced instead."""
     lines = [f'[ ! -e "$m"/{quote(file_of(name))} ]', f"end_ours {quote(name)}"]
     return _action("stop", lines, shown=f"kill ITS-PROCESS   (of the container {name})")
 
 
 def remove(name: str, run: str) -> Action:
-    """Stop and remove one, wherever its manifest lies, if it carries that run's label."""
+    """Stop and remove an active or fenced manifest and its container, if it has that run's label."""
     file = quote(file_of(name))
     return _action(
         "remove-container",
@@ -517,13 +520,13 @@ def remove(name: str, run: str) -> Action:
             "done",
         ],
         timeout=limits.CONTAINER + limits.STOP_GRACE,
-        undo="it was ours, and is made again when needed",
+        undo="the run created this container and can create it again",
         shown=f"kill ITS-PROCESS; remove the container {name}",
     )
 
 
 def remove_kept(identity: str, name: str) -> Action:
-    """Remove a manifest that a run set aside, if it still has that name and nothing runs of it."""
+    """Remove a backup manifest if it still has its backup name outside the kubelet's directory."""
     return _action(
         "remove-kept-container",
         [
@@ -531,7 +534,7 @@ def remove_kept(identity: str, name: str) -> Action:
             f'[ "$f" = "$a"/{quote(file_of(name))} ] || exit {STILL_RUNNING}',
             'rm -f "$f"',
         ],
-        undo="it cannot be taken back",
+        undo="cannot be undone",
     )
 
 
@@ -548,12 +551,12 @@ def remove_trials(keep_root: str, prefix: str) -> Action:
             f"rm -rf -- {quote(keep_root)}/{prefix}*",
         ],
         timeout=limits.REMOVE,
-        undo="they were copies of ours",
+        undo="only temporary copies are removed",
     )
 
 
 def let_start(name: str) -> Action:
-    """Hand one that we run over to the kubelet: it is started again by it, from the same manifest."""
+    """Hand a temporary container over to the kubelet, which restarts it from the same manifest."""
     file = quote(file_of(name))
     return _action(
         "restart-policy",
@@ -580,7 +583,7 @@ def save_image(reference: str) -> Command:
 
 
 def load_image(reference: str) -> Action:
-    """Take one from standard input; it must be there then under that name."""
+    """Load an image from standard input, and check that it exists as `reference`."""
     return Action.of(
         "image-load",
         [

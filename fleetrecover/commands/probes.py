@@ -1,7 +1,7 @@
-"""PURE: every read of a node, spelled once, each with the function that makes sense of its answer.
+"""Reads of a node's identity, data directory and files, each with its parser.
 
-A probe's script writes lines of `key=value`, or the bytes that were asked for. A node is not trusted: a parser takes what
-it knows and refuses the rest with FormatError, and nothing that a node says ever becomes part of a script unquoted.
+A probe's script prints `key=value` lines or the requested bytes. Nodes are not trusted: a parser accepts what it knows
+and raises FormatError for the rest, and a node's output never goes into a script unquoted.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ KEEP_SUFFIX = ".fleetrecover"
 
 @dataclass(frozen=True)
 class Machine:
-    """Who a node is. `clock` in seconds since the epoch; `boot` is the kernel's id of this boot."""
+    """A node's identity. `clock` is in seconds since the epoch, and `boot` is the kernel's boot id."""
 
     hostname: str
     machine_id: str
@@ -42,7 +42,7 @@ class Machine:
 
 
 def machine() -> Probe[Machine]:
-    """Name, identity and clock of the node."""
+    """Read the node's name, identity and clock."""
     script = (
         'say() { x=; [ ! -r "$2" ] || read -r x < "$2" || :; printf \'%s\\n\' "$1=$x"; }\n'
         "say hostname /proc/sys/kernel/hostname\nsay machine /etc/machine-id\nsay boot /proc/sys/kernel/random/boot_id\n"
@@ -67,11 +67,11 @@ def machine() -> Probe[Machine]:
 
 
 PEM_ENDINGS = (".pem", ".crt", ".cer", ".cert", ".key")
-"""How files are called that are nothing when they are empty."""
+"""Suffixes of files that count as missing when they are empty."""
 
 
 def missing_files(paths: Sequence[str]) -> Probe[tuple[str, ...]]:
-    """Those of the paths that the node does not have; of certificates and keys also those without any content."""
+    """Find the paths that do not exist on the node. Empty certificates and keys count as missing."""
     tests = "".join(
         f"[ {'-s' if path.endswith(PEM_ENDINGS) else '-e'} {quote(path)} ] || printf '%s\\n' {quote(path)}\n"
         for path in paths
@@ -89,7 +89,7 @@ class WalFile:
 
 @dataclass(frozen=True)
 class DataListing:
-    """The data directory, what lies in it, and the runs that have kept something beside it."""
+    """The data directory, its files, and the run directories beside it."""
 
     data: DataDir
     files: tuple[WalFile, ...]
@@ -274,9 +274,9 @@ done
 
 
 def data_listing(path: str, wal: str = "") -> Probe[DataListing]:
-    """The data directory at `path` (as the container's bind names it) and all that runs keep beside it.
+    """List the data directory at `path` (the source of the container's bind mount) and its run directories.
 
-    `wal` is the WAL's own directory, where it has one.
+    `wal` is the separate WAL directory, if any.
     """
     values = {
         "@PATH@": quote(path),
@@ -306,11 +306,11 @@ case $(stat -c %A "$r") in ????????w?) echo "problem=everybody may write there" 
 
 
 _RUN = re.compile(r"[a-z][A-Za-z0-9_-]*(\.[A-Za-z0-9_-]+)*")
-"""Names of runs go into paths on every node and here, wherever they were read."""
+"""Run names are validated because they go into paths on every node and on the bastion."""
 
 
 def work_dir(path: str) -> Probe[WorkDir]:
-    """A directory on the node that is to take the kept original, and whether it will do."""
+    """Check whether a directory on the node is suitable for the backup of the original data."""
 
     def parse(result: Result) -> WorkDir:
         values = _pairs(result.text)
@@ -322,9 +322,9 @@ def work_dir(path: str) -> Probe[WorkDir]:
 
 
 def parse_listing(path: str, text: str) -> DataListing:
-    """Make sense of the listing's lines; see `_LISTING` for their shape. Raises FormatError."""
+    """Parse the output of `_LISTING`. Raises FormatError."""
     single, several, keeps = _gathered(text)
-    real = single.get("real", "")  # always said, and said first: without it this is no listing, and not an empty one
+    real = single.get("real", "")  # always printed first, so output without it is invalid, not empty
     if not real.startswith("/"):
         raise FormatError(f"the node gave {real!r} for the real path of {path}", source="data listing")
     files, apart, astray = (tuple(map(_wal_file, several[key])) for key in ("file", "walfile", "astray"))
@@ -338,7 +338,7 @@ def parse_listing(path: str, text: str) -> DataListing:
 
 
 def _gathered(text: str) -> tuple[dict[str, str], dict[str, list[str]], list[dict[str, Any]]]:
-    """What is said once, what may be said several times, and what is said of each run's directory."""
+    """Split a listing into single values, repeated values, and the values of each run directory."""
     single: dict[str, str] = {}
     several: dict[str, list[str]] = {key: [] for key in ("other", "inner", "file", "walfile", "astray")}
     keeps: list[dict[str, Any]] = []
@@ -359,7 +359,7 @@ _PROOFS = ("proof", "takenback", "noted")
 
 
 def _is_of_keep(keep: dict[str, Any], key: str, value: str) -> bool:
-    """Take what is said of a run's directory; False for what is said of the data."""
+    """Add a value to a run directory. Return False if the key describes the data directory instead."""
     if key in ("discarded", "withdrawn"):
         keep[key].append(value)
     elif key in ("pin", *_PROOFS, "keepsize", "before", "elsewhere", "elsewheresize"):
@@ -411,24 +411,24 @@ def _data_dir(path: str, real: str, single: Mapping[str, str], several: Mapping[
 
 
 def _unwritable(single: Mapping[str, str], mount: bool, real: str) -> str:
-    """The first directory in which we would have to write and may not. In a mount point nothing is kept beside it."""
+    """Return the first directory that must be writable and is not. The parent of a mount point is not written to."""
     data = single.get("unwritable", "")
     return ("" if mount and data != real else data) or single.get("walunwritable", "")
 
 
 def _found_keep(path: str) -> dict[str, Any]:
-    """What the lines of one run's directory are gathered in."""
+    """Return an empty record for the values of one run directory."""
     lists: dict[str, Any] = {word: [] for word in ("files", "discarded", "withdrawn", "wal")}
     return {"path": path, "parts": set(), "apart": False, "walsize": 0, **lists}
 
 
 def _kept_files(found: Mapping[str, Any]) -> tuple[WalFile, ...]:
-    """The files of original/, with the WAL from where it lies."""
+    """Return the files of original/, including its separate WAL."""
     return _with_wal(found["files"], found["wal"]) if found["apart"] else tuple(found["files"])
 
 
 def _with_wal(files: Sequence[WalFile], apart: Sequence[WalFile]) -> tuple[WalFile, ...]:
-    """What lies in member/wal is not what this etcd reads, where its WAL has a directory of its own."""
+    """Replace the segments in member/wal with those of the separate WAL directory, which etcd reads instead."""
     return (*(file for file in files if not file.path.endswith(".wal")), *apart)
 
 
@@ -485,12 +485,12 @@ def _before(text: str) -> list[Mapping[str, Any]]:
 
 
 def _elsewhere(link: str | None, run: str) -> str | None:
-    """Where the original lies; a link that is not of our making is none."""
+    """Return the original's path in the work directory, or None if the run did not create the link."""
     return link if link and link.startswith("/") and link.endswith(f"/{run}/original") else None
 
 
 def parse_pin(text: str) -> RunManifest:
-    """`run.json` of a run's directory. Raises FormatError."""
+    """Parse a run's `run.json`. Raises FormatError."""
     value = json_object(text, "run.json")
     return understood(
         "run.json",
@@ -527,7 +527,7 @@ def _restored(value: Any) -> Restored | None:
 
 
 def parse_proof(text: str) -> Proof:
-    """`proof.json` of a run's directory. Raises FormatError."""
+    """Parse a run's `proof.json`. Raises FormatError."""
     value = json_object(text, "proof.json")
     return understood(
         "proof.json",
@@ -623,13 +623,13 @@ fi
 
 
 def wal_file(path: str) -> Probe[bytes]:
-    """The content of a WAL segment or a .snap, as bytes.
+    """Read a WAL segment or a .snap file.
 
-    A segment is 64 MB, preallocated with zeros: the node looks for the end of its content, proves that only zeros follow,
-    and sends what is before with `bounds.ZEROS` of them, compressed where that helps: so it reads as the whole does. The
-    filesystem knows what was never written, and `filefrag` (e2fsprogs) asks it, after a flush of the file, since what is not
-    flushed counts as unwritten. Where it cannot be had, all is read: most logs are short, so it is first looked whether anything
-    stands beyond their first MiB, with `cmp`, ten times faster than `tr`, if it is there.
+    A segment is 64 MB, preallocated with zeros. The node finds the end of the content, verifies that only zeros follow,
+    and sends the content with `bounds.ZEROS` zeros, so that it parses like the full file. It compresses if that helps.
+    `filefrag` (e2fsprogs) tells which extents were never written; it flushes the file first, because unflushed data
+    counts as unwritten. Without it the full file is scanned. Most logs are short, so the script first checks for
+    content beyond the first MiB, with `cmp` if available, which is ten times faster than `tr`.
     """
     most = (bounds.SNAP if path.endswith(".snap") else bounds.SEGMENT) + bounds.MIB
     command = Command(
@@ -642,7 +642,7 @@ def wal_file(path: str) -> Probe[bytes]:
 
 
 def _unpack(path: str, result: Result) -> bytes:
-    # the sizes come last on the other stream: to cut them off the content would be to copy it
+    # The sizes come last on stderr, because cutting them off the content would copy it.
     header, body = result.stderr.rstrip().rpartition(b"\n")[2], result.stdout
     try:
         size_word, end_word, encoding = header.decode("ascii").split()
@@ -659,7 +659,7 @@ def _unpack(path: str, result: Result) -> bytes:
 
 
 def ranges(path: str, wanted: Sequence[tuple[int, int]]) -> Probe[list[bytes]]:
-    """Pieces of a file: `wanted` holds (offset, size) in bytes; a piece past the end comes back short."""
+    """Read (offset, size) byte ranges of a file. A range past the end comes back short."""
     lines = "".join(
         f"tail -c +{offset + 1} {quote(path)} | head -c {size} | gzip -1 -c | od -An -v -tx1 | tr -d ' \\n'; echo\n"
         for offset, size in wanted
@@ -671,13 +671,13 @@ def ranges(path: str, wanted: Sequence[tuple[int, int]]) -> Probe[list[bytes]]:
             raise FormatError(f"{len(rows)} pieces came, {len(wanted)} were asked for", source=path)
         return [unzipped(bytes.fromhex(row), size, path) for row, (_, size) in zip(rows, wanted, strict=True)]
 
-    # in hexadecimal, and gzip's own frame for what does not pack
+    # Allow for hexadecimal, and for gzip's overhead on incompressible data.
     most = bounds.MIB + sum(2 * (size + size // 1000 + 64) for _, size in wanted)
     return Probe(Command("ranges", f"[ -r {quote(path)} ] || exit 1\n{lines}", timeout=limits.PAGES, most=most), parse)
 
 
 def files_of_member(wal: str) -> str:
-    """A script that names etcd's files, the sizes before them, in the `member` directory in which it runs."""
+    """Return a script that prints the size and path of etcd's files in the current `member` directory."""
     segments = f"{quote(wal)}/*.wal" if wal else "wal/*.wal"
     return (
         f"for f in {segments} snap/*.snap snap/db; do\n"
@@ -688,9 +688,10 @@ def files_of_member(wal: str) -> str:
 
 
 def stamps(member: str, wal: str = "") -> Probe[bytes]:
-    """What changes with etcd's files below a `member` directory: their numbers, sizes and times, to the nanosecond.
+    """Read the inode numbers, sizes and nanosecond times of the files in a `member` directory, to detect changes.
 
-    Nothing where one of them was written in the last two seconds: it may be written again in the same tick of the clock.
+    The result is empty if a file was written in the last two seconds, because it may change again within one clock
+    tick.
     """
     segments = f"{quote(wal)}/*.wal" if wal else "wal/*.wal"
     script = (
@@ -704,7 +705,7 @@ def stamps(member: str, wal: str = "") -> Probe[bytes]:
 
 
 def member_files(member: str, wal: str = "") -> Probe[tuple[WalFile, ...]]:
-    """The WAL segments, snapshots and database below a `member` directory; `wal` is the WAL's own directory, if any."""
+    """List the WAL segments, snapshots and database of a `member` directory. `wal` is its separate WAL directory."""
     script = f"cd {quote(member)} || exit 1\n{files_of_member(wal)}"
     return Probe(
         Command("member-files", script, timeout=limits.PEEK), lambda r: tuple(_wal_file(x) for x in r.text.splitlines())
@@ -712,7 +713,7 @@ def member_files(member: str, wal: str = "") -> Probe[tuple[WalFile, ...]]:
 
 
 def file_bytes(path: str, limit: int = bounds.MIB) -> Probe[bytes]:
-    """The first `limit` bytes of a small file, such as a certificate."""
+    """Read the first `limit` bytes of a small file, such as a certificate."""
     return Probe(Command("file", f"head -c {limit} {quote(path)}\n", timeout=limits.PEEK), lambda r: r.stdout)
 
 
@@ -725,7 +726,7 @@ def _number(text: str) -> float:
         value = float(text)
     except ValueError as error:
         raise FormatError(f"{text[:80]!r} is not a number", source="a node's answer") from error
-    if not abs(value) <= LARGEST:  # nor is NaN
+    if not abs(value) <= LARGEST:  # also rejects NaN
         raise FormatError(f"{text[:80]!r} is not a number", source="a node's answer")
     return value
 

@@ -1,4 +1,4 @@
-"""PURE: etcd's programs as they lie on a host, named as an image is: `/usr/local/bin/etcd:v3.5.30`."""
+"""etcd's binaries on a host, referred to like an image: `/usr/local/bin/etcd:v3.5.30`."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def _parts(reference: str) -> tuple[str, str]:
 
 
 def has(reference: str) -> Probe[str | None]:
-    """The reference, if that program is there in that version; else None."""
+    """Check for the program in that version. The result is the reference, or None."""
     program, version = _parts(reference)
     said = f"$(env -i {quote(program)} --version 2>/dev/null | sed -n 's/^etcd Version: //p')"
     same = f'[ "{said}" = {quote(version)} ]' if version else f"[ -x {quote(program)} ]"
@@ -30,7 +30,7 @@ def has(reference: str) -> Probe[str | None]:
 
 
 def save(reference: str) -> Command:
-    """Write etcd and its tools to standard output, as a tar of those that there are."""
+    """Write a tar of etcd and its installed tools to standard output."""
     home = quote(posixpath.dirname(_parts(reference)[0]))
     listed = f"for f in {' '.join(NAMES)}; do if [ -f $f ]; then echo $f; fi; done"
     script = f"cd {home} && tar -chf - $({listed})\n"
@@ -38,7 +38,7 @@ def save(reference: str) -> Command:
 
 
 def load(reference: str) -> Action:
-    """Unpack them from standard input. One that is there in another version is somebody's: it stays, and this fails."""
+    """Unpack the binaries from standard input. Fail instead of overwriting an installed etcd of another version."""
     program, _ = _parts(reference)
     home = posixpath.dirname(program)
     work = quote(f"{home}/.fleetrecover-new")

@@ -25,7 +25,7 @@ from fleetrecover.util.parsing import load_json
 
 @dataclass(frozen=True)
 class RestoreTool:
-    """What an image restores with: `etcdutl` or `etcdctl`, and whether it can raise the revision. `version` is etcd's."""
+    """An image's restore tool (`etcdutl` or `etcdctl`), whether it can bump the revision, and etcd's version."""
 
     name: str
     bumps: bool
@@ -33,7 +33,7 @@ class RestoreTool:
 
 
 ON_HOST = ""
-"""In place of a container engine's `cli`: the programs lie on the host; `image` names its etcd (`/usr/bin/etcd:v3.5.30`)."""
+"""Used in place of `cli` if the binaries are on the host. `image` then names etcd (`/usr/bin/etcd:v3.5.30`)."""
 
 
 def _tool_run(cli: str, image: str, *words: str, options: Sequence[str] = ()) -> str:
@@ -46,9 +46,9 @@ def _tool_run(cli: str, image: str, *words: str, options: Sequence[str] = ()) ->
 
 
 def restore_tool(cli: str, image: str) -> Probe[RestoreTool]:
-    """Ask the image what it restores with and which etcd it is, in containers without network that are gone afterwards.
+    """Detect an image's restore tool and etcd version, in temporary containers without a network.
 
-    `etcdutl` from 3.5 on, and only that from 3.6; `--bump-revision` from 3.4.27 and 3.5.10.
+    `etcdutl` exists from 3.5 on and is the only choice from 3.6. `--bump-revision` exists from 3.4.27 and 3.5.10.
     """
     lines = [
         f"if text=$({_tool_run(cli, image, tool, 'snapshot', 'restore', '--help')} 2>&1) &&"
@@ -72,7 +72,7 @@ def restore_tool(cli: str, image: str) -> Probe[RestoreTool]:
 
 @dataclass(frozen=True)
 class RestoredIdentity:
-    """What a restored member is told of itself and the others. `cluster` is name → peer URLs."""
+    """The name, peer URLs and initial cluster of a restored member. `cluster` maps names to peer URLs."""
 
     name: str
     peer_urls: tuple[str, ...]
@@ -80,7 +80,7 @@ class RestoredIdentity:
     token: str
 
     def options(self) -> tuple[str, ...]:
-        """The words for `snapshot restore`."""
+        """Return the flags for `snapshot restore`."""
         listed = ",".join(f"{name}={url}" for name, urls in self.cluster for url in urls)
         return (
             f"--name={self.name}",
@@ -102,9 +102,10 @@ def restore_into(
     bump: int,
     owner: str,
 ) -> Action:
-    """Restore K/RUN/snapshot.db into K/RUN/PART, in a container without network. Nothing that serves is touched.
+    """Restore the run's snapshot.db into the directory `part`, in a container without a network.
 
-    What an interrupted attempt left is removed first; PART stands only when the restore has ended well.
+    The running etcd is not touched. Leftovers of an interrupted attempt are removed first, and `part` appears only
+    after a successful restore.
     """
     snapshot, target, work = paths.at("snapshot.db"), paths.at(part), paths.at(part + ".partial")
     seen = "/run-of-ours" if cli != ON_HOST else paths.root
@@ -192,12 +193,12 @@ def boot_proof(cli: str, image: str, paths: RunPaths, container: str, environmen
 
 
 def remove_part(paths: RunPaths, *parts: str) -> Action:
-    """Remove what was made from the snapshot only to look at it."""
+    """Remove data that was restored from the snapshot only for testing."""
     return snapshot_action(
         "remove-part",
         [f"rm -rf -- {quote(paths.at(part))}" for part in parts],
         timeout=limits.REMOVE,
-        undo="made again",
+        undo="restore it from the snapshot again",
     )
 
 
@@ -211,9 +212,9 @@ def write_note(paths: RunPaths, name: str, value: Mapping[str, object]) -> Actio
 
 @dataclass(frozen=True)
 class RestoreState:
-    """How far a restore is on a node: `note` is its restore.json, `parts` what stands in the run's directory.
+    """The progress of a restore on a node. `note` is its restore.json, and `parts` are the run directory's entries.
 
-    `stopped` names the containers, other than etcd's, that the run has stopped; `trial` is what the trial boot answered.
+    `stopped` names the containers other than etcd that the run has stopped. `trial` is the result of the trial boot.
     """
 
     note: Mapping[str, Any] | None = None
@@ -233,7 +234,7 @@ class RestoreState:
 
 
 def restore_state(paths: RunPaths) -> Probe[RestoreState]:
-    """What a run of ours has put on a node so far."""
+    """Read the progress of a restore on a node."""
     tests = "".join(f"[ ! -e {quote(paths.at(part))} ] || echo part={part}\n" for part in ("snapshot.db", "adopted"))
     tests += "".join(
         f"[ ! -d {quote(paths.at(part))}/member ] || echo part={part}\n" for part in ("restored", "trial", "original")
@@ -271,7 +272,7 @@ def _object(text: str) -> Mapping[str, Any]:
 
 
 def adopt_restored(paths: RunPaths, data: str) -> Action:
-    """Move the restored data to where etcd looks for it. What was there has been moved aside before."""
+    """Move the restored data into etcd's data directory. The previous data must already be backed up."""
     source, member = posixpath.join(paths.at("restored"), "member"), posixpath.join(data, "member")
     return snapshot_action(
         "adopt-restored",
@@ -292,7 +293,7 @@ def adopt_restored(paths: RunPaths, data: str) -> Action:
 
 @dataclass(frozen=True)
 class Dependent:
-    """A container that is not etcd's but lives by it. `started` in ISO 8601; `restarts` counts its restarts."""
+    """A container that depends on etcd. `started` is in ISO 8601, and `restarts` is its restart count."""
 
     name: str
     id: str
@@ -303,16 +304,16 @@ class Dependent:
 
     @property
     def running(self) -> bool:
-        """Whether it runs, or would by itself in a moment."""
+        """Whether it is running, paused or about to restart."""
         return self.state in ("running", "restarting", "paused")
 
     def stayed_since(self, before: Dependent | None) -> bool:
-        """Whether it runs, and has not been started anew since that earlier look."""
+        """Return whether it is running and has not restarted since the probe `before`."""
         return self.state == "running" and (before is None or before.started == self.started)
 
 
 def neighbours(cli: str, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
-    """Those of the named containers that exist, in the order of the names."""
+    """Inspect the named containers that exist, in the order of `names`."""
     template = (
         "{{.Name}} {{.Id}} {{.State.Status}} {{.HostConfig.RestartPolicy.Name}} {{.State.StartedAt}} {{.RestartCount}}"
     )
@@ -334,9 +335,9 @@ def neighbours(cli: str, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
 
 
 def stop_neighbours(cli: str, paths: RunPaths, names: Sequence[str]) -> Action:
-    """Stop containers that live by etcd, in order, and note down which of them ran, before the first is stopped.
+    """Stop the containers that depend on etcd, in order, recording each running one before it is stopped.
 
-    `CLI stop` keeps the restart policy: a container that was stopped so starts again after a reboot, which is right.
+    `CLI stop` keeps the restart policy, so the container starts again after a reboot, as it should.
     """
     target = quote(paths.at("stopped"))
     lines = ["umask 077", f"touch {target}"]
@@ -357,7 +358,7 @@ def stop_neighbours(cli: str, paths: RunPaths, names: Sequence[str]) -> Action:
 
 
 def start_neighbours(cli: str, names: Sequence[str]) -> Action:
-    """Start them again, one after another."""
+    """Start the named containers in order."""
     lines = [f"{quote(cli)} start {quote(name)} >/dev/null" for name in names]
     return snapshot_action(
         "start-neighbours",

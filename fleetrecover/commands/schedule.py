@@ -25,7 +25,7 @@ SYSTEMD, CRON, LOOP = "systemd", "cron", "loop"
 
 @dataclass(frozen=True)
 class SchedulePaths:
-    """Where the schedule lies on a node: beside the snapshot directory, since /usr is read-only on some systems."""
+    """The schedule's files on a node. They are beside the snapshot directory, because /usr may be read-only."""
 
     snapshots: str
 
@@ -41,7 +41,7 @@ class SchedulePaths:
 
     @property
     def state(self) -> str:
-        """What came of the last time: lines of `key=value`."""
+        """The result of the last attempt, as `key=value` lines."""
         return posixpath.join(self.home, "state")
 
     @property
@@ -61,7 +61,7 @@ class SchedulePaths:
 
 
 def scheduler(cli: str) -> Probe[str]:
-    """What the node has to run something regularly: `systemd`, `cron`, else `loop`."""
+    """Detect the node's scheduler: `systemd`, `cron`, or else `loop`."""
     script = (
         "if [ -d /run/systemd/system ] && command -v systemctl >/dev/null 2>&1; then\n"
         '  case "$(systemctl is-system-running 2>/dev/null)" in\n'
@@ -180,7 +180,7 @@ esac
 )
 
 PREFIX = "fleetrecover-r_"
-"""Names of scheduled snapshots begin so: retention touches no others. A time in RFC 3339 follows."""
+"""The prefix of scheduled snapshots, followed by an RFC 3339 time. Retention touches no other files."""
 
 
 _MEMBERS = ".members.json"
@@ -198,7 +198,7 @@ def sidecar_path(snapshot: str) -> str:
 
 @dataclass(frozen=True)
 class Schedule:
-    """What is wanted: seconds between two, how many to keep, and for how many seconds (0: no limit)."""
+    """The interval in seconds, the number of snapshots to keep, and their maximum age in seconds (0: no limit)."""
 
     every: int
     keep: int
@@ -242,7 +242,7 @@ def schedule_script(
 
 
 def systemd_units(paths: SchedulePaths, tick: int) -> Mapping[str, str]:
-    """The unit files: path → text. `tick` is the interval in seconds; a minute at the most lies between two looks."""
+    """Return the unit files by path. `tick` is the interval in seconds; the timer fires at least once a minute."""
     script = '"' + re.sub(r'([\\"])', r"\\\1", paths.script).replace("%", "%%").replace("$", "$$") + '"'
     plain = re.fullmatch(r"[A-Za-z0-9/._-]+", paths.script)
     service = f"[Service]\nType=oneshot\nExecStart=/bin/sh {paths.script if plain else script} due\n"
@@ -293,7 +293,7 @@ def install_schedule(
 
 
 def _remove_means(paths: SchedulePaths) -> list[str]:
-    """Take away whatever ran it before; the script and the snapshots stay."""
+    """Return lines that remove the previous timer, cron entry or loop. The script and the snapshots stay."""
     return [
         f"if [ -e /etc/systemd/system/{UNIT}.timer ]; then systemctl disable --now {UNIT}.timer >/dev/null 2>&1 || true;",
         f"  rm -f /etc/systemd/system/{UNIT}.timer /etc/systemd/system/{UNIT}.service; systemctl daemon-reload || true; fi",
@@ -314,9 +314,9 @@ def remove_schedule(paths: SchedulePaths) -> Action:
 
 @dataclass(frozen=True)
 class ScheduleStatus:
-    """A node's schedule. Times in seconds since the epoch; `means` is "" where nothing runs it.
+    """A node's schedule. Times are in seconds since the epoch, and `means` is "" if no scheduler runs it.
 
-    `revision` is what etcd had at the last time, and `most` the greatest that was ever saved; 0 where that is not known.
+    `revision` is etcd's revision at the last attempt, and `most` the highest ever saved. Both are 0 if unknown.
     """
 
     installed: bool
@@ -336,7 +336,7 @@ class ScheduleStatus:
 
 
 def schedule_status(paths: SchedulePaths) -> Probe[ScheduleStatus]:
-    """What is scheduled on a node, and what came of it."""
+    """Read a node's schedule and its last result."""
     script = (
         f"date +clock=%s\ns={quote(paths.script)}\n"
         '[ -f "$s" ] && { echo installed=1; '

@@ -1,7 +1,7 @@
-"""PURE: the writes of a reseed: a node's new data is made beside what it has, file by file, and is whole or not there.
+"""The writes of a reseed. A node's new data is built beside its current data, and appears atomically.
 
-It grows in `partial/`, is called `work/` when it was compared, and is adopted from there. What is booted in quarantine is a
-copy of its own, `booted/`, that is thrown away.
+It is built in `partial/`, renamed to `work/` once verified, and installed from there. The isolated test boots a
+separate copy, `booted/`, which is then discarded.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ DATABASE = f"{SNAP}/db"
 
 
 def begin(paths: RunPaths, part: str, gone: Sequence[str], *, need: int) -> Action:
-    """Make the empty directories of new data. `gone` are parts that an earlier attempt may have left; `need` in bytes."""
+    """Create the directories for new data, after removing the parts `gone` of an earlier attempt. `need` is in bytes."""
     made = " ".join(quote(posixpath.join(paths.at(part), each)) for each in (SNAP, WAL))
     away = " ".join(quote(paths.at(each)) for each in gone)
     lines = [f"rm -rf -- {away}", *enough(paths.root, need), f"mkdir -p {made}"]
@@ -34,13 +34,13 @@ def begin(paths: RunPaths, part: str, gone: Sequence[str], *, need: int) -> Acti
         "seed-begin",
         lines,
         timeout=limits.SETTLED,
-        undo=f"rm -rf {quote(paths.at(part))} (a copy of ours)",
+        undo=f"rm -rf {quote(paths.at(part))} (a temporary copy)",
         ends_alone=True,
     )
 
 
 Range = tuple[str, int, int]
-"""Bytes of a file: its path, the first one, and how many."""
+"""A byte range of a file: path, offset and size."""
 
 
 def _bytes_of(root: str, wanted: Range) -> str:
@@ -51,14 +51,14 @@ def _bytes_of(root: str, wanted: Range) -> str:
 
 
 def _hash_of(root: str, wanted: Range) -> str:
-    """A pipe costs more than the hash: what is a whole file is read in place."""
+    """Return a command that hashes a range. An entire file is read directly, since a pipe costs more than the hash."""
     path, first, size = wanted
     file, piped = quote(posixpath.join(root, path)), f"{_bytes_of(root, wanted)} | sha"
     return piped if first else f'if [ "$(stat -c %s {file})" = {size} ]; then sha < {file}; else {piped}; fi'
 
 
 def contents(root: str, read: Sequence[Range], hashed: Sequence[Range]) -> Probe[tuple[bytes | str, ...]]:
-    """What some ranges of files below `root` hold, and the SHA-256 of others, in that order."""
+    """Read the ranges `read` and the SHA-256 of the ranges `hashed`, in that order. Paths are relative to `root`."""
     lines = [f"{_bytes_of(root, each)} | od -An -v -tx1 | tr -d ' \\n'; echo" for each in read]
     lines += [_hash_of(root, each) for each in hashed]
 
@@ -73,7 +73,7 @@ def contents(root: str, read: Sequence[Range], hashed: Sequence[Range]) -> Probe
 
 
 def copy_database(paths: RunPaths, source: str, part: str, size: int) -> Action:
-    """On the survivor itself: copy a database into new data, and compare. `source` is a path."""
+    """Copy the database at the path `source` into the new data on the survivor's own host, and compare."""
     target = quote(posixpath.join(paths.at(part), DATABASE))
     lines = [copied(quote(source), target), f"cmp {quote(source)} {target} >&2 || exit {DIFFERS}"]
     return Action.of(
@@ -86,44 +86,44 @@ def copy_database(paths: RunPaths, source: str, part: str, size: int) -> Action:
 
 
 def common(database: int, pieces: Sequence[Piece]) -> list[Range]:
-    """What every host gets of the survivor's data: so many bytes of its database, and what the pieces have of it."""
+    """Return the ranges of the survivor's data that every host receives: `database` bytes, and those of the pieces."""
     return [(DATABASE, 0, database), *((piece.path, piece.begin, piece.size) for piece in pieces)]
 
 
 def send(source: str, ranges: Sequence[Range], *, packed: bool = False) -> Command:
-    """Write these ranges of the data that lies at `source` to standard output, `packed` by gzip. A read, though a long one."""
+    """Write ranges of the data at `source` to standard output, gzipped if `packed`. This is a read, though a long one."""
     lines = [_bytes_of(source, each) for each in ranges]
     size = sum(most for _, _, most in ranges)
     if packed:
-        lines, size = ["{", *lines, "} | gzip -1"], size + size // 1000  # what cannot be made smaller grows
+        lines, size = ["{", *lines, "} | gzip -1"], size + size // 1000  # incompressible data grows
     script = "\n".join(["set -eu", *lines, ""])
     return Command("seed-send", script, timeout=limits.for_line(size), most=size + bounds.MIB, shown="\n".join(lines))
 
 
 def fetch(source: str, ranges: Sequence[Range]) -> Probe[bytes]:
-    """What `send` gives, as an answer."""
+    """Read the output of `send` into memory."""
     return Probe(send(source, ranges), lambda result: result.stdout)
 
 
 def sample(source: str, ranges: Sequence[Range], *, packed: bool) -> Probe[int]:
-    """A little from the middle of each, SAMPLE bytes in all, sent as the whole would be; how many bytes came."""
+    """Send SAMPLE bytes from the middles of the ranges, as `send` would, and count the bytes that arrive."""
     whole = max(SAMPLE, sum(size for _, _, size in ranges))
     some = [(path, first + size // 2, size * SAMPLE // whole) for path, first, size in ranges]
     return Probe(send(source, some, packed=packed), lambda result: len(result.stdout))
 
 
 def has_gzip() -> Probe[bool]:
-    """Whether the node can unpack what `send` has packed."""
+    """Check whether the node has gzip."""
     return Probe(Command("has-gzip", "command -v gzip || :\n", timeout=limits.PEEK), lambda result: bool(result.stdout))
 
 
 SAMPLE = 2 * bounds.MIB
 BUNDLE = "files"
-"""In new data, the one file in which it was sent."""
+"""The file in the new data that receives the output of `send`."""
 
 
 def receive(paths: RunPaths, part: str, size: int, *, packed: bool = False) -> Action:
-    """Write what `send` gives, so many bytes, into one file. What it holds is compared when the files are made of it."""
+    """Store `size` bytes from `send` in one file. The content is verified after it is split into etcd's files."""
     bundle = quote(posixpath.join(paths.at(part), BUNDLE))
     came = f'size=$(stat -c %s {bundle}); [ "$size" = {size} ] || {{ echo "$size of {size} bytes came" >&2; exit {DIFFERS}; }}'
     return Action.of(
@@ -145,11 +145,11 @@ def settle(
     source: str = "",
     owner: str = "",
 ) -> Action:
-    """Make the files of new data, give them to `owner` (by default the owner of the previous data), and flush them.
+    """Create the files of the new data, give them to `owner` (default: the previous data's owner), and flush them.
 
-    On the survivor's host they are made of its data, at `source`; elsewhere of what was received, which begins with the
-    `database`, of so many bytes: the last one first, so that they take no more space than that. The database ends
-    with so many `zeros` more.
+    On the survivor's host they are built from its data at `source`. Elsewhere they are cut from the received bundle,
+    last file first, so that they need no extra space. The bundle begins with `database` bytes of database, which are
+    then extended by `zeros` zero bytes.
     """
     root, before = paths.at(part), quote(posixpath.join(paths.at("original"), "member"))
     whole = quote(root)
@@ -192,11 +192,11 @@ def _made(root: str, piece: Piece, body: str) -> Iterator[str]:
 
 
 def throw_away(paths: RunPaths, part: str) -> Action:
-    """Remove a copy of ours."""
+    """Remove a temporary copy."""
     return Action.of(
         "seed-remove",
         [f"rm -rf -- {quote(paths.at(part))}"],
         timeout=limits.SETTLED,
-        undo="it was a copy of ours",
+        undo="only a temporary copy is removed",
         ends_alone=True,
     )

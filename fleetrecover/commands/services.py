@@ -1,19 +1,19 @@
-"""PURE: an etcd that systemd runs: how a service is looked at, set aside, lent to a definition of ours, and given back.
+"""Reads and writes of an etcd that runs as a systemd service.
 
-The node's own unit is never written to. What a run needs of it lies beside it:
+The node's own unit file is never modified. A run adds these files instead:
 
-- HELD, a drop-in that keeps it from starting, whoever asks (a person, its Restart=, a boot). It lasts;
-- LENT, a drop-in by which the same unit starts an etcd of ours for a while, with its user, limits and all else that the unit
-  says: a joiner's, with another environment. It lies in /run where that etcd is not to come back after a reboot;
-- a directory of RECORDS for each etcd of ours, and for each unit that is set aside: `name`, `run`, `role`, `policy`,
-  `definition`, `env` (the variables, for root alone) and `lent` (the drop-in's text).
+- HELD, a persistent drop-in that blocks every start of the unit (manual, Restart=, boot).
+- LENT, a drop-in that makes the unit run a temporary etcd, such as a joining member, with another environment but the
+  unit's user, limits and other settings. It is stored in /run if that etcd must not return after a reboot.
+- A directory in RECORDS for each etcd that a run created and each fenced unit: `name`, `run`, `role`, `policy`,
+  `definition`, `env` (the variables, readable only by root) and `lent` (the drop-in's text).
 
-k3s and RKE2 have an etcd of their own inside (`inner`): k3s in its one process, RKE2 in a container that goes on when its
-service is stopped. Both write its settings into a file at each start. Their service is held and started as any other; what we
-run of the data ourselves is run by an etcd that was put on the host beside it.
+k3s and RKE2 embed etcd (`inner`): k3s in its own process, RKE2 in a container that outlives its service. Both write
+etcd's settings to a file at each start. Their service is fenced and started like any other. Temporary instances use a
+separate etcd binary installed on the host.
 
-An etcd's id is its unit's name, and of those that we have made `UNIT+RANDOM`. Which of them a unit runs is told by the variable
-MARK of its process. A copy in quarantine has a unit of its own, in /run, with a network of its own.
+An instance's id is its unit's name, or `UNIT+RANDOM` if a run created it. The variable MARK of the process shows which
+instance a unit is running. An isolated copy has its own unit, in /run, and its own network namespace.
 """
 
 from __future__ import annotations
@@ -35,9 +35,9 @@ RECORDS = "/var/lib/fleetrecover/services"
 VOLATILE = "/run/systemd/system"
 HELD, LENT = "60-fleetrecover-held.conf", "70-fleetrecover.conf"
 MARK = "FLEETRECOVER_INSTANCE"
-"""The variable of a process that tells which of ours its unit runs."""
+"""The environment variable that identifies the instance that a unit is running."""
 OPENED = "opened"
-"""A record's list of directories that the service's user may pass through (not list) until the copy in quarantine is removed."""
+"""A record's list of directories that the service's user may traverse (not list) until the isolated copy is removed."""
 PROPERTIES = (
     *("Id", "LoadState", "ActiveState", "SubState", "UnitFileState", "Type", "MainPID", "ExecStart", "Environment"),
     *("EnvironmentFiles", "User", "Group", "WorkingDirectory", "ExecMainStatus", "Result"),
@@ -95,7 +95,7 @@ named() {{
   if [ ! -e "$r/$1.service" ] && there "$1.service"; then echo "$1.service"; fi
 }}
 """
-"""What every script here knows. `systemctl show --value` came only with systemd 230."""
+"""Shell functions for every script here. They avoid `systemctl show --value`, which needs systemd 230."""
 
 CHANGES = f"""
 reload() {{ systemctl daemon-reload; }}
@@ -197,7 +197,7 @@ def _action(name: str, *lines: str, timeout: float = limits.CONTAINER, undo: str
     return Action.of(name, [*library, *lines], timeout=timeout, undo=undo, shown=shown or "\n".join(lines))
 
 
-# --- looks ---
+# --- reads ---
 
 _DESCRIBE = """
 packed() { base64 | tr -d '\\n'; echo; }
@@ -239,7 +239,7 @@ describe() {
 
 
 def version() -> Probe[str]:
-    """The version of the systemd that runs; fails where it does not answer, or where there is no etcdctl beside an etcd."""
+    """Read systemd's version. Fails if systemd does not respond, or if etcd is installed without etcdctl."""
     script = f"""{LIBRARY}
 command -v systemctl >/dev/null 2>&1 || {{ echo 'systemctl: not found' >&2; exit 1; }}
 {FIND}
@@ -256,16 +256,16 @@ printf '%s\\n' "$v" | sed 's/^Version=//'
 
 
 FIND = "PATH=$PATH:/usr/local/bin:/usr/bin:/opt/bin:/usr/local/sbin:/usr/sbin"
-"""A login without a profile may not have all of it."""
+"""A login without a profile may lack these directories."""
 INNER = """for o in k3s rke2; do if [ -d "/var/lib/rancher/$o/server/db/etcd" ]; then echo "$o"; fi; done"""
-"""The distributions that have their etcd's data on the host, where they have it if nothing else is said."""
+"""Prints the distributions that have etcd data at their default path."""
 HAVE = "command -v etcdctl >/dev/null 2>&1 || { echo 'etcdctl: not found on this host' >&2; exit 127; }"
 
 
 def listing(name: str) -> Probe[tuple[str, ...]]:
-    """Every service that may be an etcd, or is ours: a text each, of lines KEY=VALUE.
+    """List every service that may be an etcd or belongs to a run, each as a text of KEY=VALUE lines.
 
-    `name` is the one expected. If that is an alias, the unit that it stands for has the line `alias=NAME`.
+    `name` is the expected service. If it is an alias, its real unit has the line `alias=NAME`.
     """
     script = f"""{LIBRARY}{_DESCRIBE}
 home=
@@ -311,7 +311,7 @@ true
 
 
 def state(name: str) -> Probe[tuple[str, str, str] | None]:
-    """Id, status and maker (a run, or empty) of the one with that name; None where there is none."""
+    """Read the id, status and creating run (or "") of the named instance, or None if it does not exist."""
     script = f"""{LIBRARY}
 i=$(named {quote(name)})
 [ -n "$i" ] || exit 0
@@ -326,7 +326,7 @@ printf '%s\\n%s\\n%s\\n' "$i" "$(status "$i")" "$(cat "$r/$i/run" 2>/dev/null)"
 
 
 def logs(name: str, lines: int) -> Probe[str]:
-    """The last lines that its unit has written to the journal."""
+    """Read the last journal lines of the named instance's unit."""
     script = f"""{LIBRARY}
 i=$(named {quote(name)})
 [ -n "$i" ] || exit 0
@@ -347,13 +347,13 @@ for d in "$r"/*+*; do
 done
 exec env "$@"
 """
-"""Runs variables and words in the network of the one whose id or name is $0: the host's, but for a copy in quarantine."""
+"""Runs `env "$@"` in the network namespace of the instance with the id or name $0. Only an isolated copy has its own."""
 
 
 def quiet(data: str, wal: str) -> list[str]:
-    """Lines that exit with STILL_RUNNING where a process has a file open below `data`, or `wal` where one is given.
+    """Return lines that exit with STILL_RUNNING if a process has a file open below `data` or `wal`.
 
-    One that was deleted under it counts: what writes there writes again.
+    Deleted files count too, because the process may write there again.
     """
     lines = []
     for path in (data, wal) if wal else (data,):
@@ -367,11 +367,11 @@ def quiet(data: str, wal: str) -> list[str]:
     return lines
 
 
-# --- what lives by etcd ---
+# --- services that depend on etcd ---
 
 
 def neighbours(names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
-    """Those of them that are services of the host, and how they are."""
+    """Read the state of the named services that exist on the host."""
     listed = " ".join(map(quote, names))
     script = f"""{LIBRARY}
 for n in {listed}; do
@@ -392,7 +392,7 @@ true
 
 
 def stop_neighbours(paths: RunPaths, names: Sequence[str]) -> Action:
-    """Stop them in order, and note down which of them ran, before the first is stopped."""
+    """Stop the named services in order, recording each running one before it is stopped."""
     target = quote(paths.at("stopped"))
     return _action(
         "stop-neighbours",
@@ -409,7 +409,7 @@ def stop_neighbours(paths: RunPaths, names: Sequence[str]) -> Action:
 
 
 def start_neighbours(names: Sequence[str]) -> Action:
-    """Start them again, one after another."""
+    """Start the named services in order."""
     return _action(
         "start-neighbours",
         *(f"systemctl start -- {quote(name)}.service" for name in names),
@@ -422,7 +422,7 @@ def start_neighbours(names: Sequence[str]) -> Action:
 
 
 def record(paths: RunPaths, ids: Sequence[str], data: str) -> Action:
-    """Write down what they were, in the shape of `inspect`, once, and whether there is data."""
+    """Save the instances' state in the shape of `inspect`, and whether the node has data, once."""
     one = (
         '{"Id":"%s","Name":"/%s","State":{"Status":"%s"},"HostConfig":{"RestartPolicy":{"Name":"%s"}},'
         '"Config":{"Hostname":"%s"},"Service":"%s"}'
@@ -442,19 +442,19 @@ def record(paths: RunPaths, ids: Sequence[str], data: str) -> Action:
         f"if {there}; then rm -f {quote(paths.no_data)}; else : >{quote(paths.no_data)}; fi",
         f"mv {target}.new {target}",
         synced(paths.root),
-        undo="nothing to take back",
+        undo="nothing to undo",
         shown=f"write down what {', '.join(ids) or 'none'} was to {paths.containers}",
     )
 
 
 def fence(identity: str, name: str, keep_as: str) -> Action:
-    """Keep one from starting, whoever asks, and stop it gently."""
+    """Block every start of an instance, and stop it gracefully."""
     unit = identity.partition("+")[0]
     return _action(
         "fence",
         f"i={quote(identity)} u={quote(unit)}",
         f'call "$i" {quote(keep_as)}',
-        # another one may have been lent the unit since
+        # The unit may be running another instance by now.
         'case $(now "$u") in "$i"|"") hold "$u"; take_back "$u"; reload; halt "$u" ;; esac',
         undo=f"rm {SETTINGS}/{unit}.d/{HELD}; systemctl daemon-reload; systemctl start {unit}, where it ran",
         shown=f"write {SETTINGS}/{unit}.d/{HELD}: AssertPathExists=…; systemctl daemon-reload; systemctl stop {unit}",
@@ -462,9 +462,10 @@ def fence(identity: str, name: str, keep_as: str) -> Action:
 
 
 def start_own(identity: str, name: str, *, start: bool = True, held: bool = False, data: str = "") -> Action:
-    """Give one its unit and its name back, and start it. `held`: it must not start by itself, after a boot neither.
+    """Restore an instance's unit and name, and start it. With `held`, it must not start by itself, even at boot.
 
-    A removed member leaves a tombstone in `data`. It is renamed, since k3s and RKE2 would move the data away and rejoin.
+    A removed member leaves a tombstone in `data`. It is renamed, since k3s and RKE2 would move the data away and
+    rejoin.
     """
     unit, stone = identity.partition("+")[0], quote(f"{data}/tombstone")
     there = f'[ -e {stone} ] && [ -d {quote(f"{data}/member/wal")} ] && inner "${{i%%+*}}"'
@@ -476,13 +477,13 @@ def start_own(identity: str, name: str, *, start: bool = True, held: bool = Fals
         'if [ "$(now "${i%%+*}")" != "$i" ]; then lend "$i"; fi',
         *(['runs "$i" || begin "${i%%+*}"'] if start else []),
         *(['if [ "$(policy "$i")" != no ]; then hold "${i%%+*}"; reload; fi'] if held else []),
-        undo="it is stopped and set aside again",
+        undo="stop and fence the service again",
         shown=f"rm {SETTINGS}/{unit}.d/{HELD}; systemctl daemon-reload" + (f"; systemctl start {unit}" * start),
     )
 
 
 def by_name(verb: str, name: str) -> Action:
-    """Start, stop or restart the one with that name."""
+    """Start, stop or restart the named instance."""
     lines = {
         "start": ['runs "$i" || { [ "$(now "$u")" = "$i" ] || lend "$i"; begin "$u"; }'],
         "stop": ['if [ "$(now "$u")" = "$i" ] || runs "$i"; then halt "$u"; fi'],
@@ -493,20 +494,20 @@ def by_name(verb: str, name: str) -> Action:
 
 
 def rename(identity: str, was: str, name: str) -> Action:
-    """Call one by its own name again; it may run."""
+    """Give an instance, which may be running, its original name."""
     shown = f"note that {identity} is {name} again, was {was}"
     return _action("give-name-back", f"call {quote(identity)} {quote(name)}", undo=f"it is {was} again", shown=shown)
 
 
 def autostart(name: str, policy: str) -> Action:
-    """Let one start at boot, or not."""
+    """Enable or disable an instance's start at boot."""
     verb = "disable" if policy in ("no", "") else "enable"
     wanted = "enabled" if verb == "disable" else "disabled"
     return _action(
         "restart-policy",
         f"i=$(named {quote(name)}); u=${{i%%+*}}",
         f'if [ "$i" != "$u" ]; then echo {quote(policy)} >"$r/$i/policy"; fi',
-        # what it runs goes on meanwhile
+        # The process keeps running meanwhile.
         'lend "$i"',
         f'if [ "$(said "$u" UnitFileState)" = {wanted} ]; then systemctl {verb} -- "$u" 2>/dev/null; fi',
         shown=f"systemctl {verb} {quote(name)}",
@@ -514,20 +515,20 @@ def autostart(name: str, policy: str) -> Action:
 
 
 def remove(name: str, run: str) -> Action:
-    """Stop and remove one that this run has made."""
+    """Stop and remove an instance that this run created."""
     return _action(
         "remove-container",
         f"i=$(named {quote(name)})",
         '[ -n "$i" ] || exit 0',
         f'[ "$(cat "$r/$i/run" 2>/dev/null)" = {quote(run)} ] || exit {NAME_TAKEN}',
         'drop "$i"',
-        undo="it was ours, and is made again when needed",
+        undo="the run created this service and can create it again",
         shown=f"systemctl stop {quote(name)}; remove what run {run} has written for it",
     )
 
 
 def remove_kept(identity: str, name: str) -> Action:
-    """Forget one that a run set aside. The node's own unit stays as a file, and stays held, unless another etcd has it."""
+    """Remove a backup instance. The node's own unit file stays, and stays fenced unless another instance uses it."""
     return _action(
         "remove-kept-container",
         f"i={quote(identity)}",
@@ -547,15 +548,15 @@ def remove_trials(keep_root: str) -> Action:
         "done",
         f"rm -rf -- {quote(keep_root)}/trial-*",
         timeout=limits.REMOVE,
-        undo="they were copies of ours",
+        undo="only temporary copies are removed",
     )
 
 
 def launch(name: str, *, files: dict[str, str], alone: bool, unit: str, shown: str) -> Action:
-    """Make and start an etcd of ours: `files` are those of its record, in which @ID@ stands for its id.
+    """Create and start an instance. `files` are the files of its record, in which @ID@ stands for its id.
 
-    `alone`: it has a unit of its own, for a while. `unit`: the text of one for a host that has none of that name. What is in the
-    files comes to the node over the script's own standard input.
+    With `alone` it gets its own temporary unit. `unit` is the unit text for a host that has no unit of that name. The
+    file contents reach the node over the script's standard input.
     """
     service = f"{name}.service"
     writes = [f'printf %s {quote(text)} | sed "s|@ID@|$i|g" >"$r/$i/{file}"' for file, text in files.items()]
@@ -577,12 +578,12 @@ def launch(name: str, *, files: dict[str, str], alone: bool, unit: str, shown: s
         'lend "$i"',
         'begin "${i%%+*}"',
         timeout=limits.RUN,
-        undo="it is stopped, and what was written for it removed",
+        undo="stop the service and remove its files",
         shown=shown,
     )
 
 
 def described(document: object) -> str:
-    """The text of one that `record` has written. Raises FormatError."""
+    """Decode an instance's description from a document that `record` wrote. Raises FormatError."""
     text = document.get("Service", "") if isinstance(document, dict) else ""
     return base64.b64decode(str(text)).decode("utf-8", "replace")

@@ -1,7 +1,7 @@
-"""How a piece of POSIX sh is written: quoting, octal payloads, and writing a small file.
+"""Building blocks for POSIX sh: quoting, octal payloads, and writing a small file.
 
-Everything here is pure. The scripts run on dash, bash and busybox's ash; they use nothing outside POSIX sh.
-A NUL byte cannot stand in a shell script, so every function refuses it rather than lose what follows it.
+The scripts run on dash, bash and busybox's ash. A shell script cannot contain a NUL byte, so these functions refuse it
+instead of losing the text after it.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from collections.abc import Iterable
 
 from fleetrecover.errors import InputError
 
-# A shell reads the words of `printf` into memory and some limit a line; this keeps each line at some 8 kB.
+# Some shells limit the length of a line. This keeps each `printf` line at about 8 kB.
 _OCTAL_LINE = 2048
 
 
@@ -55,18 +55,18 @@ def printf(data: bytes) -> str:
 
 
 def write_file(path: str, data: bytes, mode: int = 0o600) -> str:
-    """Return a script that writes `data` to `path`, whole or not at all.
+    """Return a script that writes `data` to `path` atomically.
 
-    It is written beside the target under umask 077, flushed, given its `mode`, and moved over the target: at no time
-    is it readable by others, or half there. On failure what stood at `path` is untouched; a `path.new` that a power cut
-    left over is replaced. Only that file and its directory are flushed, where the node's `sync` can do that (coreutils 8.24).
+    It writes a temporary file under umask 077, sets `mode`, flushes it and renames it, so the target is never partial
+    or more readable than `mode`. On failure the old file is untouched. A `path.new` left by a power failure is
+    replaced. Only the file and its directory are flushed, if the node's `sync` supports that (coreutils 8.24).
     """
     if not 0 <= mode <= 0o7777:
         raise InputError(f"{mode:o} is not a file mode", hint="give an octal mode such as 0o600")
     # A path that begins with a dash would be read as an option; ./ in front of it means the same file.
     path = f"./{path}" if path.startswith("-") else path
     target, above = quote(path), quote(posixpath.dirname(path) or ".")
-    # what is made under that umask is 0600
+    # That umask already gives 0600.
     given = "" if mode == 0o600 else f'chmod {mode:04o} "$t" && '
     return (
         f"(umask 077; t={target}.new; trap 'rm -f \"$t\"' EXIT; trap 'exit 143' HUP INT TERM\n"
@@ -90,10 +90,10 @@ def _refuse(text: str) -> None:
 
 
 def copied(source: str, target: str) -> str:
-    """A line that copies a file or directory, sharing space where the filesystem can; both are words of sh, quoted already."""
+    """Return a line that copies a file or directory, with reflinks if possible. Both arguments are already quoted."""
     return f"cp -a --reflink=auto {source} {target} 2>/dev/null || {{ rm -rf -- {target}; cp -a {source} {target}; }}"
 
 
 def synced(path: str) -> str:
-    """Return a script that flushes the filesystem on which a path lies, or all of them where that cannot be said."""
+    """Return a script that flushes the filesystem of `path`, or all filesystems if `sync -f` is not supported."""
     return f"sync -f {quote(path)} 2>/dev/null || sync"

@@ -1,6 +1,6 @@
-"""PURE: every remote command about snapshots: finding and hashing them, saving, restoring, and the schedule on the nodes.
+"""Remote commands that list, hash, save, transfer and prune snapshots.
 
-Names of files come from a node as hexadecimal, since they may hold anything; they go into a script only through `quote`.
+Nodes send file names in hexadecimal, because they may contain anything. They go into a script only through `quote`.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from fleetrecover.util.parsing import moment, whole
 NOT_ON_HOST = 64
 """The etcd container's data directory is not on the host."""
 EXISTS = 63
-"""A file of that name is there already, with another content."""
+"""A file of that name already exists with different content."""
 MAX_FILES = 2000
 
 SHA = (
@@ -36,7 +36,7 @@ SHA = (
 SYNC = "sync -f {0} 2>/dev/null || sync"
 
 
-# --- looking ---------------------------------------------------------------------------------------------------------
+# --- reading ---
 
 
 @dataclass(frozen=True)
@@ -60,10 +60,10 @@ class SnapshotDirectory:
     free: int
     symlink: bool
     files: tuple[SnapshotFile, ...]
-    who: str = ""  # as whom we look
-    forbidden: str = ""  # the directory that we may not read, or not look into for it
-    unwritable: str = ""  # the directory in which we may not write
-    no_engine: str = ""  # what keeps a login that is not root from being it through the container engine
+    who: str = ""  # the user that ran the probe
+    forbidden: str = ""  # the directory that cannot be read or traversed
+    unwritable: str = ""  # the directory that is not writable
+    no_engine: str = ""  # why a non-root login cannot become root through the container runtime
 
 
 _LISTING = r"""
@@ -94,14 +94,14 @@ done
 
 
 def listing(directory: str) -> Probe[SnapshotDirectory]:
-    """What lies in the snapshot directory; symbolic links are followed."""
+    """List the snapshot directory, following symbolic links."""
     values = {"@DIR@": quote(directory), "@WHO@": WHO, "@MAX@": str(MAX_FILES), "@FREE@": free_kib('"$near"')}
     script = re.sub("|".join(values), lambda mark: values[mark[0]], _LISTING)
     return Probe(Command("snapshot-listing", script, timeout=limits.LISTING), lambda r: parse_listing(r.text))
 
 
 def parse_listing(text: str) -> SnapshotDirectory:
-    """Make sense of `_LISTING`'s lines. Raises FormatError."""
+    """Parse the output of `_LISTING`. Raises FormatError."""
     single: dict[str, str] = {}
     files: list[SnapshotFile] = []
     for line in text.splitlines():
@@ -139,9 +139,9 @@ def _file(real: str, value: str) -> SnapshotFile:
 
 @dataclass(frozen=True)
 class Digest:
-    """Hashes in hexadecimal: of the file without its checksum where its size says that it has one, else of all of it.
+    """A file's hashes in hexadecimal.
 
-    `trailer` is the checksum that it has, "" if none; `whole` the hash of the complete file, "" where it was not asked for.
+    `body` is the hash of the file without its checksum, if its size implies one. `trailer` is that checksum, or "".
     """
 
     body: str
@@ -154,7 +154,7 @@ class Digest:
 
 
 def digest(path: str, size: int, *, checksum: bool = True) -> Probe[Digest]:
-    """Hash a file on the node. With `checksum`, a size that leaves room for one means that the last 32 bytes are it."""
+    """Hash a file on the node. With `checksum`, the last 32 bytes are the checksum if the size implies one."""
     trailing = checksum and has_trailer(size)
     body = f"head -c {size - TRAILER} {quote(path)} | sha" if trailing else f"sha < {quote(path)}"
     trailer = f"tail -c {TRAILER} {quote(path)} | od -An -v -tx1 | tr -d ' \\n'" if trailing else "printf ''"
@@ -171,7 +171,7 @@ def digest(path: str, size: int, *, checksum: bool = True) -> Probe[Digest]:
 
 
 def file_size(path: str) -> Probe[int]:
-    """The size of a file, bytes; 0 where there is none."""
+    """Read a file's size in bytes, or 0 if it does not exist."""
     script = f"stat -L -c %s {quote(path)} 2>/dev/null || echo 0\n"
     return Probe(Command("file-size", script, timeout=limits.PEEK), lambda r: whole(r.text.strip() or "0"))
 
@@ -179,13 +179,12 @@ def file_size(path: str) -> Probe[int]:
 def fetch(path: str, size: int) -> Command:
     """Stream a file to standard output."""
     shown = f"cat {quote(path)}"
-    most = size + bounds.MIB  # one that grows meanwhile is told by its size
+    most = size + bounds.MIB  # a file that grows meanwhile is detected by its size
     return Command("snapshot-fetch", f"{shown}\n", timeout=limits.for_line(size), shown=shown, most=most)
 
 
 def last_written(member: str, wal: str = "") -> Probe[float | None]:
-    """When etcd last wrote to that `member` directory (and `wal`, if the WAL lies there): the youngest of its files, seconds
-    since the epoch."""
+    """Read the latest modification time of etcd's WAL and database, in seconds since the epoch."""
     segments = f"{quote(wal)}/*.wal" if wal else "wal/*.wal"
     script = (
         f"cd {quote(member)} 2>/dev/null || exit 0\n"
@@ -247,14 +246,18 @@ def _save(save: str, leftover: str, work: str, *, need: int, source: str) -> Act
 
 
 def remove_file(path: str) -> Action:
-    """Remove one file of ours."""
-    return snapshot_action("remove-file", [f"rm -f -- {quote(path)} {quote(path + '.part')}"], undo="it was ours")
+    """Remove a file that fleetrecover created."""
+    return snapshot_action(
+        "remove-file",
+        [f"rm -f -- {quote(path)} {quote(path + '.part')}"],
+        undo="only a file created by fleetrecover is removed",
+    )
 
 
 def receive(path: str, size: int, sha256: str) -> Action:
-    """Write what comes on standard input to `path`: whole, with that hash, or not at all.
+    """Write standard input to `path` atomically, if its size and hash match.
 
-    A file of that name with another content is not overwritten.
+    An existing file with different content is not overwritten.
     """
     part = quote(path + ".part")
     same = f'[ "$(sha < {quote(path)})" = {sha256} ]'
@@ -286,17 +289,15 @@ def receive(path: str, size: int, sha256: str) -> Action:
 
 
 def prune_files(paths: Sequence[str]) -> Action:
-    """Remove these snapshots, which a catalogue has found to be superfluous."""
-    return snapshot_action(
-        "prune", [f"rm -f -- {quote(path)}" for path in paths] or [":"], undo="they are gone for good"
-    )
+    """Remove snapshots that the retention policy has selected."""
+    return snapshot_action("prune", [f"rm -f -- {quote(path)}" for path in paths] or [":"], undo="cannot be undone")
 
 
 REFUSALS: Mapping[int, str] = {
-    EXISTS: "a file of that name with another content is there already",
+    EXISTS: "a file of that name already exists with different content",
     NO_SPACE: "not enough free space",
-    DIFFERS: "what arrived is not what was sent",
-    OCCUPIED: "there is data where there must be none",
+    DIFFERS: "the data received differs from the data sent",
+    OCCUPIED: "the destination already contains data",
     NAME_TAKEN: "another container has that name",
     NOT_ON_HOST: "its data directory is not on the host",
 }

@@ -1,8 +1,8 @@
-"""How much space is free, in POSIX sh: the one place that reads `df`.
+"""Check free disk space in POSIX sh. This is the only module that reads `df`.
 
-With -P there is one line for a filesystem: its name, three sizes, the capacity in percent, the mount point. The name and
-the mount point may hold blanks, so no field is counted from either end: the one that is wanted stands right before the
-percentage, which the name cannot be taken for, since three numbers stand before it.
+With -P, each filesystem has one line: name, three sizes, percentage used, mount point. The name and mount point may
+contain blanks, so fields cannot be counted from either end. The free space is the last of the three numbers before the
+percentage.
 """
 
 from __future__ import annotations
@@ -15,22 +15,22 @@ _AVAILABLE = (
 
 
 def free_kib(where: str) -> str:
-    """A command line that prints how many KiB are free where `where` (one word of sh, quoted already) lies.
+    """Return a command that prints the free KiB on the filesystem of `where`, a quoted shell word.
 
-    It prints nothing where `df` gives no such line: a check must then fail, not pass.
+    It prints nothing if `df` gives no such line. A check must then fail, not pass.
     """
     return f"df -Pk {where} | {_AVAILABLE}"
 
 
 def kib_for(need: int) -> int:
-    """How many KiB are asked for where so many bytes are to be written: a MiB more, for the directories."""
+    """Return the KiB required to write `need` bytes, with one extra MiB for directories."""
     return need // 1024 + 1024
 
 
 def unless_free(where: str, need_kib: str, otherwise: str) -> list[str]:
-    """Lines that set `free`, and run `otherwise` unless so many KiB are free, or where it is not known how many are.
+    """Return lines that set `free` and run `otherwise` if less than `need_kib` is free or the amount is unknown.
 
-    `where` and `need_kib` are words of sh.
+    `where` and `need_kib` are shell words.
     """
     return [
         f"free=$({free_kib(where)})",

@@ -1,4 +1,4 @@
-"""PURE: the question who else would start a container: systemd's units, what their scripts do, and cron."""
+"""Find what else would start a container: systemd units, the scripts that they run, and cron."""
 
 from __future__ import annotations
 
@@ -28,16 +28,16 @@ PROPERTIES = (
     "WorkingDirectory",
 )
 MARK = "#fleetrecover:"
-"""What stands before a line of cron's that was switched off for a recovery, as `runtime/managers.py` says how."""
+"""The prefix of a cron line that was disabled for a recovery."""
 PLACES = f"{SETTINGS} /run/systemd/system /usr/local/lib/systemd/system /usr/lib/systemd/system /lib/systemd/system"
-"""Where units lie, if systemd does not say it."""
+"""The unit directories, if systemd does not report them."""
 MOST_UNITS = 1000
 MOST_LINES = 400
-"""Lines that are taken of what a node answers; each is cut at 2,000 characters there."""
+"""The most lines that are parsed. The node cuts each at 2,000 characters."""
 
-# systemd loads a unit that it is asked about, and looks for all that this one names: for every unit of a machine that takes it a
-# second. So it is asked about those whose files, or names, are about an engine or etcd. A script that a unit runs is looked
-# into, since Kubespray's does the `docker run`.
+# systemd loads each queried unit and its dependencies, which takes a second for all units of a host. So only units
+# whose files or names mention a container runtime or etcd are queried. Scripts that a unit runs are searched too,
+# because Kubespray's has the `docker run`.
 _SCRIPT = """
 export LC_ALL=C
 # where systemd does not run, list-units fails at once, and reading all unit files would only cost time
@@ -102,7 +102,7 @@ true
 
 
 def starters() -> Probe[tuple[Supervisor, ...]]:
-    """What on the node starts containers, or etcd, by itself."""
+    """Find the units and cron entries on the node that start containers or etcd."""
     script = (
         _SCRIPT.replace("@PLACES@", PLACES)
         .replace("@PROPERTIES@", " ".join(f"-p {name}" for name in PROPERTIES))
@@ -174,12 +174,12 @@ def _units(units: Iterable[dict[str, str]], scripts: dict[str, list[str]]) -> It
             in ("enabled", "enabled-runtime", "static", "generated", "transient", "alias"),
             restarts=unit.get("Restart", "no") not in ("no", ""),
             service=unit.get("Type", ""),
-            # what is generated from a file (podman's quadlets are) is made anew from it
+            # A unit generated from a file (such as a Podman quadlet) is regenerated from it.
             lasting=unit.get("UnitFileState") not in ("transient", "generated") or bool(unit.get("SourcePath")),
         )
 
 
 def _commands(text: str) -> list[str]:
-    """The commands of an Exec… property: what stands behind `argv[]=`, or the text as it is."""
+    """Return the commands of an Exec… property: the `argv[]=` values, or else its lines."""
     found = re.findall(r"argv\[\]=(.*?) ; ", text)
     return found or [line for line in text.splitlines() if line]

@@ -1,4 +1,4 @@
-"""PURE: the writes of a trial: a copy beside the data, and its removal. The data itself is only read."""
+"""The writes of a trial: a copy beside the data, and its removal. The data itself is only read."""
 
 from __future__ import annotations
 
@@ -19,15 +19,16 @@ TRIAL_PREFIX = "trial-"
 
 
 def copy_for_trial(paths: RunPaths, member: str, data: str, *, need: int, wal: str | None = None) -> Action:
-    """Copy a `member` directory to the trial's `partial/` and compare. Differs where an etcd wrote meanwhile: once more.
+    """Copy a `member` directory to the trial's `partial/` and compare. Try up to three times, since etcd may be
+    writing.
 
-    `wal` is its WAL, where that lies in a directory of its own; in the copy it lies in `member`.
+    `wal` is its separate WAL directory, if any. The copy has the WAL inside `member`.
     """
     partial = quote(paths.at("partial"))
     copy, source = quote(posixpath.join(paths.at("partial"), "member")), quote(member)
     need_kib = kib_for(need)
     own = wal_dir.into_copy_from(wal, posixpath.join(paths.at("partial"), "member")) if wal is not None else ["true"]
-    inside = "\n".join(["(", *own, ")"])  # a shell of its own: a copy that differs is made again
+    inside = "\n".join(["(", *own, ")"])  # a subshell, so that a mismatch leads to a retry
     script = "\n".join(
         [
             "set -eu",
@@ -54,7 +55,7 @@ def copy_for_trial(paths: RunPaths, member: str, data: str, *, need: int, wal: s
 
 
 def remove_trials(cli: str, keep_root: str) -> Action:
-    """Remove every trial's container and copy, this one's and those that an interrupted one has left."""
+    """Remove the containers and copies of all trials, including interrupted ones."""
     label = quote(f"label={ROLE_LABEL}={Role.QUARANTINE.value}")
     template = quote('{{index .Config.Labels "' + RUN_LABEL + '"}}')
     script = "\n".join(
@@ -69,4 +70,4 @@ def remove_trials(cli: str, keep_root: str) -> Action:
             "",
         ]
     )
-    return Action(Command("trial-remove", script, timeout=limits.REMOVE), undo="they were copies of ours")
+    return Action(Command("trial-remove", script, timeout=limits.REMOVE), undo="only temporary copies are removed")

@@ -1,9 +1,9 @@
-"""PURE: how a systemd unit that starts etcd's container is held, stopped, and given back.
+"""Hold, stop and release a systemd unit that starts etcd's container.
 
-A unit is held by a drop-in that asserts that a file of the run is not there: it then does not start, whoever asks (a person,
-its own Restart=, a boot, another unit), and says why. `systemctl mask` will not do: it fails where the unit's file lies in
-/etc/systemd/system, and its --runtime form is gone after a reboot. What the unit was before is written into the drop-in,
-once, so that whoever gives it back knows.
+A unit is held by a drop-in which asserts that a marker file of the run does not exist. That blocks every start (manual,
+Restart=, boot, another unit) and logs the reason. `systemctl mask` is not enough: it fails if the unit file is in
+/etc/systemd/system, and its --runtime form does not survive a reboot. The unit's previous state is recorded once in the
+drop-in, for the release.
 """
 
 from __future__ import annotations
@@ -21,29 +21,29 @@ from fleetrecover.facts import ROLE_LABEL, Role
 from fleetrecover.model import Command
 
 SETTINGS = "/etc/systemd/system"
-"""Where an administrator's additions to units lie; they last."""
+"""The persistent directory for an administrator's units and drop-ins."""
 DROP_IN = "50-fleetrecover.conf"
 ACTIVE, STOPPED = "active", "stopped"
-"""The words for what a unit was before it was held."""
+"""The possible states of a unit before it was held."""
 STARTED = "started"
-"""What the script that gives a unit back says where it has started it."""
+"""The release script's output if it started the unit."""
 
 NOT_HELD = 76
-"""systemd does not heed the drop-in."""
+"""systemd has not loaded the drop-in."""
 STARTING = 77
-"""The unit is on its way up and does not get there."""
+"""The unit is stuck starting."""
 RUNS_ON = 78
 """The unit does not stop."""
 MADE_ANEW = 79
-"""The unit has made a container since we have looked."""
+"""The unit has recreated the container since the survey."""
 DOES_NOT_START = 80
-"""The unit that is given back does not start."""
+"""The released unit does not start."""
 
 REFUSALS: Mapping[int, str] = {
-    NOT_HELD: "systemd does not take the drop-in for that unit",
-    STARTING: "the unit has been starting for a minute and gets no further",
+    NOT_HELD: "systemd has not loaded the drop-in for that unit",
+    STARTING: "the unit has been stuck starting for a minute",
     RUNS_ON: "the unit does not stop",
-    MADE_ANEW: "the unit has made the container anew meanwhile; the same command again sees that one",
+    MADE_ANEW: "the unit has recreated the container. Run the same command again",
     DOES_NOT_START: "the unit does not start",
 }
 
@@ -52,7 +52,7 @@ _PLAIN = re.compile(r"/[A-Za-z0-9/._@:+-]+")
 
 
 def can_be_named(path: str) -> bool:
-    """Whether a path can stand in a unit's file as it is, in every setting and version of systemd."""
+    """Return whether a path needs no escaping in a unit file, in any setting or version of systemd."""
     return _PLAIN.fullmatch(path) is not None
 
 
@@ -62,7 +62,7 @@ def drop_in(unit: str) -> str:
 
 
 def _state(unit: str) -> str:
-    """Words of sh that give a unit's state; `--value` came only with systemd 230."""
+    """Return a shell expression for a unit's state. It avoids `--value`, which needs systemd 230."""
     return f"$(systemctl show -p ActiveState -- {quote(unit)} | sed 's/^ActiveState=//')"
 
 
@@ -72,9 +72,9 @@ def _action(name: str, lines: Sequence[str], *, timeout: float, undo: str, shown
 
 
 def hold_unit(paths: RunPaths, unit: str) -> Action:
-    """Keep a unit from starting, whatever starts it; one that is starting right now is let come up first.
+    """Block every start of a unit, and wait for a start in progress to finish. Nothing is stopped.
 
-    What it was is taken from an earlier run's drop-in where there is one. Nothing is stopped. Exit codes NOT_HELD, STARTING.
+    The previous state is taken from an earlier run's drop-in, if there is one. Exit codes: NOT_HELD, STARTING.
     """
     target, mark = drop_in(unit), paths.at("fenced")
     text = f"[Unit]\\nAssertPathExists=!{mark}\\nRequiresMountsFor={paths.root}\\n"
@@ -94,16 +94,16 @@ def hold_unit(paths: RunPaths, unit: str) -> Action:
             f"old=$(sed -n 's/^AssertPathExists=!//p' {quote(target)} 2>/dev/null || true)",
             "umask 022",
             f"mkdir -p {quote(posixpath.dirname(target))}",
-            # beside it first: systemd reads no half of it, and nothing that does not end in .conf
+            # Write and rename, so that systemd never reads a partial file. It ignores names that do not end in .conf.
             f"printf '# fleetrecover %s: this unit is held while the run is under way; before, it was %s\\n{text}'"
             f' {quote(paths.run)} "$was" > {quote(target + ".new")}',
             f"mv -f {quote(target + '.new')} {quote(target)}",
             f"sync -f {quote(target)} 2>/dev/null || sync",
             "systemctl daemon-reload",
             f"systemctl show -p DropInPaths -- {quote(unit)} | grep -qF {quote(target)} || exit {NOT_HELD}",
-            # of a run before this one that never came further
+            # Remove the marker of an earlier run that got no further.
             f'case $old in {quote(mark)}) ;; /*/fenced) rm -f "$old"; rmdir "${{old%/*}}" 2>/dev/null || true ;; esac',
-            # what is between its ExecStartPre and its start still makes a container; what waits to restart does not
+            # A unit that is past ExecStartPre still creates a container. One that is waiting to restart does not.
             "n=0",
             f"while case $(systemctl show -p SubState -- {quote(unit)}) in"
             " SubState=condition|SubState=start-pre|SubState=start|SubState=start-post) true ;; *) false ;; esac; do",
@@ -118,11 +118,11 @@ def hold_unit(paths: RunPaths, unit: str) -> Action:
 
 
 def stop_unit(cli: str, paths: RunPaths, unit: str, name: str, containers: Sequence[tuple[str, str, bool]]) -> Action:
-    """Stop a unit that is held, and what it runs, gently. `containers` are (id, name under which it is set aside, paused).
+    """Stop a held unit and its containers gracefully. `containers` are (id, backup name, paused).
 
-    They are renamed first: what the unit does to its container when it stops (`docker rm`) then finds none. One that is set
-    aside under its own `name` is destroyed when it stops, which may take a moment. Exit codes NOT_HELD, RUNS_ON, MADE_ANEW
-    (`name` is taken by a container that is none of these).
+    They are renamed first, so that the unit's own cleanup (`docker rm`) does not find them. One whose backup name is
+    `name` is removed when it stops, which may take a moment. Exit codes: NOT_HELD, RUNS_ON, MADE_ANEW (another
+    container has `name`).
     """
     docker = quote(cli)
     leaving = "|".join(quote(container) for container, aside, _ in containers if aside == name) or "none"
@@ -154,17 +154,17 @@ def stop_unit(cli: str, paths: RunPaths, unit: str, name: str, containers: Seque
         "stop-unit",
         lines,
         timeout=limits.CONTAINER + limits.UNIT_MORE * max(1, len(containers)),
-        undo=f"systemctl start {unit}, where it ran, when it is given back",
+        undo=f"systemctl start {unit} when the unit is released, if it was running",
         shown="; ".join([*shown, f"systemctl stop {unit}"]),
     )
 
 
 def release_unit(cli: str, paths: RunPaths, unit: str, name: str, *, remakes: bool) -> Action:
-    """Let a unit start again, and start it where it ran before it was held; prints STARTED then.
+    """Allow a unit to start again. If it was running before it was held, start it and print STARTED.
 
-    One that `remakes` the container named `name` finds that stopped gently; another is left stopped where none of the name is
-    there, since it had nothing to start before, either. The drop-in goes last, so that it is known
-    until then what the unit was. Exit code DOES_NOT_START.
+    If the unit `remakes` the container `name`, that container is stopped gracefully first. Any other unit stays stopped
+    if the container does not exist, since it has nothing to start. The drop-in is removed last, because it records the
+    unit's previous state. Exit code: DOES_NOT_START.
     """
     docker, target = quote(cli), drop_in(unit)
     there = f"{docker} inspect --type container {quote(name)} >/dev/null 2>&1"

@@ -1,11 +1,11 @@
-"""PURE: the lines of sh that move, copy and give back a WAL that lies in a directory of its own (`--wal-dir`).
+"""Script lines that move, copy and restore a WAL in a separate directory (`--wal-dir`).
 
-Data and WAL may lie on two filesystems, so a node's data goes aside by two renames, and something may fall between them. The
-order makes that one state, whatever was interrupted: out goes the WAL first, then `member`; in comes `member` first, then the
-WAL. Parted, `member` always lies in place and its WAL aside, in a part without a `member`; `reunite` puts it back. Nobody
-starts an etcd before that: it would begin a new log beside the old database.
+Data and WAL may be on different filesystems, so a backup takes two renames and can be interrupted between them. A fixed
+order leaves only one such state: the WAL moves out before `member`, and back in after it. So `member` is in place and
+its WAL is in a part without a `member`, and `reunite` moves it back. etcd must not start before that, because it would
+create a new WAL beside the old database.
 
-Each function gives no line where etcd has no WAL directory of its own.
+The functions return no lines if etcd has no separate WAL directory.
 """
 
 from __future__ import annotations
@@ -20,25 +20,25 @@ from fleetrecover.commands.shell import copied, quote
 from fleetrecover.commands.space import unless_free
 
 NO_MEMBER = "no-member"
-"""A mark in a part: only a WAL was there, and no `member` will follow."""
+"""Marks a part that has only a WAL, because the node had no `member`."""
 PUT = "wal-put"
-"""Where the WAL of a copy goes when it was put in place, so that `member` is adopted without one in it."""
+"""A copy's WAL is moved here once installed, so that `member` is installed without it."""
 
 
 def filled(path: str) -> str:
-    """A condition: whether the directory at `path` (a word of sh) has anything in it."""
+    """Return a shell condition that the directory `path`, a shell word, is not empty."""
     return f'[ -n "$(ls -A {path} 2>/dev/null)" ]'
 
 
 def data_there(paths: RunPaths, member: str) -> str:
-    """A condition: whether any of a node's data is in place. `member` is a path."""
+    """Return a shell condition that the node has `member` (a path) or a WAL in place."""
     if not paths.wal:
         return f"[ -e {quote(member)} ]"
     return f"{{ [ -e {quote(member)} ] || {filled(quote(paths.wal))}; }}"
 
 
 def out(paths: RunPaths, part: str) -> list[str]:
-    """Move the WAL to where that part's lies. The link that says where is made first."""
+    """Move the WAL into the backup of `part`. The link to it is created first."""
     if not paths.wal:
         return []
     wal, kept, link = quote(paths.wal), quote(paths.wal_at(part)), quote(paths.wal_link(part))
@@ -55,7 +55,7 @@ def out(paths: RunPaths, part: str) -> list[str]:
 
 
 def out_to_fresh(paths: RunPaths) -> list[str]:
-    """The same for a part whose name the shell has chosen, in `$away`, and which is no part yet."""
+    """Move the WAL out like `out`, for the new part whose path the script has chosen in `$away`."""
     if not paths.wal:
         return []
     wal, root = quote(paths.wal), quote(paths.wal_at(""))
@@ -69,7 +69,10 @@ def out_to_fresh(paths: RunPaths) -> list[str]:
 
 
 def withdraw(paths: RunPaths, name: str) -> list[str]:
-    """Move a WAL of ours out, where the original is kept, for a `member` that goes to a work directory as `name` (of sh)."""
+    """Move out the WAL that the run installed, if the original is backed up.
+
+    `name` is a shell word: the name under which its `member` goes to the work directory.
+    """
     if not paths.wal:
         return []
     wal, part = quote(paths.wal), f'{quote(paths.at(""))}"{name}"'
@@ -85,7 +88,7 @@ def withdraw(paths: RunPaths, name: str) -> list[str]:
 
 
 def _in(source: str, wal: str) -> list[str]:
-    """Lines that move a directory to where the WAL belongs, both quoted: an empty one there gives way, any other refuses it."""
+    """Return lines that move `source` to `wal`, both quoted. An empty directory is replaced; anything else is refused."""
     return [f"rmdir {wal} 2>/dev/null || [ ! -e {wal} ] || exit {OCCUPIED}", f"mv {source} {wal}", "sync"]
 
 
@@ -102,7 +105,7 @@ def back(paths: RunPaths, part: str) -> list[str]:
 
 
 def same_place(paths: RunPaths) -> list[str]:
-    """Refuse where the WAL that the run keeps came from another directory: its command was changed meanwhile."""
+    """Refuse if etcd's WAL directory has changed since the run backed it up."""
     if not paths.wal:
         return []
     link, kept = quote(paths.wal_link("original")), quote(paths.wal_at("original"))
@@ -110,7 +113,7 @@ def same_place(paths: RunPaths) -> list[str]:
 
 
 def reunite(paths: RunPaths, data: str, quiet: Sequence[str]) -> list[str]:
-    """Put a WAL back beside its `member`, where an interruption has parted them. `quiet`: lines that refuse what runs."""
+    """Move a WAL back in place if an interruption separated it from `member`. `quiet` refuses if the data is in use."""
     if not paths.wal:
         return []
     wal, member = quote(paths.wal), quote(posixpath.join(data, "member"))
@@ -133,7 +136,7 @@ def into_copy(paths: RunPaths, part: str, copy: str) -> list[str]:
 
 
 def into_copy_from(wal: str, copy: str) -> list[str]:
-    """Copy a WAL's directory into the copy of its `member`, as its `wal`, and compare. What lay there is not this etcd's."""
+    """Copy a WAL directory to `copy`/wal and compare. Whatever was there is replaced, because etcd did not use it."""
     inside = quote(posixpath.join(copy, "wal"))
     return [
         f"rm -rf -- {inside}",
@@ -145,7 +148,7 @@ def into_copy_from(wal: str, copy: str) -> list[str]:
 
 
 def put(paths: RunPaths, part: str) -> list[str]:
-    """Put the WAL of a copy in place, before its `member`: copied, since that may be another filesystem, and compared."""
+    """Install a copy's WAL before its `member`. It is copied and compared, since it may go to another filesystem."""
     if not paths.wal:
         return []
     wal, parent = quote(paths.wal), quote(posixpath.dirname(paths.wal))
@@ -175,7 +178,7 @@ def put(paths: RunPaths, part: str) -> list[str]:
 
 
 def empty(paths: RunPaths, data: str) -> list[str]:
-    """Make the WAL directory of a new member, empty, with the owner, mode and label of the one before it, or of the data's."""
+    """Create an empty WAL directory with the owner, mode and label of the previous one, or of the data directory."""
     if not paths.wal:
         return []
     wal = quote(paths.wal)
@@ -189,7 +192,7 @@ def empty(paths: RunPaths, data: str) -> list[str]:
 
 
 def removed(paths: RunPaths) -> list[str]:
-    """Remove the WALs that the run keeps, by its links; before what they belong to, so that none is taken for one astray."""
+    """Remove the run's WAL backups. Do this before their parts, so that none looks separated by an interruption."""
     return [
         f"for link in {quote(paths.root)}/wal-of-*; do",
         '  [ -L "$link" ] || continue',
@@ -201,7 +204,7 @@ def removed(paths: RunPaths) -> list[str]:
 
 
 def _keep_root(paths: RunPaths) -> list[str]:
-    """Make the run's directory beside the WAL's; a link, or somebody else's, is not used."""
+    """Create the run's directory beside the WAL directory. Refuse a symbolic link or another user's directory."""
     root, mine = quote(paths.wal_keep_root), quote(posixpath.join(paths.wal_keep_root, paths.run))
     return [
         f"[ ! -L {root} ] || exit {NOT_OURS}",
