@@ -83,7 +83,7 @@ def test_before_an_etcd_is_started_or_a_run_closed_its_log_lies_with_its_data(na
         finally:
             journal.close()
         assert (transport.names()[0] == "reunite") is walled
-        assert ("there is data where there must be none" in caught.value.message) is walled, caught.value.message
+        assert ("the destination already contains data" in caught.value.message) is walled, caught.value.message
 
 
 def test_one_that_stays_stopped_need_not_be_looked_at(tmp_path: Path) -> None:

@@ -280,7 +280,7 @@ def test_nothing_is_put_over_what_lies_in_place(tmp_path: Path) -> None:
     made = world(tmp_path)
     made.do(made.all_steps())
     (made.data("etcd2") / "member/wal").mkdir(parents=True)
-    with pytest.raises(CommandFailed, match="there is data where there must be none"):
+    with pytest.raises(CommandFailed, match="the destination already contains data"):
         made.do([made.adopt(2)])
     assert (made.data("etcd2") / "member/wal").is_dir()
 

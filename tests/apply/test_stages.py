@@ -143,7 +143,7 @@ def test_a_failure_on_a_node_that_the_rest_needs_stops_the_run(bench: Bench, bes
     bench.transport.script("etcd2", "keep-data", failed(65))
     with pytest.raises(StoppedPartWay) as stopped:
         bench.stage([keep(2)], *[[keep(1)]] * beside, essential=["etcd2"])
-    assert stopped.value.message.startswith("Keep the data: etcd2: keep-data: there is data where there must be none")
+    assert stopped.value.message.startswith("Keep the data: etcd2: keep-data: the destination already contains data")
     assert (stopped.value.hint or "").startswith("nothing was lost")
 
 
@@ -310,8 +310,8 @@ def test_it_is_told_at_once_and_then_now_and_then_what_is_waited_for(bench: Benc
 @pytest.mark.parametrize(
     ("answer", "said"),
     [
-        (failed(65), "act: there is data where there must be none"),
-        (failed(65, "etcd2"), "act: there is data where there must be none; etcd2"),
+        (failed(65), "act: the destination already contains data"),
+        (failed(65, "etcd2"), "act: the destination already contains data; etcd2"),
         (failed(1, "so it is"), "act: so it is"),
         (reply("only this", exit_code=1), "act: only this"),
         (reply("not this", "but this", 1), "act: but this"),

@@ -119,13 +119,13 @@ def test_a_hold_that_fails_is_taken_back_everywhere(
 
         def stage(part: s.Stage) -> object:
             took(part)
-            raise StoppedPartWay("n2: systemd does not take the drop-in")
+            raise StoppedPartWay("n2: systemd has not loaded the drop-in")
 
         made.stage = stage
         return made
 
     monkeypatch.setattr(flow, "Driver", failing)
-    with pytest.raises(StoppedPartWay, match="does not take the drop-in"):
+    with pytest.raises(StoppedPartWay, match="has not loaded the drop-in"):
         flow.recover(seen.means(), RecoverOptions())
     assert seen.done == [*HELD, *LET_GO]
 
@@ -182,5 +182,5 @@ def test_undo_waits_for_nothing_that_may_have_no_quorum(
 
 def test_a_refusal_says_what_it_means(tmp_path: Path) -> None:
     made = applier(recovery_driver, tmp_path, {"hold-unit": failed(76), "still-held": b""})
-    with pytest.raises(CommandFailed, match="systemd does not take the drop-in for that unit"):
+    with pytest.raises(CommandFailed, match="systemd has not loaded the drop-in for that unit"):
         made.do(s.HoldUnit(*BASE, "etcd.service"))
