@@ -114,7 +114,7 @@ def _is_podman(cli: str) -> bool:
 
 
 def _entrypoint(spec: ContainerSpec, cli: str) -> tuple[list[str], tuple[str, ...]]:
-    """The option, and what stands after the image. Docker takes one word, the others then lead the command."""
+    """Return the entrypoint option and the arguments after the image. Docker takes one word; the rest lead the command."""
     words = spec.entrypoint
     if words is None:
         return [], spec.command or ()
@@ -289,10 +289,10 @@ _SECRET = re.compile(r"PASS|SECRET|TOKEN|CREDENTIAL|PRIVATE|ETCDCTL_USER|(?<!PUB
 
 
 _KNOWN = re.compile(r"ETCD(CTL)?_\w+|PATH|HOME|HOSTNAME|TERM|TZ|LANG|LC_\w+|GO(DEBUG|GC|MAXPROCS|MEMLIMIT|TRACEBACK)")
-"""Variables whose values may be shown, unless they look secret. Of all others nobody knows what they hold."""
+"""Variables whose values may be shown unless they look secret. All others may hold anything, so they are masked."""
 _IN_URL = re.compile(r"(?<=://)[^/\s@]+@")
 _TOO_SHORT = 4
-"""Values of fewer characters cannot be told from ordinary words in a text."""
+"""Shorter values cannot be distinguished from ordinary words in a text."""
 
 
 def masked(spec: ContainerSpec) -> ContainerSpec:
@@ -305,7 +305,7 @@ def masked(spec: ContainerSpec) -> ContainerSpec:
 
 
 def secrets_of(spec: ContainerSpec) -> tuple[str, ...]:
-    """The values that `masked` hides, the longest first: to be taken out of what a container or an engine says."""
+    """Return the values that `masked` hides, longest first, for redacting container and runtime output."""
     found = _hidden(spec)[1]
     return tuple(sorted((value for value in found if len(value) >= _TOO_SHORT), key=len, reverse=True))
 
@@ -332,7 +332,7 @@ _GIVEN = re.compile(
 
 
 class _Cover:
-    """Puts stars where something secret stands, and remembers what stood there."""
+    """Masks secrets and records their values."""
 
     def __init__(self) -> None:
         self.found: set[str] = set()
@@ -371,7 +371,7 @@ class _Cover:
 
     @staticmethod
     def _secret(name: str, value: str) -> bool:
-        """Whether a flag's or a script's variable's value is one: not where it is the path of a file."""
+        """Return whether the value of a flag or script variable is a secret. A file path is not."""
         path = value.lstrip("\"'").startswith("/")
         return bool(value) and not path and name.lstrip("-") not in _HARMLESS and bool(_SECRET.search(name))
 
@@ -407,7 +407,7 @@ def render(spec: ContainerSpec, *, cli: str = "docker", verb: Literal["run", "cr
 
 
 def _word(word: str) -> str:
-    """One word of sh, safe to show: what a terminal would act on is made by printf when the command is run."""
+    """Quote a shell word for display. Control characters are written as a printf that produces them."""
     if not harmful(word):
         return shlex.quote(word)
     tail = len(word) - len(word.rstrip("\n"))  # which $(…) would drop
@@ -552,7 +552,7 @@ def _known(flag: str) -> str:
 
 
 def _read_entrypoint(parsed: _Parsed) -> tuple[str, ...] | None:
-    """None where the option is not there, nothing where it is empty; podman takes a JSON list of words too."""
+    """Return None if the option is absent, and () if it is empty. Podman also accepts a JSON list."""
     if "entrypoint" not in parsed.values:
         return None
     text = parsed.last("entrypoint")

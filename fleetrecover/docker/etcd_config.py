@@ -17,9 +17,9 @@ _SCRIPT = re.compile(r"-.*|.*\.sh|(.*/)?(entrypoint|kolla_start|start|run)")
 
 
 def change(spec: ContainerSpec, values: Mapping[str, str | None]) -> ContainerSpec:
-    """Set flags, by name; None takes one away. Flags stay in their place and spelling, a variable stays a variable.
+    """Set flags by name; None removes one. Flags keep their position and spelling, and a variable stays a variable.
 
-    A setting that was in neither place is added as a flag at the end. Each is then in one place only.
+    A new setting is appended as a flag. Afterwards each setting is in one place only.
     """
     command = EtcdCommand.of(spec)
     flags: list[Flag] = []
@@ -52,7 +52,7 @@ def change(spec: ContainerSpec, values: Mapping[str, str | None]) -> ContainerSp
 
 
 def with_argv(spec: ContainerSpec, argv: tuple[str, ...]) -> ContainerSpec:
-    """Make the container run these words, leaving the entrypoint as it is wherever its words still stand."""
+    """Make the container run `argv`, keeping the entrypoint if `argv` still begins with it."""
     image = spec.from_image
     entrypoint = spec.entrypoint if spec.entrypoint is not None else (image.entrypoint if image else ())
     if argv[: len(entrypoint)] != entrypoint:

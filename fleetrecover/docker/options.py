@@ -29,7 +29,7 @@ from fleetrecover.errors import Unsupported, UsageError
 
 @dataclass(frozen=True)
 class FieldKind:
-    """How a field travels: inspect's JSON → value → option texts → value. A text of None is a bare flag."""
+    """A field's conversions: inspect JSON → value → option texts → value. A text of None is a bare flag."""
 
     default: Any
     read: Callable[[Any], Any]

@@ -255,7 +255,7 @@ def is_cdi_name(text: str) -> bool:
 
 @dataclass(frozen=True)
 class Throttle:
-    """`--device-read-bps path:rate` and its three sisters."""
+    """`--device-read-bps path:rate` and the three similar options."""
 
     path: str
     rate: int

@@ -59,7 +59,7 @@ def from_podman(container: Mapping[str, Any], image: Mapping[str, Any] | None = 
 
 
 def refuse_supervised(container: Mapping[str, Any]) -> None:
-    """Raise Unsupported for a container that a unit makes: its command is the unit's, and another one would be in its way."""
+    """Raise Unsupported for a container that a systemd unit creates, since a replacement would conflict with the unit's."""
     words = [str(word) for word in (container.get("Config") or {}).get("CreateCommand") or ()]
     said = [word for word in words if word.partition("=")[0] in ("--replace", *_SUPERVISED)]
     if said:
@@ -89,7 +89,7 @@ _SUPERVISED = ("--cidfile", "--conmon-pidfile", "--pidfile", "--cgroups", "--sdn
 
 
 def _unsupervised(words: Sequence[str]) -> Iterator[str]:
-    """Without what a systemd unit says to podman of itself (a quadlet's does): it means nothing to the container."""
+    """Drop the options that only concern a supervising systemd unit, such as a quadlet's."""
     flag = ""
     for word in words:
         before, flag = flag, word
@@ -102,9 +102,9 @@ _OWN = ("container", "HOSTNAME", "HOME", "TERM")
 
 
 def _env_files(words: Sequence[str], config: Mapping[str, Any], image: ImageConfig | None) -> dict[str, str]:
-    """The texts of the files that `--env-file` named, as what the container shows and nobody else has given.
+    """Reconstruct the `--env-file` contents from the variables that neither the image nor Podman has set.
 
-    Ours come by a pipe, and no file is there any more. All of it counts as the last one's.
+    The files may be gone, and fleetrecover's come through a pipe. All variables are attributed to the last file.
     """
     paths = [word.partition("=")[2] for word in words if word.startswith("--env-file=")]
     paths += [path for flag, path in pairwise(words) if flag == "--env-file"]
@@ -128,7 +128,7 @@ def _resolved(entry: str, shown: Mapping[str, str]) -> str:
 
 
 def _restart(host: Mapping[str, Any]) -> str:
-    """The policy as it is now: `podman update --restart` (5.1 and later) leaves the words that made the container."""
+    """Return the current restart policy. `podman update --restart` (5.1 and later) does not change CreateCommand."""
     policy = host.get("RestartPolicy") or {}
     name = str(policy.get("Name") or "").removeprefix("no")
     retries = int(policy.get("MaximumRetryCount") or 0)

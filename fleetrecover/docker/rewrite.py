@@ -60,18 +60,18 @@ def has_force(spec: ContainerSpec) -> bool:
 
 
 def _lenient(value: str | None) -> str:
-    """What is neither true nor false counts as true here: better to see the flag than to miss it."""
+    """Treat an invalid boolean as true, because missing the force flag is the dangerous error."""
     return "true" if value and value not in ("0", "f", "F", "false", "FALSE", "False") else "false"
 
 
 def check_quarantine(spec: ContainerSpec) -> None:
-    """Refused unless a container with the force flag is cut off: no network, no ports, no restart policy."""
+    """Raise Refused if a container with the force flag has a network, ports or a restart policy."""
     if has_force(spec):
         assert_isolated(spec, "--force-new-cluster")
 
 
 def assert_isolated(spec: ContainerSpec, what: str = "a quarantine's copy") -> None:
-    """Refused unless a container is cut off: no network, no ports, no restart policy. `what` is on it."""
+    """Raise Refused if a container has a network, ports or a restart policy. `what` names its content in the message."""
     if spec.network != "none" or spec.endpoint != NO_ENDPOINT or spec.more_networks or spec.links:
         raise Refused(f"{what} on {spec.name or spec.image} with --network={spec.network or 'default'}")
     if spec.restart:
@@ -81,7 +81,7 @@ def assert_isolated(spec: ContainerSpec, what: str = "a quarantine's copy") -> N
 
 
 def assert_no_force(spec: ContainerSpec) -> None:
-    """Refused when the force flag is on: for every container that is to serve."""
+    """Raise Refused if the force flag is set. Every container that will serve clients is checked."""
     if has_force(spec):
         raise Refused(f"--force-new-cluster is on {spec.name or spec.image}, which is to serve: {' '.join(spec.argv)}")
 
@@ -99,13 +99,14 @@ def quarantine(
     extra: Mapping[str, str] | None = None,
     force: bool = True,
 ) -> ContainerSpec:
-    """The container in which the copy of the data at `data_host_path` is made a cluster of one; without `force` it is one.
+    """Return the isolated container that resets the copy at `data_host_path` to a one-member cluster.
 
-    It sees that copy at the data directory's own path, everything else read-only; speaks plain HTTP on its loopback, so
-    that certificates, expired or not, do not matter; and has no network and no restart policy. `wal_host_path` is the
-    copy of a WAL that lies outside the data directory. `extra` are more flags to set (`snapshot-count`).
+    Without `force`, the copy already is one. It is mounted at the data directory's path, and all other mounts are
+    read-only. etcd uses plain HTTP on loopback, so expired certificates do not matter. There is no network and no
+    restart policy. `wal_host_path` is the copy of a separate WAL directory. `extra` are further flags
+    (`snapshot-count`).
 
-    Unsupported when the data directory, or the WAL's, is in no mount of the host.
+    Raises Unsupported if the data or WAL directory is not mounted from the host.
     """
     config = EtcdConfig.of(spec)
     copies = {config.data_dir: data_host_path}
@@ -252,7 +253,7 @@ def joiner(
         values["name"] = member_name
     spec = keep_volumes(change(spec, values))
     policy = spec.restart if restart is None else "" if restart == "no" else restart
-    # a health check in the form of words cannot be given to `docker run`; what runs for minutes does without
+    # `docker run` cannot express an exec-form health check, and a temporary container does not need one.
     checked = spec.healthcheck if spec.healthcheck and spec.healthcheck.writable else None
     result = replace(spec, name=name, restart=policy, healthcheck=checked, auto_remove=False)
     result = replace(result, labels=_with_labels(spec, labels))
@@ -294,9 +295,9 @@ def keep_volumes(spec: ContainerSpec) -> ContainerSpec:
 
 @dataclass(frozen=True)
 class Identity:
-    """What a member is known by. `addresses` are IPs or DNS names, in an order that both sides of an exchange share.
+    """A member's names and addresses. `addresses` are IPs or DNS names, in the same order on both sides of an exchange.
 
-    `dashed` are the same addresses as RKE writes them in file names, `10-0-0-11`; left empty they are derived.
+    `dashed` are the addresses as RKE writes them in file names (`10-0-0-11`). They are derived if empty.
     """
 
     name: str
@@ -325,7 +326,7 @@ class Replacement:
 
 
 def identity_of(spec: ContainerSpec, inspect: Mapping[str, Any] | None = None) -> Identity:
-    """Who this container is: its etcd name, the addresses that it advertises and listens on, its host's name."""
+    """Return the container's etcd name, its advertised and listen addresses, and its host name."""
     config = EtcdConfig.of(spec)
     urls = (*config.advertise_peer_urls, *config.advertise_client_urls, *config.listen_peer_urls)
     urls = (*urls, *config.listen_client_urls, *config.initial_cluster.get(config.name, ()))
@@ -346,13 +347,13 @@ def _is_everywhere(host: str) -> bool:
 def exchange_identity(
     spec: ContainerSpec, old: Identity, new: Identity
 ) -> tuple[ContainerSpec, tuple[Replacement, ...]]:
-    """Make another member's container of this one: every place where `old` stands gets `new`; and what was replaced.
+    """Derive another member's container by replacing `old` with `new`. Return it and the replacements.
 
-    Looked at: etcd's flags, the environment, labels, binds and mounts, host and domain names, extra hosts, the MAC-less
-    rest of the network settings, whole comma lists included. Left alone is what merely looks alike (10.0.0.1 in
-    10.0.0.11 or in 110.0.0.1), the file of a CA, and a list that names both members, since it names the cluster.
+    This covers etcd's flags, the environment, labels, binds and mounts, host and domain names, extra hosts, and the
+    network settings except the MAC address, including comma lists. It leaves partial matches (10.0.0.1 in 10.0.0.11 or
+    110.0.0.1), CA file names, and lists that name both members, since those describe the cluster.
 
-    Refused when the two have different numbers of addresses, unless the new one has a single address for all.
+    Raises Refused if the numbers of addresses differ, unless `new` has a single address.
     """
     swap = _Exchange(old, new)
     command = EtcdCommand.of(spec)

@@ -41,7 +41,7 @@ DEFAULT_SHM_SIZE = 64 << 20
 
 
 def container_spec(definition: object) -> ContainerSpec:
-    """A definition as a container's, which it must be. Raises Unsupported for another runtime's."""
+    """Return the definition as a ContainerSpec. Raises Unsupported for another runtime's."""
     if not isinstance(definition, ContainerSpec):
         raise Unsupported("this etcd is no container, so none can be made from its definition")
     return definition
@@ -259,7 +259,7 @@ _READ_ONLY = frozenset(words("/proc/asound /proc/bus /proc/fs /proc/irq /proc/sy
 
 
 def is_empty(value: object) -> bool:
-    """Whether a JSON value says nothing: null, false, 0, "", or a list or table of such."""
+    """Return whether a JSON value is null, false, 0, "", or a list or object of only such values."""
     if isinstance(value, Mapping):
         return all(is_empty(item) for item in value.values())
     if isinstance(value, list | tuple):
@@ -608,7 +608,7 @@ def _without_image(spec: ContainerSpec, image: ImageConfig) -> ContainerSpec:
 
 
 def _given_words(spec: ContainerSpec, image: ImageConfig) -> tuple[tuple[str, ...] | None, tuple[str, ...] | None]:
-    """The least that has to be given so that the merge with the image's words gives the container's."""
+    """Return the minimal entrypoint and command that, merged with the image's, give the container's."""
     actual = (spec.entrypoint or (), spec.command or ())
     if actual == (image.entrypoint, image.command):
         return None, None
@@ -642,9 +642,9 @@ def _given_healthcheck(actual: Healthcheck | None, image: Healthcheck | None) ->
 
 
 def mounted_at(spec: ContainerSpec, path: str) -> MountPoint | None:
-    """The mount below which a container's path lies: the longest of binds, mounts and volumes; None if in no mount.
+    """Return the innermost bind, mount or volume that contains a container path, or None.
 
-    A named or anonymous volume has a host path only where the container itself was looked at.
+    A volume has a host path only if the spec came from inspecting the container.
     """
     path = clean_path(path)
     points: dict[str, MountPoint] = {point.destination: point for point in spec.mount_points}
@@ -668,7 +668,7 @@ def mounted_at(spec: ContainerSpec, path: str) -> MountPoint | None:
 
 
 def host_path(spec: ContainerSpec, container_path: str) -> str | None:
-    """Where a path in the container lies on the host; None when it is in no mount, or in one without a host path."""
+    """Return the host path of a container path, or None if it is not in a mount with a host path."""
     point = mounted_at(spec, container_path)
     if point is None or not point.source or point.kind not in ("bind", "volume"):
         return None

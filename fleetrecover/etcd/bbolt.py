@@ -43,12 +43,12 @@ BRANCH, LEAF, META = 0x01, 0x02, 0x04
 BUCKET_LEAF = 0x01
 PAGE_SIZES = (4096, 8192, 16384, 32768, 65536)
 MAX_DEPTH = 32
-# Bounds for a hostile file: one node with its overflow pages, bytes; the pages of one of the small buckets; what is
-# asked for in one batch while walking everything.
+# Limits against a malformed file: bytes of one node with its overflow, pages of a small bucket, and pages per batch in
+# a full walk.
 MAX_NODE = 64 << 20
 MAX_PAGES = 4096
 _BATCH = 8
-_LAST_PAGES = 16  # of which the last writes are compared: of those in one page a compaction may have left none
+_LAST_PAGES = 16  # pages whose writes are compared; a compaction may have emptied a single page
 
 _HEADER = struct.Struct("<QHHI")
 _META = struct.Struct("<IIIIQQQQQQ")
@@ -62,7 +62,7 @@ ReadPages = Callable[[Ranges], Sequence[bytes]]
 
 T = TypeVar("T")
 Plan = Generator[list[tuple[int, int]], Sequence[bytes], T]
-"""A reading in the making: yields the ranges that it needs next and is sent their bytes; returns its result."""
+"""A read in progress: it yields the ranges that it needs next, is sent their bytes, and returns its result."""
 
 ALARMS = {0: "NONE", 1: "NOSPACE", 2: "CORRUPT"}
 
@@ -120,7 +120,7 @@ class DbFacts:
 
 @dataclass(frozen=True)
 class MetaPage:
-    """One meta page that checks out."""
+    """A valid meta page."""
 
     page_size: int
     root: int
@@ -130,7 +130,7 @@ class MetaPage:
 
 @dataclass(frozen=True)
 class _Page:
-    """A page with its overflow, or the page of an inline bucket; `offset` is where it stands in the file."""
+    """A page with its overflow, or the page of an inline bucket. `offset` is its position in the file."""
 
     data: bytes
     offset: int
@@ -176,7 +176,7 @@ def parse_meta(data: bytes, *, source: str, offset: int) -> MetaPage:
 
 
 def _metas(source: str) -> Plan[MetaPage]:
-    """Find the meta that counts: the intact one with the higher transaction id."""
+    """Find the current meta page: the valid one with the higher transaction id."""
     size = _HEADER.size + _META.size
     offsets = (0, *PAGE_SIZES)
     parts = yield [(offset, size) for offset in offsets]
@@ -204,7 +204,7 @@ class _Tree:
         self.loaded = 0
 
     def fail(self, message: str, offset: int) -> FormatError:
-        """No page of a tree stands at 0: that is for a place that is not known, as in an inline bucket."""
+        """Build a FormatError. No tree page is at offset 0, so 0 means an unknown position, as in an inline bucket."""
         return FormatError(message, source=self.source, offset=offset or None)
 
     def load(self, ids: Sequence[int], most: int | None = None) -> Plan[list[_Page]]:
@@ -336,7 +336,7 @@ class _Tree:
         raise self.fail(f"the tree is more than {MAX_DEPTH} levels deep", page_id * self.meta.page_size)
 
     def leaves_between(self, bucket: _Bucket, first: bytes, last: bytes, most: int) -> Plan[list[_Page]]:
-        """The leaf pages of a bucket of any size that may hold keys from `first` to `last`: the last ones, `most` of them."""
+        """Read the last `most` leaf pages of a bucket that may hold keys from `first` to `last`."""
         pages = [bucket.inline] if bucket.inline is not None else (yield from self.load([bucket.root]))
         for _ in range(MAX_DEPTH):
             if all(page.flags == LEAF for page in pages):
@@ -347,7 +347,7 @@ class _Tree:
         raise self.fail(f"the tree is more than {MAX_DEPTH} levels deep", 0)
 
     def ranges(self, page: _Page) -> Iterator[tuple[int, bytes, bytes | None]]:
-        """What is below a branch page: each page's id, its first key, and the next one's; None for the last one."""
+        """Yield each child of a branch page: its id, its first key, and the next child's first key or None."""
         self._check_count(page)
         starts = []
         for at in range(16, 16 + 16 * page.count, 16):
@@ -492,10 +492,10 @@ def _count_keys(read: ReadPages, source: str) -> int:
 
 
 def writes_plan(source: str, first: bytes = b"", last: bytes = b"\xff") -> Plan[dict[bytes, bytes]]:
-    """Plan the reading of the last writes whose revisions lie between two, as keys of the bucket `key`.
+    """Plan a read of the last writes between two revisions, given as keys of the bucket `key`.
 
-    Returns a digest of each by its revision, 17 bytes. What stands at a revision is the same on every member for ever, until a
-    compaction takes it away, so etcd may write meanwhile: some may be missing then, none is another.
+    The result maps each 17-byte revision to a digest. A revision's content is the same on every member until it is
+    compacted, so concurrent writes by etcd can make entries missing, but not wrong.
     """
     tree = _Tree((yield from _metas(source)), source)
     root = yield from tree.contents(_Bucket(tree.meta.root))
@@ -510,7 +510,7 @@ def writes_plan(source: str, first: bytes = b"", last: bytes = b"\xff") -> Plan[
 
 
 def read_meta(read: ReadPages, source: str = "db") -> MetaPage:
-    """Read the meta page that counts. Raises FormatError when neither checks out."""
+    """Read the current meta page. Raises FormatError if neither is valid."""
     return drive(_metas(source), read)
 
 

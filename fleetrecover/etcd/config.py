@@ -1,4 +1,4 @@
-"""PURE: the settings that an etcd runs with, from its words and its environment; who starts it does not matter here.
+"""The settings that an etcd runs with, from its words and its environment; who starts it does not matter here.
 
 Sources: etcd `etcdmain/config.go` (3.2 to 3.6), Go's `flag` package, etcd `pkg/flags/flag.go`:
 - a flag is `-k`, `--k`, `--k=v` or `--k v`; the last one of a name wins; booleans take no separate word;
@@ -41,39 +41,36 @@ RUNNERS = dict.fromkeys(words("tini tini-static docker-init dumb-init catatonit 
     "gosu": 2,
     "su-exec": 2,
 }
-"""Programs that run another one, and how many words they take before their options: gosu has a user's name."""
+"""Programs that run another program, with the number of words before their options. gosu takes a user name."""
 
 
 class Started(Protocol):
-    """How a process is started: its words, what it sees of the environment, and the directory in which it runs.
-
-    `flags_alone`: words that are nothing but flags are etcd's, since what starts them names no program (an image's own does).
-    """
+    """How a process is started: its argv, environment and working directory."""
 
     @property
     def argv(self) -> tuple[str, ...]:
-        """Its words."""
+        """The process's arguments."""
         ...
 
     @property
     def environment(self) -> Mapping[str, str]:
-        """The variables that it sees."""
+        """The process's environment."""
         ...
 
     @property
     def directory(self) -> str:
-        """Where it runs."""
+        """The process's working directory."""
         ...
 
     @property
     def flags_alone(self) -> bool:
-        """Whether words that are nothing but flags are etcd's."""
+        """Whether an argv of only flags is etcd's, because the image's entrypoint names the program."""
         ...
 
 
 @dataclass(frozen=True)
 class Flag:
-    """One flag as it stands: `words` are its one or two words, `value` is None for a bare boolean."""
+    """One flag as written. `words` are its one or two arguments, and `value` is None for a bare boolean."""
 
     name: str
     value: str | None
@@ -89,14 +86,14 @@ class Flag:
 
 @dataclass(frozen=True)
 class EtcdCommand:
-    """The words of the process: what starts etcd, its flags in order."""
+    """etcd's argv: the arguments up to the binary, then its flags in order."""
 
     prefix: tuple[str, ...]
     flags: tuple[Flag, ...]
 
     @property
     def argv(self) -> tuple[str, ...]:
-        """All words again."""
+        """The complete argv."""
         return (*self.prefix, *(word for flag in self.flags for word in flag.words))
 
     def get(self, name: str) -> str | None:
@@ -106,7 +103,7 @@ class EtcdCommand:
 
     @classmethod
     def of(cls, started: Started) -> EtcdCommand:
-        """Take the container's command apart. Unsupported, naming it, when it is not plainly etcd and its flags."""
+        """Parse the command. Raises Unsupported if it is not simply etcd and its flags."""
         argv = started.argv
         at = binary_at(argv)
         if argv and argv[0].startswith("-") and started.flags_alone:
@@ -121,7 +118,7 @@ class EtcdCommand:
 
 
 def binary_at(argv: tuple[str, ...]) -> int | None:
-    """Where the etcd binary stands. Only a program that runs another may stand before it: `tini -- etcd`."""
+    """Return the index of the etcd binary. Only one of RUNNERS may precede it, as in `tini -- etcd`."""
     at = 0
     while at < len(argv):
         base = argv[at].rpartition("/")[2]
@@ -188,12 +185,12 @@ _KNOWN = frozenset(_DEFAULTS)
 
 @dataclass(frozen=True)
 class EtcdConfig:
-    """The settings etcd runs with that matter here. Paths are the container's; `initial_cluster` name → peer URLs.
+    """The etcd settings that matter for a recovery. Paths are the container's.
 
-    `heartbeat` and `election` in milliseconds. `given` are all flags and variables by the flag's name, flags first, and
-    `flags` those of them that stand in no variable. `opaque`: what stands between the container's command and etcd, so that
-    it must not be rewritten; empty for nothing; `scripted`: that is a script of the image's, which may do anything to the
-    data before etcd starts.
+    `initial_cluster` maps names to peer URLs. `heartbeat` and `election` are in milliseconds. `given` has all flags and
+    variables by flag name, and `flags` names those without a variable. `opaque` is the wrapper or config file that
+    prevents rewriting the command, if any. `scripted` means that the wrapper is an image's script, which may do
+    anything to the data before etcd starts.
     """
 
     name: str
@@ -229,7 +226,7 @@ class EtcdConfig:
 
     @classmethod
     def of(cls, started: Started) -> EtcdConfig:
-        """For a command that is to be changed. Unsupported, by name: a wrapper, `--config-file`, a word that is no flag."""
+        """Parse a command that will be rewritten. Raises Unsupported for a wrapper, `--config-file` or a non-flag."""
         given = settings(started)
         if given.get("config-file"):
             raise Unsupported(
@@ -241,8 +238,9 @@ class EtcdConfig:
 
     @classmethod
     def read(cls, started: Started, file: str | None = None) -> EtcdConfig:
-        """For knowing what runs; `file` is the text of its `--config-file`, if that could be read. `opaque` says what of the
-        command is not known. Unsupported where nothing can be made of it, or a file is named that is not at hand.
+        """Parse a command for reading only. `file` is the text of its `--config-file`, if that could be read.
+
+        Raises Unsupported if the command cannot be understood, or if it names a config file and `file` is None.
         """
         given, opaque = _given(started)
         scripted = bool(opaque) and started.argv[0].rpartition("/")[2] not in SHELLS
@@ -303,7 +301,7 @@ class EtcdConfig:
 
     @property
     def wal_apart(self) -> str:
-        """The WAL's directory where it is one of its own, outside of `member`; else empty."""
+        """The separate WAL directory, or empty if the WAL is in `member`."""
         return "" if self.effective_wal_dir == clean_path(f"{self.data_dir}/member/wal") else self.wal_dir
 
     @property
@@ -317,7 +315,7 @@ _FILE_FLAG = re.compile(r"(.*-)?(cert|key|ca|crl)-file|discovery-(cert|key|cacer
 
 
 def config_file(started: Started) -> str:
-    """The path of its `--config-file`, as the container names it; empty where it has none, or that cannot be told."""
+    """Return the container's path of `--config-file`, or "" if there is none or it cannot be determined."""
     try:
         return _given(started)[0].get("config-file", "")
     except Unsupported:
@@ -330,7 +328,7 @@ def settings(started: Started) -> dict[str, str]:
 
 
 def _given(started: Started) -> tuple[dict[str, str], str]:
-    """The same for reading, through what stands around etcd, and what that is."""
+    """Return the settings as `settings` does, but see through a wrapper, and return that too."""
     try:
         return settings(started), ""
     except Unsupported:

@@ -1,4 +1,4 @@
-"""PURE: etcd's `--config-file`: its YAML as the flags that say the same.
+"""etcd's `--config-file`: its YAML as the flags that say the same.
 
 With that file etcd ignores every other flag and variable. The keys are the flags' names, but for the sections of TLS and of
 sockets (etcd `embed/config.go`; `etcd.conf.yml.sample`), and durations are nanoseconds there.
@@ -17,7 +17,7 @@ SECTIONS = {"client-transport-security": "", "peer-transport-security": "peer-",
 PEER_ONLY = {"allowed-cn": "peer-cert-allowed-cn", "allowed-hostname": "peer-cert-allowed-hostname"}
 MOST_BYTES = 1 << 20
 _DURATION = re.compile(r"(?<!^heartbeat)(?<!^election)-(time|interval|timeout|duration)$")
-"""The names of durations; the two in milliseconds are numbers in both."""
+"""Matches the names of durations. The two settings in milliseconds are plain numbers in both forms."""
 
 
 def flags_of(text: str, path: str) -> dict[str, str]:

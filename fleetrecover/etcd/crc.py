@@ -19,7 +19,7 @@ def crc32c(data: Any, crc: int = 0) -> int:
 
 @cache
 def rolling() -> Callable[[Any, int], int]:
-    """`crc32c` for who calls it for each record."""
+    """Return the underlying checksum function, for callers that run it once per record."""
     from crc32c import crc32c as core  # noqa: PLC0415 - it looks up its own version, which takes long
 
     return core

@@ -56,12 +56,13 @@ def kind_of(first: int) -> int:
 
 MAY_READ = frozenset((0x08, 0x52))
 _READ = re.compile(rb"\x08[\x80-\xff]{0,9}[\x00-\x7f]\x12\x04(?:QGET|SYNC)|\x52\x00")
-"""Entries that ask or tick. A raw v2 Request {1 id, 2 method}: up to 3.4 each question to /health is such an entry. And an
-AlarmRequest without an action: `etcdctl alarm list`, which our own survey asks."""
+"""Entries that only read or tick: a raw v2 Request {1 id, 2 method}, which each /health request creates up to 3.4, and
+an AlarmRequest without an action, which the survey's `etcdctl alarm list` creates.
+"""
 
 
 def read_kind(payload: bytes) -> int | None:
-    """The kind of an entry that goes through the log only to read, or to tell the time; None for one that changes something."""
+    """Return the kind of an entry that only reads or syncs the time, or None if it changes something."""
     if _READ.match(payload) is None:
         return None
     return READ_V2 if payload[0] == 0x08 else READ

@@ -48,7 +48,7 @@ _SECONDS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "µs": 1e-6, "μs": 1e
 
 @dataclass(frozen=True)
 class Header:
-    """What every answer opens with. `revision` is the store's at that moment; `raft_term` the member's."""
+    """The header of every response. `revision` is the store's current one, and `raft_term` the member's."""
 
     cluster_id: int = 0
     member_id: int = 0
@@ -77,12 +77,12 @@ class EndpointStatus:
 
     @property
     def calm(self) -> bool:
-        """Whether it shows that no alarm is raised."""
+        """Whether the status proves that no alarm is active."""
         return tells_alarms(self.version) and not self.errors
 
 
 def tells_alarms(version: str) -> bool:
-    """Whether that etcd has each alarm among the errors of its status (v3rpc/maintenance.go)."""
+    """Return whether that etcd version lists alarms among the errors of its status (v3rpc/maintenance.go)."""
     return re.match(r"3\.([4-9]|\d\d)\.", version) is not None
 
 

@@ -1,8 +1,8 @@
-"""The frames and records that a WAL segment is made of, and the question whether a bad one is torn or damaged.
+"""The frames and records of a WAL segment, and how a torn write is distinguished from corruption.
 
-The format is told in `wal.py`. What etcd repairs by itself (`isTornEntry` in server/wal/decoder.go and server/wal/
-repair.go, v3.5.16) is a tail of the last segment whose write did not get to the disk as a whole: a frame cut off by the
-end of the file, or a record with a 512-byte sector of zeros in it.
+`wal.py` describes the format. etcd repairs only an incompletely written tail of the last segment: a frame cut off by
+the end of the file, or a record that contains a 512-byte sector of zeros (`isTornEntry` in server/wal/decoder.go, and
+server/wal/repair.go, v3.5.16).
 """
 
 from __future__ import annotations
@@ -24,13 +24,13 @@ LENGTH_MASK = (1 << 56) - 1
 # Type, checksum, and data of no length: the head of the shortest record with data.
 _SHORTEST = 8
 _ZEROS = bytes(1 << 20)
-# How far behind damage records of a later flush are looked for, and how much is hashed for it at most; bytes.
+# How many bytes after a bad record are searched for a later flush, and the most bytes hashed in that search.
 _LOOK_AHEAD = 4 << 20
 _HASH_BUDGET = 64 << 20
 
 
 class Damage(Exception):
-    """A record that does not check out; `judge` turns it into Torn or FormatError."""
+    """An invalid record. `judge` turns it into Torn or FormatError."""
 
     def __init__(self, reason: str) -> None:
         super().__init__(reason)
@@ -54,9 +54,9 @@ def frame_record(kind: int, data: bytes | None, crc: int) -> bytes:
 
 
 def with_last(segments: Iterable[tuple[str, bytes]], last: str = "") -> Iterator[tuple[str, bytes, bool]]:
-    """Each segment's name and content, and whether it is the last one; where it is not said which is, the next one is awaited.
+    """Yield each segment's name and content, and whether it is the last. Without `last`, this reads one ahead.
 
-    Raises FormatError where there is none.
+    Raises FormatError if there is no segment.
     """
     if last:
         for name, data in segments:
@@ -74,7 +74,7 @@ def with_last(segments: Iterable[tuple[str, bytes]], last: str = "") -> Iterator
 
 
 def span_of(frame: int, offset: int) -> tuple[int, int, int]:
-    """Where the record of the frame at `offset` starts and ends, and where the next frame stands."""
+    """Return the start and end of the record in the frame at `offset`, and the offset of the next frame."""
     start = offset + 8
     end = start + (frame & LENGTH_MASK)
     return start, end, end + ((frame >> 56) & 7) if frame < 0 else end
@@ -134,10 +134,10 @@ def parse_head(data: bytes, start: int, end: int) -> tuple[int, int, int, int] |
 
 
 def judge(name: str, data: bytes, offset: int, reason: str, is_last: bool) -> Torn:
-    """Tell a torn write, which etcd cuts off, from damage, which makes the log worthless: FormatError.
+    """Distinguish a torn write, which etcd truncates, from corruption, which raises FormatError.
 
-    Stricter than etcd in two points, in which etcd would take lost, acknowledged writes for a torn tail: where the
-    record's own length, which stands in its head, contradicts the frame's; and where records of a later flush follow.
+    This is stricter than etcd in two cases where etcd would mistake lost, acknowledged writes for a torn tail: the
+    length in the record's header contradicts the frame's, or records of a later flush follow.
     """
     size = len(data)
     (frame,) = FRAME.unpack_from(data, offset)
@@ -185,7 +185,7 @@ def _refuse_later_flush(name: str, data: bytes, offset: int, position: int, reas
 
 
 def _first_nonzero(data: bytes, offset: int) -> int:
-    """Where the first byte that is not zero stands, from `offset` on; the size of `data` if there is none."""
+    """Return the offset of the first non-zero byte from `offset` on, or the size of `data`."""
     size = len(data)
     while offset < size:
         chunk = data[offset : offset + len(_ZEROS)]

@@ -1,7 +1,7 @@
-"""Look at etcd's files on this machine: what `fleetrecover inspect PATH` shows, with `describe`.
+"""Read etcd's files on this machine, for `fleetrecover inspect PATH`.
 
-The one module here that opens files, and only for reading. What it is given is told from names and contents:
-a data directory (with or without `member/`), a WAL directory, one segment, a database, a `.snap` file, a snapshot.
+This is the only module here that opens files, and only for reading. It detects the type from names and contents: a data
+directory (with or without `member/`), a WAL directory, a segment, a database, a `.snap` file or a snapshot.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ class Inspection:
 
     @property
     def contradiction(self) -> str:
-        """Why log and database cannot be of one moment; empty when they can be."""
+        """Why the WAL and the database are inconsistent, or empty if they are not."""
         if (
             isinstance(self.log, Log)
             and isinstance(self.db, DbFacts)
@@ -56,7 +56,7 @@ class Inspection:
 
     @property
     def sound(self) -> bool:
-        """Whether nothing that was looked at is damaged."""
+        """Whether everything that was inspected is intact."""
         checksum = self.snapshot.checksum if self.snapshot else None
         bad_checksum = checksum is not None and checksum.present and not checksum.sound
         return not (isinstance(self.log, Broken) or isinstance(self.db, Broken) or bad_checksum or self.contradiction)
@@ -131,7 +131,7 @@ def _database(path: Path) -> DbFacts | Broken | None:
 
 
 def _inspect_file(path: Path, full: bool) -> Inspection:
-    # etcd sets aside what it mends, or cannot use; a person may have given it any name after that
+    # etcd renames files that it repairs or cannot use, and an operator may have renamed them again.
     name = re.sub(r"(\.(wal|snap))\.[^/]*$", r"\1", path.name)
     if not wal.parse_name(name) and (name.endswith(".wal") or _begins_as_wal(path)):
         name = "0000000000000000-0000000000000000.wal"  # its number is lost with its name; one segment needs none

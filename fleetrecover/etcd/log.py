@@ -1,6 +1,6 @@
-"""What is said of a member's log: positions, terms, membership, the end of it; and how two logs compare.
+"""The values that `wal.read_log` returns for a member's Raft log, and the comparison of two logs.
 
-The values that `wal.read_log` returns. Names are etcd's own; indexes, terms and ids are plain whole numbers.
+Names are etcd's own. Indexes, terms and ids are integers.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from fleetrecover.etcd.membership import ConfChange, Configuration, ConfState, V
 
 @dataclass(frozen=True, order=True)
 class Position:
-    """A place in the log; they compare the way the choice of a survivor compares them: term first."""
+    """A position in the log. Positions compare by term first, as in the choice of a survivor."""
 
     term: int
     index: int
@@ -23,7 +23,7 @@ class Position:
 
 @dataclass(frozen=True)
 class HardState:
-    """raft's durable state. `vote` is the id voted for in `term`, 0 for none; entries up to `commit` are decided."""
+    """Raft's durable state. `vote` is the id voted for in `term`, or 0. Entries up to `commit` are committed."""
 
     term: int = 0
     vote: int = 0
@@ -103,10 +103,10 @@ class Entries:
 
 @dataclass(frozen=True)
 class V2Left:
-    """What a log has of the v2 store, in which 3.3 to 3.5 keep the members, and clients of old kept their keys.
+    """A log's use of the v2 store, which holds the members in 3.3 to 3.5, and the keys of v2 clients.
 
-    `last`: the index of the last request to it, 0 for none; up to 3.5 etcd publishes its members' names so. `asked`: of the
-    last one that is a client's. `kept`: the `.snap` has more in it than the members.
+    `last` is the index of the last v2 request, or 0; up to 3.5 etcd publishes member names that way. `asked` is the
+    index of the last one from a client. `kept` means that the `.snap` contains more than the members.
     """
 
     last: int = 0
@@ -171,10 +171,10 @@ class Log:
     v2: V2Left = field(default_factory=V2Left)
 
     def stops(self, version: tuple[int, ...]) -> bool:
-        """Whether an etcd of that minor version, such as (3, 6), does not start on it for what is left of the v2 store.
+        """Return whether leftover v2 data prevents that minor version of etcd, such as (3, 6), from starting.
 
-        What it reads is the snapshot and the entries behind it: 3.6 takes nothing there that is a client's, 3.7 no request at
-        all, and it does not look into the `.snap`. Tried with 3.6.14 and 3.7.1.
+        3.6 rejects client data in the snapshot or the entries after it. 3.7 rejects any v2 request after the snapshot,
+        but does not read the `.snap`. Tested with 3.6.14 and 3.7.1.
         """
         if version >= (3, 7):
             return self.v2.last > self.snapshot.index
@@ -187,13 +187,13 @@ class Log:
 
     @property
     def from_the_beginning(self) -> bool:
-        """Whether nothing but the first members is behind the entries: no snapshot, or one of no more than those."""
+        """Whether the entries cover the cluster's full history, apart from a snapshot of only the initial members."""
         first = len(self.configuration_at_end.members) + len(self.configuration_at_end.removed)
         return self.snapshot.index <= first and self.entries.first <= self.snapshot.index + 1
 
     @property
     def expelled(self) -> frozenset[int]:
-        """The voters that a reset has removed without a vote, as far as the entries tell: `--force-new-cluster`, or a reseed."""
+        """The voters that the entries show as removed without a vote, by `--force-new-cluster` or a reseed."""
         return frozenset(change.member_id for change in self.voter_changes if change.forced)
 
     @property
@@ -207,7 +207,7 @@ class Log:
 
     @property
     def first_known(self) -> Position:
-        """The earliest place whose term is known; the log's end where nothing is."""
+        """The earliest position whose term is known, or the end of the log if there is none."""
         first, snapshot = self.entries.first, self.snapshot
         if len(self.entries) and (not snapshot.index or first <= snapshot.index):
             return Position(self.entries.terms[0].term, first)
@@ -215,7 +215,7 @@ class Log:
 
     @property
     def changes_known_from(self) -> int:
-        """Changes of the voters at this index and above are told by the entries; 1 when all are."""
+        """The first index from which the entries show all voter changes. It is 1 if they show every change."""
         behind_snapshot = self.snapshot.index + 1
         return min(self.entries.first, behind_snapshot) if len(self.entries) else behind_snapshot
 
@@ -241,7 +241,7 @@ class Log:
 
 @dataclass(frozen=True)
 class Broken:
-    """A log that proves nothing, and why. `offset` is where in `source` (a segment or a .snap file)."""
+    """A log that cannot be used as evidence, and why. `offset` is a position in `source`, a segment or .snap file."""
 
     reason: str
     source: str
@@ -265,7 +265,7 @@ class Append:
 
 @dataclass(frozen=True)
 class Fork:
-    """Two logs contradict each other at `index`: they cannot be of one history. `reason` says how."""
+    """Two logs have diverged at `index`: they cannot belong to one history. `reason` says why."""
 
     index: int
     reason: str
@@ -275,9 +275,9 @@ class Fork:
 class Agreement:
     """What two logs have in common.
 
-    `first` to `last` are the indexes that both hold and in which they are equal; `last` < `first` when there are none.
-    `differ_from` is the first index with different terms, where one of the two holds entries that were never decided;
-    None when there is no such index. `fork` is the contradiction, if there is one.
+    `first` to `last` are the indexes at which both have equal entries; `last` < `first` if there are none.
+    `differ_from` is the first index with different terms, where one log has uncommitted entries, or None. `fork` is the
+    contradiction, if there is one.
     """
 
     first: int
@@ -287,12 +287,12 @@ class Agreement:
 
 
 def compare_logs(one: Log, other: Log) -> Agreement:
-    """Compare two members' logs over the entries that both hold, and over what each knows to be decided.
+    """Compare two members' logs over their common entries and their commit indexes.
 
-    raft promises that entries of equal index and term are equal, and all before them; that decided entries are; that the
-    terms of decided entries never fall; that every leader of a later term holds what was decided in an earlier one; and
-    etcd, that an id that was removed never comes back. A breach of any is a fork: an earlier reset, a restored disk, a
-    foreign data directory. So are logs of different cluster ids.
+    Raft guarantees that entries of equal index and term are equal, as are all before them; that committed entries are
+    equal and their terms never decrease; and that every later leader has all committed entries. etcd guarantees that a
+    removed id never returns. Any violation is a fork, caused by an earlier reset, a restored disk or a foreign data
+    directory. Different cluster ids are a fork too.
     """
     first = max(one.entries.first, other.entries.first)
     last = min(one.entries.last, other.entries.last)
@@ -314,7 +314,7 @@ def compare_logs(one: Log, other: Log) -> Agreement:
 
 
 def _snapshot_fork(one: Log, other: Log) -> Fork | None:
-    """A snapshot stands for decided entries: another term at its place, decided as well, is another history."""
+    """Find a snapshot whose term differs from that of the other log's committed entry at its index."""
     decided = min(one.commit, other.commit)
     for mine, theirs in ((one, other), (other, one)):
         place = mine.snapshot
@@ -345,7 +345,7 @@ def _decided_fork(one: Log, other: Log, differ: int | None) -> Fork | None:
 
 
 def _fallen_term(mine: Log, theirs: Log) -> Fork | None:
-    """Decided entries of later places are of no earlier term, whether the two logs have a place in common or not."""
+    """Find a committed entry with a lower term than an earlier one, even if the logs do not overlap."""
     known, begin = mine.term_at(mine.commit), theirs.first_known
     if known is None or not mine.commit < begin.index <= theirs.commit or begin.term >= known:
         return None
@@ -354,7 +354,7 @@ def _fallen_term(mine: Log, theirs: Log) -> Fork | None:
 
 
 def _leader_without(mine: Log, theirs: Log) -> Fork | None:
-    """A leader of a later term than that in which an entry was known to be decided must have had the entry."""
+    """Find a leader of a later term that lacked an entry which was already committed."""
     decided, term = mine.commit, mine.hard_state.term
     later = next((run for run in theirs.terms if run.term > term), None)
     if later is None:
@@ -367,7 +367,7 @@ def _leader_without(mine: Log, theirs: Log) -> Fork | None:
 
 
 def _came_back(mine: Log, theirs: Log) -> Fork | None:
-    """A removed id never comes back: a log that is decided beyond the removal, or holds it, knows of it."""
+    """Find a removed id that is still a member in a log that contains, or is committed past, the removal."""
     there = theirs.configuration.voters | theirs.configuration.learners
     gone = mine.configuration.removed & there
     if not gone:
@@ -385,7 +385,7 @@ def _came_back(mine: Log, theirs: Log) -> Fork | None:
 
 
 def _stranger(mine: Log, theirs: Log) -> Fork | None:
-    """Who ever was a member stays known, as a member or as removed: a log that is decided further has heard of all."""
+    """Find an id that the log with the higher commit index knows neither as a member nor as removed."""
     if not (mine.complete and theirs.complete) or mine.commit < theirs.commit:
         return None
     known, there = mine.configuration, theirs.configuration

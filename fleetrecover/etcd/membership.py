@@ -1,11 +1,11 @@
-"""Who is in the cluster, as etcd derives it: from the newest snapshot, then change by change from the log.
+"""The cluster's membership as etcd derives it: from the latest snapshot, then from each change in the log.
 
-Two views are kept, because etcd keeps both: the *members* (names and URLs; server/etcdserver/api/membership, v3.5.16)
-and raft's own configuration, the *voters* and *learners* that count for quorum (raftpb.ConfState). A conf-change entry
-that etcd's ValidateConfigurationChange rejects changes neither.
+Like etcd, this keeps two views: the *members* (names and URLs; server/etcdserver/api/membership, v3.5.16), and Raft's
+configuration, the *voters* and *learners* (raftpb.ConfState). A conf change that etcd's ValidateConfigurationChange
+rejects changes neither.
 
-3.6 restarts with the members of its database instead (`bbolt.DbFacts.members`) and writes the same into its .snap for
-the sake of downgrades; raft's configuration still comes from snapshot and log. 3.7 takes raft's from the database, too
+3.6 restarts with the members in its database instead (`bbolt.DbFacts.members`), and writes them to its .snap for
+downgrades. Raft's configuration still comes from the snapshot and log. 3.7 takes that from the database too
 (server/etcdserver/bootstrap.go, v3.7.1, buildConfStateFromV3store). `stores` compares the two.
 """
 
@@ -27,7 +27,7 @@ ADD, REMOVE, UPDATE, ADD_LEARNER = 0, 1, 2, 3
 BOOTSTRAP_TERM = 1
 """The term of the entries that a new cluster starts with; a leader's first term is 2."""
 _ID = re.compile(r"[0-9a-f]{1,16}")
-# What is refused as hostile, bytes: the JSON of one member, the v2 store of a .snap, a ConfState.
+# Size limits in bytes for one member's JSON, the v2 store of a .snap, and a ConfState.
 MAX_JSON = 1 << 20
 MAX_STORE = bounds.STORE
 MAX_CONF_STATE = 1 << 16
@@ -136,10 +136,10 @@ Change = ConfChange | Attributes | ClusterVersion
 
 @dataclass(frozen=True)
 class VoterChange:
-    """That the entry at `index` made `member_id` a voter (`joined`), or made it cease to be one.
+    """The entry at `index` made `member_id` a voter (`joined`), or removed it as one.
 
-    `certain` is False for a removal behind a snapshot of which nothing tells whether it concerned a voter, a learner, or
-    nobody.
+    `certain` is False for a removal covered by a snapshot, if it is unknown whether the id was a voter, a learner or
+    neither.
     """
 
     index: int
@@ -227,10 +227,10 @@ def conf_change(data: bytes, *, index: int, term: int, source: str, base: int = 
 
 @dataclass
 class Roster:
-    """A configuration in the making: starts from a snapshot at `base`, then takes the log's changes in order.
+    """A mutable configuration that starts from a snapshot at `base` and applies the log's changes in order.
 
-    `voter_changes` are those that took effect, without the entries with which a cluster begins; `removed_at` says by
-    which index each removed id was removed, as far as that is known. `updated_at`: the last change of a peer URL.
+    `voter_changes` are the changes that took effect, without the bootstrap entries. `removed_at` has the index by which
+    each id was removed, as far as known. `updated_at` is the index of the last peer URL change.
     """
 
     members: dict[int, Member] = field(default_factory=dict)
@@ -328,7 +328,7 @@ class Roster:
             (self.learners if learner else self.voters).add(member_id)
 
     def _own(self, member: Member) -> None:
-        """Note whose peer URLs are whose: to look through all members at each change takes quadratic time."""
+        """Index the member's peer URLs. Scanning all members at each change would take quadratic time."""
         for url in member.peer_urls:
             self._owners.setdefault(url, set()).add(member.id)
 
@@ -338,23 +338,23 @@ class Roster:
 
 
 def _founds(change: ConfChange) -> bool:
-    """Whether a cluster begins with it. The reset of an emptied member that has had no leader is of that term, too."""
+    """Return whether this is a bootstrap entry. A reset of a wiped member that never had a leader has that term too."""
     return change.term <= BOOTSTRAP_TERM and not change.forced
 
 
 def removals_behind(roster: Roster, changes: Iterable[Change]) -> dict[int, int]:
-    """By which index each removed id was removed: `roster`'s own knowledge, and what entries behind its snapshot tell."""
+    """Return the index by which each id was removed, from `roster` and the entries that its snapshot covers."""
     removals = (change for change in changes if isinstance(change, ConfChange) and change.action == "remove")
     told = {change.member_id: change.index for change in removals if change.member_id in roster.removed}
     return {**roster.removed_at, **told}
 
 
 def changes_behind(voters: Iterable[int], changes: Sequence[Change]) -> tuple[VoterChange, ...]:
-    """The changes of the voters among `changes` (in log order), all of them behind a snapshot that has these voters.
+    """Return the voter changes among `changes` (in log order), all covered by a snapshot with these voters.
 
-    The snapshot tells the end, so they are undone one by one. An addition that the snapshot does not bear out was
-    rejected; so was a removal after which the member still votes. Whether a removed member had voted is told by an
-    earlier entry, or by nothing: then the change is not `certain`.
+    The snapshot has the final state, so the changes are reverted one by one. An addition that the snapshot does not
+    confirm was rejected, as was a removal after which the member still votes. Only an earlier entry can show that a
+    removed member was a voter. Without one, the change is not `certain`.
     """
     roles: dict[int, str] = {}
     told: list[tuple[ConfChange, str]] = []

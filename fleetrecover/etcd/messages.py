@@ -1,4 +1,4 @@
-"""PURE: the one message of Raft that we send. Source: etcd's raft/raftpb/raft.proto, the same from 3.3 to 3.7."""
+"""The one message of Raft that we send. Source: etcd's raft/raftpb/raft.proto, the same from 3.3 to 3.7."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from fleetrecover.etcd.protobuf import write_varint
 
 TIMEOUT_NOW = 14
 ANY_TERM = 0
-"""A message of this term is taken for the member's own, and heard in every term (raft.go, `Step`)."""
+"""A message with this term is treated as local and accepted in every term (raft.go, `Step`)."""
 
 
 def timeout_now(member_id: int, sender: int, term: int) -> bytes:

@@ -40,7 +40,7 @@ from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.protobuf import write_varint
 
 MARGIN = 1_000_000_000
-"""So much the new term is above the highest that any disk knows. Whose log has such a one is from a reseed, or followed one."""
+"""The new term exceeds the highest term on any disk by this much. A log with such a term comes from a reseed."""
 REMOVE_NODE = 1
 """raftpb.ConfChangeType: 0 adds a voter, 1 removes, 2 updates, 3 adds a learner."""
 
@@ -66,7 +66,7 @@ class Seed:
 
     @classmethod
     def of(cls, log: Log, node_id: int, term: int, removed: Sequence[int] = ()) -> Seed:
-        """The seed that makes this log another member's."""
+        """Return the seed that turns this log into another member's."""
         return cls(node_id, log.cluster_id, term, log.last.index, tuple(removed))
 
 
@@ -76,7 +76,7 @@ def metadata(node_id: int, cluster_id: int) -> bytes:
 
 
 def removal(member_id: int) -> bytes:
-    """raftpb.ConfChange that removes a member. Its id is 0: an id only wakes the request that waits for it, and none does."""
+    """Encode the raftpb.ConfChange that removes a member. Its request id is 0, because no request waits for it."""
     return b"\x08\x00\x10" + write_varint(REMOVE_NODE) + b"\x18" + write_varint(member_id)
 
 
@@ -114,8 +114,9 @@ def appended(seed: Seed, crc: int) -> bytes:
 
 @dataclass(frozen=True)
 class Piece:
-    """A file of new data, by its path there and in the old: `head`, `size` bytes of the old one from `begin` on, `behind`, and
-    zeros up to `length`.
+    """A file of the new data: `head`, `size` bytes of the old file from `begin`, `behind`, then zeros up to `length`.
+
+    `path` is the same in the old and the new data.
     """
 
     path: str
@@ -149,9 +150,9 @@ def segments(log: Log, begins: Mapping[str, bytes], sizes: Mapping[str, int], se
 
 
 def leases_ended(written: bytes, entries: int) -> int:
-    """At most so many leases have ended in a booted copy, whose log has grown by so many `entries`.
+    """Return an upper bound of the leases that expired in a booted copy whose log grew by `entries` entries.
 
-    `written` is the beginning of what stands behind the seed's end. Each entry that is not seen in it may be such an end.
+    `written` is the start of the WAL after the seed's end. Each entry that it does not cover counts as an expiry.
     """
     kinds, offset = [], 0
     with suppress(struct.error, Damage, FormatError):  # it may end in the middle of a record
@@ -167,11 +168,11 @@ def leases_ended(written: bytes, entries: int) -> int:
 
 
 HEAD = 512
-"""Bytes that are enough for what a segment begins with: some 70."""
+"""Enough bytes for a segment's opening records, which take about 70."""
 
 
 def _head(name: str, data: bytes, given: bytes) -> tuple[bytes, int]:
-    """What stands in the place of a segment's first records, with that metadata; and how many bytes they take in the old one."""
+    """Return a segment's opening records with the metadata `given`, and the size of the records that they replace."""
     (_, crc), start = _record(name, data, 0, CRC)
     (old, wanted), end = _record(name, data, start, METADATA)
     if old == given:
@@ -201,14 +202,12 @@ _POLYNOMIAL = 0x82F63B78
 
 
 def reaching(crc: int, wanted: int) -> bytes:
-    """The four bytes behind which a checksum that was `crc` is `wanted`.
+    """Return the four bytes that take a checksum from `crc` to `wanted`.
 
     >>> crc32c(reaching(1, 0xDEADBEEF), 1) == 0xDEADBEEF
     True
     """
     state = wanted ^ 0xFFFFFFFF
-    for _ in range(
-        32
-    ):  # back through 32 bits of nothing: what left at the right is told by the bit that came in at the left
+    for _ in range(32):  # run the CRC backwards over 32 zero bits; the top bit shows which bit was shifted out
         state = ((state ^ _POLYNOMIAL) << 1 | 1) if state >> 31 else state << 1
     return ((state ^ crc ^ 0xFFFFFFFF) & 0xFFFFFFFF).to_bytes(4, "little")

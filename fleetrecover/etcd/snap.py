@@ -23,7 +23,7 @@ _NAME = re.compile(r"([0-9a-f]{16})-([0-9a-f]{16})\.snap")
 
 @dataclass(frozen=True)
 class Snap:
-    """One `.snap` file: everything up to and including entry `index`, of term `term`, is behind it."""
+    """One `.snap` file. It covers all entries up to and including `index`, which has the term `term`."""
 
     name: str
     term: int
@@ -94,7 +94,7 @@ def read_snap(name: str, data: bytes) -> Snap:
 
 
 def _has_foreign(store: Mapping[str, Any]) -> bool:
-    """As 3.6 judges the v2 store when it starts (IsMetaStoreOnly): `/0` is etcd's own, and of `/2`, the users, what is empty."""
+    """Return whether 3.6 rejects the v2 store at start (IsMetaStoreOnly). It allows `/0` and empty parts of `/2` (users)."""
 
     def children(node: object) -> Mapping[str, Any]:
         found = node.get("Children") if isinstance(node, dict) else None

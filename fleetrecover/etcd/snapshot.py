@@ -61,7 +61,7 @@ def has_trailer(size: int) -> bool:
 
 
 def reader(file: IO[bytes]) -> Callable[[Ranges], list[bytes]]:
-    """Make of a seekable file what `bbolt.read_facts` reads through."""
+    """Adapt a seekable file for `bbolt.read_facts`."""
 
     def read(ranges: Ranges) -> list[bytes]:
         parts: list[bytes] = []
@@ -96,7 +96,7 @@ def verify(file: IO[bytes], progress: Callable[[int], None] | None = None) -> Ch
 
 
 def seal(file: IO[bytes]) -> None:
-    """Give a database, open for reading and writing, the checksum of a snapshot, in place of whatever is behind its last page."""
+    """Turn a database, open for reading and writing, into a snapshot by writing a checksum after its last page."""
     file.truncate(file.seek(0, 2) // 512 * 512)
     file.seek(0)
     checksum = hashlib.file_digest(file, "sha256").digest()  # type: ignore[arg-type]

@@ -25,7 +25,7 @@ from fleetrecover.util.text import version_numbers
 
 @dataclass(frozen=True)
 class Differences:
-    """What is wrong in a database's copy of the members. `ghosts` are as they stand there, the others as in the log."""
+    """The errors in a database's copy of the membership. `ghosts` are the database's records, the others the log's."""
 
     ghosts: tuple[Member, ...] = ()
     stale_learners: tuple[Member, ...] = ()
@@ -34,13 +34,13 @@ class Differences:
 
 
 def differences(log: Log, db: DbFacts, forgets: bool = False) -> Differences:
-    """Compare them at what the database has applied; nothing is said where that is not known, or no copy is kept.
+    """Compare the log's and the database's members at the applied index. Report nothing that cannot be determined.
 
-    With `forgets`, an etcd runs that writes no promotion down: then every decided one counts, since a database to which
-    nothing is written does not tell either how far it is applied.
+    `forgets` means that the running etcd does not write promotions to the database. Every committed promotion then
+    counts, since a database without writes does not update its applied index either.
 
-    On a running etcd the database is read after the log, and may have heard of more: ids never come back and no voter
-    becomes a learner, so what is said here is true then, too.
+    On a running etcd the database is read after the log and may be ahead. The result still holds, because ids never
+    return and no voter becomes a learner.
     """
     at = _applied(log, db)
     if not db.members:
@@ -68,9 +68,10 @@ WITHOUT_SNAP = (3, 7)
 
 
 def named(log: Log, db: DbFacts | None) -> Log:
-    """A log that is read by a snapshot record alone, with the names and URLs that the database has for its members.
+    """Fill in member names and URLs from the database, for a log whose base is only a snapshot record.
 
-    Raises FormatError where the database is not of a version that starts so: for that etcd, and for a reset, the log is lost.
+    Raises FormatError if the database's version cannot start without a .snap file. The log is then unusable for that
+    etcd and for a reset.
     """
     if not log.by_record:
         return log
@@ -93,7 +94,7 @@ def _as_known(log: Log, member: Member) -> Member:
 
 
 def _applied(log: Log, db: DbFacts) -> Configuration | None:
-    """The membership once all is applied that the database has; None where a change lies between that and what is known."""
+    """Return the membership at the database's applied index, or None if the log does not determine it."""
     index = db.consistent_index
     above = [change.index for change in log.conf_changes_above_commit if not change.rejected]
     if above and max(above) <= index:

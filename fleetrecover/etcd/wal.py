@@ -132,7 +132,7 @@ class SnapshotUnusable(FormatError):
 
 
 class NoSnapshot(FormatError):
-    """The first segments are gone and no `.snap` file stands for them: up to 3.6 etcd does not start on this."""
+    """The first segments are gone and no `.snap` file covers them. Up to 3.6, etcd cannot start on such a log."""
 
 
 def parse_name(name: str) -> tuple[int, int] | None:
@@ -230,7 +230,7 @@ def _by_record(
     fetch: Callable[[Needed], tuple[Iterable[tuple[str, bytes]], Iterable[tuple[str, bytes]]]],
     why: NoSnapshot,
 ) -> Log:
-    """Read all the segments that there are; raises `why` where no snapshot record in them is a base either."""
+    """Read all segments. Raises `why` if none of their snapshot records can serve as the base either."""
     names = tuple(_contiguous(sorted(name for name in wal if parse_name(name))))
     segments, _ = fetch(Needed(names, None, sum(wal[name] for name in names)))
     log = read_log(segments, by_record=True)
@@ -284,7 +284,7 @@ _OWN = (EMPTY, IS_CONF_CHANGE, READ, READ_V2)
 
 @dataclass
 class _Stretch:
-    """Contiguous entries in the making. `runs` are [term, first index]; `changes` are in the order of indexes."""
+    """Contiguous entries being collected. `runs` are (term, first index), and `changes` are in index order."""
 
     first: int = 0
     digests: array[int] = field(default_factory=lambda: array("I"))
@@ -322,12 +322,12 @@ class _Stretch:
         return V2Left(self.first + last if last >= 0 else 0, self.first + asked if asked >= 0 else 0, kept)
 
     def writes(self) -> int:
-        """How many entries are of clients: not etcd's own, of which the changes that are no conf changes tell a part."""
+        """Count the clients' entries: all but etcd's own and its publications of names and versions."""
         published = sum(not isinstance(change, ConfChange) for change in self.changes)
         return len(self.kinds) - sum(self.kinds.count(kind) for kind in _OWN) - published
 
     def last_write(self) -> int:
-        """The index of the last entry that is of a client; 0 where none is."""
+        """Return the index of the last client entry, or 0."""
         published = {change.index for change in self.changes}
         indexes = range(self.next - 1, self.first - 1, -1)
         return next((at for at in indexes if self.kinds[at - self.first] not in _OWN and at not in published), 0)
@@ -502,7 +502,7 @@ class _Reader:
     # -- the end
 
     def finish(self, snaps: Sequence[tuple[str, bytes]], partial: bool, by_record: bool = False) -> Log:
-        """Put together what the records say."""
+        """Assemble the Log from the records."""
         name = self.names[0]
         if self.metadata is None:
             raise FormatError("there is no metadata record", source=name, offset=0)
@@ -566,7 +566,7 @@ class _Reader:
         return HardState(protobuf.number(found, 1), protobuf.number(found, 2), protobuf.number(found, 3))
 
     def _undo_invalid_snapshots(self, commit: int) -> None:
-        """Take back the snapshots that were received but never made it into the hard state: etcd ignores them."""
+        """Discard snapshots that were received but never reached the hard state, as etcd does."""
         while self.replaced and self.replaced[-1][0].index > commit:
             position, before = self.replaced.pop()
             if self.stretch.digests:
@@ -602,7 +602,7 @@ class _Reader:
         )
 
     def _record_base(self, commit: int) -> SnapshotRecord | None:
-        """The newest snapshot record at or below commit, with the voters, behind which no entry is missing."""
+        """Return the latest snapshot record at or below commit that has the voters and no gap after it."""
         valid = [record for record in self.records if 0 < record.index <= commit and record.conf_state is not None]
         first = self.stretch.first if self.stretch.digests else 0
         return valid[-1] if valid and first <= valid[-1].index + 1 else None

@@ -1,8 +1,9 @@
-"""PURE: etcd behind something else: seen through for reading; never rewritten, since what the wrapper adds is not known.
+"""Find etcd's flags behind a wrapper. Such a command is only read, never rewritten, since the wrapper may add to it.
 
-- `sh -c 'exec etcd --name $NODE …'`: the last command of the script, where it is plain words and variables of the container;
-- an image's own script (`kolla_start`, `entrypoint.sh etcd …`, `run.sh`): what it does is its own affair, but etcd takes its
-  settings from the `ETCD_…` variables of the container, and from flags that stand behind the word `etcd`.
+- `sh -c 'exec etcd --name $NODE …'`: the script's last command, if it has only plain words and the container's
+  variables.
+- An image's own script (`kolla_start`, `entrypoint.sh etcd …`, `run.sh`): the script is not analyzed. The settings are
+  the container's `ETCD_…` variables and the flags after the word `etcd`.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ _COMMANDS = re.compile(r"&&|\|\||[;\n]")
 
 @dataclass(frozen=True)
 class Wrapped:
-    """What stands around etcd (`by`, for a person), and the words from `etcd` on; None where they are not known."""
+    """A wrapper's display text (`by`), and the argv from `etcd` on, or None if it is unknown."""
 
     by: str
     argv: tuple[str, ...] | None

@@ -1,4 +1,4 @@
-"""PURE: the inventory to be, and its text."""
+"""The inventory to be, and its text."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""PURE: an inventory from what one node knows of its cluster's members."""
+"""An inventory from what one node knows of its cluster's members."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""PURE: an inventory from RKE's cluster.yml or cluster.rkestate, or from Rancher's YAML of a cluster.
+"""An inventory from RKE's cluster.yml or cluster.rkestate, or from Rancher's YAML of a cluster.
 
 RKE: `nodes` with `role: [etcd]`, `address`, `internal_address`, `hostname_override`, `user`, `port`, `ssh_key_path` …,
 `bastion_host`, `ssh_agent_auth`, `cluster_name` (rancher/rke v1.4, types/rke_types.go; in cluster.rkestate the same, in

@@ -1,4 +1,4 @@
-"""PURE: words of an inventory that are near to one that matters: what is misspelt is passed over by whoever reads it."""
+"""Words of an inventory that are near to one that matters: what is misspelt is passed over by whoever reads it."""
 
 from __future__ import annotations
 

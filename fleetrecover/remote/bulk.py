@@ -1,10 +1,10 @@
-"""Bulk data through the machine's own `ssh` client: faster than Paramiko, and sound at any size.
+"""Bulk transfers through the system's `ssh` client, which is faster than Paramiko and reliable at any size.
 
-The client is as strict as we are, and reads nobody's configuration: everything is on its command line, where there is
-never a secret. Scripts go to the remote `sh` on standard input, as everywhere.
+The client is as strict as Paramiko is here and reads no configuration. All options are on its command line, which never
+has a secret. Scripts go to the remote `sh` on standard input.
 
-Before the script is sent, a line that does nothing but answer goes ahead of it. So it is certain that nothing was run
-if the client cannot connect, and Paramiko can take over, or say exactly what is wrong.
+A harmless echo is sent before the script. If the client cannot connect, nothing has run, so Paramiko can take over or
+report the exact cause.
 """
 
 from __future__ import annotations
@@ -30,21 +30,22 @@ SMALL = 8 * 1024 * 1024
 """Bytes below which a new connection costs more than it saves."""
 
 _NO_SLOW_KEY_EXCHANGE = "-sntrup761*"
-"""The first choice of OpenSSH 9.0 to 9.8 takes a third of a second of the processor at each login; the next one is what our other
-connections have, or from 9.9 on mlkem768, which is as safe from tomorrow's computers, and quick."""
+"""Disables the default of OpenSSH 9.0 to 9.8, which costs a third of a CPU second per login. The next choice is the one
+that Paramiko uses or, from 9.9 on, mlkem768, which is also post-quantum but fast.
+"""
 _CIPHERS = "aes128-gcm@openssh.com,aes256-gcm@openssh.com,aes128-ctr,aes256-ctr,chacha20-poly1305@openssh.com"
 _PIPE_SIZE = 1 << 20
 _READ = 1 << 17
-"""Bytes at a time: a stream holds a dozen of these on its way, and there is one for each host."""
+"""Bytes per read. Each host's stream has about a dozen of these in flight."""
 _HEARD = 1 << 16
-"""Bytes of noise that are kept: what a login shell says before ours starts may be long."""
+"""Bytes of login-shell output that are kept for error messages."""
 _FAMILIES: dict[int, str] = {socket.AF_INET: "inet", socket.AF_INET6: "inet6"}
 
 
 class BulkUnavailable(Exception):
-    """The client could not bring up a shell; nothing was run.
+    """The client could not start a shell. Nothing was run.
 
-    `status` is its exit code (255: of ssh itself, None: it was given up), `out` and `err` what was said.
+    `status` is its exit code (255: ssh's own error, None: abandoned). `out` and `err` are its output.
     """
 
     def __init__(self, message: str, *, status: int | None = None, out: str = "", err: str = "") -> None:
@@ -149,7 +150,7 @@ class ProcessWire:
             raise
 
     def greet(self, timeout: float) -> None:
-        """Wait for the shell to answer; what it said before is noise. Raises BulkUnavailable."""
+        """Wait for the shell to respond, ignoring earlier output. Raises BulkUnavailable."""
         token = secrets.token_hex(16).encode()
         self.write(b"echo " + token + b"\n")
         heard = {1: b"", 2: b""}
@@ -169,7 +170,7 @@ class ProcessWire:
 
     @property
     def heard(self) -> float:
-        """Now: the client watches the server itself, and ends when it is gone (ServerAliveInterval)."""
+        """Always the current time, because the client sends its own keepalives and exits if the server is gone."""
         return time.monotonic()
 
     @property

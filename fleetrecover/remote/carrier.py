@@ -1,4 +1,4 @@
-"""What every way of carrying commands has in common: batches, uploads, downloads, and relays from node to node."""
+"""The parts that both SSH transports share: batches, uploads, downloads, and relays between nodes."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ C = TypeVar("C", bound="Carrier")
 
 
 class Carrier(ABC):
-    """A `model.Transport`, but for how a conversation is held and ended: `_converse`, `_transfer`, `close`."""
+    """The base of a `model.Transport`. Subclasses implement `_converse`, `_transfer` and `close`."""
 
     def __init__(self, fleet: Fleet, settings: TargetResolver) -> None:
         self._settings = settings

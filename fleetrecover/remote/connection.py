@@ -1,7 +1,7 @@
-"""SSH to every host of a fleet: Fabric connections, tuned, strict about host keys, and bounded in every wait.
+"""SSH through Fabric, with strict host key checks and a timeout on every wait.
 
-What Fabric does by default and is not wanted here: it accepts any host key, lets one silent host hang everything, reads
-our standard input, polls each 10 ms, and reads known_hosts anew for each host.
+This overrides Fabric's defaults, which accept any host key, let one silent host hang everything, read standard input,
+poll every 10 ms, and reread known_hosts for each host.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ _WIRE_LOG = "fleetrecover.remote.wire"
 logging.getLogger(_WIRE_LOG).addHandler(logging.NullHandler())
 
 _AT_ONCE = 3
-"""Connections to one host at most: a batch that takes long holds up nobody else's."""
+"""The most connections per host. More than one keeps a slow batch from blocking others."""
 _RECEIVE = 1 << 20
 _AHEAD = 1 << 16
 _NEVER = 1 << 62
@@ -50,10 +50,10 @@ _CIPHERS = ("aes128-gcm@openssh.com", "aes256-gcm@openssh.com")
 
 
 class SshTransport(Carrier):
-    """Carries commands to the hosts of a fleet; implements `model.Transport`. Thread-safe.
+    """Runs commands on a cluster's hosts. Implements `model.Transport` and is thread-safe.
 
-    `sleep` is waited with when a server has no free session yet. `bulk_client` is the `ssh` to move bulk data with;
-    None means to find it, "" to do without.
+    `sleep` is used while a server has no free session. `bulk_client` is the `ssh` for bulk data: None searches for it,
+    and "" disables it.
     """
 
     def __init__(
@@ -76,7 +76,7 @@ class SshTransport(Carrier):
         self._greetings: dict[str, _Greeting] = {}
 
     def begin(self, hosts: Iterable[Host]) -> None:
-        """Connect to them now, and return at once: what is asked first of each waits for it, and hears why it failed."""
+        """Start connecting in the background. Each host's first request waits for its connection and gets its error."""
         wanted = tuple(hosts)
         self._greetings.update({host.name: _Greeting() for host in wanted})
 
@@ -176,9 +176,9 @@ class SshTransport(Carrier):
         )
 
     def _claim(self, target: Target, *, by_the_way: bool = False) -> _Link:
-        """Return a link whose `busy` is held for the caller: a free one, else one more, else the next that becomes free.
+        """Return a link with `busy` acquired: a free one, or else a new one, or else the next that is released.
 
-        Where the caller has only something to say `by_the_way`, or who is in its way, a link is waited for a moment first.
+        If the caller's request or a blocking one is `by_the_way`, wait briefly before opening a new link.
         """
         first, patience = self._link(target), time.monotonic() + limits.BY_THE_WAY
         with self._freed:
@@ -192,7 +192,7 @@ class SshTransport(Carrier):
                 if len(links) < _AT_ONCE and not soon:
                     links.append(first.another())
                 else:
-                    # a link that is being closed tells nobody
+                    # closing a link does not notify, so the wait has a timeout
                     self._freed.wait(patience - time.monotonic() if soon else limits.LISTEN)
 
     def _release(self, link: _Link) -> None:
@@ -231,14 +231,14 @@ class SshTransport(Carrier):
 
 
 class _Greeting:
-    """A connection that is made before anything is asked."""
+    """A connection attempt that starts before the first request."""
 
     def __init__(self) -> None:
         self._ended = threading.Event()
         self._error: BaseException | None = None
 
     def hear(self, connect: Callable[[], None]) -> None:
-        """Make it, and keep what went wrong for who asks."""
+        """Connect, and store any error for `answered`."""
         try:
             connect()
         except BaseException as error:
@@ -247,7 +247,7 @@ class _Greeting:
             self._ended.set()
 
     def answered(self) -> None:
-        """Wait until it has been tried. Raises what it failed with, once: who asks again tries again."""
+        """Wait for the attempt. Raises its error only once, so that a later request reconnects."""
         self._ended.wait()
         error, self._error = self._error, None
         if error is not None:
@@ -255,9 +255,9 @@ class _Greeting:
 
 
 class _Link:
-    """One SSH connection: made on first use, made anew after it broke. `busy` is held while a channel is in use.
+    """One SSH connection, opened on first use and reopened after a failure. `busy` is held while it is in use.
 
-    It keeps one `sh` for all batches: to feed it one more takes one round trip, and a login is slow only once.
+    It reuses one `sh` for all batches, so a batch costs one round trip and a slow login is paid for once.
     """
 
     def __init__(
@@ -310,7 +310,7 @@ class _Link:
             connection.client.close()
 
     def close(self) -> None:
-        """End it for good. A shell that the container engine gave is ended first: its container is to be gone when we are."""
+        """Close the connection. A shell from the container runtime is ended first, so that its container is removed."""
         if self._kept is not None and self._kept[0].engine and self.busy.acquire(blocking=False):
             try:
                 self.leave()
@@ -319,7 +319,7 @@ class _Link:
         self.drop()
 
     def shell(self, shell: LoginShell) -> _ChannelWire:
-        """Return such a `sh`, the one that is kept or a new one."""
+        """Return the cached shell if it matches and is alive, or else start a new one."""
         if self._kept is not None and self._kept[0] == shell and self._seems_well() and not self._kept[1].closed:
             return self._kept[1]
         self.leave()
@@ -334,7 +334,7 @@ class _Link:
             kept[1].finish()
 
     def _seems_well(self) -> bool:
-        """Whether a script can be sent off at once. Else a channel is asked for first, so that it is certain what was not run."""
+        """Return whether the connection looks alive. If not, a new channel is opened first, so a failure sends nothing."""
         transport = self._connection.transport if self._connection is not None else None
         if transport is None or not transport.is_active() or transport.sock.ended:
             return False
@@ -494,13 +494,13 @@ class _Link:
 
 
 class _Connection(Connection):  # type: ignore[misc]
-    """Fabric's, with plain attributes: Invoke lists all there are whenever one is set, and merges its configuration anew."""
+    """Fabric's Connection with plain attributes. Invoke's setter lists all attributes and merges its configuration again."""
 
     __setattr__ = object.__setattr__
 
 
 class OfferedTransport(paramiko.Transport):  # type: ignore[misc]
-    """Paramiko's transport, which remembers what the server offered: it is told where nothing of it will do."""
+    """Paramiko's transport, which records the server's algorithms for the error if none is supported."""
 
     def __init__(self, *args: Any, **options: Any) -> None:
         self.offered: Mapping[str, list[str]] = {}
@@ -514,7 +514,7 @@ class OfferedTransport(paramiko.Transport):  # type: ignore[misc]
 
 
 class _Heard:
-    """A socket, or what a gateway gives in its place, that remembers when anything last came."""
+    """A socket or gateway channel that records when data last arrived."""
 
     def __init__(self, sock: Any) -> None:
         self._sock = sock
@@ -548,10 +548,10 @@ class _Heard:
 
 
 def _watch(transport: paramiko.Transport) -> None:
-    """Ask the server every few seconds for a sign of life.
+    """Send a keepalive that requires a reply every few seconds.
 
-    A server that hangs, or a gateway that does, still acknowledges what TCP sends. Paramiko's own keepalive wants no
-    answer; this one does, and any answer will do, a refusal too.
+    A hung server or gateway still acknowledges TCP, and Paramiko's own keepalive asks for no reply. Any reply counts,
+    even a refusal.
     """
 
     server = weakref.proxy(transport)
@@ -567,7 +567,7 @@ def _watch(transport: paramiko.Transport) -> None:
 
 
 def _is_dead(transport: paramiko.Transport | None) -> bool:
-    """Whether nothing has come for so long that the server must be taken for gone."""
+    """Return whether the server has been silent for too long."""
     return transport is not None and time.monotonic() - transport.sock.last > limits.NO_SIGN
 
 
@@ -655,7 +655,7 @@ class _ChannelWire:
 
 
 class _Signal(threading.Event):
-    """An event that two buffers raise and only the reader lowers: one that is empty cannot hide the other's data."""
+    """An event that two buffers set and only the reader clears, so an empty buffer cannot hide the other's data."""
 
     def clear(self) -> None:
         """Do nothing: this is how a buffer says that it is empty."""

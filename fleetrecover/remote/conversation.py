@@ -1,7 +1,7 @@
-"""One conversation with one `sh`: feed the script, take the two streams apart, know what is certain when it ends.
+"""One batch with one `sh`: send the script, split the output streams, and determine what ran if it fails.
 
-It does not matter what carries it: `Wire` is an SSH channel (connection.py) or the pipes of an `ssh` process (bulk.py).
-Over a wire that is kept one conversation follows another, with the same `sh`.
+A `Wire` is an SSH channel (connection.py) or the pipes of an `ssh` process (bulk.py). A reused wire runs one
+conversation after another in the same `sh`.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class Wire(Protocol):
 
     @property
     def heard(self) -> float:
-        """When the other side last gave any sign of life, by `time.monotonic`."""
+        """When the other side last sent anything, by `time.monotonic`."""
 
     def read(self) -> Iterator[tuple[int, bytes]]:
         """Yield what has come, as (1 or 2, data)."""
@@ -54,7 +54,7 @@ class Wire(Protocol):
 
 
 class ShellGone(Exception):
-    """A kept `sh` had ended before it was fed this batch: nothing of it was run."""
+    """A reused `sh` had exited before it received this batch. Nothing was run."""
 
 
 @dataclass
@@ -117,7 +117,7 @@ class Conversation:
                 self.wire.wait(limits.LISTEN, to_write=bool(self._outbox) or self._may_stream)
 
     def _take_in(self) -> int:
-        """Take what has come, for a moment at most: who sends without a pause must not keep us from looking at the clock."""
+        """Read a bounded amount of output, so that a node that never pauses cannot block the timeout checks."""
         came = 0
         for stream, data in self.wire.read():
             try:
@@ -191,7 +191,7 @@ class Conversation:
         if self._done:
             return unknown(self.host, self.commands, self._done - 1, self._why_cut(status))
         if status is not None and not self.fresh:
-            raise ShellGone  # it says that it has begun before it runs anything
+            raise ShellGone  # the shell prints a separator before it runs anything
         said = (self._err.rest() or self._out.rest()).decode("utf-8", "replace").strip()
         if status is None:
             if self._script_sent:
@@ -200,7 +200,7 @@ class Conversation:
         return no_start(self.host, self.user, status, said, self.shell)
 
     def _why_cut(self, status: int | None) -> str:
-        """Of a script that had begun. An engine that is stopped takes with it the container that gave us the shell."""
+        """Explain why a running script was cut off. Stopping the container runtime kills the shell that it provided."""
         if status is None or not self.shell.engine:
             return "the connection was lost"
         return f"the container of `{self.shell.engine}` that gave us root was ended (exit code {status})"
@@ -213,7 +213,7 @@ class Conversation:
         return unknown(self.host, self.commands, max(0, self._done - 1), f"no sign of life came for {after:.0f} s")
 
     def _endless(self, after: float) -> RemoteError:
-        """Say that the node is alive, and sends for longer than anything of ours may run there."""
+        """Return the error for a node that keeps sending after the time limit."""
         if self._done == 0:
             return self._too_much(f"its login went on printing for {after:.0f} s, and no `sh` was started")
         name = self.commands[self._done - 1].name

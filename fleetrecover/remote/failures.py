@@ -1,4 +1,4 @@
-"""From what Paramiko and the sockets raise to our own words: which host, what, why, and what to type next."""
+"""Convert Paramiko and socket exceptions into errors that name the host, the cause and the next command."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ _INCOMPATIBLE = {"kex": "kex_algo_list", "host key": "server_key_algo_list", "ci
 
 
 def unreachable(target: Target, error: BaseException, timeout: float, said: str = "") -> Unreachable:
-    """Say why no connection came about; `said` is what a ProxyCommand had to say of it."""
+    """Return the error for a failed connection. `said` is the ProxyCommand's stderr."""
     from paramiko import ChannelException  # noqa: PLC0415 - ssh(1)'s failures load no Paramiko
 
     where = f"{target.address} port {target.port}"
@@ -98,7 +98,7 @@ def silent(target: Target, timeout: float, said: str = "") -> Unreachable:
 
 
 def incompatible(target: Target, error: Exception, server: Any) -> Unreachable:
-    """Say which algorithms a server speaks that the library no longer does: those of RKE1's years."""
+    """Return the error for an old server that offers only algorithms which Paramiko has dropped."""
     said = str(error)
     part = next((key for word, key in _INCOMPATIBLE.items() if word in said), "client_mac_algo_list")
     what, option, old = _SHA1[part]
@@ -131,7 +131,7 @@ def _software(server: Any) -> str:
 
 
 def old_server(target: Target, line: str) -> str:
-    """Return the way out for a server that only ssh(1) can speak to."""
+    """Return the hint for a server that only ssh(1) supports."""
     return (
         f'set client = "openssh" in hosts.toml, [ssh]: ssh(1) then carries everything. Newer ones want to be told, in '
         f"~/.ssh/config: `Host {target.asked.host if target.asked else target.address}`, below it `{line}`"
@@ -204,7 +204,7 @@ def unknown_key(target: Target, key: ShownKey, trust: Trust, offered: Sequence[s
 
 
 def _other_kind(target: Target, key: ShownKey, trust: Trust, offered: Sequence[str]) -> HostKeyProblem:
-    """Say that a host is known by one kind of key and shows another: that tells neither for it nor against it."""
+    """Return the error for a host key of another type than the known one, which proves nothing either way."""
     known = ", ".join(f"{k.kind} ({k.place})" for k in trust.keys)
     kind = key.kind.removeprefix("ssh-").split("-")[0]
     compare = (
@@ -300,7 +300,7 @@ def failed(host: str, result: Result, why: str = "") -> CommandFailed:
 
 
 def try_it(target: Target) -> str:
-    """Return what shows the same without us."""
+    """Return a hint with the ssh command that reproduces the failure."""
     return f"try `ssh {route(target)} true`"
 
 

@@ -50,10 +50,10 @@ def look_at(
     workers: int = WORKERS,
     timeout: float | None = bounds.LOOK,
 ) -> dict[str, T | RemoteError]:
-    """`fan_out` for work that only reads: whatever comes up while one host's answers are read is that host's failure.
+    """Run read-only work like `fan_out`, but turn any error in parsing a host's output into that host's failure.
 
-    An exception that nobody foresaw is OddAnswer here: it says what it was and where. Work that changes something goes
-    through `fan_out`, where a fault of ours ends the command.
+    An unexpected exception becomes OddAnswer, with its type and location. Writes use `fan_out`, where a bug ends the
+    command.
     """
 
     def one(host: Host) -> T:
@@ -99,7 +99,7 @@ def _collect(
 
 
 def _drain(todo: queue.SimpleQueue[Host]) -> None:
-    """Take back what no worker has begun."""
+    """Discard the hosts that no worker has started."""
     while True:
         try:
             todo.get_nowait()

@@ -34,7 +34,7 @@ _CERTIFICATE = "-cert-v01@openssh.com"
 
 @dataclass(frozen=True)
 class OfferedKey:
-    """One key to offer; `name` says which, never what."""
+    """A key to offer. `name` identifies it without revealing it."""
 
     name: str
     key: paramiko.PKey
@@ -42,7 +42,7 @@ class OfferedKey:
 
 @dataclass(frozen=True)
 class _Identity:
-    """A configured key: where it stands, its public half if that is known, and its private half or why there is none."""
+    """A configured key: its path, its public half if known, and its private half or the reason why that is unusable."""
 
     path: Path
     blob: bytes | None

@@ -1,7 +1,6 @@
-"""Which `sh` a host's scripts are fed to: the login's own, sudo's where the inventory says so, else root's by the engine.
+"""Choose each host's shell: sudo's if the inventory says so, or else the login user's or root's through Docker.
 
-A login that is not root and has no sudo is asked about once for each host: may it talk to the container engine,
-and does that lead to root?
+A login that is not root and has no sudo is checked once per host for root access through the container runtime.
 """
 
 from __future__ import annotations
@@ -43,11 +42,11 @@ class LoginShells:
 
     @property
     def first(self) -> LoginShell:
-        """The shell in which a host is asked whatever is asked first."""
+        """The shell for a host's first request."""
         return SUDO if self._fleet.ssh.sudo else PLAIN
 
     def of(self, host: Host) -> LoginShell:
-        """Return the host's; found out now if that was not done yet. Raises the RemoteError of the question."""
+        """Return the host's shell, detecting it on first use. Raises the RemoteError of that probe."""
         cli = self._fleet.root_engine(host)
         if cli is None or self._fleet.ssh.sudo or self._user_of(host) == "root":
             return self.first
@@ -62,7 +61,7 @@ class LoginShells:
             return shell
 
     def _find(self, host: Host, cli: str) -> tuple[LoginShell, bool]:
-        """The shell, and whether it is worth keeping: an engine that is down may come up."""
+        """Return the shell and whether to cache it. A container runtime that is down may come back."""
         offer = self._offer(host, cli)
         if offer.root:
             return PLAIN, True

@@ -1,11 +1,11 @@
-"""Everything over the machine's own ssh(1): one multiplexed connection to each host (ControlMaster), for `client = "openssh"`.
+"""The transport for `client = "openssh"`: one multiplexed ssh(1) connection per host (ControlMaster).
 
-It speaks what the library no longer does (servers of RKE1's years), and does all that the ssh configuration says, since
-it reads it itself. Beyond that it is held as strictly as Paramiko is: host keys are always checked, nothing is asked,
-nothing is forwarded. Jump hosts have a connection of their own, which their hosts share. Scripts go to the remote `sh` on
-its standard input; on no command line there is a secret. The sockets lie in a directory that only we can enter.
+It supports old servers whose algorithms Paramiko has dropped, and the full ssh configuration. It is as strict as the
+Paramiko transport: host keys are always checked, and there are no prompts and no forwarding. Hosts share their jump
+host's connection. Scripts go to the remote `sh` on standard input, and no command line has a secret. The sockets are in
+a private directory.
 
-A master ends when we close it, and also when we are killed: it is watched over by a shell that reads from us.
+A master also exits if fleetrecover is killed, because a watchdog shell reads a pipe from it.
 """
 
 from __future__ import annotations
@@ -74,7 +74,7 @@ STRICT = (
     "ServerAliveCountMax=6",
     "LogLevel=INFO",  # what algorithms were missing is said at this level
 )
-"""Said before the ssh configuration is read, so it counts whatever stands there."""
+"""Options that override the ssh configuration, because the first value wins."""
 
 
 def master_argv(client: str, config: str | None, target: Target, socket: Path, proxy: str, timeout: float) -> list[str]:
@@ -162,7 +162,7 @@ class OpenSshTransport(Carrier):
     def _converse(self, host: Host, commands: list[Command], shell: LoginShell, **streams: Any) -> list[Result]:
         target = self._settings.target(host)
         master = self._master(target)
-        keep = streams.get("source") is None  # what a command leaves unread of its input must be nobody's script
+        keep = streams.get("source") is None  # input that a command leaves unread must not run as a script
         with master.turn:
             while True:
                 wire = (master.idle(shell) if keep else None) or self._start(host, master, commands, shell)
@@ -247,7 +247,7 @@ class OpenSshTransport(Carrier):
 
 
 class _Master:
-    """One connection: made on first use, made anew after it broke. `turn` bounds the sessions on it."""
+    """One connection, opened on first use and reopened after a failure. `turn` limits its sessions."""
 
     def __init__(
         self, target: Target, socket: Path, gateway: _Master | None, *, client: str, config: str | None, timeout: float
@@ -359,7 +359,7 @@ class _Master:
             time.sleep(limits.MASTER_POLL)
 
     def _explain(self, said: str) -> RemoteError:
-        """Say why it did not get in. Which host key was shown, ssh says only to who asks for more: it is run again."""
+        """Explain a failed login. ssh prints the offered host key only when verbose, so it is run again for that."""
         if openssh_errors.is_host_key(said):
             argv = master_argv(self._client, self._config, self.target, self._socket, self._proxy(), self._timeout)
             argv[1:1] = ["-o", "LogLevel=DEBUG1"]

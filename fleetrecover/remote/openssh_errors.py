@@ -1,4 +1,4 @@
-"""What ssh(1) prints when it does not get in → our own errors: which host, what, why, and what to type next."""
+"""Convert the stderr of a failed ssh(1) into errors that name the host, the cause and the next command."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ def explain(target: Target, said: str, timeout: float) -> RemoteError:
 
 
 def _cause(said: str) -> str:
-    """Return the cause that the last line with one names; what a server's banner says stands before."""
+    """Return the cause from the last line that names one. A server's banner comes earlier."""
     for line in reversed(said.splitlines()[-40:]):
         for cause, sign in _CAUSES.items():
             if sign.search(line):

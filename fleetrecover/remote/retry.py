@@ -89,10 +89,10 @@ READ_POLICY = Policy(_lost, limits.READ)
 LOOK_POLICY = Policy(
     lambda error: isinstance(error, OutcomeUnknown) and not isinstance(error, SudoHangs | TooMuch), limits.LOOK
 )
-"""For a survey: a node lost in the middle is asked again; one that cannot be reached at all is a row in the survey."""
+"""For a survey: retry a connection lost midway. An unreachable node is reported, not retried."""
 
 RECONNECT_POLICY = Policy(_lost, limits.RECONNECT)
-"""After an unknown outcome: wait for the node to answer again, so that what is there can be looked at."""
+"""After an unknown outcome: wait for the node to respond, so that its state can be probed."""
 
 
 def refusal(*texts: str) -> Callable[[BaseException], bool]:
@@ -108,14 +108,14 @@ MEMBER_ADD_POLICY = Policy(refusal(*PASSING), limits.MEMBER)
 """For changes of membership, refused for some 5 s after the last join. Each new try looks first whether it was done."""
 
 FENCE_POLICY = Policy(refusal("Cannot update container"), limits.FENCE)
-"""For a change of its autostart, which fails when a container ends, or starts again, in that moment, as a crashing etcd does."""
+"""For a restart policy update, which fails if a crash-looping container exits or restarts at that moment."""
 
 PROMOTE_POLICY = Policy(refusal(*PASSING, NOT_IN_SYNC), limits.PROMOTE)
 """For `member promote`, refused until the learner has caught up: long, because a database may be large."""
 
 
 class WaitTimeout(RemoteError):
-    """Something that was waited for did not come about; the message says what was seen last."""
+    """A wait timed out. The message has the last observed state."""
 
     kind = "timeout"
 
@@ -136,11 +136,10 @@ def wait_until(
 ) -> T:
     """Call `probe` until it returns something other than None or False, and return that.
 
-    `what` completes "waited for …". A lost connection is looked at again like a "not yet". After `timeout` seconds
-    WaitTimeout says what was waited for, and what was seen last: `describe()` or the last lost connection. `on_poll` is
-    told of a lost connection, else "", before each pause. `logs` is what a person types to see the log there. A pause is at
-    least `interval`, and as long as the probe took (`longest` at most): a node that is slow to answer is not kept busy by
-    being asked.
+    `what` completes "waited for …". A lost connection counts as "not yet". After `timeout` seconds, WaitTimeout reports
+    the last state: the lost connection, or `describe()`. Before each pause, `on_poll` receives the connection error or
+    "". `logs` is the command that shows the node's log. A pause lasts at least `interval`, and as long as the probe
+    took up to `longest`, so that polling does not overload a slow node.
     """
     deadline = clock() + timeout
     while True:

@@ -45,12 +45,12 @@ from fleetrecover.commands.shell import quote
 from fleetrecover.model import Command
 
 SHARED = 5
-"""Seconds that a clock must have left for another command to begin with it: nearly all that ask end in one."""
+"""Seconds that a running timer must have left for another command to share it. Most reads take under a second."""
 
-# $1: the shell of the batch, $2: seconds. It rings only as long as that shell is its parent: a process number that was
-# given to another process is never signalled. It rings every second, so a signal lost to a race does no harm, and not for
-# ever: a shell that does not mind waits for its next batch. Where none comes, whoever would send it has gone without a word
-# (a host that was cut off: sshd may believe in the connection for hours), and the shell is ended.
+# $1: the batch's shell, $2: seconds. The timer signals only while that shell is its parent, so a reused PID is never
+# signalled. It repeats every second, so a signal lost to a race is harmless. It stops after 20 signals, which means
+# that the shell is idle. If no batch arrives then, the client is gone (sshd may keep a dead connection for hours), and
+# the shell is killed.
 _ALARM = (
     'sleep "$2"; rings=0; ours() { read -r _ _ _ parent _ </proc/$$/stat && [ "$parent" = "$1" ]; }; '
     'while [ "$rings" -lt 20 ] && ours "$1" && kill -ALRM "$1"; do rings=$((rings + 1)); sleep 1; done; '
@@ -143,7 +143,7 @@ _await() {{
 _then() {{ if [ "$_code" = 0 ]; then "$@"; else _mark "$2" {NOT_RUN}; fi; }}
 }}
 """
-"""Said once to each shell, before its first batch."""
+"""Sent once to each shell, before its first batch."""
 
 
 @dataclass(frozen=True)
@@ -184,7 +184,7 @@ _MARK_SIZE = 12
 
 
 class Flood(Exception):
-    """More came than is taken of one command (`index` from 0; -1 before the first one)."""
+    """A command printed more than its limit. `index` counts from 0, and is -1 before the first command."""
 
     def __init__(self, index: int, limit: int) -> None:
         super().__init__(f"more than {limit} bytes")
@@ -209,7 +209,7 @@ class Cutter:
         self._limits = None if most is None else [bounds.NOISE, *most]
         self._size = 0
         self._tail = b""
-        self._piece = BytesIO()  # which gives its content away without a copy
+        self._piece = BytesIO()  # getvalue() returns the content without a copy
         self.done = 0
         self.pieces: list[bytes] = []
         self.codes: list[int] = []

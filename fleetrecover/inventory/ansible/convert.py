@@ -1,4 +1,4 @@
-"""PURE: from an Ansible inventory's groups and variables to hosts.toml. Nothing that matters for reaching a host is dropped.
+"""From an Ansible inventory's groups and variables to hosts.toml. Nothing that matters for reaching a host is dropped.
 
 Variables: those of Ansible's ssh connection and of `become` (the name with `ssh_` in it wins where both are given, as in
 Ansible), Kubespray's `ip`, `access_ip`, `etcd_member_name`, `etcd_deployment_type`, and its group `bastion`.

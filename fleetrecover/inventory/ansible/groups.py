@@ -1,4 +1,4 @@
-"""PURE: an Ansible inventory's groups and hosts, and which variables a host ends up with.
+"""An Ansible inventory's groups and hosts, and which variables a host ends up with.
 
 The rules are Ansible's (ansible-core 2.19: inventory/data.py, group.py, host.py, vars/manager.py): every group without a parent
 is below `all`; a host has the variables of its groups, those of the deeper group over those of the higher one, at equal depth

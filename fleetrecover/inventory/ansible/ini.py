@@ -1,4 +1,4 @@
-"""PURE: an Ansible inventory in its INI form, as ansible-core 2.19's plugins/inventory/ini.py reads it."""
+"""An Ansible inventory in its INI form, as ansible-core 2.19's plugins/inventory/ini.py reads it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""PURE: ssh(1)'s options as they stand in Ansible's variables: the jump host in them, the login, and what is left over."""
+"""Ssh(1)'s options as they stand in Ansible's variables: the jump host in them, the login, and what is left over."""
 
 from __future__ import annotations
 

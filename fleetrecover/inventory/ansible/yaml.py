@@ -1,4 +1,4 @@
-"""PURE: an Ansible inventory in YAML (ansible-core 2.19's plugins/inventory/yaml.py), and the JSON that `--list` prints."""
+"""An Ansible inventory in YAML (ansible-core 2.19's plugins/inventory/yaml.py), and the JSON that `--list` prints."""
 
 from __future__ import annotations
 

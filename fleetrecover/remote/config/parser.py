@@ -1,6 +1,6 @@
 """A reading of ssh_config of our own, for bastions that have no ssh(1): what it does not understand, it refuses by line.
 
-It gives what `ssh -G` would print (`resolved.Resolved`), or InputError; never anything else. Where there is a client,
+It gives what `ssh -G` would print (`resolve.Resolved`), or InputError; never anything else. Where there is a client,
 it is not used: ssh(1) is asked. What it does as OpenSSH's readconf.c does (the names are of that file):
 
 - a line is a keyword, blanks or one `=`, and arguments in single or double quotes, up to a `#` (argv_split);
@@ -80,13 +80,13 @@ def read(config: str | None, query: Query, system: Path = SYSTEM) -> Resolved:
 
 
 def alike(config: str | None, system: Path = SYSTEM) -> bool:
-    """Whether these files surely say the same of every host: then ssh(1) need not be asked of each."""
+    """Return whether these files certainly configure every host alike, so that ssh(1) can be queried only once."""
     user = home() / ".ssh"
     files = [(user / "config", user), (system, system.parent)] if config is None else [(Path(config), user)]
     try:
         return (config or "").lower() == "none" or all(_alike(file, base, 0) for file, base in files)
     except InputError:
-        return False  # which ssh(1) tells better
+        return False  # ssh(1) reports the error better
 
 
 def _alike(file: Path, base: Path, depth: int) -> bool:
@@ -348,7 +348,7 @@ def _lines(path: Path, *, must_exist: bool) -> Iterator[tuple[_Place, str, str]]
 
 
 def _refuse_foreign(path: Path) -> None:
-    """Raise InputError for a file that others than we and root can write: ssh does not read it either."""
+    """Raise InputError for a file that anyone but the user and root can write, as ssh does."""
     try:
         found = path.stat()
     except OSError:

@@ -36,7 +36,7 @@ _NO_DUMP = re.compile(r"(unknown|illegal|invalid) option -- '?G", re.IGNORECASE)
 
 
 class JumpLoop(InputError):
-    """A jump host that is to be reached through itself; ssh(1) refuses it."""
+    """A jump host is configured to be reached through itself, which ssh(1) refuses."""
 
 
 class NoDump(Exception):
@@ -128,7 +128,7 @@ def parse_dump(text: str) -> dict[str, tuple[str, ...]]:
 
 
 def split_paths(text: str) -> list[str]:
-    """Take a list of paths apart; `ssh -G` prints a path with blanks like two, so what begins no path goes on one.
+    """Split a list of paths. `ssh -G` does not quote blanks, so a word that begins no path continues the previous one.
 
     >>> split_paths("/k h /root/.ssh/known_hosts ~/more")
     ['/k h', '/root/.ssh/known_hosts', '~/more']

@@ -1,4 +1,4 @@
-"""Where and how to connect: the inventory first, below it what ssh(1) says (`resolved.py`).
+"""Where and how to connect: the inventory first, below it what ssh(1) says (`resolve.py`).
 
 What the inventory says of user, port and gateway is given to ssh when it is asked, so it counts in Match and in tokens.
 Nothing in the ssh configuration can loosen the check of host keys: StrictHostKeyChecking is not read.
@@ -46,14 +46,14 @@ V = TypeVar("V")
 
 @dataclass(frozen=True)
 class Target:
-    """One SSH server, everything about it decided.
+    """The resolved settings for one SSH server.
 
-    `label` is what messages call it; `known_as` the name to look up in known_hosts, at `known_port` (HostKeyAlias has no
-    port). `keys` are the keys to offer, private or public ones whose other half the agent holds; if `only_keys` is
-    false, the agent's others too. `must_load`: the keys are the inventory's, and one that cannot be used is an error;
-    `own_keys`, `own_known_hosts`: they are not what the ssh configuration says alone.
-    `agent` is the agent's socket. `family` is of socket.AF_*. `beyond_us` is what the ssh configuration has that only
-    ssh(1) itself can do, `undone` the options that keep ssh(1) from what would be in our way.
+    `label` names it in messages. `known_as` and `known_port` are looked up in known_hosts (HostKeyAlias has no port).
+    `keys` are private keys, or public keys whose private half is in the agent; without `only_keys` the agent's other
+    keys are offered too. `must_load` means that the keys come from the inventory, so an unusable one is an error.
+    `own_keys` and `own_known_hosts` mean that the inventory adds to the ssh configuration. `agent` is the agent's
+    socket, and `family` a socket.AF_* value. `beyond_us` lists settings that only ssh(1) supports, and `undone` the
+    options that disable settings meant for interactive use.
     """
 
     label: str
@@ -95,7 +95,7 @@ class Target:
 
 
 class Once(Generic[K, V]):
-    """Values that are made once for each key, whichever thread asks first; the others wait for it. So are its errors."""
+    """A thread-safe cache that computes each key once while other threads wait. It caches errors too."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -229,7 +229,7 @@ class TargetResolver:
         return parser.read(self.config, query)
 
     def _told(self, query: Query) -> Resolved:
-        """What ssh(1) says; asked once for all hosts where its configuration has nothing that is for some of them."""
+        """Query ssh(1), only once for all hosts if its configuration has no host-specific settings."""
         plain = query.jump is None and _PLAIN.fullmatch(query.host) is not None
         if not plain or not self._alike.get(self.config, lambda: parser.alike(self.config)):
             return ask_client(self.client, self.config, query)
@@ -260,7 +260,7 @@ class TargetResolver:
 
 @dataclass(frozen=True)
 class _GatewayKey:
-    """What jump hosts are logged in to with: a key of their `own`, else theirs in ssh_config, and the `hosts`' one."""
+    """The key for jump hosts: their `own`, or else those in ssh_config followed by the `hosts` key."""
 
     own: Path | None
     hosts: Path | None
@@ -311,7 +311,7 @@ def _agent(found: Resolved) -> str | None:
 
 
 def _undone(found: Resolved) -> Iterator[str]:
-    """Yield options against settings that are for a person's session; said only where they are set: old clients know none."""
+    """Yield options that disable interactive settings, only if those are set, since old clients reject the options."""
     if found.one("remotecommand") is not None:
         yield "RemoteCommand=none"
     if found.yes("forkafterauthentication"):
@@ -319,7 +319,7 @@ def _undone(found: Resolved) -> Iterator[str]:
 
 
 def _beyond_us(found: Resolved) -> Iterator[str]:
-    """Yield what only ssh(1) itself can do of it."""
+    """Yield the settings that only ssh(1) supports."""
     for keyword, name in (("bindinterface", "BindInterface"), ("proxyusefdpass", "ProxyUseFdpass")):
         value = found.one(keyword)
         if value is not None and value.lower() != "no":
