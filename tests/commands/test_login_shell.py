@@ -124,8 +124,8 @@ OFFERS = {
         RootAccess(image=IMAGE, nsenter="/usr/bin/nsenter"),
     ),
     "no image": ("echo 1901", "case $1 in version) echo 20.10;; esac", "`docker` has no image"),
-    "denied": ("echo 1901", "echo 'permission denied while trying to connect' >&2; exit 1", "log in anew"),
-    "stopped": ("echo 1901", "echo 'Cannot connect to the Docker daemon' >&2; exit 1", "does not answer"),
+    "denied": ("echo 1901", "echo 'permission denied while trying to connect' >&2; exit 1", "log in again"),
+    "stopped": ("echo 1901", "echo 'Cannot connect to the Docker daemon' >&2; exit 1", "is not responding"),
 }
 
 
