@@ -1,4 +1,4 @@
-"""What sort of inventory a file or a directory is, and who reads it."""
+"""Detect the format of an inventory file or directory, and pass it to the right reader."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ def _document(path: Path) -> Mapping[str, Any] | None:
 
 
 def _refuse_misspelt(document: Mapping[str, Any], path: Path) -> None:
-    """Raise InputError for a list that is nearly called as RKE's nodes are; Ansible has no lists at the top."""
+    """Raise InputError for a top-level list that looks like a misspelling of RKE's `nodes`. Ansible has no such lists."""
     for key, value in document.items():
         if isinstance(value, list) and nearest(str(key), [NODES]) is not None:
             raise InputError(f"{path}: {passed_over(str(key), [NODES], NO_WORD)}")

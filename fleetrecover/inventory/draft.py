@@ -1,4 +1,4 @@
-"""The inventory to be, and its text."""
+"""A draft inventory, and its TOML text."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""An inventory from what one node knows of its cluster's members."""
+"""Draft an inventory from one node's view of the cluster's members."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from fleetrecover.inventory.draft import Draft, HostRow, unique_name
 
 
 def from_node(node: NodeFacts, cluster: str) -> Draft:
-    """The members that a node knows of: asked of its etcd, else read from its log, else from its own command line.
+    """Draft from the node's member list, or else its WAL, or else its `--initial-cluster`.
 
-    Raises InputError where it knows of none.
+    Raises InputError if none of them names a member.
     """
     found, origin = _members(node)
     if not found:
@@ -45,7 +45,7 @@ def from_node(node: NodeFacts, cluster: str) -> Draft:
 
 
 def _members(node: NodeFacts) -> tuple[list[tuple[str, str]], str]:
-    """(member's name, address) of each, and where that stands."""
+    """Return each member's (name, address), and a description of the source."""
     if node.members:
         listed = [(member.name, list(member.peer_urls)) for member in node.members]
         return _addresses(listed), "those that etcd lists, as seen by the etcd"

@@ -1,4 +1,4 @@
-"""Words of an inventory that are near to one that matters: what is misspelt is passed over by whoever reads it."""
+"""Detect misspelled inventory keys, which would otherwise be silently ignored."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import difflib
 from collections.abc import Iterable, Sequence
 
 NEAR, VERY_NEAR = 0.7, 0.8
-"""How alike two words are, as difflib measures it: where every unknown word is told anyway, and where only these are."""
+"""difflib similarity thresholds: for suggestions on every unknown key, and for reporting only likely typos."""
 
 
 def nearest(word: str, meant: Iterable[str], *, least: float = NEAR) -> str | None:
@@ -28,19 +28,19 @@ def unknown_words(words: Iterable[str], known: Sequence[str], what: str) -> list
 
 
 def near_words(words: Iterable[str], matters: Sequence[str], known: Sequence[str], what: str) -> list[str]:
-    """The same where most unknown words are somebody else's business: only for what is very near to one that `matters`."""
+    """Report only likely typos of the keys in `matters`, for files whose other keys belong to other tools."""
     odd = [word for word in words if word not in known and word not in matters]
     return [passed_over(word, matters, what) for word in odd if _very_near(word, matters)]
 
 
 def passed_over(word: str, meant: Iterable[str], what: str) -> str:
-    """That a word was passed over, and what it may have been meant to be."""
+    """Return the note that a key was ignored, with a suggestion if there is one."""
     near = nearest(word, meant)
     return f"`{word}` is {what}, and was passed over" + (f": is `{near}` meant?" if near is not None else "")
 
 
 def _very_near(word: str, matters: Sequence[str]) -> bool:
-    """Whether it is near as a whole, and, where both begin alike (`ansible_`), near in the rest, too."""
+    """Return whether the word is similar overall and, if it shares a prefix such as `ansible_`, also after it."""
     near = nearest(word, matters, least=VERY_NEAR)
     if near is None:
         return False

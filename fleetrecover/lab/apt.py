@@ -1,6 +1,6 @@
-"""Where this machine's own apt gets its packages, and the indexes that lie there.
+"""Read this machine's apt sources and their package indexes.
 
-Nothing is installed: the lab only wants single files from the mirror that the administrator has already chosen.
+Nothing is installed: the lab only downloads single files from the mirror that the administrator has configured.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""`Breakable`: what may befall the hosts of a lab, and its end."""
+"""`Breakable`: inject and clear faults on a lab's hosts."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from fleetrecover.lab.system import run, wait_until
 
 
 class Breakable(Hosts):
-    """Hosts that lose power, cable, disk space, data or etcd. One at a time: each takes the lab's lock."""
+    """Hosts that can lose power, network, disk space, data or etcd. Each operation takes the lab's lock."""
 
     # --- breaking ---
 
@@ -48,13 +48,13 @@ class Breakable(Hosts):
             run(["ip", "link", "set", self._state.veth(spec), position])
 
     def netem(self, name: str, spec: str) -> None:
-        """A bad network in both directions, in tc's words: "delay 80ms 20ms loss 5%". Gone after a power cut."""
+        """Degrade the network in both directions, in tc's syntax: "delay 80ms 20ms loss 5%". A power cut clears it."""
         with self._lock():
             for prefix, device in self._both_ends(name):
                 _shape([*prefix, "tc", "qdisc", "replace", "dev", device, "root", "netem", *spec.split()])
 
     def clear_netem(self, name: str) -> None:
-        """A good network again."""
+        """Remove the network degradation."""
         with self._lock():
             self._clear_netem(name)
 
@@ -73,7 +73,7 @@ class Breakable(Hosts):
             system.kill_and_wait(pids)
 
     def kill_all_at_once(self, names: Iterable[str] | None = None, *, power: bool = True) -> None:
-        """All of these hosts (every one, if not said) lose power in the same instant; or only their etcd is killed."""
+        """Cut the power of these hosts (default: all) at the same instant. Without `power`, only kill their etcd."""
         chosen = list(names or [spec.name for spec in self._state.hosts])
         if power:
             self.power_off(*chosen)

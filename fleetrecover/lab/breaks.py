@@ -1,4 +1,4 @@
-"""What `lab break` can do to a host: one function each, on what any lab has, so that it is the same whatever runs etcd there."""
+"""The faults of `lab break`, one function each. They use only operations that every kind of lab host has."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ if TYPE_CHECKING:
 
 DATA = "/var/lib/etcd"
 OLDER = "/var/lib/lab-older"
-"""Where a copy of a host's data waits to be put back; not below what a recovery looks at."""
+"""Where `older` stores its copy, outside the directories that a recovery inspects."""
 AUTHORITY = {
     "docker": "/etc/kubernetes/ssl/kube-ca.pem",
     "systemd": "/etc/ssl/etcd/ssl/ca.pem",
     **dict.fromkeys(PODS, "/etc/kubernetes/pki/etcd/ca.crt"),
 }
-"""The certificate by which an etcd knows the others, by what runs it."""
+"""The path of etcd's CA certificate, by runtime."""
 CRON = "/etc/cron.d/etcd"
 MANAGER = "@reboot root /usr/bin/docker start etcd\n"
 LATER = 200
@@ -33,7 +33,7 @@ LATER = 200
 
 
 def older(lab: Lab, name: str) -> None:
-    """Copy the host's data beside it as they are now. Its etcd stands still for that, so the copy is what a power cut leaves."""
+    """Save a copy of the host's data. etcd is paused meanwhile, so the copy is what a power cut would leave."""
     now = lab.host(name)
     copy = now.path(OLDER)
     pids = hosts.etcd_pids(now)
@@ -48,7 +48,7 @@ def older(lab: Lab, name: str) -> None:
 
 
 def put_back(lab: Lab, name: str) -> None:
-    """The host's data are what `older` has copied; it must be powered off."""
+    """Replace the host's data with the copy from `older`. The host must be powered off."""
     now = lab.host(name)
     hosts.clear_directory(now.path(DATA))
     for entry in now.path(OLDER).iterdir():
@@ -57,7 +57,7 @@ def put_back(lab: Lab, name: str) -> None:
 
 
 def exchange(lab: Lab, one: str, other: str) -> None:
-    """The data of two hosts change places; both must be powered off."""
+    """Swap the data of two hosts. Both must be powered off."""
     first, second = (lab.host(name).path(DATA) for name in (one, other))
     between = first.with_name("lab-between")  # each host's disk is a filesystem of its own
     shutil.copytree(first, between)
@@ -68,7 +68,7 @@ def exchange(lab: Lab, one: str, other: str) -> None:
 
 
 def swap(lab: Lab, name: str) -> None:
-    """The disks of this host and the next one in the inventory are put back in the wrong order."""
+    """Swap the data of this host and the next one in the inventory, as if their disks had been mixed up."""
     names = [host.name for host in lab.hosts]
     lab.host(name)  # unknown ones are named
     if len(names) < 2:
@@ -80,7 +80,7 @@ def swap(lab: Lab, name: str) -> None:
 
 
 def stale(lab: Lab, name: str) -> None:
-    """An older copy of its data is put back, as from a snapshot of the machine: it has forgotten what it had acknowledged."""
+    """Roll the host's data back, as a VM snapshot would, so that it forgets writes that it acknowledged."""
     older(lab, name)
     lab.client().fill("/lab/later/", LATER)
     lab.power_off(name)
@@ -89,7 +89,7 @@ def stale(lab: Lab, name: str) -> None:
 
 
 def newborn(lab: Lab, name: str) -> None:
-    """It begins anew on an empty disk, reaching nobody, and then meets the others: its log has their names and nothing else."""
+    """Wipe the host and let it bootstrap while isolated, then reconnect it. Its log has only the initial members."""
     lab.power_off(name)
     lab.wipe(name)
     lab.cut(name)
@@ -107,20 +107,20 @@ def authority(lab: Lab, name: str) -> str:
 
 
 def cert(lab: Lab, name: str) -> None:
-    """The authority's certificate is gone, and etcd is started again: it cannot, until the file is back."""
+    """Delete the CA certificate and kill etcd, which cannot start again until the file is back."""
     lab.host(name)
     lab.shell(name, f"rm -f {authority(lab, name)}")
     lab.kill_etcd(name)
 
 
 def cert_back(lab: Lab, name: str) -> None:
-    """The file as it was."""
+    """Restore the CA certificate."""
     lab.host(name)
     lab.write(name, authority(lab, name), Path(lab.directory, "pki", "kube-ca.pem").read_bytes(), "600")
 
 
 def manager(lab: Lab, name: str) -> None:
-    """Something beside docker starts its etcd: a line of cron's, of which the container says nothing."""
+    """Add a cron entry that starts the etcd container, which the container's own settings do not show."""
     lab.host(name)
     if authority(lab, name) != AUTHORITY["docker"]:
         raise InputError(f"{name}: only a container can have another manager", hint="a host whose runtime is docker")
@@ -128,7 +128,7 @@ def manager(lab: Lab, name: str) -> None:
 
 
 def manager_gone(lab: Lab, name: str) -> None:
-    """That line is gone again."""
+    """Remove the cron entry that `manager` added."""
     lab.shell(name, f"rm -f {CRON}")
 
 
@@ -152,4 +152,4 @@ BREAKAGES: dict[str, Callable[[Lab, str], None]] = {
     "fill-disk": lambda lab, host: lab.fill_disk(host),
     "unfill-disk": lambda lab, host: lab.unfill_disk(host),
 }
-"""By the word that is typed; each that lasts has its counterpart."""
+"""The faults by command-line name. Each persistent fault has a counterpart that clears it."""

@@ -1,6 +1,6 @@
-"""An etcd client for rehearsals: JSON over HTTP with TLS, from this machine's own address on the lab's bridge.
+"""An etcd client for the lab: JSON over HTTPS, from this machine's address on the lab's bridge.
 
-It goes past SSH, Docker and etcdctl, so what it knows to be acknowledged is known independently of the tool under test.
+It bypasses SSH, Docker and etcdctl, so its record of acknowledged writes is independent of the tool under test.
 """
 
 from __future__ import annotations
@@ -103,7 +103,7 @@ class Client:
         self._timeout = timeout
 
     def connect(self, host: str, timeout: float | None = None) -> Connection:
-        """A connection of one's own."""
+        """Return a new connection to a member."""
         return Connection(self.members[host], self._context, timeout or self._timeout)
 
     def put(self, key: str, value: str, host: str | None = None) -> int:
@@ -182,7 +182,7 @@ class Client:
             connection.close()
 
     def writer(self, prefix: str = "/w/", threads: int = 8, size: int = 100, **more: Any) -> Writer:
-        """A Writer over all members; start it, break something, stop it, verify what it was told."""
+        """Return a Writer over all members. Start it, inject a fault, stop it, and verify the acknowledged writes."""
         return Writer(self, prefix, threads, size, **more)
 
     def _connection(self, host: str | None) -> Connection:
@@ -296,7 +296,7 @@ def value_of(key: str, size: int) -> str:
 
 
 def encode(text: str) -> str:
-    """As the gateway wants bytes."""
+    """Encode text as base64 for etcd's gateway."""
     return base64.b64encode(text.encode()).decode()
 
 

@@ -60,7 +60,7 @@ def programs() -> dict[str, Path]:
 
 
 def missing() -> str:
-    """What keeps this machine from having such hosts; empty where nothing does."""
+    """Return why this machine cannot run CRI-O hosts, or "" if it can."""
     absent = [name for name in PROGRAMS if name not in programs()]
     if absent:
         return f"no {', '.join(absent)}: $FLEETRECOVER_LAB_CRIO is to name a directory with them"
@@ -81,11 +81,11 @@ class Crio(StaticPod):
 
     @property
     def root(self) -> Path:
-        """That Debian's."""
+        """The Debian root filesystem that Podman hosts use too."""
         return podman.root_directory()
 
     def fetch(self, version: str, progress: Progress) -> None:
-        """Make its image, and that Debian. Raises InputError where CRI-O or the kubelet cannot be had."""
+        """Build the etcd image and the root filesystem. Raises InputError if CRI-O or the kubelet is missing."""
         if missing():
             raise InputError(f"no host with CRI-O can be made: {missing()}", hint="see docs/lab.md")
         super().fetch(version, progress)
@@ -101,11 +101,11 @@ class Crio(StaticPod):
         lab.write(name, "/usr/local/sbin/lab-crio", f"#!/bin/sh\n{GROUPS_SEEN}exec crio\n".encode(), "755")
 
     def images(self, name: str) -> tuple[Sequence[str], Sequence[str]]:
-        """podman has the same ones."""
+        """Use Podman, which shares CRI-O's images."""
         return ["podman", "images", "--quiet", name], ["podman", "load"]
 
     def once(self, name: str, paths: Sequence[str], words: str) -> tuple[str, str]:
-        """By podman."""
+        """Run the temporary container with Podman."""
         mounts = [f"--volume={path}:{path}" for path in paths]
         run = ["podman", "run", "--detach", "--name=begin", "--network=host", "--entrypoint=''", *mounts, name, words]
         return " ".join(run), "podman stop --time=30 begin; podman rm begin"

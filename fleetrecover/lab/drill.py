@@ -1,8 +1,8 @@
-"""The rehearsal: builds a real fleet on this machine, breaks it, recovers it, and shows the proof.
+"""The drill: build a real cluster on this machine, break it, recover it, and verify the result.
 
-What is lost are the disks of followers, under load, all hosts at one moment. A leader has every write that was
-acknowledged, so here, where we know who led, every one of them must be found again; the program itself cannot know who
-led and says "best available" where too few logs are left to prove it.
+All hosts lose power at once under load, and some followers lose their disks. The leader has every acknowledged write,
+and the drill knows which member led, so all of them must survive. The recovery itself cannot know that, and reports
+"best available" if too few WALs remain to prove it.
 """
 
 from __future__ import annotations
@@ -40,8 +40,8 @@ class DrillResult:
 
     @property
     def ok(self) -> bool:
-        """Whether not one acknowledged write is missing or wrong, and the cluster is whole."""
-        # emptied members may have been given everything by the others before anybody looked: then nothing was to be done
+        """Whether every acknowledged write is intact and the cluster is healthy."""
+        # Wiped members may have caught up from the others before the survey, which leaves nothing to recover.
         judged = self.report.judgement is not None and self.report.judgement.ok
         whole = judged or self.report.outcome == "healthy"
         works = self.kubernetes is None or self.kubernetes.ok
@@ -180,7 +180,7 @@ def _rehearse(lab: Lab, recover: Recover, say: Say, lose: int, keys: int) -> Dri
 
 
 def leader_of(lab: Lab) -> str:
-    """Who leads now: everybody's own answer, compared with its own id."""
+    """Return the name of the current leader, the member that reports its own id as leader."""
     for host in lab.hosts:
         answer = lab.etcdctl(host.name, "endpoint", "status", "-w", "json")
         if answer.returncode != 0:

@@ -55,11 +55,11 @@ mkdir -p /run/sshd /run/lock
 {last}"""
 
 FRUGAL = "GOMAXPROCS=1"
-"""A dozen hosts with many short Go programs share few cores: each is as fast with one thread, and cheaper by a third."""
+"""Many short-lived Go programs share few cores. With one thread each they are as fast and use a third less CPU."""
 
 SECCOMP = "/etc/docker/seccomp.json"
 ALLOW_ALL = '{"defaultAction": "SCMP_ACT_ALLOW"}\n'
-"""The engine's own profile is compiled anew with each `docker exec`, a fifth of its cost. A rehearsal keeps nobody out."""
+"""Docker compiles its default profile for each `docker exec`, a fifth of its cost. The lab needs no sandbox."""
 
 DOCKERD = """\
 #!/bin/sh

@@ -23,7 +23,7 @@ from fleetrecover.lab.system import run
 
 @dataclass(frozen=True)
 class HostStatus:
-    """One row of `lab status`. `answers`: whether what runs etcd does; `etcd`: its state in that one's words."""
+    """One row of `lab status`. `answers` says whether the runtime responds, and `etcd` is the state that it reports."""
 
     name: str
     hostname: str
@@ -117,7 +117,7 @@ class Lab(Breakable):
 
     @classmethod
     def names(cls, directory: Path | None = None) -> list[str]:
-        """The labs that lie there, unfinished ones too."""
+        """List the labs in the directory, including unfinished ones."""
         base = layout.base_directory(directory)
         if not base.is_dir():
             return []
@@ -209,7 +209,7 @@ class Lab(Breakable):
         healthy = etcd == "running" and client.healthy(spec.name)
         return HostStatus(spec.name, spec.hostname, spec.address, now.pid, cable, spec.runtime, answers, etcd, healthy)
 
-    # --- beginning again ---
+    # --- starting over ---
 
     def reset_etcd(self, version: str | None = None) -> None:
         """Repair every host and start a fresh cluster with no data; much faster than a new lab."""
@@ -227,7 +227,7 @@ class Lab(Breakable):
             self._start_kubernetes()
 
     def upgrade_etcd(self, name: str, version: str, *, start: bool = True) -> None:
-        """Make the host's etcd anew in another version, on the data that it has: a step of a rolling upgrade."""
+        """Recreate the host's etcd in another version on its existing data, as one step of a rolling upgrade."""
         with self._lock():
             kind, spec = kind_of(self._spec(name)), self._spec(name)
             kind.stop(self, spec)
@@ -272,7 +272,7 @@ def clear(path: Path) -> None:
     """Remove whatever there is of the lab in `path`: finished, half made or half gone, with or without a state."""
     tag = layout.tag_of(path)
     mark = f"{layout.MARK}={path}/"
-    # one that was being started while we looked shows itself only in the next look
+    # A process that was starting during one scan only appears in the next.
     while found := system.marked_processes(mark):
         system.kill_and_wait(found)
     for link in system.links_with_prefix(f"frv-{tag}-"):
@@ -287,7 +287,7 @@ def clear(path: Path) -> None:
 
 
 def _refuse_if_alive(path: Path, name: str) -> None:
-    """A finished lab with a running host is someone's; anything less is a leftover."""
+    """Refuse to replace a complete lab with a running host, which may be in use. Anything else is a leftover."""
     try:
         state = layout.loads((path / "lab.json").read_text())
     except (FileNotFoundError, InputError):

@@ -43,7 +43,7 @@ class LabHost:
         return self.directory / "disk"
 
     def path(self, inside: str) -> Path:
-        """Where a file of the host lies on this machine: only below the directories of its own disk (layout.BINDS)."""
+        """Return this machine's path of a host's file, which must be on the host's own disk (layout.BINDS)."""
         if not any(inside == bind or inside.startswith(f"{bind}/") for bind in BINDS):
             raise ValueError(f"{inside} is not below one of {', '.join(BINDS)}")
         return self.disk / inside.lstrip("/")
@@ -88,7 +88,7 @@ def mount_disk(directory: Path) -> None:
 
 @dataclass(frozen=True)
 class HostIdentity:
-    """What makes a host itself: its SSH host key, who may log in, and its files of certificates (name → PEM)."""
+    """A host's SSH host key, authorized login key, and certificate files (name → PEM)."""
 
     host_key: bytes
     authorized_key: str
@@ -272,7 +272,7 @@ def _bridges_are_filtered() -> bool:
 
 
 def wait_for_services(state: LabState, spec: HostSpec) -> None:
-    """Until sshd greets, which a host whose cable is cut cannot, and what runs etcd answers."""
+    """Wait until sshd responds, unless the cable is cut, and then until the runtime responds."""
     directory = state.host_directory(spec)
 
     def alive() -> int:
@@ -352,7 +352,7 @@ def unfill_disk(host: LabHost) -> None:
 
 
 def clear_state(host: LabHost) -> None:
-    """Back to before the first etcd: its data, everything that a recovery left beside it, the snapshots."""
+    """Delete etcd's data, everything that a recovery left beside it, and the snapshots."""
     library = host.path("/var/lib")
     for entry in library.iterdir():
         if entry.name.startswith("etcd") or "fleetrecover" in entry.name:
@@ -367,7 +367,7 @@ def clear_state(host: LabHost) -> None:
 
 def _delete(path: Path) -> None:
     if path.is_dir() and not path.is_symlink():
-        # an etcd that is started there meanwhile writes into what has the name, and not into what is being deleted
+        # Rename first, so that an etcd that starts meanwhile does not write into the directory being deleted.
         shutil.rmtree(path.rename(path.with_name(f".{path.name}.deleted")))
     else:
         path.unlink()

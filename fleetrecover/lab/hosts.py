@@ -1,4 +1,4 @@
-"""`Hosts`: the hosts of a lab as they are, and the ways into them past SSH."""
+"""`Hosts`: the current state of a lab's hosts, and access to them without SSH."""
 
 from __future__ import annotations
 
@@ -23,11 +23,11 @@ T = TypeVar("T")
 
 
 def silent(_: str) -> None:
-    """Progress that nobody wants to see."""
+    """Discard a progress message."""
 
 
 class Hosts:
-    """They, with the lab's names, addresses and places. What a runtime of the lab does to a host, it does through this."""
+    """A lab's hosts with their names, addresses and paths. Each kind of host acts on them through this class."""
 
     def __init__(self, state: LabState, progress: Progress = silent) -> None:
         self._state = state
@@ -166,5 +166,5 @@ class Hosts:
 
 
 def lock_path(path: Path) -> Path:
-    """The file by which one at a time works on the lab in that directory."""
+    """Return the lock file of the lab in that directory."""
     return path.with_name(f".{path.name}.lock")

@@ -1,6 +1,6 @@
-"""What runs etcd on a host of the lab: docker as RKE1 has it; services, pods and distributions have their own modules.
+"""The kinds of lab hosts. Docker as in RKE1 is here; services, pods and distributions have their own modules.
 
-Another kind is a class with these verbs, and its line in KINDS.
+To add a kind, implement `HostKind` and list it in KINDS.
 """
 
 from __future__ import annotations
@@ -37,27 +37,27 @@ class HostKind(Protocol):
 
     @property
     def root(self) -> Path:
-        """What the host's own root directory lies over: the machine's, or another system's."""
+        """The lower directory of the host's root overlay: this machine's root, or another system's."""
         ...
 
     def last(self, state: LabState, spec: HostSpec) -> str:
-        """What the host's first process does when all else is up: lines of sh that never end."""
+        """Return the last lines of the host's boot script, which never exit."""
         ...
 
     def answers(self, pid: int) -> bool:
-        """Whether it is up on the host with that first process."""
+        """Return whether the runtime is up on the host whose first process is `pid`."""
         ...
 
     def log(self, directory: Path) -> Path:
-        """Where it says why it is not; `directory` is the host's."""
+        """Return the runtime's log file. `directory` is the host's."""
         ...
 
     def revive(self, lab: HostAccess, spec: HostSpec) -> None:
-        """Have it answer again, where somebody has stopped it."""
+        """Start the runtime again if it was stopped."""
         ...
 
     def fetch(self, version: str, progress: Progress) -> None:
-        """Have that etcd at hand, before anything is made."""
+        """Download or build that version of etcd, before any host is created."""
         ...
 
     def make(self, lab: HostAccess, spec: HostSpec, version: str, *, start: bool = True) -> None:
@@ -65,19 +65,19 @@ class HostKind(Protocol):
         ...
 
     def stop(self, lab: HostAccess, spec: HostSpec) -> None:
-        """Stop the host's etcd gently and take it away; its data stay."""
+        """Stop the host's etcd gracefully and remove it. Its data stays."""
         ...
 
     def remove(self, lab: HostAccess, spec: HostSpec) -> None:
-        """Take the host's etcd away as it runs; its data stay."""
+        """Kill and remove the host's etcd. Its data stays."""
         ...
 
     def clear(self, lab: HostAccess, spec: HostSpec) -> None:
-        """Nothing of any etcd is left but data: not what a recovery has made or set aside, either."""
+        """Remove every etcd instance, including those that a recovery created or fenced. Data stays."""
         ...
 
     def state(self, lab: HostAccess, name: str) -> str:
-        """How the host's etcd is: "running", or a word for what it is instead."""
+        """Return "running", or the runtime's word for etcd's state."""
         ...
 
     def etcdctl(self, words: Sequence[str]) -> list[str]:
@@ -107,13 +107,11 @@ class Docker:
             return False
 
     def log(self, directory: Path) -> Path:
-        """The daemon's."""
+        """Return dockerd's log file."""
         return directory / "disk/var/log/dockerd.log"
 
     def revive(self, lab: HostAccess, spec: HostSpec) -> None:
-        """Start the daemon. One that is still ending (whoever told it to may have been killed) answers for a moment, and bars
-        the next.
-        """
+        """Start dockerd and check twice, because one that is still exiting responds briefly and blocks a new one."""
 
         def answers() -> bool:
             if self.answers(lab.pid(spec.name)):
@@ -150,7 +148,7 @@ class Docker:
         lab.shell(spec.name, "docker rm --force etcd")
 
     def clear(self, lab: HostAccess, spec: HostSpec) -> None:
-        """Every container of the host."""
+        """Remove every container on the host."""
         lab.shell(spec.name, 'ids=$(docker ps --all --quiet); [ -z "$ids" ] || docker rm --force --volumes $ids')
 
     def state(self, lab: HostAccess, name: str) -> str:
@@ -192,7 +190,7 @@ def runtimes(text: str, nodes: int) -> tuple[str, ...]:
 
 
 def fetch(state: LabState, progress: Progress) -> None:
-    """What the hosts' etcds are made from."""
+    """Fetch the lab's etcd version for each kind of host that it has."""
     for name in dict.fromkeys(spec.runtime for spec in state.hosts):
         KINDS[name].fetch(state.etcd, progress)
 

@@ -1,13 +1,13 @@
-"""A STAND-IN for the kubelet, for the lab: it runs static pods by containerd's `ctr`, and nothing else.
+"""A mock kubelet for the lab. It only runs static pods, through containerd's `ctr`.
 
-It runs on a host of the lab as a program of its own: `python3 kubelet.py MANIFESTS`. What it has of the real one:
+It runs on a lab host as `python3 kubelet.py MANIFESTS`. Like the real kubelet:
 
-- it runs what the files of the directory say whose names do not begin with ".", on the host's network, with CRI's labels;
-- it starts again what has ended, later each time;
-- a pod whose manifest has gone gets SIGTERM, and 30 s; one whose manifest has changed is ended and begun anew;
-- its pods go on when it is stopped, and it finds them again;
-- **the trap**: where ALONE exists when it starts, it has not reached the apiserver since, and ends no pod whose manifest has
-  gone, but goes on with it; of one that it does not know from its own lifetime it knows nothing (kubernetes#112814).
+- It runs the manifests whose names do not begin with ".", on the host's network, with CRI's labels.
+- It restarts exited containers with a growing back-off.
+- A pod whose manifest is removed gets SIGTERM and 30 s. One whose manifest changes is recreated.
+- Its pods keep running when it is stopped, and it adopts them again.
+- If ALONE exists when it starts, it acts as if it had never reached the apiserver: it keeps running a pod whose
+  manifest is removed, and ignores such pods from before its start (kubernetes#112814).
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ ALONE = Path("/var/lib/kubelet/alone")
 GRACE = 30.0
 LOOK = 0.2
 BACK_OFF, LONGEST = 0.5, 8.0
-"""Seconds before the second and later starts of what has ended; the real one has 10 and 300."""
+"""The first and the longest restart back-off in seconds. The real kubelet has 10 and 300."""
 LOGS = Path("/var/log/pods")
 
 
@@ -76,7 +76,7 @@ def wanted(directory: Path) -> dict[str, dict[str, Any]]:
 
 
 def start(pod: Pod, container: dict[str, Any]) -> str:
-    """Make a container anew and start it; its id."""
+    """Create and start a container, and return its id."""
     spec, (namespace, name) = pod.manifest["spec"], pod.names
     identity = secrets.token_hex(32)
     volumes = {volume["name"]: volume.get("hostPath", {}) for volume in spec.get("volumes", ())}
@@ -124,7 +124,7 @@ def found_again() -> dict[str, dict[str, str]]:
 
 
 class Kubelet:
-    """One lifetime of it. `reached`: whether it has reached the apiserver since it started."""
+    """One run of the mock. `reached` says whether it has reached the apiserver since it started."""
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
@@ -134,14 +134,14 @@ class Kubelet:
         self.seen: dict[str, int] = {}
 
     def alive(self) -> dict[str, int]:
-        """The containers whose process runs; containerd is only asked anew when one of those that it named has gone."""
+        """Return the running containers. Query containerd only if an expected one is missing or has exited."""
         wanted_ids = {identity for pod in self.pods.values() for identity in pod.containers.values()}
         if not wanted_ids <= self.seen.keys() or not all(Path(f"/proc/{pid}").exists() for pid in self.seen.values()):
             self.seen = running()
         return self.seen
 
     def look(self) -> None:
-        """Once: end what is to go, start what is to run."""
+        """Reconcile once: stop the pods that were removed, and start those that are not running."""
         there = wanted(self.directory)
         if self.reached:
             for uid in [uid for uid in self.pods if uid not in there]:
@@ -171,7 +171,7 @@ class Kubelet:
 
 
 def main() -> None:
-    """Until it is killed."""
+    """Reconcile until killed."""
     kubelet = Kubelet(Path(sys.argv[1]))
     while True:
         try:

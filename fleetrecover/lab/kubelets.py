@@ -1,7 +1,7 @@
-"""Which kubelet a host of the lab has: the STAND-IN of `lab/kubelet.py`, or a real one where $FLEETRECOVER_LAB_KUBELET names it.
+"""Choose a lab host's kubelet: the mock in `lab/kubelet.py`, or the real one that $FLEETRECOVER_LAB_KUBELET names.
 
-A lab with `--kubernetes-version` has the real kubelet of that version. A real one runs as it
-does alone on a machine; where ALONE is on the host, it has an apiserver that never answers.
+A lab with `--kubernetes-version` has the real kubelet of that version. A real one runs standalone. If ALONE exists on
+the host, it is given an apiserver that never responds.
 """
 
 from __future__ import annotations
@@ -34,8 +34,9 @@ if grep -q '^[0-9]*:[a-z]' /proc/self/cgroup; then
   done
 fi
 """
-"""Where the machine has control groups of the first kind, who runs containers has to see them; the host's systemd sees the
-second alone."""
+"""Mounts the cgroup v1 hierarchies, if the machine has them, for programs that run containers. The host's systemd sees
+only v2.
+"""
 _START = f"""\
 #!/bin/sh
 {GROUPS_SEEN}
@@ -93,7 +94,7 @@ def install(lab: HostAccess, name: str, socket: str) -> str:
 
 
 def python() -> Path:
-    """A Python that a host sees: of this machine's directories it has some of its own."""
+    """Return a Python that the hosts can see, outside the directories that they replace with their own."""
     found = [Path("/usr/bin/python3"), Path("/usr/local/bin/python3"), Path(sys.executable).resolve()]
     for each in found:
         if each.exists() and not any(each.resolve().is_relative_to(bind) for bind in BINDS):
@@ -102,5 +103,5 @@ def python() -> Path:
 
 
 def alone(lab: HostAccess, name: str) -> None:
-    """Set the trap: from now on the host's kubelet has not reached the apiserver since it started."""
+    """Restart the host's kubelet as one that cannot reach the apiserver."""
     lab.shell(name, f"mkdir -p /var/lib/kubelet; touch {ALONE}; systemctl restart kubelet")

@@ -1,4 +1,4 @@
-"""Names, addresses and places of a lab, all derived from where it lies. Pure, apart from reading a state file."""
+"""The names, addresses and paths of a lab, all derived from its directory."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ BINDS = ("/var/lib", "/var/log", "/opt", "/root", "/home", "/tmp", "/etc/kuberne
 
 
 def base_directory(directory: Path | None = None) -> Path:
-    """Where labs lie: the argument, else $FLEETRECOVER_LAB_DIR, else /var/lib/fleetrecover-lab."""
+    """Return the labs' directory: the argument, else $FLEETRECOVER_LAB_DIR, else /var/lib/fleetrecover-lab."""
     return Path(directory or os.environ.get("FLEETRECOVER_LAB_DIR") or BASE).absolute()
 
 
@@ -140,7 +140,7 @@ class LabState:
         return f"frv-{self.tag}-{spec.number}"
 
     def host_directory(self, spec: HostSpec) -> Path:
-        """Where a host's disk and boot script lie."""
+        """Return the directory with a host's disk and boot script."""
         return self.path / spec.name
 
     def dumps(self) -> str:

@@ -34,7 +34,7 @@ pids_limit = 0
 
 
 def root_directory() -> Path:
-    """Where that Debian lies."""
+    """Return the directory of the Debian root filesystem."""
     return cache_directory() / f"debian-{SUITE}-podman-{apt.architecture()}"
 
 
@@ -43,7 +43,7 @@ class Podman(SystemdHost):
 
     @property
     def root(self) -> Path:
-        """The host's own."""
+        """The Debian root filesystem."""
         return root_directory()
 
     def fetch(self, version: str, progress: Progress) -> None:
@@ -95,7 +95,7 @@ class Podman(SystemdHost):
         lab.shell(spec.name, "podman rm --force --time=0 etcd")
 
     def clear(self, lab: HostAccess, spec: HostSpec) -> None:
-        """Every container of the host."""
+        """Remove every container on the host."""
         lab.shell(spec.name, "podman rm --all --force --time=0 --volumes")
 
     def state(self, lab: HostAccess, name: str) -> str:

@@ -1,6 +1,6 @@
-"""A host of the lab as kubeadm makes it: containerd, a kubelet, etcd as its static pod.
+"""A lab host as kubeadm sets it up: containerd, a kubelet, and etcd as a static pod.
 
-systemd and containerd are the machine's own; the kubelet is a STAND-IN, unless a real one is named (`lab/kubelets.py`).
+systemd and containerd are this machine's. The kubelet is a mock unless a real one is configured (`lab/kubelets.py`).
 """
 
 from __future__ import annotations
@@ -190,7 +190,7 @@ class StaticPod:
 
     @property
     def root(self) -> Path:
-        """The machine's."""
+        """This machine's root directory."""
         return Path("/")
 
     def last(self, state: LabState, spec: HostSpec) -> str:
@@ -276,12 +276,12 @@ class StaticPod:
             raise LabError(f"{spec.name}: {self.engine} does not take {name}: {done.stderr.decode()[-300:]}")
 
     def images(self, name: str) -> tuple[Sequence[str], Sequence[str]]:
-        """What says whether the engine has an image, and what takes one from standard input."""
+        """Return the commands that check for an image and that load one from standard input."""
         ctr = ["ctr", "-n", "k8s.io", "images"]
         return [*ctr, "ls", "-q", f"name=={name}"], [*ctr, "import", "-"]
 
     def begin(self, lab: HostAccess, spec: HostSpec, version: str) -> None:
-        """Run an etcd until all have made the cluster together: nobody has to wait for the joins that kubeadm would do."""
+        """Bootstrap the cluster with a temporary etcd on all hosts at once, which is faster than kubeadm's joins."""
         state = lab.state
         together = flags(spec, state.hosts, version, state.election)
         together.pop("initial-cluster-state", None)
@@ -294,7 +294,7 @@ class StaticPod:
         lab.shell(spec.name, end)
 
     def once(self, name: str, paths: Sequence[str], words: str) -> tuple[str, str]:
-        """What runs an image called `begin` on the host's network, and what ends and removes it."""
+        """Return the commands that run an image as the container `begin` on the host's network, and that remove it."""
         ctr = "ctr --namespace k8s.io"
         mounts = " ".join(f"--mount type=bind,src={path},dst={path},options=rbind:rw" for path in paths)
         return (
@@ -314,7 +314,7 @@ class StaticPod:
         lab.shell(spec.name, f"rm -f {MANIFEST} {ALONE}; systemctl restart kubelet; pkill -KILL -x etcd || true")
 
     def clear(self, lab: HostAccess, spec: HostSpec) -> None:
-        """No manifest, no container."""
+        """Remove all manifests and containers."""
         lab.shell(
             spec.name,
             f"systemctl stop kubelet 2>/dev/null; rm -rf {ALONE} {pods.MANIFESTS}*; {self.emptied}"

@@ -1,7 +1,7 @@
-"""`drill --interactive`: a fleet is broken in a way that is not told, a person brings it back, and what came of it is scored.
+"""`drill --interactive`: break a cluster in an undisclosed way, let the operator recover it, and score the result.
 
-What is lost is never more than can be had again: one disk at hand has every acknowledged write. So a missing one was lost by
-whoever recovered. What was typed is noted by a small program that stands before ours in the path of the shell handed over.
+One reachable disk always has every acknowledged write, so a missing write was lost during the recovery. A wrapper on
+the shell's PATH records the fleetrecover commands that are typed.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ LOGIN = """{name}) shift; exec {argv} "$@" ;;
 
 @dataclass(frozen=True)
 class Cast:
-    """Who is who when it happens: the leader, which has every acknowledged write, one follower, and the others."""
+    """The roles in a scenario: the leader, which has every acknowledged write, one follower, and the others."""
 
     leader: str
     first: str
@@ -57,7 +57,7 @@ class Cast:
 
 
 def _nothing(lab: Lab, cast: Cast) -> None:
-    """Before the writing."""
+    """Do nothing, for a scenario that needs no preparation."""
 
 
 def _gone(lab: Lab, *names: str) -> None:
@@ -107,7 +107,7 @@ def _begun_anew(lab: Lab, cast: Cast) -> None:
 
 @dataclass(frozen=True)
 class Scene:
-    """A way to lose a cluster. `told`: what has happened, for the end; `before`: what it needs before there are writes."""
+    """A failure scenario. `told` describes it in the score, and `before` prepares it before the writes begin."""
 
     told: str
     happen: Callable[[Lab, Cast], None]
@@ -134,9 +134,9 @@ def drawn(seed: int) -> Scene:
 
 @dataclass(frozen=True)
 class Score:
-    """What came of it. `seconds`: until all members served, for good; None where they do not. `typed`: exit code and words.
+    """The result of a drill. `seconds` is the time until all members stayed healthy, or None if they are not.
 
-    `left`: what the final check does not find as it should be.
+    `typed` has each command's exit code and arguments. `left` lists the problems that the final check found.
     """
 
     seed: int
@@ -195,13 +195,13 @@ class Score:
 
 
 def typed_in(text: str) -> tuple[tuple[int, str], ...]:
-    """What the small program has noted: a line for each command, its exit code first."""
+    """Parse the wrapper's log: one line per command, with its exit code first."""
     parts = [line.partition(" ") for line in text.splitlines()]
     return tuple((int(code), words) for code, _, words in parts if code.isdigit())
 
 
 class Watch:
-    """Looks every second whether all members serve, and knows since when they do."""
+    """Polls whether all members are healthy, and records since when they have been."""
 
     def __init__(self, serve: Callable[[], bool], now: Callable[[], float] = time.monotonic) -> None:
         self._serve, self._now = serve, now
@@ -220,7 +220,7 @@ class Watch:
         self._since = (self._since if self._since is not None else asked) if self._serve() else None
 
     def stop(self) -> float | None:
-        """Look a last time: seconds from the beginning until all served, and went on to; None where they do not now."""
+        """Poll a last time. Return the seconds until all members stayed healthy, or None if they are not now."""
         self._end.set()
         self._thread.join()
         self.look()
@@ -237,9 +237,9 @@ class Watch:
 def prepare(
     place: Path, inventory: Path, environment: Mapping[str, str], logins: Mapping[str, Sequence[str]]
 ) -> dict[str, str]:
-    """Write the program that notes what is typed into `place`; the environment of the shell in which it is found first.
+    """Write the `fleetrecover` wrapper into `place`, and return an environment that has it first on PATH.
 
-    So is an `ssh` that knows the fleet's hosts by their names, as an admin's own does: `logins` has the command for each.
+    Also write an `ssh` wrapper that knows the lab's hosts by name. `logins` has the command for each.
     """
     place.mkdir(mode=0o700, exist_ok=True)
     packages = Path(__file__).parents[2]
@@ -257,7 +257,7 @@ def prepare(
 
 
 def hand_over(environment: Mapping[str, str], say: Say) -> None:
-    """A shell, until it is left; where there is no terminal, what another shell needs, until a line is sent."""
+    """Run an interactive shell. Without a terminal, print the environment for another shell and wait for Enter."""
     if sys.stdin.isatty():
         say("`exit` ends the drill and scores it")
         shell = shutil.which("bash")
@@ -340,7 +340,7 @@ def _played(
 
 
 def broken(lab: Lab, scene: Scene, keys: int) -> dict[str, str]:
-    """Let the scene happen while 8 clients write; what was acknowledged until then, all of it on the leader's disk."""
+    """Write with 8 clients, then apply the scenario. Return the acknowledged writes, all of which the leader has."""
     client, leader = lab.client(), leader_of(lab)
     first, *rest = [host.name for host in lab.hosts if host.name != leader]
     cast = Cast(leader, first, tuple(rest))
@@ -354,7 +354,7 @@ def broken(lab: Lab, scene: Scene, keys: int) -> dict[str, str]:
 
 
 def _verdict(client: Client, acknowledged: Mapping[str, str], host: str) -> WriteAudit | None:
-    """What of the writes a member has by itself; None where it does not answer."""
+    """Check the writes against one member's own data. Return None if it does not respond."""
     try:
         return client.verify(acknowledged, host, serializable=True)
     except EtcdFailed:

@@ -1,10 +1,10 @@
-"""k3s and RKE2 on a host of the lab: stand-ins, since neither can be had here, around a real etcd.
+"""Mock k3s and RKE2 servers around a real etcd, for lab hosts.
 
-They do what was read of the real ones (k3s `pkg/etcd`, `pkg/daemons/executor`, `pkg/cluster`; RKE2's unit), as far as it concerns
-the data: the member's name in a file, settings written anew at each start, a copy of the data that is opened before the data
-itself, a member that was removed and joins anew, no start without a token or with another cluster's CA on disk.
-k3s's etcd is a part of its one process; RKE2's a container that goes on
-when the service is stopped. Kubernetes is not there, nor joining by themselves: one with an empty disk waits.
+They reproduce how the real ones handle data, as read in their source (k3s `pkg/etcd`, `pkg/daemons/executor`,
+`pkg/cluster`; RKE2's unit): the member's name is in a file, the settings are rewritten at each start, a copy of the
+data is opened before the data itself, a removed member discards its data to rejoin, and the start fails without a token
+or with another cluster's CA on disk. k3s's etcd is part of its process. RKE2's is a container that outlives the
+service. There is no Kubernetes and no automatic join: a server with an empty disk waits.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from fleetrecover.lab.layout import HostSpec
 from fleetrecover.lab.services import SystemdHost
 
 INNER = "/var/lib/rancher-programs"
-"""Where the etcd lies that is a part of them."""
+"""The directory of their embedded etcd binaries."""
 TOKEN = "lab-cluster-join-value"
 
 _SERVER = r"""#!/bin/sh
@@ -168,7 +168,7 @@ class Distribution(SystemdHost):
             lab.shell(spec.name, f"systemctl start --no-block {self.unit}.service")
 
     def filled(self, text: str, **more: str) -> str:
-        """A text with what is the same everywhere in it, and `more`."""
+        """Fill the placeholders in a text with the common values and `more`."""
         ready = "systemd-notify --ready"
         known = {"OWN": self.own, "DATA": self.home, "INNER": INNER, "TOKEN": TOKEN, "READY": ready, **more}
         for name, value in known.items():
@@ -176,7 +176,7 @@ class Distribution(SystemdHost):
         return text
 
     def script(self, lab: HostAccess, spec: HostSpec) -> str:
-        """The stand-in for that host."""
+        """Return the mock's script for that host."""
         state, member = lab.state, f"{kubespray.SSL}/member-{spec.hostname}"
         cluster = ",".join(f"{peer.member}=https://{peer.address}:2380" for peer in state.hosts)
         return self.filled(
@@ -203,7 +203,7 @@ class Distribution(SystemdHost):
         lab.shell(spec.name, "pkill -KILL -x etcd || true")
 
     def clear(self, lab: HostAccess, spec: HostSpec) -> None:
-        """That, and every other service that is not the system's own."""
+        """Remove the service, and every other etcd or fleetrecover unit."""
         self.remove(lab, spec)
         super().clear(lab, spec)
 

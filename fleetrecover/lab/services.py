@@ -20,7 +20,7 @@ class SystemdHost:
 
     @property
     def root(self) -> Path:
-        """The machine's."""
+        """This machine's root directory."""
         return Path("/")
 
     def last(self, state: LabState, spec: HostSpec) -> str:
@@ -32,7 +32,7 @@ class SystemdHost:
         return systemd.is_up(pid)
 
     def log(self, directory: Path) -> Path:
-        """It says so to whoever started it."""
+        """Return the boot log, which has systemd's output."""
         return directory / "boot.log"
 
     def revive(self, lab: HostAccess, spec: HostSpec) -> None:
@@ -69,7 +69,7 @@ class SystemdHost:
         )
 
     def clear(self, lab: HostAccess, spec: HostSpec) -> None:
-        """Every service of the host that is not the system's own."""
+        """Remove every etcd and fleetrecover unit."""
         lab.shell(spec.name, systemd.CLEAR)
 
     def state(self, lab: HostAccess, name: str) -> str:

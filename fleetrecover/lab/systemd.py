@@ -62,9 +62,9 @@ def first(state: LabState, spec: HostSpec) -> str:
 
 
 def is_up(pid: int) -> bool:
-    """Whether the systemd that is a host's first process has started what is enabled, or waits for etcd alone.
+    """Return whether the host's systemd has started its enabled units, or is only waiting for etcd.
 
-    An etcd says that it is there when it has a leader, and alone it never has.
+    etcd reports ready only once it has a leader, which a single member never gets.
     """
     asked = ["nsenter", f"--target={pid}", "--mount", "--pid", "--", "systemctl", "is-active", TARGET, "etcd.service"]
     target, etcd = [*run(asked, check=False).stdout.split(), b"", b""][:2]

@@ -42,13 +42,13 @@ _OTHERS = words(
     " user_gid user_uid user_gecos user_shell ssh_password_mechanism sftp_extra_args scp_extra_args become_prompt"
     " become_plugin become_success hostnqn hosts form forks docker_extra_args"
 )
-"""Words of Ansible's own, or of its facts, that are near to one of those and are none."""
+"""Real Ansible variables and facts that resemble those above but are not typos."""
 SSH_ARGUMENTS = ("ansible_ssh_args", "ansible_ssh_common_args", "ansible_ssh_extra_args")
 NO_SSH = ("local", "docker", "podman", "winrm", "psrp", "kubectl", "community.docker.docker")
 PASSWORDS = ("ansible_password", "ansible_ssh_pass", "ansible_ssh_password")
 SUDO_PASSWORDS = ("ansible_become_pass", "ansible_become_password", "ansible_sudo_pass")
 MATTERS = (*(f"ansible_{name}" for name in (*_REACHING, *_BECOMING)), *SSH_ARGUMENTS, "access_ip")
-"""Variables that decide how a host is reached: one that is nearly called so is told of, since Ansible passes it over."""
+"""Variables that determine how a host is reached. Near misses are reported, because Ansible silently ignores them."""
 ANSIBLES_OWN = (*(f"ansible_{name}" for name in _OTHERS), "access_ip6")
 _TEMPLATE = re.compile(r"\{\{\s*([A-Za-z_]\w*)\s*\}\}")
 MOST_TURNS = 10
@@ -144,7 +144,7 @@ def from_groups(
 
 
 def _odd_variables(hosts: Iterable[_Host]) -> list[str]:
-    """Variables that are nearly called as one that matters, each with the hosts that have it."""
+    """Report likely misspellings of the relevant variables, each with the hosts that have it."""
     having: dict[str, list[str]] = {}
     for host in hosts:
         for told in near_words(host.variables, MATTERS, ANSIBLES_OWN, "no variable of Ansible's"):
@@ -153,7 +153,7 @@ def _odd_variables(hosts: Iterable[_Host]) -> list[str]:
 
 
 def _odd_groups(groups: Groups) -> list[str]:
-    """A group whose name is near to that of the jump host's, which would be passed over."""
+    """Report a group whose name looks like a misspelling of `bastion`."""
     if BASTION in groups.groups:
         return []
     near = [name for name in groups.groups if nearest(name, [BASTION], least=VERY_NEAR)]
@@ -222,7 +222,7 @@ def _row(host: _Host, name: str, bastion: _Bastion | None) -> HostRow:
 
 
 def _arguments(host: _Host) -> SshOptions:
-    """What the words for ssh(1) say: each variable's, the first that says something counting, as for ssh itself."""
+    """Merge the ssh options in a host's variables. The first value wins, as in ssh."""
     found = SshOptions()
     for variable in SSH_ARGUMENTS:
         text = host.text(variable)
@@ -243,7 +243,7 @@ def _arguments(host: _Host) -> SshOptions:
 
 
 def _further_notes(host: _Host, words: SshOptions) -> None:
-    """What hosts.toml has no key for, and what to do about it."""
+    """Add notes on settings that hosts.toml cannot express, with what to do instead."""
     if words.left:
         where = (
             f"write it below `Host {host.name}` in ~/.ssh/config, or in the file that $FLEETRECOVER_SSH_CONFIG names"
@@ -284,7 +284,7 @@ def _become_notes(host: _Host) -> list[str]:
 
 
 def _collected(notes: Iterable[Iterable[str]]) -> list[str]:
-    """Every note once, whatever number of hosts it is true of."""
+    """Return the notes without duplicates."""
     found: dict[str, None] = {}
     for each in notes:
         for note in each:

@@ -22,7 +22,7 @@ from fleetrecover.util.documents import OverLimit, check_yaml
 MAX_BYTES = bounds.SOURCE_FILE
 MOST_FILES = 2000
 IGNORED = (".pyc", ".pyo", ".swp", ".bak", "~", ".rpm", ".md", ".txt", ".rst", ".orig", ".cfg", ".retry")
-"""What Ansible passes over in an inventory directory (its INVENTORY_IGNORE_EXTS)."""
+"""The extensions that Ansible ignores in an inventory directory (INVENTORY_IGNORE_EXTS)."""
 YAML_ENDS = (".yaml", ".yml", ".json")
 VAULT = "$ANSIBLE_VAULT;"
 
@@ -66,7 +66,7 @@ def _at_most(folder: Path, files: Iterator[Path]) -> list[Path]:
 
 
 def read_inventory(path: Path) -> tuple[Groups, list[str]]:
-    """The inventory, and notes on what was passed over. Raises InputError that names the file and the line."""
+    """Return the inventory and notes on what was skipped. Raises InputError with the file and line."""
     groups, notes = Groups(), []
     files = _at_most(path, _sources(path)) if path.is_dir() else [path]
     if not files:

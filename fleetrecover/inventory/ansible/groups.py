@@ -43,7 +43,7 @@ class Groups:
         return self.groups.setdefault(name, Group())
 
     def add_host(self, group: str, host: str, port: int | None, variables: Mapping[str, Any]) -> None:
-        """Put a host into a group, with what is said of it there. A port beside its name counts where it is first named."""
+        """Add a host and its variables to a group. A port after its name counts only at its first mention."""
         first = host not in self.host_variables
         self.group(group).hosts.setdefault(host)
         known = self.host_variables.setdefault(host, {})

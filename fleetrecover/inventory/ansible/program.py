@@ -72,7 +72,7 @@ def _is_yaml(inventory: Path) -> bool:
 
 
 def _last_words(said: str) -> str:
-    """What went wrong, of all that was printed: Ansible prints its warnings first, over several lines each."""
+    """Extract the error from Ansible's output, which begins with multi-line warnings."""
     lines = [line.strip() for line in said.splitlines() if line.strip()]
     told = [line for line in lines if line.startswith(("[ERROR]", "ERROR!", "[WARNING]"))] or lines
     return " ".join(told[-3:])[:600] or "it does not say why"

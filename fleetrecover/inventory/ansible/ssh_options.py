@@ -1,4 +1,4 @@
-"""Ssh(1)'s options as they stand in Ansible's variables: the jump host in them, the login, and what is left over."""
+"""Parse the ssh(1) options in Ansible's variables into the jump host, the login, and the remaining options."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ NO_CHECK = ("no", "off", "accept-new", "ask", "/dev/null", "none")
 
 @dataclass
 class SshOptions:
-    """What some words for ssh(1) say. `left`: those that hosts.toml has no key for; `unchecked`: they turn host keys off."""
+    """Parsed ssh(1) options. `left` are those that hosts.toml cannot express. `unchecked`: host key checks are off."""
 
     gateway: str | None = None
     gateway_key: str | None = None
@@ -65,7 +65,7 @@ class SshOptions:
 
 
 def read_words(text: str) -> SshOptions:
-    """Read them as ssh does: for each thing the first that is said counts. Raises ValueError where a quote is not closed."""
+    """Parse options as ssh does: the first value wins. Raises ValueError for an unclosed quote."""
     found = SshOptions()
     for letter, value in _options(shlex.split(text)):
         if letter == "o":

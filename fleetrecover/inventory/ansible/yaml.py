@@ -41,7 +41,7 @@ Loader.add_constructor("!unsafe", _unsafe)
 
 
 def load(text: str) -> Any:
-    """The YAML document. Raises ValueError that names the line, and nothing of what stands there."""
+    """Parse a YAML document. Raises ValueError with the line number, but not the line's content."""
     try:
         return parse_yaml(text, Loader)
     except OverLimit:
