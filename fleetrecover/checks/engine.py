@@ -12,7 +12,7 @@ NOT_REPRODUCIBLE = FindingType(
     "container-unread",
     Severity.WARNING,
     "{node}: {instance} has a setting that could not be reproduced: {problem}",
-    "make the {noun} without it; until then its node is left out where it would have to be made anew",
+    "recreate the {noun} without that setting; until then, a recovery that has to recreate it leaves the node out",
     check="engine",
 )
 
@@ -31,4 +31,4 @@ def find(observed: Observed) -> Iterator[Finding]:
             )
 
 
-CHECK = Check("engine", "container engine and container", find, CODES)
+CHECK = Check("engine", "container runtime and container", find, CODES)

@@ -13,22 +13,22 @@ from fleetrecover.runtime import runtime_of
 IMAGE_MISSING = FindingType(
     "image-missing",
     Severity.ERROR,
-    "{node} does not have the image {image}, from which its etcd would be made again",
+    "{node} does not have the image {image}, which is needed to recreate its etcd",
     "`{pull}`",
     check="image",
 )
 
 IMAGE_ON_OTHER_HOST = IMAGE_MISSING.variant(
     IMAGE_MISSING.message,
-    "`{pull}`; a recovery brings it from {donor}, which takes time then",
+    "`{pull}`; otherwise a recovery has to copy it from {donor}, which takes time",
     severity=Severity.WARNING,
 )
 
 IMAGE_DIFFERS = FindingType(
     "image-differs",
     Severity.INFO,
-    "the image {image} is not the same everywhere: {versions}",
-    "pull it anew on all hosts, or name it by its digest",
+    "the image {image} differs between hosts: {versions}",
+    "pull it again on all hosts, or pin it by digest",
     check="image",
 )
 

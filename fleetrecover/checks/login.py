@@ -14,7 +14,7 @@ LACKS_PERMISSION = DATA_UNWRITABLE.variant("{node}: {problem}", severity=Severit
 ROOT_THROUGH_RUNTIME = FindingType(
     "through-engine",
     Severity.INFO,
-    "{node}: the login user is root through `{cli} run` there: as long as its engine answers",
+    "{node}: the login user becomes root through `{cli} run`, which works only while the container runtime responds",
     check="login",
 )
 
@@ -35,4 +35,4 @@ def find(observed: Observed) -> Iterator[Finding]:
             yield ROOT_THROUGH_RUNTIME.on(node.name, cli=node.through)
 
 
-CHECK = Check("login", "login, sudo and rights", find, CODES)
+CHECK = Check("login", "login, sudo and permissions", find, CODES)

@@ -14,7 +14,7 @@ ADVICE = "`fleetrecover snapshot save` takes one now, `fleetrecover snapshot sch
 SCHEDULE_LATE = FindingType(
     "snapshot-late",
     Severity.WARNING,
-    "{node}: the schedule: {problem}",
+    "{node}: snapshot schedule: {problem}",
     "see `fleetrecover snapshot status`",
     check="snapshots",
 )
@@ -22,7 +22,7 @@ SCHEDULE_LATE = FindingType(
 SNAPSHOTS_UNREADABLE = FindingType(
     "snapshots-unread",
     Severity.WARNING,
-    "the snapshots could not be looked at: {problem}",
+    "cannot list the snapshots: {problem}",
     "see `fleetrecover snapshot list`",
     check="snapshots",
 )
@@ -34,7 +34,7 @@ NO_SNAPSHOT = FindingType(
 NO_VALID_SNAPSHOT = FindingType(
     "snapshot-unproven",
     Severity.WARNING,
-    "no newest snapshot is whole by its checksum: {names}",
+    "no host's latest snapshot has a valid checksum: {names}",
     ADVICE,
     check="snapshots",
 )
@@ -42,7 +42,7 @@ NO_VALID_SNAPSHOT = FindingType(
 SNAPSHOT_OLD = FindingType(
     "snapshot-old",
     Severity.WARNING,
-    "the newest snapshot that is whole, {name} on {host}, is {hours:,.0f} h old",
+    "the latest intact snapshot, {name} on {host}, is {hours:,.0f} h old",
     ADVICE,
     check="snapshots",
 )

@@ -30,4 +30,4 @@ def find(observed: Observed) -> Iterator[Finding]:
         yield replace(found, severity=Severity.WARNING) if stops else found
 
 
-CHECK = Check("managers", "who else starts etcd", find, CODES)
+CHECK = Check("managers", "supervisors that start etcd", find, CODES)

@@ -13,8 +13,8 @@ from fleetrecover.util.text import version_text
 FLAGS_REMOVED = FindingType(
     "flags-go",
     Severity.INFO,
-    "etcd {following} does not know {flags}, with which {hosts} start{one:s|} it",
-    "before the upgrade: take what is gone out of the command (--experimental-X became --X or --feature-gates=X=true)",
+    "etcd {following} rejects {flags}, which {hosts} {one:uses|use}",
+    "before the upgrade, remove those flags (--experimental-X became --X or --feature-gates=X=true)",
     check="upgrade",
 )
 

@@ -11,7 +11,7 @@ VERSIONS_DIFFER = FindingType(
     "versions-differ",
     Severity.WARNING,
     "the members run different versions of etcd: {versions}",
-    "end the upgrade: an older etcd may refuse what a newer one has written",
+    "finish the upgrade: an older etcd may reject data that a newer one has written",
     check="versions",
 )
 

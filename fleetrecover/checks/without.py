@@ -47,8 +47,8 @@ class Without:
         spare = "none of them may fail meanwhile" if not self.spare else f"{self.spare} of them may fail meanwhile"
         of = f"{counted(self.left, 'healthy voter')} of {self.voters} {'is' if self.left == 1 else 'are'} left"
         back = "it would be provably complete" if self.provable else "it could not be proven complete"
-        recovery = f"a recovery without {self.host} would have {counted(self.logs, 'log')}: {back}"
-        return f"{self.host} may be taken down: {of}, {self.quorum} make a quorum, and {spare}; {recovery}."
+        recovery = f"A recovery without {self.host} would have {counted(self.logs, 'WAL')}: {back}"
+        return f"{self.host} may be taken down: {of}, {self.quorum} make a quorum, and {spare}. {recovery}."
 
 
 def without(survey: Survey, conclusion: Conclusion, host: str) -> Without:

@@ -132,20 +132,19 @@ class History:
 
     def told(self, *, cluster: bool = False) -> str:
         """Describe the history in one clause."""
-        verb = "serves" if len(self.nodes) == 1 else "serve"
-        parts = [f"{self.names} ({verb})" if self.serves else self.names]
+        parts = [f"{self.names} (available)" if self.serves else self.names]
         name = f" of cluster {hex_id(self.cluster)}" if cluster and self.cluster is not None else ""
         floor = "" if self.exact else "at least "
-        revision = "not known" if self.revision is None else f"{floor}{self.revision:,}"
+        revision = "unknown" if self.revision is None else f"{floor}{self.revision:,}"
         parts.append(f"{name}: revision {revision}")
         if any(node.log or node.status for node in self.nodes):
-            parts.append(f", last index {self.index:,}, decided up to {self.commit:,}")
+            parts.append(f", last index {self.index:,}, committed up to {self.commit:,}")
         else:
-            parts.append(", and no log that can be read")
+            parts.append(", no readable WAL")
         if self.writes:
-            parts.append(f", {self.writes:,} {'write' if self.writes == 1 else 'writes'} in the log")
+            parts.append(f", {self.writes:,} {'write' if self.writes == 1 else 'writes'} in the WAL")
         parts.append(", empty: nothing was ever written there" if self.empty else "")
-        parts.append(f", begun {iso(self.made)}" if self.made is not None else "")
+        parts.append(f", created {iso(self.made)}" if self.made is not None else "")
         return "".join(parts)
 
 

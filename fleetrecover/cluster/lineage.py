@@ -67,7 +67,7 @@ def _compare_backup(survey: Survey, run: str, data: KeptData) -> Comparison:
     """Compare one backup of a run with the serving cluster. An UNKNOWN result has a reason."""
     serving = survey.serving
     if not data.known:
-        return Comparison(Order.UNKNOWN, reason=data.problem or "nobody has looked")
+        return Comparison(Order.UNKNOWN, reason=data.problem or "it was not probed")
     if serving and data.cluster_id not in (None, serving[0].cluster_id):
         return compare_across_restores(survey, data)
     shared = _shared_history(survey, run, data) if serving else Replica.at(index=0, revision=0)
@@ -107,12 +107,12 @@ def _shared_history(survey: Survey, run: str, data: KeptData) -> Replica | Compa
         after_backup = fork.run > run or missed_reseed or (fork.run == run and not _left_by_join(data))
         if fork is own or (fork.stands and after_backup):
             if fork.lacks(term):
-                reason = f"run {fork.run} went on from another member, without which this had gone on"
+                reason = f"run {fork.run} recovered from another member, and this data had advanced without that member"
                 return Comparison(Order.UNKNOWN, reason=reason)
             # Writes made after the fork reuse the same revisions and indexes, and replace nothing that was lost there.
             revision, commit = min(revision, fork.revision), min(commit, fork.index or commit)
     if data.differs is not None and data.differs <= revision:  # a fork that no recorded reset explains
-        return Comparison(Order.UNKNOWN, reason=f"what serves has another write at its revision {data.differs}")
+        return Comparison(Order.UNKNOWN, reason=f"the running cluster has a different write at revision {data.differs}")
     return Replica.at(index=commit, revision=revision)
 
 
@@ -123,12 +123,12 @@ def _why_incomparable(survey: Survey, run: str, data: KeptData, own: ForkPoint |
     if _removed_by_undo(data) and own is None and run_of(survey, run).planned_reset:
         unrecorded.append(run)
     if unrecorded:
-        return f"from what run {min(unrecorded)} went on is not known any more"
+        return f"the data that run {min(unrecorded)} recovered from is no longer known"
     if own is None and _overwritten(survey, data):
-        return "what serves has something else where its last write stands"
+        return "the running cluster has different data at this copy's last write"
     since = rebootstrapped_since(survey)
     if since is not None or (term or 0) > max(status.raft_term for status in survey.serving):
-        return f"what serves has begun anew since run {since or run}, under the same ids"
+        return f"the running cluster was bootstrapped again under the same IDs after run {since or run}"
     return None
 
 
@@ -320,7 +320,7 @@ def compare_across_restores(survey: Survey, data: KeptData) -> Comparison:
             return _without_skipped(survey, data, own_writes)
         backup, voters = Replica.at(index=origin.index, revision=origin.revision), frozenset(origin.voters)
     if voters not in carried:
-        return Comparison(Order.UNKNOWN, reason="it is of another cluster than what serves")
+        return Comparison(Order.UNKNOWN, reason="it belongs to a different cluster than the running one")
     revision, index = carried[voters]
     lead = compare(backup, Replica.at(index=index, revision=revision), by=by)
     return _without_skipped(survey, data, lead) if backup.revision == data.revision else lead

@@ -321,8 +321,7 @@ def rebootstrapped(survey: Survey) -> dict[str, str]:
         other = next((each for each in with_data if have_diverged(node, each)), None)
         if other is not None:
             found[node.name] = (
-                f"{node.name}'s data was begun anew and is empty, beside that of {other.name}: its disk was emptied, and its "
-                "etcd has started from nothing"
+                f"{node.name} was wiped and has bootstrapped a new, empty cluster, while {other.name} has data"
             )
     return found
 
@@ -338,5 +337,5 @@ def without_database(node: NodeFacts) -> str:
         DbFault.OUTDATED: f"its database has only applied entry {replica.applied}",
     }[replica.db_fault]
     if start := node.log.snapshot.index:
-        return f"{node.name}'s log begins with the snapshot at {start}, and {what}: no etcd starts on it"
-    return f"{node.name} has a log, but {what}: no etcd starts on it"
+        return f"etcd cannot start on {node.name}'s data: its WAL begins with the snapshot at {start}, and {what}"
+    return f"etcd cannot start on {node.name}'s data: it has a WAL, but {what}"

@@ -37,7 +37,7 @@ def match_run(wanted: str, runs: Collection[str], *, where: str) -> str:
     if not known and wanted == LAST:
         raise InputError(
             f"there is no run {where} that --last could mean",
-            hint="`fleetrecover runs` lists those that this bastion has seen",
+            hint="`fleetrecover runs` lists the runs that this bastion has seen",
         )
     if not known:
         raise InputError(f"run {wanted} is not known: there is no run {where}", hint="`fleetrecover runs` lists them")
@@ -52,11 +52,11 @@ def match_run(wanted: str, runs: Collection[str], *, where: str) -> str:
     if found:
         shown = ", ".join(found[-NEAREST:])
         raise InputError(
-            f"run {wanted} is ambiguous: {len(found)} runs {where} are called so", hint=f"among them: {shown}"
+            f"run {wanted} is ambiguous: it matches {len(found)} runs {where}", hint=f"among them: {shown}"
         )
     near = ", ".join(nearest(wanted, known))
     raise InputError(
-        f"run {wanted} is not known {where}", hint=f"the nearest: {near}; `fleetrecover runs` lists them all"
+        f"run {wanted} is not known {where}", hint=f"closest matches: {near}; `fleetrecover runs` lists them all"
     )
 
 

@@ -20,15 +20,15 @@ def cannot_hold(node: NodeFacts, starter: Supervisor) -> str:
     root = node.data.keep_root if node.data is not None else ""
     forced = [c.name for c in node.theirs if c.forced and remakes(starter, c.given_name)]
     if not starter.service:
-        return "systemd does not say of which type it is"
+        return "systemd does not report its type"
     if not starter.lasting:
-        return "it is generated or transient, so nothing is left of it when it is stopped"
+        return "it is generated or transient, so it disappears when it is stopped"
     if not starter.settings:
         return f"the login user may not write in {SETTINGS}"
     if not can_be_named(root):
-        return f"the path {root!r} cannot stand in a unit's file"
+        return f"the path {root!r} cannot be written in a unit file"
     if forced:
-        return f"the command with which it makes {forced[0]} has --force-new-cluster: take it out there first"
+        return f"its command that creates {forced[0]} has --force-new-cluster: remove the flag there first"
     return ""
 
 

@@ -23,20 +23,20 @@ def no_container(survey: Survey, node: NodeFacts, *, needed: bool = True) -> str
     """Return the advice for a node without an etcd container. `needed` means that the recovery waits for one."""
     name = wanted_name(survey.fleet, node)
     key = "unit" if named_by_unit(survey.fleet, node.host) else "container"
-    advice = f"if it has another name there, say so in the inventory: [etcd] {key} (now {name!r})"
+    advice = f"if it has another name there, set [etcd] {key} in the inventory (now {name!r})"
     unit = next(recreating_units(node, name), None)
     if unit is not None:  # a quadlet's container exists only while its unit runs
         start = f"systemctl start {quote(unit.name)}"
-        return f"the unit {unit.name} makes it: `{on_host(survey.fleet, node.host, start)}`"
+        return f"the unit {unit.name} creates it: `{on_host(survey.fleet, node.host, start)}`"
     model = model_for(survey, node)
     if model is not None and not needed:
         return suggest(
-            "{rename}; if it was removed, `{recover}` makes one like {host}'s", rename=advice, host=model.name
+            "{rename}; if it was removed, `{recover}` creates one like {host}'s", rename=advice, host=model.name
         )
     if model is None:
-        return (
-            advice
-            + f"; if it was removed, create it again as whatever made it does (RKE: `rke up`); {node.name}'s data stays"
+        return advice + (
+            "; if it was removed, recreate it with the tool that created it (RKE: `rke up`), which keeps "
+            f"{node.name}'s data"
         )
     prints, own = f"fleetrecover run-config {quote(node.name)}", own_container(survey, model)
     like = f"one like {model.name}'s, with {node.name}'s own name and addresses"
@@ -66,10 +66,10 @@ def _against(survey: Survey, node: NodeFacts, kind: str) -> str:
     if kind == "NOSPACE" and node.status is not None:
         compact = f"compact {node.status.revision}"
         line = by_etcdctl(survey, node, compact, f"{_LONG} defrag --cluster", "alarm disarm")
-        return f"`{line}` makes room; if it comes again, raise --quota-backend-bytes; until then etcd takes no writes"
+        return f"etcd rejects writes until you free space: `{line}`. If the alarm returns, raise --quota-backend-bytes"
     if kind == "CORRUPT":
         disarm = by_etcdctl(survey, node, "alarm disarm")
-        return f"`fleetrecover verify` says which member differs, and how it is made anew; then `{disarm}`"
+        return f"`fleetrecover verify` shows which member differs and how to replace it; then `{disarm}`"
     return f"`{by_etcdctl(survey, node, 'alarm list')}`"
 
 
@@ -113,7 +113,7 @@ def to_give_url(survey: Survey, node: NodeFacts, member: int, urls: Iterable[str
     """Return the advice that points a member's peer URLs at host `of`, run through `node`."""
     given = ",".join(url.replace(host_of_url(url), of.address) for url in urls)
     line = by_etcdctl(survey, node, f"member update {hex_id(member)} --peer-urls={given}")
-    return f"`{line}`, if that is where the others reach it"
+    return f"if the other members reach it at that address: `{line}`"
 
 
 def to_stop(survey: Survey, node: NodeFacts, *, for_good: bool = False) -> str:
@@ -141,7 +141,7 @@ def to_restore(survey: Survey, node: NodeFacts, *options: str, where: str = "") 
 def put_back(node: NodeFacts) -> str:
     """Return the undo that must come first if an open run has moved the node's data to its backup, or ""."""
     keep = evidence_backup(node)
-    return f"`fleetrecover undo {keep.run}`, which has set it aside; then " if keep is not None else ""
+    return f"`fleetrecover undo {keep.run}` restores its backup; then " if keep is not None else ""
 
 
 def set_aside(data: DataDir | None, suffix: str) -> str:
@@ -169,8 +169,9 @@ def what_to_add(who: str, name: str = "", engine: str = "") -> str:
     user = who.partition(" ")[0] or "USER"
     there = f" on {name}" if name else " on the node"
     add = (
-        'log in as root (`user = "root"` under [ssh] in hosts.toml), or add `sudo = true` there and, for sudo without a '
-        f"password, the line `{user} ALL=(root) NOPASSWD: ALL` in /etc/sudoers.d/fleetrecover{there}"
+        'log in as root (`user = "root"` under [ssh] in hosts.toml), or set `sudo = true` there and allow '
+        f"passwordless sudo with the line `{user} ALL=(root) NOPASSWD: ALL` in "
+        f"/etc/sudoers.d/fleetrecover{there}"
     )
     return f"{add}; {engine}" if engine else add
 
@@ -188,7 +189,7 @@ def lacking(data: DataDir | None, *, write: bool = True) -> str:
     if data.forbidden:
         return f"the login user {data.who} may not read {data.forbidden}"
     if data.foreign:
-        return f"the login user {data.who} may not look into {data.foreign}, which is another user's"
+        return f"the login user {data.who} may not list {data.foreign}, which belongs to another user"
     return f"the login user {data.who} may not write in {data.unwritable}" if write and data.unwritable else ""
 
 
@@ -223,7 +224,7 @@ def engine_advice(survey: Survey, node: NodeFacts) -> str:
     """Return the advice for a reachable host whose container runtime does not respond."""
     unit = next((each for each in own_units(node) if each.active), None)
     if unit is not None and kind_of(survey.fleet, node.host) != "systemd":
-        return f"{node.name}: its etcd is no container but the unit {unit.name}: {by_unit(node, unit)}"
+        return f"{node.name} runs etcd as the unit {unit.name}, not in a container: {by_unit(node, unit)}"
     said = (node.cli_problem.message if node.cli_problem else "").lower()
     hand = runtime_of(survey.fleet, node.host).hand
     return f"{node.name}: {hand.when_mute(said, lambda command: on_host(survey.fleet, node.host, command))}"
@@ -231,4 +232,4 @@ def engine_advice(survey: Survey, node: NodeFacts) -> str:
 
 def by_unit(node: NodeFacts, starter: Supervisor) -> str:
     """Return the inventory settings for a host whose etcd is run by a systemd unit."""
-    return f'runtime = "systemd", unit = "{starter.name}" in the [[hosts]] table of {node.name} in hosts.toml'
+    return f'set runtime = "systemd", unit = "{starter.name}" in the [[hosts]] table of {node.name} in hosts.toml'

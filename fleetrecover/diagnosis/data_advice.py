@@ -32,7 +32,7 @@ def left_by_runs(survey: Survey, wanted: Collection[str] | None = None) -> str:
             since = later_runs(survey, run, [node.name for node, _ in there])
             first = "".join(f"`fleetrecover undo {younger}`, then " for younger in sorted(since, reverse=True))
             return suggest(
-                "{first}`fleetrecover undo {run}` puts the data back that it keeps of {names}; then `{recover}`",
+                "{first}`fleetrecover undo {run}` restores the backup of {names}; then `{recover}`",
                 first=first,
                 run=run,
                 names=names,
@@ -42,7 +42,7 @@ def left_by_runs(survey: Survey, wanted: Collection[str] | None = None) -> str:
             if part is not None:
                 restored = to_restore(survey, node, where=posixpath.join(keep.path, part))
                 return suggest(
-                    "data that run {run} had put in place lies in {part} on {node}: {restore}",
+                    "data that run {run} had installed is stored in {part} on {node}: {restore}",
                     run=run,
                     part=part,
                     node=node.name,
@@ -55,7 +55,7 @@ def way_back(survey: Survey, run: str, found: BackupLead) -> str:
     """The command that brings kept data back into service. `undo` restores only the original data, and only once."""
     node, data = next((n, d) for n, d in backups_of(survey, run) if f"{d.part} on {n.name}" == found.where)
     if is_original(data):
-        return f"`fleetrecover undo {run}` puts it back"
+        return f"`fleetrecover undo {run}` restores it"
     return f"{to_restore(survey, node, '--replace-living', where=data.part)} replaces the cluster's data with it"
 
 
@@ -67,7 +67,7 @@ def without_survivor(survey: Survey, dead: frozenset[str], run: ActiveRun) -> st
     given, undone = seeded_nodes(survey, run.run) if run.method == RESEED else (), survivor_lost_after_undo(survey, run)
     gone = undone or survivor_replaced(survey, run)
     if undone and not given:
-        return suggest("`fleetrecover undo {run}` ends its undo on the others; then `{recover}`", run=run.run)
+        return suggest("`fleetrecover undo {run}` finishes the undo on the other hosts; then `{recover}`", run=run.run)
     if not given and (gone or any(node.name == run.survivor and not node.accessible for node in survey.nodes)):
         undo = undo_without(run.run, run.survivor)
         return undo if gone else f"bring {run.survivor} back; or, if it is gone for good: {undo}"
@@ -76,18 +76,20 @@ def without_survivor(survey: Survey, dead: frozenset[str], run: ActiveRun) -> st
     names = ", ".join(node.name for node in given)
     if run.survivor not in dead and not gone:
         return (
-            f"bring {run.survivor} back; or, if gone for good and switched off, say so: `fleetrecover recover --dead "
-            f"{quote(run.survivor)}` goes on from its data, which {names} {'has' if len(given) == 1 else 'have'}, too"
+            f"bring {run.survivor} back; or, if it is gone for good and powered off, `fleetrecover recover "
+            f"--dead {quote(run.survivor)}` recovers from the copy of its data on {names}"
         )
     moves = ", ".join(_put_in_place(survey, node, run.run) for node in given if has_staged_seed(node, run.run))
-    return suggest("its data lies ready beside that of {names}: {moves}; then `{recover}`", names=names, moves=moves)
+    return suggest(
+        "its data is already staged on {names}. Install it: {moves}; then `{recover}`", names=names, moves=moves
+    )
 
 
 def undo_without(run: str, survivor: str) -> str:
     """Return the advice that undoes a run whose survivor is unreachable, and says what is lost."""
     return (
-        f"`fleetrecover undo {run} --accept-loss unknown` goes back to what the others had, and what {survivor} had "
-        "beyond that is lost"
+        f"`fleetrecover undo {run} --accept-loss unknown` restores the data of the other hosts, and loses any "
+        f"writes that only {survivor} had"
     )
 
 
@@ -96,7 +98,7 @@ def _put_in_place(survey: Survey, node: NodeFacts, run: str) -> str:
     assert keep is not None and data is not None
     work = posixpath.join(keep.path, "work")
     if data.wal:
-        return f"on {node.name} move {work}/member to {data.real}, and what is in its `wal` to {data.wal}"
+        return f"on {node.name} move {work}/member to {data.real}, and the contents of its `wal` to {data.wal}"
     line = f"mv {quote(work)}/member {quote(data.real)}/member && rmdir {quote(work)}"
     return f"`{on_host(survey.fleet, node.host, line)}`"
 
@@ -104,7 +106,7 @@ def _put_in_place(survey: Survey, node: NodeFacts, run: str) -> str:
 def restored(survey: Survey, node: NodeFacts) -> str:
     """Return the advice that restores a node's database as a snapshot, since the node cannot be the survivor."""
     return suggest(
-        "{node}'s data can only be restored, from its database: {restore}",
+        "{node}'s data can only be restored from its database: {restore}",
         node=node.name,
         restore=to_restore(survey, node),
     )
@@ -113,15 +115,15 @@ def restored(survey: Survey, node: NodeFacts) -> str:
 def go_on_serving(survey: Survey, serving: History, sides: Sequence[History]) -> str:
     """Return the choice between keeping the available cluster with `--survivor`, and moving its data away."""
     first = min(node.name for node in serving.nodes if node.healthy)
-    keeps = suggest("to go on from {names}: `{recover}`", names=serving.names, recover=recover_from(first))
+    keeps = suggest("to recover from {names}: `{recover}`", names=serving.names, recover=recover_from(first))
     leaves = {
         side.names: _leaves(survey, [each for each in sides if each is not side])
         for side in sides
         if side is not serving
     }
-    back = "; ".join(f"to go on from {names}: {lines}" for names, lines in leaves.items())
+    back = "; ".join(f"to recover from {names}: {lines}" for names, lines in leaves.items())
     return suggest(
-        "decide which stays; the other is kept aside: {stay}; {switch}, then `{recover}`", stay=keeps, switch=back
+        "choose one side (the other is backed up): {stay}; {switch}, then `{recover}`", stay=keeps, switch=back
     )
 
 
@@ -131,7 +133,7 @@ def way_out(survey: Survey, sides: Sequence[History]) -> str:
     empty = [side for side in sides if side.empty]
     if len(full) == 1:
         what = _each(survey, empty, "")
-        return suggest("stop the empty side, {stop}; {then}", stop=what, then=_then(survey, full[0]))
+        return suggest("stop the empty side: {stop}; {then}", stop=what, then=_then(survey, full[0]))
     return go_on_from(survey, sides, sides)
 
 
@@ -144,8 +146,8 @@ def go_on_from(survey: Survey, sides: Sequence[History], able: Sequence[History]
     silent = next((node.name for node in survey.nodes if node.name in survivors and not node.accessible), None)
     if silent is not None:  # its data is unknown, so a plain undo would be refused
         return suggest(
-            "bring {survivor} back: the run that is open goes on from its data; then `{recover}`; or, if it is gone for good: "
-            "{undo}",
+            "bring {survivor} back, since the open run recovers from its data; then `{recover}`; or, if it is "
+            "gone for good: {undo}",
             survivor=silent,
             undo=undo_without(survivors[silent], silent),
         )
@@ -155,14 +157,14 @@ def go_on_from(survey: Survey, sides: Sequence[History], able: Sequence[History]
         leaves = from_database(survey, side) or _leaves(survey, [other for other in sides if other is not side])
         ways.append(
             suggest(
-                "to go on from {names}{ahead: (ahead)|}: {steps}",
+                "to recover from {names}{ahead: (ahead)|}: {steps}",
                 names=side.names,
                 ahead=side is best,
                 steps=leaves + _first_made(survey, side),
             )
         )
     return suggest(
-        "{several:decide which stays; the other is kept aside: |}{ways}; then `{recover}`",
+        "{several:choose one side (the other is backed up): |}{ways}; then `{recover}`",
         several=len(ways) > 1,
         ways=joined("; ", ways),
     )
@@ -192,7 +194,7 @@ def _leaves(survey: Survey, others: Sequence[History]) -> str:
     """Return the commands that take these sides out of the way."""
     for keep in (run_using_data(node) for side in others for node in side.nodes):
         if keep is not None and keep.pin is not None and keep.pin.kind != Remedy.REPAIR and not keep.stale:
-            return f"`fleetrecover undo {keep.run}`, which goes on from the other, and look again"
+            return f"`fleetrecover undo {keep.run}` (that run recovers from the other side), and check again"
     return _each(survey, others, "given-up")
 
 
@@ -202,11 +204,11 @@ def _then(survey: Survey, full: History) -> str:
     names = {node.name for node in full.nodes}
     first = ""
     if pinned is not None and pinned.pin is not None and pinned.pin.survivor not in {*names, ""}:
-        first = f"`fleetrecover undo {pinned.run}`, which goes on from {pinned.pin.survivor}, takes that back; "
+        first = f"`fleetrecover undo {pinned.run}` rolls back the recovery from {pinned.pin.survivor}; "
     if any(node.log is not None and node.log.node_id in node.log.configuration_at_end.voters for node in full.nodes):
-        return suggest("{first}then `{recover}` goes on from the data of {names}", first=first, names=full.names)
+        return suggest("{first}then `{recover}` recovers from the data of {names}", first=first, names=full.names)
     return suggest(
-        "{first}then `{recover}` tells how the data of {names} is restored, since no member's reset can go on from it",
+        "{first}then `{recover}` shows how to restore the data of {names}, which cannot be the survivor",
         first=first,
         names=full.names,
     )
@@ -242,7 +244,7 @@ def everybody_from_it(*, serves: bool) -> str:
     """Return the advice that saves a snapshot from the member with the newest data and restores it on all."""
     restore = Rerun(("snapshot", "restore", KEEP))
     return suggest(
-        "`fleetrecover snapshot save {name}`, then `{restore}`: all members then begin with that database",
+        "`fleetrecover snapshot save {name}`, then `{restore}`, so that all members start from that database",
         name=KEEP,
         restore=f"{restore} --replace-living" if serves else restore,
     )
@@ -256,7 +258,8 @@ def made_anew(survey: Survey, node: NodeFacts) -> str:
     file = quote(f"{node.data.real}/member/snap/db")
     move = on_host(survey.fleet, node.host, " ".join(("mv", file, f"{file}.damaged")))
     return suggest(
-        "{node}'s log is whole, and etcd makes its database anew once the damaged one is away: {undo}`{move}`, then `{recover}`",
+        "{node}'s WAL is complete, so etcd rebuilds the database once you move the damaged one away: "
+        "{undo}`{move}`, then `{recover}`",
         node=node.name,
         undo=put_back(node),
         move=move,

@@ -130,16 +130,16 @@ def barriers(survey: Survey, run: RunNamed | None) -> Iterator[Finding]:
 OTHER_CLUSTER_NAME = FindingType(
     "other-name",
     Severity.ERROR,
-    "run {run} was begun on these nodes for the cluster {theirs}, and is not closed; this inventory calls it {ours}",
-    'if it is the same cluster, set cluster = "{cluster}" in hosts.toml and give the same command again, which finishes '
-    "it{or_undo}",
+    "run {run} is still open on these nodes for the cluster {theirs}, but this inventory calls the cluster {ours}",
+    'if it is the same cluster, set cluster = "{cluster}" in hosts.toml and run the same command again to '
+    "finish the run{or_undo}",
     degrades=False,
     forbids=("reset", "repair", "start", "finish"),
 )
 
 
 def _other_name(survey: Survey, run: RunNamed) -> Finding:
-    or_undo = f"; or `fleetrecover undo {run.run}` takes it back" if can_undo(survey, run.run) else ""
+    or_undo = f"; or `fleetrecover undo {run.run}` rolls it back" if can_undo(survey, run.run) else ""
     return OTHER_CLUSTER_NAME.on(
         None,
         run=run.run,

@@ -22,7 +22,7 @@ from fleetrecover.diagnosis.rules.runs import BACKUPS_REMAIN, restore_open, run_
 from fleetrecover.facts import NodeFacts, Survey
 
 NO_MEMBER_LIST = FindingType(
-    "no-member-list", Severity.ERROR, "no healthy member gives a member list", "look again in a minute"
+    "no-member-list", Severity.ERROR, "no healthy member returned a member list", "check again in a minute"
 )
 
 
@@ -74,18 +74,17 @@ def with_quorum(
     vain = _unusable_survivor(survey, wish) if remedy is Remedy.REPAIR else None
     if vain is not None:
         return replace(blocked(vain, known, None, found, run), verdict=Verdict.DEGRADED)
-    why = "quorum stands, but " + "; ".join(finding.message for finding in ranked(ill)[:3])
+    why = "the cluster has quorum, but " + "; ".join(finding.message for finding in ranked(ill)[:3])
     return Diagnosis(Verdict.DEGRADED, remedy, known, ranked(found), open_run=run, why=why)
 
 
 def _healthy(known: Sequence[ClusterMember]) -> str:
-    return (
-        f"all {len(known)} members are voters, healthy and agree" if len(known) != 1 else "its only member is healthy"
-    )
+    return f"all {len(known)} members are healthy voters and agree" if len(known) != 1 else "its only member is healthy"
 
 
 SURVIVOR_WITHOUT_WAL = NO_SURVIVOR.variant(
-    "{node} has no sound log, so it cannot survive", "leave --survivor out: quorum stands, and nobody has to be chosen"
+    "{node} has no intact WAL, so it cannot be the survivor",
+    "leave --survivor out: the cluster has quorum and needs no survivor",
 )
 
 

@@ -140,11 +140,14 @@ def _with_choice(
     all_of = f"all {len(voters)} voters are" if len(voters) != 1 else "its only voter is"
     why = f"no member has a leader, and {all_of} accounted for"
     if run is not None and run.kind == Remedy.REPAIR:
-        why = f"quorum was lost while run {run.run} was repairing"
+        why = f"quorum was lost during the repair by run {run.run}"
     if wish.survivor is None and can_elect(survey, known, ready):
         remedy = Remedy.START
         have = "has" if len(ready) == 1 else "have"
-        why = f"{len(ready)} of {counted(len(voters), 'voter')} {have} sound data and can simply be started: {', '.join(ready)}"
+        why = (
+            f"{len(ready)} of {counted(len(voters), 'voter')} {have} intact data and can simply be started: "
+            f"{', '.join(ready)}"
+        )
     # A new member gets the WAL, so it would never get writes that are only in the survivor's database.
     lacking = unlogged_finding([survey.node(choice.survivor)]) if remedy is Remedy.RESET else None
     if lacking is not None:
@@ -167,8 +170,8 @@ def _with_choice(
 SURVIVOR_IN_BACKUP = FindingType(
     "set-aside",
     Severity.ERROR,
-    "{node}'s data lies where run {run} has set it aside, and it is what there is to go on from",
-    "`fleetrecover undo {run}` puts it back; then `{recover}` goes on from it",
+    "the recovery needs {node}'s data, which run {run} has moved to a backup",
+    "`fleetrecover undo {run}` restores it; then `{recover}` recovers from it",
 )
 
 
@@ -186,7 +189,7 @@ def _left_by_hand(survey: Survey, wish: RecoverOptions, choice: NoChoice) -> str
     left = best_database(survey, wish)
     if whole or left is None:
         return whole or left_by_runs(survey)
-    return suggest("{restore}; what its log had beyond that is lost", restore=restored(survey, left))
+    return suggest("{restore}; writes that are only in its WAL are lost", restore=restored(survey, left))
 
 
 def _nobody_finding(choice: NoChoice, other: Choice | NoChoice | None, by_hand: str) -> Finding:
@@ -195,13 +198,13 @@ def _nobody_finding(choice: NoChoice, other: Choice | NoChoice | None, by_hand: 
     `other` is the choice that would be made without `--survivor`. `by_hand` is the advice for salvaging data, or "".
     """
     advice = (
-        "`fleetrecover snapshot list` shows what can be restored; what is left of a member's data is told by "
-        "`fleetrecover inspect DIR`, of a copy of it on this machine"
+        "`fleetrecover snapshot list` shows what can be restored. To see what is left of a member's data, "
+        "copy it to this machine and run `fleetrecover inspect DIR`"
     )
     if by_hand and not choice.contradiction:
         advice = joined("; ", (by_hand, advice))
     if isinstance(other, Choice):
-        advice = f"leave --survivor out: {other.survivor} would survive"
+        advice = f"leave --survivor out: {other.survivor} would be the survivor"
     return (DIVERGED if choice.contradiction else NO_SURVIVOR).on(None, problem=choice.reason, advice=advice)
 
 
@@ -237,7 +240,8 @@ def resume(
         advice = without_survivor(survey, wish.dead, run)
         if all(node.name != run.survivor for node in survey.nodes):
             advice = suggest(
-                "if one of these hosts was called {survivor}, call it so in hosts.toml again; else {otherwise}",
+                "if one of these hosts was called {survivor}, give it that name in hosts.toml again; "
+                "otherwise {otherwise}",
                 survivor=run.survivor,
                 otherwise=advice,
             )
@@ -257,7 +261,7 @@ def resume(
     grown = post_reset_membership(survey, wish.dead, run.run, run.survivor)
     if grown is not None and not grown.enough:
         return _blocked_by_voters(survey, grown.away, known, choice if isinstance(choice, Choice) else None, found, run)
-    why = f"run {run.run} is under way; its survivor is {run.survivor}"
+    why = f"run {run.run} is in progress, with survivor {run.survivor}"
     return Diagnosis(
         Verdict.QUORUM_LOST,
         Remedy.RESET,
@@ -274,15 +278,20 @@ def _pin_problem(survey: Survey, wish: RecoverOptions, run: ActiveRun) -> str:
     if all(node.name != run.survivor for node in survey.nodes):
         return f"run {run.run} has chosen {run.survivor}, which is not in this inventory"
     if not survey.node(run.survivor).accessible:
-        return f"run {run.run} has chosen {run.survivor}, and data was moved, but {run.survivor} cannot be reached"
+        return f"run {run.run} has chosen {run.survivor} and moved data, but {run.survivor} is unreachable"
     if wish.survivor not in (None, run.survivor):
-        return f"run {run.run} has chosen {run.survivor} and data was moved; it cannot change to {wish.survivor} now"
+        return (
+            f"run {run.run} has chosen {run.survivor} and moved data, so the survivor cannot change to {wish.survivor}"
+        )
     if survivor_lost_after_undo(survey, run):
-        return f"run {run.run} is undone on {run.survivor}, which has lost its data since, and is open on others"
+        return (
+            f"run {run.run} is still open on other hosts, and its survivor {run.survivor} lost its data after the "
+            "undo there"
+        )
     if survivor_replaced(survey, run):
-        return f"run {run.run} has chosen {run.survivor}, and data was moved, but nothing is left there of its data"
+        return f"run {run.run} has chosen {run.survivor} and moved data, but the data on {run.survivor} is gone"
     if run.survivor in wish.dead:
-        return f"run {run.run} has chosen {run.survivor} and data was moved; it cannot be --dead now"
+        return f"run {run.run} has chosen {run.survivor} and moved data, so {run.survivor} cannot be --dead now"
     return ""
 
 
@@ -298,11 +307,11 @@ def _blocked_by_voters(
     # A reachable host may have the same name as a missing member, which is then named by its ID.
     labels = [seat.label if survey.at_hand(seat.label) is None else seat.by_id for seat in away]
     names = ", ".join(labels)
-    so = f"{run.survivor} was reset and {names} added as a voter since: without {names} there is no quorum"
+    so = f"there is no quorum without {names}, added as a voter after {run.survivor} was reset"
     if run.method == RESEED:
-        so = f"{names} has the data of {run.survivor}, and votes: without {names} there is no quorum"
+        so = f"there is no quorum without {names}, reseeded from {run.survivor} as a voter"
     cause = away_finding(survey, labels, away, so)
-    kept = f"{cause.advice}; what was written since the {run.method} is kept"
+    kept = f"{cause.advice}; writes since the {run.method} are preserved"
     return blocked(replace(cause, node=None, advice=kept), known, choice, found, run)
 
 

@@ -124,7 +124,7 @@ def _unreadable_backups(survey: Survey) -> list[CheckResult]:
     told = [
         f"{node.name}: {why}" for node in survey.nodes if node.reachable and (why := lacking(node.data, write=False))
     ]
-    return [CheckResult("kept by runs", True, f"not looked at: {'; '.join(told)}", unknown=True)] if told else []
+    return [CheckResult("kept by runs", True, f"not checked: {'; '.join(told)}", unknown=True)] if told else []
 
 
 def _members(survey: Survey, expected: Expectation) -> CheckResult:
@@ -135,10 +135,10 @@ def _members(survey: Survey, expected: Expectation) -> CheckResult:
     odd = [s.label for s in known if s.learner or not s.name or (s.host is None and s not in elsewhere)]
     odd += [str(seat.host) for seat in known if seat.host in expected.left_out]
     if not known:
-        return CheckResult("members", False, "no healthy member gives a member list")
+        return CheckResult("members", False, "no healthy member returned a member list")
     if missing or odd:
         told = [f"not voting: {', '.join(missing)}"] if missing else []
-        told += [f"neither voter nor expected: {', '.join(odd)}"] if odd else []
+        told += [f"unexpected or not a voter: {', '.join(odd)}"] if odd else []
         return CheckResult("members", False, "; ".join(told))
     return CheckResult(
         "members",
@@ -156,7 +156,11 @@ def _in_place(survey: Survey) -> CheckResult:
     ]
     if not known:
         return CheckResult("members in place", True, "no member list is available", unknown=True)
-    return CheckResult("members in place", not told, "; ".join(told) or "each runs where its peer URL points")
+    return CheckResult(
+        "members in place",
+        not told,
+        "each member runs at its peer URL".join(told) or "each runs where its peer URL points",
+    )
 
 
 def _healthy(survey: Survey, expected: Expectation) -> CheckResult:
@@ -165,7 +169,7 @@ def _healthy(survey: Survey, expected: Expectation) -> CheckResult:
         away = [name for name in ill if not survey.node(name).accessible]
         told = f" ({_not_reached(away)})" if away else ""
         return CheckResult("healthy", False, f"no linearizable read on {', '.join(ill)}{told}")
-    return CheckResult("healthy", True, f"a linearizable read on each of {len(expected.hosts)}")
+    return CheckResult("healthy", True, f"linearizable read succeeded on {counted(len(expected.hosts), 'member')}")
 
 
 def _one_cluster(survey: Survey, expected: Expectation) -> CheckResult:
@@ -173,7 +177,7 @@ def _one_cluster(survey: Survey, expected: Expectation) -> CheckResult:
     leaders = {node.status.leader_id for node in survey.nodes if node.status and node.name in expected.hosts} - {0}
     if len(found) != 1 or len(leaders) != 1:
         ids = ", ".join(f"{cluster:x}" for cluster in sorted(found)) or "none"
-        return CheckResult("one cluster", False, f"cluster ids {ids}; {counted(len(leaders), 'leader')} named")
+        return CheckResult("one cluster", False, f"cluster ids {ids}; {counted(len(leaders), 'leader')} reported")
     return CheckResult("one cluster", True, f"cluster id {next(iter(found)):x}, one leader")
 
 
@@ -192,16 +196,16 @@ def _hash(survey: Survey, hashes: Hashes | None) -> CheckResult:
         verb, has = ("lacks" if len(hashes.behind) == 1 else "lack"), ("has" if len(others) == 1 else "have")
         lacking = f"{', '.join(hashes.behind)} {verb} revision {hashes.revision}, which {', '.join(others)} {has}"
         cure = everybody_from_it(serves=True)
-        return CheckResult("same content", False, f"{lacking}, and will not get it from the log", cure)
+        return CheckResult("same content", False, f"{lacking}, and replication will not deliver it", cure)
     if hashes is None or equal is None:
         missing = ", ".join(name for name, value in (hashes.found if hashes else {}).items() if value is None)
         return CheckResult(
-            "same content", False, f"no hash could be had{' of ' + missing if missing else ''}", unknown=True
+            "same content", False, f"no hash available{' from ' + missing if missing else ''}", unknown=True
         )
     values = {value for value in hashes.found.values() if value is not None}
     if not equal:
         told = ", ".join(f"{name}: {value}" for name, value in hashes.found.items())
-        cure = f"`fleetrecover verify` looks once more; if it stays so, {_hash_mismatch_advice(survey, hashes)}"
+        cure = f"`fleetrecover verify` checks again; if they still differ, {_hash_mismatch_advice(survey, hashes)}"
         return CheckResult("same content", False, f"the hashes at revision {hashes.revision} differ: {told}", cure)
     return CheckResult(
         "same content",
@@ -217,14 +221,14 @@ def _hash_mismatch_advice(survey: Survey, hashes: Hashes) -> str:
         return everybody_from_it(serves=True)
     node = survey.node(next(name for name, value in hashes.found.items() if value != most))
     line = on_host(survey.fleet, node.host, move_away(survey, node, "differs"))
-    return f"`{line}`, and `fleetrecover recover` brings {node.name} in anew"
+    return f"`{line}`, then `fleetrecover recover` adds {node.name} as a new member"
 
 
 def _not_behind(survey: Survey, hashes: Hashes | None, expected: Expectation) -> CheckResult:
     revision = _revision(survey)
     proof, before = expected.proof, expected.before
     if revision == 0:
-        return CheckResult("revision", False, "no healthy member tells one", unknown=True)
+        return CheckResult("revision", False, "no healthy member reported a revision", unknown=True)
     # A bump must not hide that a disk had more than the cluster has now.
     bump = proof.bump if proof is not None and before is not None and before.revision < proof.served <= revision else 0
     if before is not None and revision - bump < before.revision:
@@ -245,7 +249,7 @@ def _matches_proof(revision: int, proof: Proof, then: tuple[int, int] | None) ->
         return CheckResult(
             "revision", False, f"the hash at revision {proof.served} is {then[0]}; the survivor's was {proof.hash}"
         )
-    return CheckResult("revision", True, f"revision {revision}; up to {proof.served} it has the survivor's hash")
+    return CheckResult("revision", True, f"revision {revision}; the hash at {proof.served} matches the survivor's")
 
 
 def _returned(survey: Survey, expected: Expectation) -> CheckResult:
@@ -254,17 +258,17 @@ def _returned(survey: Survey, expected: Expectation) -> CheckResult:
     sides = split_brain(survey)
     if sides:
         told = " against ".join(", ".join(side) for side in sides)
-        return CheckResult(name, False, f"SPLIT BRAIN: healthy members disagree on who the members are: {told}")
+        return CheckResult(name, False, f"SPLIT BRAIN: healthy members report different member lists: {told}")
     seated = {seat.host for seat in live_seats(survey, survey.healthy)}
     back = [
         node.name for node in survey.nodes if node.name not in seated and node.has_member and may_start(survey, node)
     ]
     if seated and back:
         loud = "; together they may form the OLD quorum" if len(back) >= quorum(len(survey.nodes)) else ""
-        return CheckResult(name, False, f"old data and a {noun_for(survey)} that starts on it: {', '.join(back)}{loud}")
+        return CheckResult(name, False, f"a {noun_for(survey)} could start on old data: {', '.join(back)}{loud}")
     if not seated:
         return replace(_none_found(survey, name, "no member list is available"), unknown=True)
-    return _none_found(survey, name, "none that could start on old data")
+    return _none_found(survey, name, "no removed member could start on old data")
 
 
 def _alarms(survey: Survey) -> CheckResult:
@@ -281,18 +285,18 @@ def _alarms(survey: Survey) -> CheckResult:
 def _none_found(survey: Survey, name: str, detail: str) -> CheckResult:
     """A check that found no fault. It is unknown if a host or its container runtime was unreachable."""
     away = [node.name for node in survey.nodes if not node.accessible]
-    return CheckResult(name, True, f"{detail}; not known: {_not_reached(away)}" if away else detail, unknown=bool(away))
+    return CheckResult(name, True, f"{detail}; {_not_reached(away)}" if away else detail, unknown=bool(away))
 
 
 def _not_reached(names: Sequence[str]) -> str:
-    return f"{', '.join(names)} {'was' if len(names) == 1 else 'were'} not reached"
+    return f"{', '.join(names)} unreachable"
 
 
 def _no_force(survey: Survey) -> CheckResult:
     forced = [f"{c.name} on {node.name}" for node in survey.nodes for c in node.containers if _can_force(c)]
     if forced:
         return CheckResult("no force flag", False, ", ".join(forced))
-    return _none_found(survey, "no force flag", f"on no {noun_for(survey)} that could start")
+    return _none_found(survey, "no force flag", f"not set on any {noun_for(survey)} that could start")
 
 
 def _can_force(container: Container) -> bool:
@@ -325,13 +329,13 @@ def _policies(survey: Survey, expected: Expectation) -> CheckResult:
         ]
         command = ", ".join(f"`{line}`" for line in on_hosts(survey.fleet, lines))
         told += (
-            f"; without one etcd stays away after a reboot on {', '.join(none)}, as before ({command}, unless something else "
-            "starts it)"
+            f"; as before, etcd has no restart policy on {', '.join(none)} and will not start after a reboot "
+            f"(unless something else starts it, run {command})"
         )
     # A host that was merely unreachable may be fine, so no fix is suggested for it.
     unknown = bool(away) and not wrong
-    cure = "`fleetrecover diagnose` says why it was not reached" if unknown else ""
-    wrong += [f"not known: {_not_reached(away)}"] if away else []
+    cure = "`fleetrecover diagnose` shows why it is unreachable" if unknown else ""
+    wrong += [_not_reached(away)] if away else []
     return CheckResult("restart policies", not wrong, "; ".join(wrong) or told, cure, unknown)
 
 
@@ -361,9 +365,14 @@ def _containers(survey: Survey, expected: Expectation) -> CheckResult:
                 odd.append(f"{node.name}: {container.name} runs beside {name}")
                 acts.append(on_host(survey.fleet, node.host, hand.stop(container.name)))
     if not odd:
-        return _none_found(survey, "no second container", "nothing that would start beside etcd")
+        return _none_found(survey, "no second container", "no other etcd would start")
     typed = ", ".join(f"`{act}`" for act in acts)
-    return CheckResult("no second container", False, "; ".join(odd), f"after a look at it, {typed}" if acts else "")
+    return CheckResult(
+        "no second container",
+        False,
+        f"check that nothing needs it, then {typed}".join(odd),
+        f"after a look at it, {typed}" if acts else "",
+    )
 
 
 def whole_fleet(survey: Survey) -> Expectation:

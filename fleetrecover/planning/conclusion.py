@@ -63,7 +63,7 @@ def combine(
     bad = [check for check in checks if not check.ok]
     if diagnosis.verdict is Verdict.HEALTHY and bad:
         found = [VERIFICATION_FAILED.on(None, name=check.name, detail=check.detail, advice=check.cure) for check in bad]
-        why = "quorum stands, but " + "; ".join(finding.message for finding in found)
+        why = "the cluster has quorum, but " + "; ".join(finding.message for finding in found)
         diagnosis = replace(
             diagnosis, verdict=Verdict.DEGRADED, why=why, findings=ranked([*found, *diagnosis.findings])
         )
@@ -88,15 +88,15 @@ def what_next(diagnosis: Diagnosis, missing: tuple[str, ...], hosts: int) -> str
         told = f"`recover` would refuse: {cause.message}"
         return f"{told} → {cause.advice}" if cause.advice else f"{told}."
     if cause is not None and diagnosis.verdict is Verdict.DEGRADED:
-        return f"It serves, but something waits for you: {cause.advice}."
+        return f"The cluster is available, but needs your action: {cause.advice}."
     if diagnosis.remedy is Remedy.BLOCKED:
         first = cause is not None and cause.advice
-        return f"Nothing can be done safely yet; {'first do what the first arrow says' if first else 'see the findings above'}."
+        return f"Recovery is blocked. {'Start with the first → above' if first else 'See the findings above'}."
     verbs = {
         Remedy.RESET: _by_method(diagnosis),
-        Remedy.START: "starts the members that have their data, without any reset",
-        Remedy.REPAIR: "mends what is missing or ill, member by member, without any reset",
-        Remedy.FINISH: "closes the run that is open",
+        Remedy.START: "will start the members that have their data, with no reset",
+        Remedy.REPAIR: "will repair missing or unhealthy members one at a time, with no reset",
+        Remedy.FINISH: "will finish the open run",
     }
     if diagnosis.remedy is not Remedy.NONE:
         told = f"`fleetrecover recover{diagnosis.options}` {verbs[diagnosis.remedy]}"
@@ -105,7 +105,7 @@ def what_next(diagnosis: Diagnosis, missing: tuple[str, ...], hosts: int) -> str
         return "Nothing to do."
     if _waits_for_operator(diagnosis):
         waits = [found for found in diagnosis.findings if found.waits]
-        return f"It serves, but something waits for you: {'; '.join(dict.fromkeys(found.advice for found in waits))}."
+        return f"The cluster is available, but needs your action: {'; '.join(dict.fromkeys(found.advice for found in waits))}."
     if missing:
         return fewer(missing, hosts)
     return _SEE_FINDINGS
@@ -126,7 +126,7 @@ def _by_method(diagnosis: Diagnosis) -> str:
     return f"will recover the cluster from {survivor}"
 
 
-_SEE_FINDINGS = "`fleetrecover recover` would do nothing about it; what each finding says after its arrow does."
+_SEE_FINDINGS = "`fleetrecover recover` cannot fix this. Follow the → of each finding."
 
 
 def by_hand(found: Conclusion) -> str:
@@ -143,12 +143,12 @@ def fewer(missing: tuple[str, ...], hosts: int) -> str:
     """Return the sentence for a cluster that is available on fewer members than the inventory has hosts.
 
     >>> fewer(("etcd2", "etcd3"), 3)
-    'It serves, but on one member: when etcd2, etcd3 are back (empty disks are fine), run `fleetrecover recover`.'
+    'The cluster is available on only one member. When etcd2, etcd3 are back (empty disks are fine), run `fleetrecover recover`.'
     """
     count = hosts - len(missing)
     on = "one member" if count == 1 else f"{count} of {hosts} members"
     verb, disks = ("is", "an empty disk is fine") if len(missing) == 1 else ("are", "empty disks are fine")
-    return f"It serves, but on {on}: when {', '.join(missing)} {verb} back ({disks}), run `fleetrecover recover`."
+    return f"The cluster is available on only {on}. When {', '.join(missing)} {verb} back ({disks}), run `fleetrecover recover`."
 
 
 @dataclass(frozen=True)
@@ -188,16 +188,16 @@ def _not_chosen(survey: Survey, node: NodeFacts, diagnosis: Diagnosis, plan: Pla
     chosen = survey.node(plan.survivor).log if plan.survivor is not None else None
     if node.log is None:
         problem = node.log_problem
-        what = f"{node.name}'s log cannot be read: {problem.message if problem else 'nobody has looked'}"
+        what = f"{node.name}'s WAL is unreadable: {problem.message if problem else 'it was not probed'}"
         return Excluded(node.name, f"log-{problem.kind}" if problem else "no-log", what)
-    end = f"{node.name}'s log ends at term {node.log.last.term}, index {node.log.last.index}"
+    end = f"{node.name}'s WAL ends at term {node.log.last.term}, index {node.log.last.index}"
     if chosen is None or plan.resumed:
         return Excluded(node.name, "run-has-chosen", f"run {plan.run} has chosen {plan.survivor}; {end}")
     mine, theirs = ((log.last.term, log.last.index) for log in (node.log, chosen))
     if mine == theirs:
-        return Excluded(node.name, "equal-log", f"{end}, as that of {plan.survivor} does")
+        return Excluded(node.name, "equal-log", f"{end}, the same as {plan.survivor}'s")
     further = "longer-log" if mine > theirs else "shorter-log"
-    there = f"that of {plan.survivor} at term {theirs[0]}, index {theirs[1]}"
+    there = f"{plan.survivor}'s at term {theirs[0]}, index {theirs[1]}"
     return Excluded(node.name, further, f"{end}, {there}")
 
 
@@ -254,6 +254,6 @@ def _without_promise(diagnosis: Diagnosis, found: Finding) -> Finding:
     run = diagnosis.open_run
     if found.code == RUN_OPEN.code and run is not None:
         undoable = run.kind != Remedy.REPAIR or diagnosis.verdict is Verdict.QUORUM_LOST
-        back = f"; `fleetrecover undo {run.run}` takes it back" if undoable else ""
-        return replace(found, advice=f"`recover` goes on with it once nothing blocks it{back}")
-    return replace(found, advice="`recover` mends it on its way, once nothing blocks it")
+        back = f"; `fleetrecover undo {run.run}` rolls it back" if undoable else ""
+        return replace(found, advice=f"`recover` resumes it once nothing blocks the recovery{back}")
+    return replace(found, advice="`recover` fixes this too, once nothing blocks the recovery")

@@ -237,7 +237,7 @@ def select(catalogue: Catalogue, wanted: str) -> SnapshotRow:
         row = matching[0]
         raise Refused(
             f"{wanted} is {row.state.value}: {row.first.reason or row.first.where}; nothing was changed",
-            hint="`fleetrecover snapshot list` shows which are whole",
+            hint="`fleetrecover snapshot list` shows which snapshots are intact",
         )
     return max(whole, key=lambda row: (row.first.revision or 0, row.time))
 
@@ -247,7 +247,7 @@ def _near(catalogue: Catalogue, name: str) -> str:
     near = difflib.get_close_matches(name, [*known, *(base_name(each) for each in known)], n=3)
     if near:
         return f"did you mean {' or '.join(dict.fromkeys(near))}?"
-    return "`fleetrecover snapshot list` shows what there is"
+    return "`fleetrecover snapshot list` shows the available snapshots"
 
 
 def _told(row: SnapshotRow) -> str:
@@ -255,17 +255,17 @@ def _told(row: SnapshotRow) -> str:
 
 
 NOTHING_TO_RESTORE = NO_SNAPSHOT.variant(
-    "no log can be read, and there is no whole snapshot either", "", severity=Severity.ERROR
+    "no WAL is readable, and there is no intact snapshot either", "", severity=Severity.ERROR
 )
 
 RESTORE_INSTEAD = FindingType(
-    "snapshot-instead", Severity.WARNING, "no log can be read; the best whole snapshot is {snapshot}", "{restore}"
+    "snapshot-instead", Severity.WARNING, "no WAL is readable; the best intact snapshot is {snapshot}", "{restore}"
 )
 
 RESTORE_LATEST = RESTORE_INSTEAD.variant(
-    "no log can be read; of the whole snapshots the youngest is {latest}, and the one with most revisions {snapshot}: since "
-    "then something older may have been restored",
-    "`{restore}` restores the youngest",
+    "no WAL is readable. The latest intact snapshot is {latest}. The one with the highest revision is "
+    "{snapshot}, so older data may have been restored after it",
+    "`{restore}` restores the latest",
 )
 
 SNAPSHOT_AHEAD = FindingType(

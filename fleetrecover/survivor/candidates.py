@@ -108,7 +108,7 @@ def disqualify(ranked: Sequence[Candidate], possible: Electorates) -> list[Disqu
         why = _disqualify_one(candidate, everyone, gone)
         if why is None and (other := seen.setdefault(candidate.log.node_id, candidate.host)) != candidate.host:
             member = f"member {candidate.log.node_id:x}"
-            reason = f"{candidate.host}'s data is that of {member}, like {other}'s: one disk is a copy of the other's"
+            reason = f"{candidate.host} and {other} both have the data of {member}: one disk is a copy of the other's"
             why = Disqualified(candidate.host, "same-member", reason)
         if why is not None:
             found.append(why)
@@ -118,16 +118,14 @@ def disqualify(ranked: Sequence[Candidate], possible: Electorates) -> list[Disqu
 def _disqualify_one(candidate: Candidate, everyone: frozenset[int], gone: frozenset[int]) -> Disqualified | None:
     host, own = candidate.host, candidate.log.node_id
     if not candidate.usable:
-        return Disqualified(host, candidate.code, candidate.note or f"{host}'s log has lost data")
+        return Disqualified(host, candidate.code, candidate.note or f"{host}'s WAL has lost data")
     if own in everyone:
         return None
     if own in candidate.log.configuration.learners | candidate.log.configuration_at_end.learners:
-        return Disqualified(host, "learner-log", f"{host} is a learner: it never took part in an acknowledgement")
+        return Disqualified(host, "learner-log", f"{host} is a learner, so it never counted towards a quorum")
     if own in gone:
-        return Disqualified(host, "removed-member", f"{host}'s data is that of member {own:x}, which was removed")
-    return Disqualified(
-        host, "older-membership", f"{host}'s data is that of member {own:x}, which is none of the voters"
-    )
+        return Disqualified(host, "removed-member", f"{host} has the data of member {own:x}, which was removed")
+    return Disqualified(host, "older-membership", f"{host} has the data of member {own:x}, which is not a voter")
 
 
 def voters_with_data_loss(
@@ -156,8 +154,8 @@ def _grafted(voting: Sequence[Candidate]) -> list[Disqualified]:
         Disqualified(
             each.host,
             "grafted",
-            f"{each.host}'s log goes on at entry {each.log.grafted} in a term whose leader has not begun there: the entries of "
-            "one history follow those of another (members whose data was emptied have voted)",
+            f"{each.host}'s WAL mixes two histories, because wiped members voted: entry {each.log.grafted} "
+            "starts a term without that leader's first entry",
         )
         for each in voting
         if each.log.grafted
@@ -173,8 +171,8 @@ def _forgotten_votes(voting: Sequence[Candidate], all_logs: Sequence[Candidate])
         if other is None or other.log.node_id == candidate.log.node_id or other.log.hard_state.term >= state.term:
             continue
         reason = (
-            f"{other.host}'s disk is older than what it did: {candidate.host} voted for it in term {state.term}, and "
-            f"its own log only knows term {other.log.hard_state.term}"
+            f"{other.host}'s disk was rolled back: {candidate.host} voted for it in term {state.term}, but its "
+            f"own WAL only reaches term {other.log.hard_state.term}"
         )
         found.append(Disqualified(other.host, "rolled-back", reason))
     return found
@@ -187,7 +185,7 @@ def _before_a_reseed(voting: Sequence[Candidate], all_logs: Sequence[Candidate])
         Disqualified(
             each.host,
             "rolled-back",
-            f"{each.host}'s disk is older than the reseed that gave every member its data: it only knows term "
+            f"{each.host}'s disk is from before the cluster was reseeded: it only reaches term "
             f"{each.log.hard_state.term}",
         )
         for each in voting
@@ -201,10 +199,10 @@ def _bootstrap_only(voting: Sequence[Candidate], all_logs: Sequence[Candidate]) 
     found = []
     for candidate in voting:
         if is_bootstrap_only(candidate.log) and candidate.log.last.index < end:
-            what = "nothing but the membership that a cluster begins with" if candidate.log.last.index else "no entry"
+            what = "only the initial membership" if candidate.log.last.index else "no entry"
             reason = (
-                f"{candidate.host}'s log holds {what}, and {furthest.host}'s goes on to entry {end}: it was cut off ever "
-                "since it began, or its data was emptied and its etcd has started anew under its old id; nobody can tell"
+                f"{candidate.host}'s WAL holds {what}, while {furthest.host}'s continues to entry {end}: "
+                "either it was partitioned from the start, or it was wiped and restarted under its old ID"
             )
             found.append(Disqualified(candidate.host, "newborn", reason))
     return found
@@ -224,9 +222,9 @@ def _unconnected(voting: Sequence[Candidate], all_logs: Sequence[Candidate]) -> 
         Disqualified(
             each.host,
             "unproven",
-            f"{each.host}'s log ends at entry {each.log.last.index}, before {furthest.host}'s begins, and has its cluster's "
-            "first entries: it was cut off when the cluster was young, or its data was emptied and its etcd has started anew "
-            "under its old id; nobody can tell",
+            f"{each.host}'s WAL runs from the cluster's first entry to entry {each.log.last.index}, and ends "
+            f"before {furthest.host}'s begins: either it was partitioned early, or it was wiped and restarted "
+            "under its old ID",
         )
         for each in voting
         if each not in connected and each.log.from_the_beginning
@@ -263,7 +261,7 @@ def _forgotten_entry(
     by = next(candidate.host for candidate in all_logs if candidate.log is known.by)
     # A leader overestimates a follower whose log mixes two histories, so fewer than a quorum may have had the entry.
     sure = not known.unknown and not known.by.grafted
-    return _disqualify_group(group, f"entry {known.index}, which {by} knows to be decided", sure=sure)
+    return _disqualify_group(group, f"entry {known.index}, which {by} has committed", sure=sure)
 
 
 def _forgotten_term(voting: Sequence[Candidate], all_logs: Sequence[Candidate]) -> list[Disqualified]:
@@ -285,16 +283,16 @@ def _forgotten_term(voting: Sequence[Candidate], all_logs: Sequence[Candidate]) 
     asked = (log.voters_at(began - 1), *before_last_change(log, began - 1))
     if not _too_many(group, asked):
         return []
-    return _disqualify_group(group, f"term {newest}, in which there was a leader", sure=sure)
+    return _disqualify_group(group, f"term {newest}, which had a leader", sure=sure)
 
 
 def _disqualify_group(group: Sequence[Candidate], what: str, *, sure: bool) -> list[Disqualified]:
     hosts = ", ".join(candidate.host for candidate in group)
     verb = "does" if len(group) == 1 else "do"
-    reason = f"{hosts} {verb} not know {what}; a quorum had it on disk, so at least one of them has forgotten what it "
+    reason = f"{hosts} {verb} not have {what}. A quorum had it on disk, so at least one of them has lost data that it "
     reason += "acknowledged (a disk rolled back, or wiped under its old id)"
     if not sure:
-        reason += ", unless the voters were changed right before the snapshot: nobody can tell"
+        reason += ", unless the voters changed just before the snapshot, which the WALs do not show"
     return [Disqualified(candidate.host, "rolled-back" if sure else "unproven", reason) for candidate in group]
 
 

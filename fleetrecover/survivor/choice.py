@@ -117,7 +117,7 @@ def choose_survivor(
 ) -> Choice | NoChoice:
     """Choose among the candidates. `names` maps member ids to labels for messages; `override` is `--survivor`."""
     if not candidates:
-        return NoChoice("no member's log could be read")
+        return NoChoice("no member's WAL is readable")
     ranked = rank(candidates)
     fork = _fork(ranked)
     if fork:
@@ -156,25 +156,26 @@ def _fork(ranked: Sequence[Candidate]) -> str:
         fork = compare_logs(one.log, other.log).fork
         if fork is not None:
             return (
-                f"{one.host} and {other.host} hold different histories (index {fork.index}: {fork.reason}); an earlier "
-                "reset or a restored disk has forked the cluster, and no rule can say which history clients saw"
+                f"the WALs of {one.host} and {other.host} have diverged (index {fork.index}: {fork.reason}). "
+                "An earlier reset or a restored disk forked the cluster, and the WALs do not show which "
+                "history clients saw"
             )
     return ""
 
 
 def _no_voter_reason(aside: Sequence[Disqualified], ranked: Sequence[Candidate]) -> str:
     if aside:
-        return "no readable log belongs to a voter: " + "; ".join(found.reason for found in aside)
-    return "no readable log belongs to a voter: " + ", ".join(candidate.host for candidate in ranked)
+        return "no readable WAL belongs to a voter: " + "; ".join(found.reason for found in aside)
+    return "no readable WAL belongs to a voter: " + ", ".join(candidate.host for candidate in ranked)
 
 
 def _not_eligible(host: str, aside: Sequence[Disqualified], ranked: Sequence[Candidate]) -> str:
     for found in aside:
         if found.host == host and found.code not in LAST_RESORT_CODES:
-            return f"{host} cannot survive: {found.reason}"
+            return f"{host} cannot be the survivor: {found.reason}"
     if any(candidate.host == host for candidate in ranked):
-        return f"{host} is not a voter of its own configuration: the reset would leave no voter at all"
-    return f"{host} has no sound log, so it cannot survive"
+        return f"{host} is not a voter according to its own WAL, so a reset would leave no voter"
+    return f"{host} has no intact WAL, so it cannot be the survivor"
 
 
 @dataclass(frozen=True)
@@ -276,42 +277,41 @@ def _doubts(case: _ProofInputs) -> list[str]:
     doubts = [candidate.note for candidate in case.evidence if candidate.note]
     if len(case.possible) > 1 and not case.enough:
         sizes = " or ".join(sorted({str(len(voters)) for voters in case.possible}))
-        doubts.append(f"the membership was changing: writes may have been acknowledged by a quorum of {sizes} voters")
+        doubts.append(
+            f"the WALs hold a membership change, so writes may have been acknowledged by a quorum of {sizes} voters"
+        )
     if case.known.unknown:
         doubts.append(case.known.unknown)
     for host in case.two_lives:
         doubts.append(
-            f"{host}'s log has entries of two histories, since members whose data was emptied have voted: what was acknowledged "
-            "in the first may be in no log"
+            f"{host}'s WAL mixes two histories, because wiped members voted: writes acknowledged in the first "
+            "may be in no WAL"
         )
     if case.lived_on:
         hosts = ", ".join(case.lived_on)
         doubts.append(
-            f"{hosts}: removed, with a log that ends before {case.chosen.host}'s begins: it cannot be told whether that is old, "
-            "or was begun anew and has acknowledged writes that are nowhere else"
+            f"{hosts}: removed from the cluster, with a WAL that ends before {case.chosen.host}'s begins. That "
+            "WAL may just be old, or belong to a newly bootstrapped cluster with acknowledged writes that "
+            "exist nowhere else"
         )
     for host in case.strangers:
-        doubts.append(f"{host}'s disk tells of a member that {case.chosen.host}'s log has never heard of")
+        doubts.append(f"{host}'s WAL refers to a member that is not in {case.chosen.host}'s WAL")
     if case.cut:
         gone = counted(len(case.expelled), "voter")
         doubts.append(
-            f"{case.chosen.host}'s log was reset (--force-new-cluster), which has expelled {gone}: what they had acknowledged is "
-            "not known from it"
+            f"{case.chosen.host} was reset (--force-new-cluster), which removed {gone}: its WAL may lack "
+            "writes that they acknowledged"
         )
     if case.chosen.blank:
-        what = (
-            "more than the members with which a cluster begins"
-            if is_bootstrap_only(case.chosen.log)
-            else "a client's write"
-        )
-        doubts.append(f"{case.chosen.host}'s log does not hold {what}: the cluster has just begun, or was emptied")
+        what = "only the initial membership" if is_bootstrap_only(case.chosen.log) else "no client writes"
+        doubts.append(f"{case.chosen.host}'s WAL holds {what}: the cluster is new, or was wiped")
     for candidate in _committed_elsewhere(case.chosen, case.everybody):
         log, chosen = candidate.log, case.chosen
         if chosen.log.last.index < log.commit:
-            what = f"{chosen.host}'s log ends at {chosen.log.last.index}"
+            what = f"{chosen.host}'s WAL ends at {chosen.log.last.index}"
         else:
-            what = f"{chosen.host}'s log holds another one there"
-        doubts.append(f"{candidate.host} knows entry {log.commit} to be decided, and {what}")
+            what = f"{chosen.host}'s WAL has a different entry there"
+        doubts.append(f"{candidate.host} has committed entry {log.commit}, but {what}")
     return doubts + _describe_ineligible(case.chosen, case.evidence)
 
 
@@ -338,8 +338,10 @@ def _ineligible_ahead(chosen: Candidate, evidence: Sequence[Candidate]) -> list[
 def _describe_ineligible(chosen: Candidate, evidence: Sequence[Candidate]) -> list[str]:
     """Describe the members that `_ineligible_ahead` returns."""
     return [
-        f"{candidate.host}'s log goes on to term {candidate.rank[0]}, index {candidate.rank[1]}, but by its own log it is "
-        "no voter"
+        (
+            f"{candidate.host}'s WAL continues to term {candidate.rank[0]}, index {candidate.rank[1]}, but shows "
+            "that it is not a voter"
+        )
         for candidate in _ineligible_ahead(chosen, evidence)
     ]
 
@@ -378,10 +380,10 @@ def certainly_unacknowledged(
 
 def _why(chosen: Candidate, evidence: Sequence[Candidate]) -> str:
     term, index, commit = chosen.rank
-    own = f"its log ends at term {term}, index {index} (commit {commit})"
+    own = f"its WAL ends at term {term}, index {index} (commit {commit})"
     others = [candidate for candidate in evidence if candidate.host != chosen.host]
     if not others:
-        return f"{own}; it is the only log that could be read"
+        return f"{own}; it is the only readable WAL"
     told = ", ".join(f"{other.host} at term {other.rank[0]}, index {other.rank[1]}" for other in others)
     return f"{own}; {told}"
 

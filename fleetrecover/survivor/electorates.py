@@ -99,15 +99,15 @@ def combined_commit(logs: Sequence[Log]) -> Committed:
             found += before_last_change(log, upto, max(0, last - 1))
     unknown = _unknown(top, reach) if reach > last + 1 and index - reach + 1 < MAX_UNAPPLIED else ""
     if any(len(log.conf_changes_above_commit) > MAX_CHANGES for log in logs):
-        unknown = f"a log holds more than {MAX_CHANGES} changes of membership above its commit"
+        unknown = f"a WAL holds more than {MAX_CHANGES} uncommitted membership changes"
     return Committed(top, index, tuple(dict.fromkeys(each for each in found if each)), unknown)
 
 
 def _unknown(top: Log, reach: int) -> str:
     behind = f"the snapshot at {top.snapshot.index}" if top.snapshot.index == reach - 1 else f"entry {reach}"
     return (
-        f"no log that was read tells who voted before {behind}, and entry {top.commit}, which is known to be decided, follows "
-        "closely: if the voters were changed right before, those of before may have acknowledged more"
+        f"no readable WAL shows the voters before {behind}, and committed entry {top.commit} follows closely: "
+        "if the voters changed just before, the earlier voters may have acknowledged more writes"
     )
 
 

@@ -42,13 +42,15 @@ def discount_earlier_runs(survey: Survey, choice: Choice | NoChoice) -> Choice |
     chosen = survey.node(choice.survivor)
     given_up = next((k.run for k in chosen.open_keeps() if k.original and k.pin and k.pin.kind == Remedy.REPAIR), None)
     if given_up is not None and not chosen.has_member:
-        text = f"run {given_up}, which had set {chosen.name}'s data aside, did so by a quorum that stood without it"
+        text = (
+            f"writes since run {given_up} backed up {chosen.name}'s data: the cluster had quorum without {chosen.name}"
+        )
         return replace(choice, proof=ProofKind.BEST, may_miss=(*choice.may_miss, text))
     resets = _resets_before(survey, choice.survivor)
     if not resets or resets[-1][1] == choice.survivor or _came_in_after(survey.node(choice.survivor), *resets[-1]):
         return choice
     run, survivor = resets[-1]
-    text = f"what was written since run {run} has reset {survivor}'s data: it is not in the log of {choice.survivor}"
+    text = f"writes since run {run} recovered from {survivor}: they are not in {choice.survivor}'s WAL"
     return replace(choice, proof=ProofKind.BEST, may_miss=(*choice.may_miss, text))
 
 
@@ -105,11 +107,11 @@ def candidates_of(survey: Survey, wish: RecoverOptions) -> tuple[Candidate, ...]
         notes = []
         if lost:
             notes.append(
-                f"{node.name}'s database has applied index {replica.applied}, its log ends at {replica.last}: "
-                "its WAL has lost data"
+                f"{node.name}'s WAL has lost data: it ends at index {replica.last}, but the database has "
+                f"applied index {replica.applied}"
             )
         if no_fsync:
-            notes.append(f"{node.name} runs with --unsafe-no-fsync: what it acknowledged may not be on its disk")
+            notes.append(f"{node.name} runs with --unsafe-no-fsync: writes that it acknowledged may not be on its disk")
         honest, note = not (lost or no_fsync), "; ".join(notes)
         found.append(Candidate(node.name, node.log, honest, note, usable=not lost, revision=replica.db_revision))
     return tuple(found)

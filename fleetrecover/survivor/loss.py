@@ -65,15 +65,12 @@ def may_miss(choice: Choice, survey: Survey, known: Sequence[ClusterMember]) -> 
     if len(choice.missing) >= needed:
         who = f"{needed} of {', '.join(choice.missing)}"
         who = " and ".join(choice.missing) if len(choice.missing) == needed == 2 else who
-        sentences.append(
-            f"only what {who} acknowledged together, without the members whose logs were read, can be missing"
-        )
+        sentences.append(f"only writes that {who} committed without the members whose WALs were read are at risk")
     if survivor.log is not None and survivor.log.hard_state.term > survivor.log.last.term:
         failed = survivor.log.hard_state.term - survivor.log.last.term
         sentences.append(
-            f"{choice.survivor} was without quorum for a while: after its last write "
-            f"it took part in {counted(failed, 'election')} "
-            "that nobody won, so that write may be older than its files say"
+            f"{choice.survivor} logged {counted(failed, 'failed election')} after its last write, so the loss "
+            "window may be longer"
         )
     return tuple(sentences)
 
@@ -85,13 +82,13 @@ def _last_seen_on(survey: Survey, host: str | None) -> tuple[float, str] | None:
 def _unknown(labels: Sequence[str], survivor: str, ended: float | None, rate: float | None) -> str:
     """Describe the members that have no last-seen time."""
     names, were = ", ".join(labels), "it was" if len(labels) == 1 else "they were"
-    more = f"{names} may hold more, and nothing here tells how much"
+    more = f"{names} may have had more writes, and there is no evidence of how many"
     if ended is not None:
-        more += f": the log of {survivor} was last written {iso(ended)}"
-    tail = "" if rate is None else f" (at {rate:.1f} entries a second, as {survivor} wrote before)"
+        more += f": {survivor}'s WAL was last written {iso(ended)}"
+    tail = "" if rate is None else f" ({survivor} was writing {rate:.1f} entries a second)"
     return (
-        f"{more}; find out when {were} last seen (monitoring, the hypervisor): what was acknowledged from then on "
-        f"without {survivor} is missing{tail}"
+        f"{more}. Find out when {were} last seen (monitoring, the hypervisor): writes acknowledged without "
+        f"{survivor} until then are missing{tail}"
     )
 
 
@@ -100,16 +97,19 @@ def _describe_member(
 ) -> str:
     moment, what = sign
     if ended is None:
-        return f"{label} may hold more: its last sign of life was {iso(moment)} ({what})"
-    end = f"the log of {survivor} was last written {iso(ended)}"
+        return f"{label} may have had more writes: it was last seen {iso(moment)} ({what})"
+    end = f"{survivor}'s WAL was last written {iso(ended)}"
     gap = moment - ended
     if gap <= 0:
         return (
-            f"{label} seems to have ended before {survivor} did: its last sign of life was {iso(moment)} ({what}), "
-            f"{end}; it is unlikely to hold more than the writes of that moment"
+            f"{label} seems to have stopped before {survivor}: it was last seen {iso(moment)} ({what}), and "
+            f"{end}. Only writes in flight at that moment are likely to be at risk"
         )
-    count = "" if rate is None else f" / {gap * rate:,.0f} writes"
-    return f"{label} may hold up to {gap:,.0f} s{count} more: its last sign of life was {iso(moment)} ({what}), {end}"
+    count = "" if rate is None else f" (about {gap * rate:,.0f} writes)"
+    return (
+        f"{label} ran for up to {gap:,.0f} s{count} longer than {survivor}: it was last seen {iso(moment)} "
+        f"({what}), and {end}"
+    )
 
 
 def last_entry(node: NodeFacts) -> float | None:
@@ -132,9 +132,9 @@ def last_seen(survey: Survey, node: NodeFacts) -> tuple[float, str] | None:
         if container.running and wiped:
             return None  # it is crash-looping on a wiped disk, so its timestamps say nothing about the old member
         if container.running:
-            found.append((seconds(survey.taken_at) or 0.0, f"its {noun_for(survey, node)} runs"))
+            found.append((seconds(survey.taken_at) or 0.0, f"its {noun_for(survey, node)} is running"))
         elif (ended := seconds(container.finished_at)) is not None:
-            found.append((ended - offset, f"its {noun_for(survey, node)} ended"))
+            found.append((ended - offset, f"its {noun_for(survey, node)} exited"))
     found += [(sign.mtime - offset, f"its file {sign.name} was written") for sign in node.signs]
     return max(found, default=None)
 

@@ -179,7 +179,7 @@ def test_a_refusal_amid_another_run_is_no_word_on_the_cluster(beats: tuple[str, 
     survey = surveys.survey(replace(surveys.node(1), hold=other))
     means = SimpleNamespace(transport=transport, sleep=lambda _: None, events=SimpleNamespace(note=lambda _: None))
     with pytest.raises(said), session.unless_held(means, survey):
-        raise Refused("no member's log could be read")
+        raise Refused("no member's WAL is readable")
     assert {asked.name for asked in transport.asked} == {"data-listing"}, "nothing is changed"
 
 

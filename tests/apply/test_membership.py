@@ -395,7 +395,7 @@ def test_whoever_keeps_a_new_member_out_is_named(bench: Bench, away: list[Listed
     bench.cluster.busy = 10**6
     with pytest.raises(CommandFailed, match="unhealthy cluster") as caught:
         bench.applier.do(ADD)
-    assert ("n9 is on no host that answers" in (caught.value.hint or "")) is bool(away)
+    assert ("n9 is unreachable" in (caught.value.hint or "")) is bool(away)
     assert ("`fleetrecover recover --dead n9`" in (caught.value.hint or "")) is bool(away)
 
 

@@ -315,4 +315,4 @@ def test_what_stops_the_next_version_of_etcd() -> None:
     [upgrade] = [each for each in made.checked if each.check.name == "upgrade"]
     [found] = upgrade.findings
     assert (found.code, found.severity) == ("flags-go", Severity.INFO)
-    assert "etcd 3.7 does not know --experimental-initial-corrupt-check, with which n3 starts it" in found.message
+    assert "etcd 3.7 rejects --experimental-initial-corrupt-check, which n3 uses" in found.message

@@ -61,7 +61,7 @@ def test_check_agrees_with_diagnose(run: Any, second: Any) -> None:
 def test_the_answer_stands_last_and_the_story_on_stderr(run: Any) -> None:
     _, out, err = run("check", second=AWAY)
     assert out.splitlines()[-1].endswith("checks failed.")
-    assert "FAIL login, sudo and rights" in out
+    assert "FAIL login, sudo and permissions" in out
     assert "→ start sshd there" in out
     assert "querying 2 nodes" in err
 

@@ -75,14 +75,14 @@ def test_no_file_is_copied_from_a_host_whose_etcd_does_not_name_it() -> None:
     lacking = node(1, certificates=(read(pem(), key="missing"),))
     other = node(2, certificates=(replace(read(pem()), key="/ssl/other-key.pem"),))
     [found] = file_findings(survey(lacking, other), lacking)
-    assert found.advice.startswith("put the matching file back from a backup")
+    assert found.advice.startswith("restore the matching file from a backup")
 
 
 def test_a_clock_that_is_behind_is_to_be_set_and_nothing_renewed() -> None:
     behind = node(1, certificates=(read(pem(NOW - SECOND), at=NOW - DAY),), clock_offset=-DAY.total_seconds())
     [found] = validity_findings(survey(behind), behind)
     assert found.message.endswith("is not valid before 2026-01-02T11:59:59Z")
-    assert found.advice.startswith("it is 2026-01-01") and "etcd1's clock: set that" in found.advice
+    assert found.advice.startswith("etcd1's clock shows 2026-01-01") and ": correct it" in found.advice
 
 
 def test_one_that_has_become_valid_since_it_was_read_is_accepted() -> None:

@@ -43,9 +43,9 @@ def test_only_a_host_that_is_silent_can_be_dead(kind: str, lives: bool) -> None:
     assert [n.name for n in dead_but_responding(seen, wish)] == (["etcd2"] if lives else [])
     assert dead_but_responding(seen, RecoverOptions()) == ()
     if lives:
-        with pytest.raises(Refused, match="does not let us in: it said so") as refused:
+        with pytest.raises(Refused, match="the login failed: it said so") as refused:
             refuse_living_dead(seen, wish)
-        assert "can be read once we are let in" in (refused.value.hint or "")
+        assert "fix the login to" in (refused.value.hint or "")
     else:
         refuse_living_dead(seen, wish)
 
@@ -54,10 +54,10 @@ def test_only_a_host_that_is_silent_can_be_dead(kind: str, lives: bool) -> None:
     ("mine", "told"),
     [
         ([(1, 3), (2, 9)], "1 entry ahead of etcd2"),
-        ([(1, 3), (2, 8)], "etcd1 answers SSH;"),
-        ([(1, 3), (2, 2)], "etcd1 answers SSH;"),
-        ([(1, 30)], "etcd1 answers SSH;"),  # longer, and of an older term
-        ([(1, 3), (3, 2)], "ends in term 3, that of etcd2 in term 2"),
+        ([(1, 3), (2, 8)], "etcd1 responds to SSH;"),
+        ([(1, 3), (2, 2)], "etcd1 responds to SSH;"),
+        ([(1, 30)], "etcd1 responds to SSH;"),  # longer, and of an older term
+        ([(1, 3), (3, 2)], "ends in term 3, etcd2's in term 2"),
     ],
 )
 def test_what_a_living_dead_has_beyond_the_others_is_said(mine: list[tuple[int, int]], told: str) -> None:
@@ -66,12 +66,12 @@ def test_what_a_living_dead_has_beyond_the_others_is_said(mine: list[tuple[int, 
         refuse_living_dead(seen, RecoverOptions(frozenset({"etcd1"})))
     assert told in refused.value.message
     assert refused.value.hint is not None and refused.value.hint.startswith("leave --dead etcd1 out")
-    assert "stopped like the others, and its log counts" in refused.value.hint
+    assert "stopped like the others, and its WAL counts" in refused.value.hint
 
 
 def test_one_whose_log_is_the_only_one_or_whose_etcd_is_well_is_told_of_so() -> None:
     only = survey(node(1, log(1, [(1, 3)])), node(2))
-    with pytest.raises(Refused, match="the only one that could be read"):
+    with pytest.raises(Refused, match="the only readable WAL"):
         refuse_living_dead(only, RecoverOptions(frozenset({"etcd1"})))
     well = survey(node(1, status=status(1, healthy=True), members=members(1, 2)), node(2))
     with pytest.raises(Refused, match="its etcd is healthy"):
@@ -103,7 +103,7 @@ def test_a_member_whose_disk_has_come_back_is_dead_no_more() -> None:
     wish = RecoverOptions(frozenset({"etcd3"}))
     assert resolved(survey(closed, node(2)), wish).dead == {"3"}
     assert resolved(survey(closed, back), wish).dead == {"etcd2"}
-    with pytest.raises(Refused, match="etcd2 answers SSH") as refused:
+    with pytest.raises(Refused, match="etcd2 responds to SSH") as refused:
         refuse_living_dead(survey(closed, back), wish)
     assert (refused.value.hint or "").startswith("leave --dead etcd3 out")
 
@@ -206,7 +206,10 @@ def test_only_the_words_for_those_that_answer_are_to_be_left_out() -> None:
         refuse_living_dead(seen, RecoverOptions(frozenset({"etcd1", "etcd3"})))
     assert (refused.value.hint or "").startswith("leave --dead etcd1 out: ")
     silent = node(2, reachable=False, cli_version=None, problem=Problem("login", "no key", "give it --user"))
-    for problem, why in ((silent.problem, "(give it --user)"), (Problem("login", "no key"), "(let us in there)")):
+    for problem, why in (
+        (silent.problem, "(give it --user)"),
+        (Problem("login", "no key"), "(check the SSH user and key)"),
+    ):
         with pytest.raises(Refused) as refused:
             refuse_living_dead(survey(node(1), replace(silent, problem=problem)), RecoverOptions(frozenset({"etcd2"})))
         assert why in (refused.value.hint or "")
@@ -222,7 +225,7 @@ def test_a_disk_that_cannot_be_read_may_be_that_of_who_is_missing() -> None:
     for there, told in (
         (
             damaged,
-            "what lies on etcd2 cannot be read, and may be the data of etcd9: if it is, or if its disk was overwritten",
+            "the data on etcd2 is unreadable and may belong to etcd9. If it does, or if that member's disk was overwritten",
         ),
         (second, "no host has the data of etcd9: find its disk; or, if it was overwritten"),
     ):
@@ -266,7 +269,7 @@ def test_wishes_that_cannot_be_meant(wish: RecoverOptions, said: str) -> None:
 
 def test_a_log_as_long_as_the_best_other_is_ahead_by_its_term() -> None:
     seen = survey(node(1, log(1, [(2, 20)])), node(2, log(2, [(2, 19), (3, 1)])))
-    with pytest.raises(Refused, match="its log ends in term 3, that of etcd1 in term 2"):
+    with pytest.raises(Refused, match="its WAL ends in term 3, etcd1's in term 2"):
         refuse_living_dead(seen, RecoverOptions(frozenset({"etcd2"})))
 
 

@@ -30,23 +30,23 @@ def host(number: int, found: Log | None, *, healthy: bool = False) -> NodeFacts:
 @pytest.mark.parametrize(
     ("one", "other", "keeps"),
     [
-        (host(1, EQUAL), host(2, EQUAL), ("etcd1", "is where its peer URL leads")),
-        (host(1, EQUAL), host(2, EQUAL, healthy=True), ("etcd2", "serves")),
+        (host(1, EQUAL), host(2, EQUAL), ("etcd1", "is at the member's peer URL")),
+        (host(1, EQUAL), host(2, EQUAL, healthy=True), ("etcd2", "is healthy")),
         (host(1, EQUAL, healthy=True), host(2, EQUAL, healthy=True), (None, "")),
-        (host(1, EQUAL), host(2, AHEAD), ("etcd2", "has as much as the other, or more")),
+        (host(1, EQUAL), host(2, AHEAD), ("etcd2", "has at least as much data as the other")),
         (host(1, EQUAL, healthy=True), host(2, AHEAD), (None, "")),
-        (host(2, EQUAL), host(3, EQUAL), ("etcd2", "has as much as the other, or more")),
-        (host(2, EQUAL), host(3, AHEAD), ("etcd3", "has as much as the other, or more")),
+        (host(2, EQUAL), host(3, EQUAL), ("etcd2", "has at least as much data as the other")),
+        (host(2, EQUAL), host(3, AHEAD), ("etcd3", "has at least as much data as the other")),
         (host(2, None), host(3, EQUAL), (None, "")),
         (host(2, EQUAL), host(3, None), (None, "")),
-        (host(1, EMPTY), host(2, EQUAL), ("etcd2", "has as much as the other, or more")),
+        (host(1, EMPTY), host(2, EQUAL), ("etcd2", "has at least as much data as the other")),
     ],
 )
 def test_who_is_the_member(one: NodeFacts, other: NodeFacts, keeps: tuple[str | None, str]) -> None:
     """Never the one that has less: its disk may have been emptied, and begun anew."""
     for pair in ((one, other), (other, one)):
         found, why = histories._member_of(*pair)
-        if keeps[1] == "has as much as the other, or more" and one.log is other.log:
+        if keeps[1] == "has at least as much data as the other" and one.log is other.log:
             assert found is pair[0]
         else:
             assert (found and found.name, why) == keeps
@@ -72,13 +72,13 @@ def test_who_has_what_the_other_lacks(one: Log | None, other: Log | None, ahead:
 def test_where_the_one_that_serves_has_less_both_ways_are_shown() -> None:
     there = survey(host(1, EQUAL, healthy=True), host(2, AHEAD), host(3, None))
     [found] = histories.same_machine(there)
-    assert found.advice.count("to go on from") == 2
+    assert found.advice.count("to recover from") == 2
 
 
 def test_two_that_were_begun_anew_are_both_ways_too() -> None:
     other = log(1, [(8, 5)], writes=0)
     [found] = histories.same_machine(survey(host(1, EMPTY), host(2, other)))
-    assert found.advice.count("to go on from") == 2
+    assert found.advice.count("to recover from") == 2
 
 
 def test_only_who_is_of_their_cluster_is_counted_beside_them() -> None:
@@ -104,7 +104,7 @@ def test_data_that_a_run_has_moved_away_is_in_nobodys_way() -> None:
 def test_a_peer_url_that_a_clone_claims_too_is_no_reason() -> None:
     clone = replace(host(2, EQUAL), containers=(make_container(1, 3),))
     [found] = histories.same_machine(survey(host(1, EQUAL), clone))
-    assert "etcd1 has as much as the other, or more" in found.advice
+    assert "etcd1 has at least as much data as the other" in found.advice
 
 
 def test_another_history_is_not_moved_away_as_a_further_copy() -> None:

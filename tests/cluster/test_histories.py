@@ -138,7 +138,7 @@ def test_a_run_that_has_moved_anything_is_taken_back_first(part: str) -> None:
         sides = (History((node(1, written(1, 9)),)), History((chief,)))
         return two_histories(survey(*sides[0].nodes, chief), sides).advice
 
-    assert f"to go on from etcd1: `fleetrecover undo {RUN}`" in advice("reset", **{part: True})
+    assert f"to recover from etcd1: `fleetrecover undo {RUN}`" in advice("reset", **{part: True})
     assert "undo" not in advice("reset"), "nothing was moved yet"
     assert "undo" not in advice("repair", **{part: True}), "its data lies in place"
     assert "undo" not in advice("repair", in_place=False)
@@ -157,7 +157,7 @@ def test_a_run_is_not_taken_back_while_its_survivor_is_silent() -> None:
     sides = (History((one,)), History((other,)))
     wait, gone = two_histories(survey(one, other, away), sides).advice.split("; or, if it is gone for good: ")
     assert "bring etcd3 back" in wait and "undo" not in wait
-    assert gone.startswith(f"`fleetrecover undo {RUN} --accept-loss unknown`") and "what etcd3 had" in gone
+    assert gone.startswith(f"`fleetrecover undo {RUN} --accept-loss unknown`") and "only etcd3 had" in gone
     assert f"undo {RUN}" in two_histories(survey(one, other, node(3)), sides).advice
 
 
@@ -213,8 +213,8 @@ def test_a_side_without_a_readable_log_is_gone_on_from_by_its_database() -> None
     damaged = node(3, None, db=database(14, applied=16), containers=DOWN)
     found = diagnose(survey(serves(1), serves(2), damaged), RecoverOptions()).cause
     assert found is not None
-    assert "etcd3: revision at least 14, and no log that can be read" in found.message
-    wanted = "to go on from etcd3 (ahead): `fleetrecover snapshot restore --replace-living etcd3:/var/lib/etcd/member/snap/db`"
+    assert "etcd3: revision at least 14, no readable WAL" in found.message
+    wanted = "to recover from etcd3 (ahead): `fleetrecover snapshot restore --replace-living etcd3:/var/lib/etcd/member/snap/db`"
     assert wanted in found.advice
 
 
@@ -302,8 +302,8 @@ def test_what_is_given_up_for_the_cluster_that_serves() -> None:
 def test_a_node_that_is_of_neither_cluster_is_taken_out() -> None:
     seen = survey(serves(1), node(3, log(3, [(1, 30)], cluster=8), containers=DOWN))
     found = two_clusters(seen, [History((each,)) for each in seen.nodes])
-    assert "to go on from etcd1: `fleetrecover recover --survivor etcd1`" in found.advice
-    assert found.advice.endswith("; a node that belongs to neither is taken out of the inventory")
+    assert "to recover from etcd1: `fleetrecover recover --survivor etcd1`" in found.advice
+    assert found.advice.endswith("; remove any node that belongs to neither from the inventory")
 
 
 def test_who_has_no_container_to_go_on_with_is_given_one_first() -> None:
@@ -319,10 +319,8 @@ def test_of_a_side_some_may_tell_less() -> None:
     """What one tells counts for it; it is only called empty, or exact, where all are."""
     blank, full = node(1, log(1, [(1, 3)], writes=0), db=database(1, applied=3)), node(2, written(2, 4))
     assert not History((blank, full)).empty and not History((blank, full)).exact
-    assert History((node(3), full)).told().startswith("etcd3, etcd2: revision not known, last index 7")
-    assert (
-        History((node(3), serves(1))).serves and "no log that can be read" not in History((node(3), serves(1))).told()
-    )
+    assert History((node(3), full)).told().startswith("etcd3, etcd2: revision unknown, last index 7")
+    assert History((node(3), serves(1))).serves and "no readable WAL" not in History((node(3), serves(1))).told()
     poor, rich = node(1, db=database(5)), node(2, db=database(9))
     assert History((poor, rich)).richest is History((rich, poor)).richest is rich
 
@@ -407,9 +405,11 @@ def test_who_was_away_at_a_reset_is_held_against_what_that_went_on_from() -> Non
 
 def test_it_is_said_who_serves_and_where_the_better_data_lies() -> None:
     better, aside = node(3, written(3, 40)), moved(node(4, written(4, 40)), kept("", "repair"))
-    assert beyond_finding(survey(serves(1), better), [better]).message.startswith("etcd1 serves, but etcd3's data has")
+    assert beyond_finding(survey(serves(1), better), [better]).message.startswith(
+        "the cluster on etcd1 is available, but lacks committed writes that are in etcd3's data"
+    )
     told = beyond_finding(survey(serves(1), serves(2), better, aside), [better, aside]).message
-    assert told.startswith("etcd1, etcd2 serve, but ") and "which a run keeps" in told
+    assert told.startswith("the cluster on etcd1, etcd2 is available, but ") and "a run's backup of" in told
 
 
 @pytest.mark.parametrize(("survivor", "behind"), [(None, False), ("etcd3", False), ("etcd1", True)])
@@ -418,7 +418,7 @@ def test_only_a_survivor_that_is_behind_is_to_be_left_out(survivor: str | None, 
     assert ("leave --survivor out" in beyond_finding(survey(serves(1), better), [better], survivor).advice) is behind
 
 
-@pytest.mark.parametrize(("made", "told"), [(9, "; none is ahead of the other"), (7, "; ahead: etcd3")])
+@pytest.mark.parametrize(("made", "told"), [(9, "; no side is ahead"), (7, "; ahead: etcd3")])
 def test_clusters_are_compared_unless_a_restore_has_made_one_of_them(made: int, told: str) -> None:
     note = Restored(5, 6, (1, 2, 3), 0, made, (1, 2, 3))
     keep = RunDir(
@@ -431,13 +431,13 @@ def test_clusters_are_compared_unless_a_restore_has_made_one_of_them(made: int, 
 def test_the_one_way_to_keep_the_cluster_that_serves_names_a_healthy_member() -> None:
     seen = survey(node(1, written(1, 4), containers=DOWN), serves(2), node(3, log(3, [(1, 30)], cluster=8)))
     told = two_clusters(seen, [History(seen.nodes[:2]), History(seen.nodes[2:])]).advice
-    assert "to go on from etcd1, etcd2: `fleetrecover recover --survivor etcd2`" in told
-    assert told.count("to go on from etcd1, etcd2") == 1
+    assert "to recover from etcd1, etcd2: `fleetrecover recover --survivor etcd2`" in told
+    assert told.count("to recover from etcd1, etcd2") == 1
 
 
 def test_a_repair_goes_on_from_nobodys_data_who_would_have_to_come_back() -> None:
     one, away = moved(node(1, written(1, 9)), kept("etcd3", "repair")), node(3, containers=(), reachable=False)
-    assert way_from(one, node(2, written(2, 9, term=3)), beside=(away,)).startswith("decide which stays")
+    assert way_from(one, node(2, written(2, 9, term=3)), beside=(away,)).startswith("choose one side")
 
 
 @pytest.mark.parametrize(
@@ -453,7 +453,7 @@ def test_a_repair_goes_on_from_nobodys_data_who_would_have_to_come_back() -> Non
     ids=["not marked as finished, data aside", "finished", "not marked as finished, the reset copy in place"],
 )
 def test_a_run_that_is_over_is_not_undone_and_the_data_is_given_up_where_it_lies(there: NodeFacts, typed: str) -> None:
-    told = way_from(node(2, written(2, 20, term=3)), there).partition("; to go on from etcd1")[0]
+    told = way_from(node(2, written(2, 20, term=3)), there).partition("; to recover from etcd1")[0]
     assert typed in told and "undo" not in told
 
 
@@ -478,7 +478,7 @@ def test_an_open_reset_is_undone_whatever_a_host_before_its_survivor_keeps(older
     first = moved(node(1, written(1, 9)), replace(older, run="r0"))
     chief, other = moved(node(2, written(2, 9)), kept("etcd2")), node(3, written(3, 20, term=3))
     told = way_out(survey(first, chief, other), [History((first, chief)), History((other,))])
-    assert f"to go on from etcd3 (ahead): `fleetrecover undo {RUN}`" in told
+    assert f"to recover from etcd3 (ahead): `fleetrecover undo {RUN}`" in told
 
 
 @pytest.mark.parametrize(

@@ -89,7 +89,7 @@ def test_what_an_undo_took_out_is_counted_from_its_own_reset_whatever_came_of_th
     assert count(beyond(TAKEN_OUT, by=serves(found=log(1, [(4, 30), (6, 99)])))) == (5, 10)
     late = replace(TAKEN_OUT, term=3 * NEW)
     assert count(beyond(late)) == (5, 10)
-    assert "begun anew" in beyond(late, mine=kept(FIRST, replace(AT, ended=0))).unknown[0], (
+    assert "bootstrapped again" in beyond(late, mine=kept(FIRST, replace(AT, ended=0))).unknown[0], (
         "its term is all that is known"
     )
     assert count(beyond(replace(TAKEN_OUT, revision=55, commit=60, written=60), kept(FIRST), run=SECOND)) == (5, 0)
@@ -132,23 +132,47 @@ def test_where_nothing_serves_all_of_it_is_ahead() -> None:
 @pytest.mark.parametrize(
     ("found", "others", "by", "why"),
     [
-        pytest.param(KeptData("/k/original"), (), None, "nobody has looked", id="nobody has looked"),
+        pytest.param(KeptData("/k/original"), (), None, "it was not probed", id="it was not probed"),
         pytest.param(KeptData("/k/original", problem="page 3"), (), None, "page 3", id="unreadable"),
         pytest.param(
-            data(cluster_id=8, voters=frozenset({7})), (), None, "it is of another cluster", id="another cluster"
+            data(cluster_id=8, voters=frozenset({7})),
+            (),
+            None,
+            "it belongs to a different cluster",
+            id="another cluster",
         ),
-        pytest.param(data(differs=20), (), None, "another write at its revision 20", id="another write"),
-        pytest.param(data(term=5), (), None, "went on from another member, without which", id="a later term"),
+        pytest.param(data(differs=20), (), None, "a different write at revision 20", id="another write"),
         pytest.param(
-            data(), (kept(SECOND, None),), None, f"from what run {SECOND} went on is not", id="a later run's record"
+            data(term=5),
+            (),
+            None,
+            "recovered from another member, and this data had advanced without",
+            id="a later term",
         ),
         pytest.param(
-            data(), (), serves(found=log(1, [(4, 29), (5, 99)])), "something else where its last", id="overwritten"
+            data(),
+            (kept(SECOND, None),),
+            None,
+            f"that run {SECOND} recovered from is no longer",
+            id="a later run's record",
         ),
         pytest.param(
-            data(), (), serves(NEW - 1), f"begun anew since run {FIRST}", id="the term of what serves is lower"
+            data(), (), serves(found=log(1, [(4, 29), (5, 99)])), "different data at this copy's last", id="overwritten"
         ),
-        pytest.param(data(), (), serves(revision=19), f"begun anew since run {FIRST}", id="its revision is"),
+        pytest.param(
+            data(),
+            (),
+            serves(NEW - 1),
+            f"bootstrapped again under the same IDs after run {FIRST}",
+            id="the term of what serves is lower",
+        ),
+        pytest.param(
+            data(),
+            (),
+            serves(revision=19),
+            f"bootstrapped again under the same IDs after run {FIRST}",
+            id="its revision is",
+        ),
     ],
 )
 def test_what_cannot_be_told_is_said(
@@ -164,10 +188,10 @@ def test_an_earlier_runs_record_does_not_matter() -> None:
 
 def test_of_a_run_whose_own_record_is_gone_only_what_has_followed_can_be_told() -> None:
     lost = kept(FIRST, None)
-    assert "is not known any more" in beyond(data(), mine=lost).unknown[0]
+    assert "is no longer known" in beyond(data(), mine=lost).unknown[0]
     assert count(beyond(data("discarded-1", term=NEW), mine=lost)) == (0, 0)
     open_still = replace(lost, finished=False)
-    assert "is not known any more" in beyond(data("withdrawn"), mine=open_still).unknown[0]
+    assert "is no longer known" in beyond(data("withdrawn"), mine=open_still).unknown[0]
     assert count(beyond(data("withdrawn", term=NEW), mine=kept(FIRST, None, kind="repair"))) == (0, 0), (
         "it reset nothing"
     )
@@ -189,7 +213,7 @@ def test_what_serves_has_overwritten_nothing(entries: list[tuple[int, int]], fou
 
 def test_data_of_a_later_term_than_what_serves_is_of_a_cluster_that_was_begun_anew() -> None:
     ahead = data("discarded-1", term=3 * NEW)
-    assert "begun anew" in beyond(ahead).unknown[0]
+    assert "bootstrapped again" in beyond(ahead).unknown[0]
     lags = replace(serves(), host=replace(serves().host, name="n4"))
     late = survey(serves(3 * NEW), lags, node(2, keeps=(replace(kept(FIRST), kept=(ahead,)),)))
     assert count(ahead_of_serving(late, FIRST)) == (0, 0)
@@ -230,14 +254,12 @@ def holds(number: int, *keeps: RunDir, **more: Any) -> NodeFacts:
 
 def test_the_youngest_run_that_keeps_data_is_named_first() -> None:
     seen = survey(holds(1, kept(FIRST), kept(SECOND)), holds(2, kept(SECOND)))
-    assert left_by_runs(seen).startswith(
-        f"`fleetrecover undo {SECOND}` puts the data back that it keeps of etcd1, etcd2;"
-    )
+    assert left_by_runs(seen).startswith(f"`fleetrecover undo {SECOND}` restores the backup of etcd1, etcd2;")
 
 
 def test_what_came_after_it_on_the_same_hosts_is_undone_before() -> None:
     older = {FIRST}
-    told = f"`fleetrecover undo {FIRST}` puts the data back that it keeps of etcd1;"
+    told = f"`fleetrecover undo {FIRST}` restores the backup of etcd1;"
     seen = survey(holds(1, kept(FIRST), kept(SECOND)), holds(2, kept(SECOND)))
     assert left_by_runs(seen, older).startswith(f"`fleetrecover undo {SECOND}`, then {told}")
     third = survey(holds(1, kept(FIRST), kept(SECOND), kept("r20260103T000000Z-cccc")))
@@ -265,9 +287,13 @@ def test_where_nothing_is_left_nothing_is_said(there: NodeFacts) -> None:
 
 def test_data_that_had_been_put_in_place_is_restored_the_newest_first() -> None:
     part = replace(kept(FIRST), original=False, work=True)
-    assert "lies in work on etcd1: `fleetrecover snapshot restore etcd1:/k/" in left_by_runs(survey(holds(1, part)))
+    assert "is stored in work on etcd1: `fleetrecover snapshot restore etcd1:/k/" in left_by_runs(
+        survey(holds(1, part))
+    )
     out = replace(part, withdrawn=("withdrawn", "withdrawn-2"))
-    assert "lies in withdrawn-2 on etcd1" in left_by_runs(survey(holds(1, replace(part, work=False)), holds(1, out)))
+    assert "is stored in withdrawn-2 on etcd1" in left_by_runs(
+        survey(holds(1, replace(part, work=False)), holds(1, out))
+    )
 
 
 # --- whether what lies in place is the evidence ---

@@ -29,4 +29,4 @@ def test_only_who_is_known_to_be_no_member_tells_of_another_quorum(voters: tuple
 def test_why_no_read_came_back_is_told_by_the_first_who_says_it() -> None:
     denied = replace(status(2, leader=1), problem="permission denied")
     found = led_finding(survey(node(1, status=status(1, leader=1)), node(2, status=denied)), ())
-    assert found is not None and found.message.endswith("no linearizable read came back: permission denied")
+    assert found is not None and found.message.endswith("no linearizable read succeeded: permission denied")

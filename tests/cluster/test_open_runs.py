@@ -69,9 +69,9 @@ def test_an_open_run_is_told_with_what_finishes_it(kind: str, again: str) -> Non
     run = find_open_run(survey(node(1, keeps=(keep("r1", kind),))))
     assert run is not None
     told = run_finding(run)
-    assert told.message == "run r1 (survivor etcd1, begun 2026-01-01 10:00:00 UTC) has not been finished"
-    assert told.advice == f"{again} finishes it; `fleetrecover undo r1` takes it back"
-    assert run_finding(run, able=False).advice == "`fleetrecover undo r1` takes it back"
+    assert told.message == "run r1 (survivor etcd1, started 2026-01-01 10:00:00 UTC) is unfinished"
+    assert told.advice == f"{again} finishes it; `fleetrecover undo r1` rolls it back"
+    assert run_finding(run, able=False).advice == "`fleetrecover undo r1` rolls it back"
 
 
 def test_a_run_is_outgrown_where_it_is_so_everywhere() -> None:
@@ -79,7 +79,7 @@ def test_a_run_is_outgrown_where_it_is_so_everywhere() -> None:
     nodes = [node(1, keeps=(replace(over, pin=None), keep("r2"))), node(2, keeps=(over,))]
     [told] = stale_findings(survey(*nodes))
     assert (told.code, told.node) == ("outgrown-run", "etcd1")
-    assert told.message.startswith("run r1 had reset etcd1 and added voters since")
+    assert told.message.startswith("quorum is lost again: run r1 reset etcd1 and added voters")
     assert stale_findings(survey(*nodes, node(3, keeps=(keep("r1"),)))) == []
 
 

@@ -109,7 +109,7 @@ def test_an_exchange_that_was_interrupted_is_finished() -> None:
         finding for finding in diagnose(fleet.survey(), RecoverOptions()).findings if finding.code == "wrong-host"
     ]
     assert (
-        finding.message == "n1: its peer URL https://10.0.0.1:02380 is one that an exchange of URLs was interrupted at"
+        finding.message == "n1: an interrupted swap of peer URLs left it with the temporary URL https://10.0.0.1:02380"
     )
     _, rest = planned(fleet, RecoverOptions())
     assert rest is not None
@@ -187,7 +187,7 @@ def test_who_names_no_peer_url_in_its_command_is_given_one_by_hand() -> None:
     node.container = replace(node.container, config=None)
     advice = {f.node: f.advice for f in diagnose(fleet.survey(), RecoverOptions()).findings if f.code == "wrong-host"}
     assert "member update 2 --peer-urls=" in advice["n1"]
-    assert advice["n2"] == "`fleetrecover recover` gives it the peer URL of its host"
+    assert advice["n2"] == "`fleetrecover recover` updates the peer URL to this host"
 
 
 def test_an_address_that_nobody_has_is_another_one_of_its_host_while_it_serves_beside_others() -> None:

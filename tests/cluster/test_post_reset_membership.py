@@ -208,9 +208,9 @@ AWAY = replace(node(1), reachable=False, cli_version=None)
 @pytest.mark.parametrize(
     ("seen", "dead", "method", "told"),
     [
-        (survey(gone(undone=True), node(2)), DEAD, RESEED, "ends its undo on the others; then"),
-        (survey(gone(undone=True), ready(2)), DEAD, RESEED, "its data lies ready beside that of etcd2: `ssh"),
-        (survey(node(1), node(2)), DEAD, RESEED, "`fleetrecover undo .* --accept-loss unknown` goes back"),
+        (survey(gone(undone=True), node(2)), DEAD, RESEED, "finishes the undo on the other hosts; then"),
+        (survey(gone(undone=True), ready(2)), DEAD, RESEED, "its data is already staged on etcd2. Install it: `ssh"),
+        (survey(node(1), node(2)), DEAD, RESEED, "`fleetrecover undo .* --accept-loss unknown` restores the data"),
         (
             survey(AWAY, node(2)),
             frozenset(),
@@ -229,15 +229,15 @@ AWAY = replace(node(1), reachable=False, cli_version=None)
             RESEED,
             "bring etcd1 back, or `fleetrecover undo .*` and start again with another survivor",
         ),
-        (survey(AWAY, ready(2)), frozenset(), RESEED, r"say so: `.* --dead etcd1` .*, which etcd2 has, too"),
-        (survey(AWAY, ready(2), ready(3)), frozenset(), RESEED, r"which etcd2, etcd3 have, too"),
+        (survey(AWAY, ready(2)), frozenset(), RESEED, r"powered off, `.* --dead etcd1` .* of its data on etcd2$"),
+        (survey(AWAY, ready(2), ready(3)), frozenset(), RESEED, r"of its data on etcd2, etcd3$"),
         (
             survey(AWAY, adopted(2), ready(3)),
             DEAD,
             RESEED,
-            r"beside that of etcd2, etcd3: `ssh 10\.0\.0\.3 [^`]*`; then",
+            r"staged on etcd2, etcd3\. Install it: `ssh 10\.0\.0\.3 [^`]*`; then",
         ),
-        (survey(node(1), ready(2)), frozenset(), RESEED, "its data lies ready beside that of etcd2"),
+        (survey(node(1), ready(2)), frozenset(), RESEED, "its data is already staged on etcd2"),
     ],
     ids=[
         *("undone there", "undone there alone", "replaced", "away", "away in a reset", "there", "away, and given"),
@@ -255,13 +255,16 @@ def test_a_survivor_whose_disk_came_back_after_the_run_began_is_not_its_own_heir
 
 def test_a_survivor_that_has_lost_what_an_undo_put_back_is_not_waited_for() -> None:
     seen = survey(node(1, keeps=(keep(undone=True),)), ready())
-    assert without_survivor(seen, frozenset(), RESEEDS).startswith("its data lies ready beside that of etcd3")
+    assert without_survivor(seen, frozenset(), RESEEDS).startswith("its data is already staged on etcd3")
 
 
 @pytest.mark.parametrize(("name", "called", "word"), [("etcd2", "member 9", "9"), ("old", "old", "old")])
 @pytest.mark.parametrize(
     ("method", "so"),
-    [(RESET, "etcd1 was reset and {} added as a voter since"), (RESEED, "{} has the data of etcd1, and votes")],
+    [
+        (RESET, "without {}, added as a voter after etcd1 was reset"),
+        (RESEED, "without {}, reseeded from etcd1 as a voter"),
+    ],
 )
 def test_a_new_host_is_not_taken_for_the_lost_voter_whose_name_it_has(
     name: str, called: str, word: str, method: str, so: str
@@ -270,5 +273,5 @@ def test_a_new_host_is_not_taken_for_the_lost_voter_whose_name_it_has(
     first = replace(chief(method=method), log=named(log(1, [(2, 9)], voters=(1, 9)), name, 9))
     found = diagnose(survey(first, node(2, containers=(make_container(2, 2),))), RecoverOptions()).cause
     assert found is not None and found.node is None
-    assert found.message == f"{so.format(called)}: without {called} there is no quorum"
-    assert found.advice.endswith(f"`fleetrecover recover --dead {word}`; what was written since the {method} is kept")
+    assert found.message == f"there is no quorum {so.format(called)}"
+    assert found.advice.endswith(f"`fleetrecover recover --dead {word}`; writes since the {method} are preserved")

@@ -62,9 +62,7 @@ def test_of_two_restores_the_older_ones_data_is_followed_back() -> None:
     seen = serving(SECOND, 2100, first, second)
     assert ahead_of_serving(seen, "r1").revisions == 7
     assert ahead_of_serving(seen, "r2").revisions == 4
-    assert ahead_of_serving(serving(SECOND, 2100, first), "r1").unknown, (
-        "who has made what serves is not known any more"
-    )
+    assert ahead_of_serving(serving(SECOND, 2100, first), "r1").unknown, "who has made what serves is no longer known"
 
 
 def test_the_same_snapshot_restored_again_loses_nothing() -> None:

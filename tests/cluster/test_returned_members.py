@@ -116,7 +116,7 @@ def test_a_host_of_the_cluster_before_is_given_up_by_naming_one_that_serves() ->
     seen = beside(surveys.node(3, log(3, [(2, 23)]), db=surveys.database(20, applied=23)))
     asked = diagnose(seen, RecoverOptions())
     assert asked.cause is not None and (asked.remedy, asked.cause.code) == (Remedy.BLOCKED, "two-clusters")
-    assert "to go on from etcd1, etcd2: `fleetrecover recover --survivor etcd1`" in asked.cause.advice
+    assert "to recover from etcd1, etcd2: `fleetrecover recover --survivor etcd1`" in asked.cause.advice
     named = RecoverOptions(survivor="etcd1")
     found = diagnose(seen, named)
     assert found.remedy is Remedy.REPAIR
@@ -129,7 +129,7 @@ def test_who_goes_on_from_one_of_three_clusters_leaves_both_others() -> None:
     seen = beside(third)
     asked = diagnose(survey(*seen.nodes, fourth), RecoverOptions()).cause
     assert asked is not None
-    back = asked.advice.partition("to go on from etcd3: ")[2].partition("; to go on from etcd4: ")[0]
+    back = asked.advice.partition("to recover from etcd3: ")[2].partition("; to recover from etcd4: ")[0]
     assert all(f"10.0.0.{n}" in back for n in (1, 2, 4)) and "10.0.0.3" not in back
 
 

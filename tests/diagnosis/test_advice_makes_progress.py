@@ -58,8 +58,8 @@ def test_a_member_that_is_off_is_brought_back_or_declared_dead() -> None:
     remedy, advice, following = told(serving(1, 2))
     assert remedy is Remedy.NONE, "nothing is ours to do"
     for words in (advice, following):
-        assert "bring etcd3 back; or, if it is gone for good and switched off" in words
-        assert "`fleetrecover recover --dead etcd3` has it removed" in words
+        assert "bring etcd3 back; or, if it is gone for good and powered off" in words
+        assert "`fleetrecover recover --dead etcd3` removes it" in words
         assert "mends" not in words
 
 
@@ -77,7 +77,7 @@ def test_recover_says_the_same_with_nothing_done(monkeypatch: pytest.MonkeyPatch
 def test_one_that_is_declared_dead_is_removed() -> None:
     remedy, _, following = told(degraded(3, 1, gone=1).survey(), "n3")
     assert remedy is Remedy.REPAIR
-    assert following.startswith("Next: `fleetrecover recover --dead n3` mends")
+    assert following.startswith("Next: `fleetrecover recover --dead n3` will repair")
 
 
 def test_a_member_without_a_name_is_called_one_once() -> None:
@@ -121,8 +121,8 @@ def test_what_can_be_reached_is_mended_beside_one_that_cannot() -> None:
 def test_a_host_that_is_no_member_and_off_is_waited_for() -> None:
     remedy, advice, following = told(serving(1, 2, listed=(1, 2)))
     assert remedy is Remedy.NONE
-    assert "bring etcd3 back (an empty disk is fine): then `fleetrecover recover` brings it in" in advice
-    assert "--dead" not in following and "when etcd3 is back" in following
+    assert "bring etcd3 back (an empty disk is fine), then `fleetrecover recover` adds it" in advice
+    assert "--dead" not in following and "When etcd3 is back" in following
 
 
 # --- words that can be typed ---
@@ -141,14 +141,14 @@ def test_a_member_without_host_is_told_with_what_removes_it() -> None:
     seen = serving(1, 2, 3, listed=(1, 2, 3, 0xCA))
     remedy, advice, _ = told(seen)
     assert remedy is Remedy.NONE
-    assert "`fleetrecover recover --dead etcd202` has it removed" in advice
+    assert "`fleetrecover recover --dead etcd202` removes it" in advice
     assert diagnose(seen, RecoverOptions(frozenset({"ca"}))).remedy is Remedy.REPAIR
 
 
 def test_one_without_host_may_run_where_we_cannot_look() -> None:
     remedy, advice, _ = told(serving(1, 2, listed=(1, 2, 0xCA)))
     assert remedy is Remedy.NONE
-    assert "bring etcd3 back: etcd202 may be what it holds; add its host" in advice
+    assert "bring etcd3 back: it may have the data of etcd202; add its host" in advice
 
 
 def test_a_voter_of_the_commit_alone_is_told_by_its_id() -> None:
@@ -181,7 +181,7 @@ def test_what_is_blocked_promises_nothing_by_the_way() -> None:
     forced = container("exited", name="etcd", forced=True)
     seen = survey(node(1, log(1, [(2, 20)]), containers=(forced,)), off(2), off(3))
     [flag] = [f for f in diagnose(seen, RecoverOptions()).findings if f.code == "force-flag"]
-    assert flag.advice == "`fleetrecover recover` takes it away", "else this tests nothing"
+    assert flag.advice == "`fleetrecover recover` removes the flag", "else this tests nothing"
     assert flag.severity is Severity.ERROR, "its restart policy brings it back"
     found = conclude(seen, RecoverOptions())
     assert found.diagnosis.remedy is Remedy.BLOCKED
@@ -257,20 +257,22 @@ def test_a_member_without_host_may_be_on_a_disk_that_cannot_be_read() -> None:
     found = diagnose(survey(one, two, off(3)), RecoverOptions())
     blocked(found, "unaccounted")
     assert found.cause is not None
-    assert found.cause.advice.startswith("bring etcd3 back: etcd202 may be what it holds; ")
+    assert found.cause.advice.startswith("bring etcd3 back: it may have the data of etcd202; ")
     spare, four = replace(off(3), host=replace(off(3).host, name="spare")), frozenset({1, 2, 4, 0xCA})
     known = [node(n, log(n, [(2, 20)], voters=tuple(four)), containers=DOWN) for n in (1, 2)]
     found = diagnose(survey(*known, spare, off(4)), RecoverOptions())
-    assert found.cause is not None and found.cause.advice.startswith("bring spare back: etcd202 may be what it holds; ")
+    assert found.cause is not None and found.cause.advice.startswith(
+        "bring spare back: it may have the data of etcd202; "
+    )
     closed = replace(off(4), problem=Problem("login", "etcd4: permission denied"))
     found = diagnose(survey(*known, spare, closed), RecoverOptions())
     assert found.cause is not None
-    assert "etcd4 is switched on, but does not let us in" in found.cause.advice
+    assert "etcd4 is powered on, but the login failed" in found.cause.advice
     assert "make etcd202 reachable; or, if gone for good" in found.cause.advice
     assert "--dead etcd4" not in found.cause.advice
     given_up = diagnose(survey(one, two, off(3)), RecoverOptions(frozenset({"etcd3"})))
     assert given_up.cause is not None
-    assert given_up.cause.advice.startswith("if etcd3 lives after all, bring it back: etcd202 may be what it holds; ")
+    assert given_up.cause.advice.startswith("if etcd3 still exists, bring it back: it may have the data of etcd202; ")
 
 
 def test_the_only_readable_log_is_not_advised_to_be_given_up() -> None:
@@ -284,7 +286,7 @@ def test_the_only_readable_log_is_not_advised_to_be_given_up() -> None:
 
 def test_a_removed_container_is_told_with_a_model() -> None:
     alone = combine(no_container(), diagnose(no_container(), RecoverOptions()), wish=RecoverOptions())
-    assert "create it again" in alone.next and "run-config" not in alone.next
+    assert "recreate it" in alone.next and "run-config" not in alone.next
     [bare] = no_container().nodes
     seen = survey(bare, node(2, None, containers=DOWN))
     [told_of] = [f for f in diagnose(seen, RecoverOptions()).findings if f.code == "no-container"]
@@ -295,7 +297,7 @@ def test_a_removed_container_is_told_with_a_model() -> None:
     assert "fleetrecover recover" not in told_of.advice, "nobody has a log: it would refuse"
     seen = survey(wiped, node(2, log(2, [(2, 20)]), containers=DOWN))
     [told_of] = [f for f in diagnose(seen, RecoverOptions()).findings if f.code == "no-container"]
-    assert told_of.advice.endswith("`fleetrecover recover` makes one like etcd2's")
+    assert told_of.advice.endswith("`fleetrecover recover` creates one like etcd2's")
 
 
 # --- a container that carries the force flag ---
@@ -357,7 +359,7 @@ def test_a_forced_container_beside_a_member_that_serves_is_removed_by_hand() -> 
 
     [told_of] = advice(container(), beside)
     assert told_of.endswith('`ssh 10.0.0.1 "docker update --restart=no etcd-old && docker rm etcd-old"`')
-    ours = ["`fleetrecover recover` takes it away"]
+    ours = ["`fleetrecover recover` removes the flag"]
     assert advice(container(), beside, healthy=False) == ours
     assert advice(container(forced=True)) == ours
 

@@ -51,13 +51,13 @@ def test_a_change_that_both_have_does_not_make_up_for_a_write_that_one_lacks() -
 def test_what_the_first_mute_one_said_is_told() -> None:
     mute = [node(n, log(n, [(2, 20)]), status_problem=Problem("format", f"etcd{n}: no such option")) for n in (1, 2, 3)]
     found = diagnose(survey(*mute), RecoverOptions())
-    assert found.remedy is Remedy.BLOCKED and "could not be asked: etcd1: no such option" in found.why
+    assert found.remedy is Remedy.BLOCKED and "could not be queried: etcd1: no such option" in found.why
 
 
 def test_a_member_on_no_host_is_looked_for_though_nobody_answers() -> None:
     """The network of this machine has nothing to do with it."""
     told = away_finding(survey(off(1)), ["etcd9"], ())
-    assert "look on this machine's side" not in told.advice
+    assert "check this machine first" not in told.advice
 
 
 def test_an_alarm_is_cured_where_it_is_told() -> None:

@@ -73,7 +73,7 @@ class TestLeader:
     def test_one_that_names_it_is_enough_and_the_leader_may_be_away_or_declared_dead(self) -> None:
         found = diagnose(survey(off(1), self.follower(), node(3, None)), RecoverOptions(frozenset({"etcd1"})))
         blocked(found, "slow")
-        assert "etcd2 names etcd1 as leader" in found.why
+        assert "etcd2 reports etcd1 as leader" in found.why
 
     def test_the_leader_may_be_one_that_cannot_be_asked(self) -> None:
         leader = node(1, None, status_problem=MUTE, log_problem=Problem("corrupt", "no space left on device"))
@@ -255,7 +255,7 @@ class TestSameMachine:
         for order in (nodes, (nodes[1], nodes[0], nodes[2])):
             found = diagnose(survey(*order), RecoverOptions(frozenset({"etcd3"})))
             assert found.cause is not None
-            assert 'etcd1 is where its peer URL leads: `ssh 10.0.0.2 "mv ' in found.cause.advice
+            assert "etcd1 is at the member's peer URL. Move the copy away: `ssh 10.0.0.2 \"mv " in found.cause.advice
 
     def test_the_one_where_it_belongs_does_not_stay_if_it_was_emptied(self) -> None:
         """Its disk was exchanged, and what came in its place emptied: the data is on the other host alone."""
@@ -264,7 +264,10 @@ class TestSameMachine:
         for order in (nodes, (nodes[1], nodes[0], nodes[2])):
             found = diagnose(survey(*order), RecoverOptions(frozenset({"etcd3"})))
             assert found.cause is not None
-            assert 'etcd2 has as much as the other, or more: `ssh 10.0.0.1 "mv ' in found.cause.advice
+            assert (
+                'etcd2 has at least as much data as the other. Move the copy away: `ssh 10.0.0.1 "mv '
+                in found.cause.advice
+            )
 
     def test_of_two_with_one_members_data_the_one_that_serves_stays(self) -> None:
         """A survivor with data that was moved to it, and the host where it came from has come back."""
@@ -279,7 +282,10 @@ class TestSameMachine:
             found = diagnose(survey(*order), RecoverOptions())
             blocked(found, "same-machine")
             assert found.cause is not None
-            assert 'etcd2 serves: `ssh 10.0.0.1 "docker stop -t 30 etcd && mv ' in found.cause.advice
+            assert (
+                'etcd2 is healthy. Move the copy away: `ssh 10.0.0.1 "docker stop -t 30 etcd && mv '
+                in found.cause.advice
+            )
 
     def test_two_with_one_members_data_of_two_histories_are_both_shown(self) -> None:
         """The one that serves was reset, and lacks what the other one has: nobody is told to move that away unseen."""
@@ -294,7 +300,7 @@ class TestSameMachine:
         assert found.cause is not None
         assert "both hold the data of member 1" in found.why
         assert "ahead: etcd2" in found.why
-        assert 'to go on from etcd1: `ssh 10.0.0.2 "' in found.cause.advice
+        assert 'to recover from etcd1: `ssh 10.0.0.2 "' in found.cause.advice
 
     def test_who_is_of_only_one_of_their_histories_is_decided_on_with_them(self) -> None:
         """Or else the next command would only say that there are two histories still."""
@@ -304,9 +310,9 @@ class TestSameMachine:
         found = diagnose(survey(*nodes), RecoverOptions())
         blocked(found, "same-machine")
         assert found.cause is not None
-        first, _, second = found.cause.advice.partition("; to go on from ")
+        first, _, second = found.cause.advice.partition("; to recover from ")
         line = "`for host in 10.0.0.2 10.0.0.3; do ssh $host "
-        assert first.startswith(f"decide which stays; the other is kept aside: to go on from etcd1 (ahead): {line}")
+        assert first.startswith(f"choose one side (the other is backed up): to recover from etcd1 (ahead): {line}")
         assert second.startswith("etcd2, etcd3: `ssh 10.0.0.1 ")
 
     def test_of_a_member_that_is_at_home_nowhere_the_copy_that_has_most_stays(self) -> None:
@@ -315,7 +321,10 @@ class TestSameMachine:
             nodes = (off(1), node(2, second, containers=DOWN), node(3, third, containers=DOWN))
             found = diagnose(survey(*nodes), RecoverOptions(frozenset({"etcd1"})))
             assert found.cause is not None
-            assert f"etcd{5 - leaves} has as much as the other, or more: `ssh 10.0.0.{leaves} " in found.cause.advice
+            assert (
+                f"etcd{5 - leaves} has at least as much data as the other. Move the copy away: `ssh 10.0.0.{leaves} "
+                in (found.cause.advice)
+            )
 
     def test_a_copy_that_a_run_has_moved_away_is_in_nobodys_way(self) -> None:
         leads = node(1, log(1, [(2, 20)]), status=status(1, healthy=True, leader=1), members=members(1, 2, 3))
@@ -335,7 +344,7 @@ class TestSameMachine:
         )
         found = diagnose(survey(*nodes), RecoverOptions(frozenset({"etcd1"})))
         assert found.cause is not None
-        assert "decide which of them is the member" in found.cause.advice
+        assert "decide which host is the real member" in found.cause.advice
 
     def test_a_serving_cluster_is_not_repaired_with_it(self) -> None:
         living = [
@@ -366,11 +375,11 @@ class TestAhead:
         found = diagnose(survey(unseated(), serving(2), serving(3)), RecoverOptions())
         blocked(found, "forgotten")
         assert (
-            "etcd2, etcd3 (serve): revision 1, last index 9, decided up to 9, empty: nothing was ever written"
+            "etcd2, etcd3 (available): revision 1, last index 9, committed up to 9, empty: nothing was ever written"
             in found.why
         )
-        assert "begun 2026-01-02 12:00:00 UTC" in found.why
-        assert "etcd1: revision 61, last index 85, decided up to 85, 60 writes in the log" in found.why
+        assert "created 2026-01-02 12:00:00 UTC" in found.why
+        assert "etcd1: revision 61, last index 85, committed up to 85, 60 writes in the WAL" in found.why
         assert "ahead: etcd1" in found.why
         assert found.cause is not None
         line = 'for host in 10.0.0.2 10.0.0.3; do ssh $host "docker stop -t 30 etcd"; done'
@@ -405,7 +414,7 @@ class TestAhead:
         lagging = unseated(db=database(1))
         found = diagnose(survey(lagging, serving(2), serving(3)), RecoverOptions())
         blocked(found, "forgotten")
-        assert "etcd1: revision at least 1, last index 85, decided up to 85, 60 writes in the log" in found.why
+        assert "etcd1: revision at least 1, last index 85, committed up to 85, 60 writes in the WAL" in found.why
         assert "ahead: etcd1" in found.why
         stopped = [replace(serving(n), status=None, members=None, containers=DOWN) for n in (2, 3)]
         found = diagnose(survey(lagging, *stopped), RecoverOptions())
@@ -483,9 +492,9 @@ class TestAhead:
         found = diagnose(survey(reset, better, node(3, None, containers=DOWN)), RecoverOptions())
         blocked(found, "forgotten")
         assert found.cause is not None
-        assert 'to go on from etcd2 (ahead): `ssh 10.0.0.1 "docker stop -t 30 etcd && mv ' in found.cause.advice
+        assert 'to recover from etcd2 (ahead): `ssh 10.0.0.1 "docker stop -t 30 etcd && mv ' in found.cause.advice
         assert (
-            'to go on from etcd1: `ssh 10.0.0.2 "mv /var/lib/etcd/member /var/lib/etcd/member.given-up"`'
+            'to recover from etcd1: `ssh 10.0.0.2 "mv /var/lib/etcd/member /var/lib/etcd/member.given-up"`'
             in found.cause.advice
         )
 
@@ -504,7 +513,7 @@ class TestTwoClusters:
         found = diagnose(survey(restored, serving(2), serving(3)), RecoverOptions())
         blocked(found, "two-clusters")
         assert "etcd1 of cluster 8: revision 61, last index 85" in found.why
-        assert "etcd2, etcd3 (serve) of cluster 9: revision 1, last index 9" in found.why
+        assert "etcd2, etcd3 (available) of cluster 9: revision 1, last index 9" in found.why
         assert "ahead: etcd1" in found.why
         assert found.cause is not None
         assert '`for host in 10.0.0.2 10.0.0.3; do ssh $host "docker stop -t 30 etcd"; done`' in found.cause.advice
@@ -547,14 +556,14 @@ class TestAway:
 
     def test_a_host_that_does_not_answer(self) -> None:
         message, advice = self.told(node(1, log(1, [(2, 20)]), containers=DOWN), node(2, None), off(3))
-        assert "etcd3 is neither reachable nor declared dead" in message
+        assert "etcd3 is unreachable and not declared dead" in message
         assert "no route to it" in message
         assert "--dead etcd3" in advice
 
     def test_an_engine_that_is_down(self) -> None:
         down = self.engine(2, "Cannot connect to the Docker daemon at unix:///var/run/docker.sock")
         message, advice = self.told(node(1, log(1, [(2, 20)]), containers=DOWN), down, off(3))
-        assert "etcd2: answers SSH, but `docker` does not: Cannot connect" in message
+        assert "etcd2: SSH works, but `docker` is not responding: Cannot connect" in message
         assert "start the container runtime" in advice
         assert "--dead etcd3" in advice
         assert "--dead etcd2" not in advice
@@ -586,7 +595,7 @@ class TestAway:
         ]
         message, advice = self.told(*nodes)
         assert "the name is not known" in message
-        assert "this machine's side" in advice
+        assert "check this machine first" in advice
         assert "try getent" in advice
         assert "--dead" not in advice
 
@@ -681,4 +690,4 @@ def test_who_was_away_when_a_run_reset_another_proves_nothing_of_what_came_after
     choice = diagnose(survey(off(1), *left), RecoverOptions(frozenset({"etcd1"}))).choice
     assert choice is not None
     assert (choice.proof is ProofKind.COMPLETE) is proven
-    assert any("what was written since run r1 has reset etcd1's data" in each for each in choice.may_miss) is not proven
+    assert any("writes since run r1 recovered from etcd1" in each for each in choice.may_miss) is not proven

@@ -63,8 +63,8 @@ def test_of_two_that_claim_to_be_one_member_an_empty_one_is_moved_away_too() -> 
     found = diagnose(survey(empty, off(2), full), RecoverOptions(frozenset({"etcd2"})))
     assert found.cause is not None
     assert found.cause.code == "same-machine"
-    assert found.cause.advice.startswith('to go on from etcd3: `ssh 10.0.0.1 "docker stop -t 30 etcd && mv ')
-    assert "to go on from etcd1" not in found.cause.advice
+    assert found.cause.advice.startswith('to recover from etcd3: `ssh 10.0.0.1 "docker stop -t 30 etcd && mv ')
+    assert "to recover from etcd1" not in found.cause.advice
 
 
 def test_all_copies_of_a_member_are_moved_away_by_one_line() -> None:
@@ -81,7 +81,10 @@ def test_all_copies_of_a_member_are_moved_away_by_one_line() -> None:
         (replace(three, data=replace(three.data, has_member=False)), alone),
         (node(3, log(3, [(2, 9)]), containers=down), alone),
     ):
-        assert f"etcd1 is where its peer URL leads: `{line}`" in same_machine(survey(one, two, third))[0].advice
+        assert (
+            f"etcd1 is at the member's peer URL. Move the copy away: `{line}`"
+            in same_machine(survey(one, two, third))[0].advice
+        )
     known: dict[str, Any] = {"machine": "m", "boot": "b", "hostname": "h"}
     twice = survey(replace(one, **known), two, replace(three, **known))
     assert f"`{alone}`" in same_machine(twice)[0].advice, "one machine under two names"

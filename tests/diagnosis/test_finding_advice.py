@@ -36,7 +36,7 @@ def test_a_full_disk_is_an_error_that_says_what_etcd_cannot_do() -> None:
     [told] = found("space", with_free(0))
     assert told.severity is Severity.ERROR
     assert told.message == "etcd1: no space is left on the filesystem of /var/lib/etcd: etcd cannot write there"
-    assert told.advice == "free 67 MB on it, then give the same command again"
+    assert told.advice == "free 67 MB on it, then run the same command again"
 
 
 def test_the_work_directory_is_advised_only_where_it_helps() -> None:
@@ -73,7 +73,7 @@ def test_a_renamed_container_that_recover_brings_back_keeps_its_policy() -> None
     serving = replace(renamed, status=status(1, healthy=True, leader=1), members=members(1))
     assert "docker rename etcd-old-58 etcd" in found("renamed-container", serving)[0].advice, "who serves is not known"
     assert "--restart=no" not in told.advice
-    assert "`fleetrecover recover` gives it the name etcd back" in told.advice
+    assert "`fleetrecover recover` renames it back to etcd" in told.advice
 
 
 def test_one_beside_the_nodes_own_is_to_be_kept_from_starting() -> None:
@@ -130,14 +130,14 @@ def kept(*runs: str) -> Survey:
 
 def test_what_one_run_keeps_is_one_line() -> None:
     [told] = [f for f in diagnose(kept("r1"), RecoverOptions()).findings if f.code == "kept-data"]
-    assert told.message == "run r1 keeps 6 MB of what was there before, on etcd1, etcd2, etcd3"
-    assert told.advice == "`fleetrecover clean r1` removes it, once all is whole and you are sure"
+    assert told.message == "run r1 left 6 MB of backups on etcd1, etcd2, etcd3"
+    assert told.advice == "once the cluster is healthy and you no longer need the backups: `fleetrecover clean r1`"
 
 
 def test_what_many_runs_keep_is_one_line_too() -> None:
     diagnosis = diagnose(kept("r1", "r2", "r3"), RecoverOptions())
     [told] = [f for f in diagnosis.findings if f.code == "kept-data"]
-    assert told.message.startswith("3 runs that are over keep 18 MB")
+    assert told.message.startswith("3 finished runs left 18 MB")
     assert "`fleetrecover clean --finished`" in told.advice
     assert diagnosis.remedy is not Remedy.FINISH
 

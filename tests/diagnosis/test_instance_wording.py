@@ -38,7 +38,7 @@ SCENES: dict[str, tuple[str, Callable[[], NodeFacts], str]] = {
     "force": (
         "force-flag",
         lambda: stopped(replace(MAIN, forced=True)),
-        "etcd1: {noun} etcd carries --force-new-cluster",
+        "etcd1: {noun} etcd has --force-new-cluster set",
     ),
     "renamed": (
         "renamed-container",
@@ -48,12 +48,12 @@ SCENES: dict[str, tuple[str, Callable[[], NodeFacts], str]] = {
     "beside": (
         "second-container",
         lambda: stopped(MAIN, replace(MAIN, id="b", name="etcd-1", state="running")),
-        "etcd1: {noun} etcd-1 runs beside etcd, on one data directory",
+        "etcd1: {noun} etcd-1 and etcd are both running on one data directory",
     ),
     "crash": (
         "crash-loop",
         lambda: stopped(replace(MAIN, state="restarting")),
-        "etcd1: {noun} etcd ends and is restarted",
+        "etcd1: {noun} etcd is crash-looping",
     ),
 }
 
@@ -74,10 +74,10 @@ def test_the_inventory_has_another_key_for_a_unit(runtime: str, key: str) -> Non
     [none] = [
         each for each in diagnose(run_by(runtime, stopped()), RecoverOptions()).findings if each.code == "no-container"
     ]
-    assert f"[etcd] {key} (now 'etcd')" in none.advice
+    assert f"[etcd] {key} in the inventory (now 'etcd')" in none.advice
     several = run_by(runtime, stopped(replace(OTHER, name="one"), replace(OTHER, id="c", name="two", data_path="/d")))
     [which] = unclear_finding(several, several.nodes[0])
-    assert which.advice.startswith(f'say which it is: {key} = "NAME"')
+    assert which.advice.startswith(f'choose one: set {key} = "NAME"')
     assert f"has no {NOUNS[runtime]} etcd, and each" in which.message
 
 
@@ -99,7 +99,7 @@ def test_each_host_of_a_mixed_fleet_has_its_own_word() -> None:
 def test_what_does_not_answer_is_named(runtime: str, engine: str) -> None:
     """On a host that was declared dead and answers."""
     found = run_by(runtime, node(1), replace(node(2, containers=()), cli_version=None))
-    with pytest.raises(Refused, match=f"etcd2 answers SSH, but its {engine} does not"):
+    with pytest.raises(Refused, match=f"etcd2 responds to SSH, but its {engine} is not responding"):
         refuse_living_dead(found, RecoverOptions(frozenset({"etcd2"})))
 
 

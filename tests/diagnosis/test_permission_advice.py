@@ -58,7 +58,7 @@ def test_it_is_refused_by_name_with_what_to_add(case: str) -> None:
     told = caught.value
     assert (
         told.message == f"etcd2: the login user {OP} {said}; etcd3: the login user {OP} {said}; nothing was changed"
-        or (case == "what runs keep" and "which is another user's" in told.message)
+        or (case == "what runs keep" and "which belongs to another user" in told.message)
     )
     assert told.code == 20
     assert told.hint is not None
@@ -192,4 +192,4 @@ def test_a_login_that_is_not_known_is_not_blamed() -> None:
 def test_only_a_unit_that_runs_explains_a_mute_engine(active: bool) -> None:
     unit = Supervisor(SupervisorKind.UNIT, "etcd.service", "/usr/bin/etcd", active=active)
     one = node(1, cli_version=None, containers=(), starters=(unit,))
-    assert ("no container but the unit etcd.service" in engine_advice(survey(one), one)) is active
+    assert ("runs etcd as the unit etcd.service" in engine_advice(survey(one), one)) is active

@@ -29,7 +29,7 @@ def judged(*nodes: NodeFacts, survivor: str | None = None) -> Diagnosis:
 def test_a_cluster_that_is_well() -> None:
     assert (judged(serves(1, 1)).verdict, judged(serves(1, 1)).why) == (Verdict.HEALTHY, "its only member is healthy")
     three = [serves(number, 1, 2, 3) for number in (1, 2, 3)]
-    assert judged(*three).why == "all 3 members are voters, healthy and agree"
+    assert judged(*three).why == "all 3 members are healthy voters and agree"
     first = replace(three[0], members=None)
     assert [seat.id for seat in live_seats(survey(first, *three[1:]), [first, *three[1:]])] == [1, 2, 3]
 
@@ -38,7 +38,7 @@ def test_three_reasons_are_told_and_each_once() -> None:
     """All of them are among the findings."""
     alarmed = [serves(number, 1, 2, 3, alarms=("NOSPACE 1", "CORRUPT 2")) for number in (1, 2)]
     found = judged(*alarmed, node(3), node(4))
-    assert found.why.startswith("quorum stands, but ") and found.why.count("; ") == 2
+    assert found.why.startswith("the cluster has quorum, but ") and found.why.count("; ") == 2
     assert len(found.findings) == len(set(found.findings)) > 3
 
 
@@ -100,7 +100,7 @@ def test_nothing_is_called_healthy_finished_or_repaired_without_a_member_list() 
     for more in cases:
         found = judged(serves(1, 1, 2, 3, members=None, **more), serves(2, 1, 2, 3, members=None), node(3))
         assert (found.verdict, found.remedy) == (Verdict.UNDETERMINED, Remedy.BLOCKED)
-        assert found.why == "no healthy member gives a member list"
+        assert found.why == "no healthy member returned a member list"
 
 
 def test_a_run_that_is_open_is_told_though_all_is_well() -> None:

@@ -37,8 +37,8 @@ def test_whoever_is_declared_dead_and_is_nobody_is_refused() -> None:
 @pytest.mark.parametrize(
     ("voters", "said"),
     [
-        ((1,), "1 of 1 voter has sound data and can simply be started: etcd1"),
-        ((1, 2), "2 of 2 voters have sound data and can simply be started: etcd1, etcd2"),
+        ((1,), "1 of 1 voter has intact data and can simply be started: etcd1"),
+        ((1, 2), "2 of 2 voters have intact data and can simply be started: etcd1, etcd2"),
     ],
 )
 def test_why_a_start_is_enough(voters: tuple[int, ...], said: str) -> None:
@@ -49,7 +49,7 @@ def test_why_a_start_is_enough(voters: tuple[int, ...], said: str) -> None:
 @pytest.mark.parametrize(
     ("kind", "said"),
     [
-        ("repair", "quorum was lost while run r1 was repairing"),
+        ("repair", "quorum was lost during the repair by run r1"),
         ("reset", "no member has a leader, and all 3 voters are accounted for"),
     ],
 )
@@ -77,7 +77,7 @@ def test_data_inside_a_container_is_why_nobody_can_survive() -> None:
         (False, Verdict.QUORUM_LOST, IN_CONTAINER),
         (True, Verdict.UNDETERMINED, "contradiction"),
     ):
-        choice = NoChoice("no member's log could be read", contradiction=contradiction)
+        choice = NoChoice("no member's WAL is readable", contradiction=contradiction)
         found = quorum_lost._with_nobody(there, RecoverOptions(), (), choice, None, [inside], None)
         assert found.cause is not None
         assert (found.verdict, found.cause.code) == (verdict, code)
@@ -91,7 +91,7 @@ def test_what_is_left_is_told_where_nobody_can_survive() -> None:
     assert advice().startswith("mv it back; `fleetrecover snapshot list`")
     assert advice(contradiction=True).startswith("`fleetrecover snapshot list`")
     assert advice(by_hand="").startswith("`fleetrecover snapshot list`")
-    assert advice(other=SOUND) == "leave --survivor out: etcd1 would survive"
+    assert advice(other=SOUND) == "leave --survivor out: etcd1 would be the survivor"
 
 
 def test_a_whole_log_comes_before_another_members_database() -> None:
@@ -107,7 +107,7 @@ def test_only_what_a_run_has_set_aside_lies_elsewhere() -> None:
     there = node(1, None, keeps=(keep("r1"),))
     assert quorum_lost._kept_by_another(there) is None
     told = quorum_lost._kept_by_another(node(1, None, keeps=(keep("r1"), keep("r2", original=True))))
-    assert told is not None and "run r2 has set it aside" in told.message
+    assert told is not None and "run r2 has moved to a backup" in told.message
 
 
 class TestHistories:
@@ -149,7 +149,7 @@ def test_members_that_cannot_be_asked_may_serve_at_addresses_that_nobody_knows()
         node(n + 3, log(n, [(2, 20)]), containers=(make_container(n + 3, 3),), status_problem=mute) for n in (1, 2, 3)
     ]
     found = diagnose(survey(*nodes), RecoverOptions())
-    assert found.remedy is Remedy.BLOCKED and "could not be asked" in found.why
+    assert found.remedy is Remedy.BLOCKED and "could not be queried" in found.why
 
 
 def test_one_that_a_repair_has_given_new_data_survives_on_that() -> None:

@@ -79,7 +79,7 @@ def test_a_survivor_that_cannot_be_is_left_out() -> None:
     empty = [node(n, None, containers=()) for n in (1, 2)]
     found = diagnose(survey(*empty, best), RecoverOptions(survivor="etcd1"))
     assert found.cause is not None
-    assert found.cause.advice == "leave --survivor out: etcd3 would survive"
+    assert found.cause.advice == "leave --survivor out: etcd3 would be the survivor"
     nobody = diagnose(survey(*empty, off(3)), RecoverOptions(frozenset({"etcd3"}), survivor="etcd1"))
     assert nobody.cause is not None
     assert "leave --survivor out" not in nobody.cause.advice

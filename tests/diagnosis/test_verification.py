@@ -128,7 +128,7 @@ def test_a_restart_policy_is_held_against_what_it_was() -> None:
     # where nobody has taken it away it is the operator's; that etcd stays away is said
     none = check("restart policies", with_container(seen, "n2", restart_policy="no"))
     assert none.ok
-    assert "etcd stays away after a reboot on n2" in none.detail
+    assert "no restart policy on n2 and will not start after a reboot" in none.detail
     assert "update --restart=always" in none.detail
 
 
@@ -136,7 +136,7 @@ def test_what_was_not_looked_at_is_not_guessed() -> None:
     away = NodeFacts(whole().node("n3").host, reachable=False, problem=Problem("unreachable", "n3: no answer"))
     seen = replace(whole(), nodes=(*whole().nodes[:2], away))
     found = check("restart policies", seen)
-    assert (found.ok, found.detail) == (False, "not known: n3 was not reached")
+    assert (found.ok, found.detail) == (False, "n3 unreachable")
 
 
 def test_a_revision_below_what_was_there_is_not_good() -> None:
@@ -156,7 +156,7 @@ def test_the_policies_are_told_and_a_learner_votes_not_yet() -> None:
     listed = tuple(replace(m, is_learner=m.name == "etcd-n3") for m in seen.node("n1").members or ())
     for node in ("n1", "n2", "n3"):
         seen = changed(seen, node, members=listed)
-    assert check("members", seen).detail == "not voting: n3; neither voter nor expected: n3"
+    assert check("members", seen).detail == "not voting: n3; unexpected or not a voter: n3"
 
 
 def test_where_nobody_serves_no_revision_is_good() -> None:
@@ -164,7 +164,7 @@ def test_where_nobody_serves_no_revision_is_good() -> None:
     for node in seen.nodes:
         seen = changed(seen, node.name, status=None, members=None)
     found = check("revision", seen)
-    assert (found.ok, found.detail) == (False, "no healthy member tells one")
+    assert (found.ok, found.detail) == (False, "no healthy member reported a revision")
 
 
 def test_an_alarm_and_a_member_that_is_missing() -> None:
@@ -179,7 +179,7 @@ def test_an_alarm_and_a_member_that_is_missing() -> None:
     more = (*listed, replace(listed[0], id=9, name="stranger", peer_urls=("https://192.0.2.9:2380",)))
     for node in ("n1", "n2", "n3"):
         seen = changed(seen, node, members=more)
-    assert check("members", seen).detail == "not voting: n3; neither voter nor expected: stranger"
+    assert check("members", seen).detail == "not voting: n3; unexpected or not a voter: stranger"
 
 
 def test_the_one_that_differs_is_made_anew_and_where_none_stands_alone_all_are() -> None:
@@ -198,8 +198,8 @@ def test_a_host_that_was_not_reached_is_not_to_be_changed() -> None:
     fleet = FakeFleet.broken(3, 0, 1)
     survey = fleet.survey()
     check = next(c for c in judge(survey, None, whole_fleet(survey)).checks if c.name == "restart policies")
-    assert not check.ok and "n3 was not reached" in check.detail
-    assert check.cure == "`fleetrecover diagnose` says why it was not reached"
+    assert not check.ok and "n3 unreachable" in check.detail
+    assert check.cure == "`fleetrecover diagnose` shows why it is unreachable"
 
 
 # --- what is said, word by word ---
@@ -217,23 +217,23 @@ def without_third() -> Survey:
     [
         ("members", "3 members, all started, all voters", "not voting: n3"),
         ("members in place", "each runs where its peer URL points", "each runs where its peer URL points"),
-        ("healthy", "a linearizable read on each of 3", "no linearizable read on n3 (n3 was not reached)"),
+        ("healthy", "linearizable read succeeded on 3 members", "no linearizable read on n3 (n3 unreachable)"),
         ("one cluster", "cluster id c1, one leader", "cluster id c1, one leader"),
-        ("no alarm", "none raised", "none raised; not known: n3 was not reached"),
+        ("no alarm", "none raised", "none raised; n3 unreachable"),
         (
             "no force flag",
-            "on no container that could start",
-            "on no container that could start; not known: n3 was not reached",
+            "not set on any container that could start",
+            "not set on any container that could start; n3 unreachable",
         ),
         (
             "no second container",
-            "nothing that would start beside etcd",
-            "nothing that would start beside etcd; not known: n3 was not reached",
+            "no other etcd would start",
+            "no other etcd would start; n3 unreachable",
         ),
         (
             "no returned member",
-            "none that could start on old data",
-            "none that could start on old data; not known: n3 was not reached",
+            "no removed member could start on old data",
+            "no removed member could start on old data; n3 unreachable",
         ),
         ("revision", "revision 30", "revision 30"),
         ("same content", "hash 7 at revision 30 on 3 members", "hash 7 at revision 30 on 3 members"),
@@ -255,12 +255,12 @@ def test_who_answers_badly_though_it_can_be_reached() -> None:
     nobody = ill
     for node in ("n1", "n2"):
         nobody = changed(nobody, node, status=None, members=None)
-    assert check("one cluster", nobody).detail == "cluster ids none; 0 leaders named"
-    assert check("members", nobody).detail == "no healthy member gives a member list"
+    assert check("one cluster", nobody).detail == "cluster ids none; 0 leaders reported"
+    assert check("members", nobody).detail == "no healthy member returned a member list"
     status = whole().node("n3").status
     assert status is not None
     stranger = changed(whole(), "n3", status=replace(status, cluster_id=0xD2))
-    assert check("one cluster", stranger).detail == "cluster ids c1, d2; 1 leader named"
+    assert check("one cluster", stranger).detail == "cluster ids c1, d2; 1 leader reported"
     two = Expectation(("n1", "n2"), {})
     assert check("one cluster", stranger, expected=two).ok, "one that is not to be a member is no part of it"
     wrong = replace(status, leader_id=status.member_id)
@@ -270,16 +270,16 @@ def test_who_answers_badly_though_it_can_be_reached() -> None:
 def test_where_no_hash_could_be_had() -> None:
     """Of nobody there is nothing to compare, and it is said whose is missing."""
     for hashes, told in (
-        (None, "no hash could be had"),
-        (Hashes(30, {}), "no hash could be had"),
-        (Hashes(30, {"n1": (7, 0), "n2": None, "n3": None}), "no hash could be had of n2, n3"),
+        (None, "no hash available"),
+        (Hashes(30, {}), "no hash available"),
+        (Hashes(30, {"n1": (7, 0), "n2": None, "n3": None}), "no hash available from n2, n3"),
         (
             Hashes(30, {"n1": (7, 0), "n2": (7, 0), "n3": None}, ("n3",)),
-            "n3 lacks revision 30, which n1, n2 have, and will not get it from the log",
+            "n3 lacks revision 30, which n1, n2 have, and replication will not deliver it",
         ),
         (
             Hashes(30, {"n1": (7, 0), "n2": None, "n3": None}, ("n2", "n3")),
-            "n2, n3 lack revision 30, which n1 has, and will not get it from the log",
+            "n2, n3 lack revision 30, which n1 has, and replication will not deliver it",
         ),
     ):
         found = check("same content", whole(), hashes)
@@ -294,7 +294,7 @@ def test_of_four_that_differ_two_and_two_none_stands_alone() -> None:
     for second, alone in (((8, 0), False), ((7, 0), True)):
         hashes = Hashes(10, {"n1": (7, 0), "n2": second, "n3": (8, 0), "x": (7, 0)})
         cure = next(c.cure for c in judge(seen, hashes, whole_fleet(seen)).checks if c.name == "same content")
-        assert ("brings n3 in anew" in cure) is alone
+        assert ("adds n3 as a new member" in cure) is alone
         assert ("--replace-living" in cure) is not alone
 
 
@@ -311,15 +311,13 @@ def test_old_data_on_a_host_that_is_no_member() -> None:
     def told(seen: Survey) -> str:
         return check("no returned member", seen).detail
 
-    assert told(seen) == (
-        "old data and a container that starts on it: n3, n4, n5; together they may form the OLD quorum"
-    )
+    assert told(seen) == ("a container could start on old data: n3, n4, n5; together they may form the OLD quorum")
     five = seen.node("n5")
     assert five.data is not None
     empty = changed(seen, "n5", data=replace(five.data, has_member=False))
-    assert told(empty) == "old data and a container that starts on it: n3, n4"
+    assert told(empty) == "a container could start on old data: n3, n4"
     idle = with_container(seen, "n5", state="exited", restart_policy="no")
-    assert told(idle) == "old data and a container that starts on it: n3, n4"
+    assert told(idle) == "a container could start on old data: n3, n4"
     for name in ("n1", "n2"):
         seen = changed(seen, name, status=None, members=None)
     assert told(seen) == "no member list is available"
@@ -334,7 +332,7 @@ def test_two_sides_are_told_against_each_other() -> None:
     found = check("no returned member", seen)
     assert (found.ok, found.detail) == (
         False,
-        "SPLIT BRAIN: healthy members disagree on who the members are: n1, n2 against n3",
+        "SPLIT BRAIN: healthy members report different member lists: n1, n2 against n3",
     )
 
 
@@ -347,7 +345,7 @@ def test_a_host_without_the_container_that_it_should_have() -> None:
         assert check("restart policies", with_container(whole(), "n2", restart_policy=policy), expected=none).ok
     both = changed(without_third(), "n2", containers=())
     found = check("restart policies", both)
-    assert (found.detail, found.cure) == ("n2 has no container etcd; not known: n3 was not reached", "")
+    assert (found.detail, found.cure) == ("n2 has no container etcd; n3 unreachable", "")
 
 
 def test_what_stands_beside_etcd_is_named_with_what_to_type() -> None:
@@ -402,7 +400,7 @@ def serving(number: int, **more: object) -> NodeFacts:
 def test_a_member_that_was_added_and_has_not_started_is_no_voter() -> None:
     *two, third = surveys.members(1, 2, 3)
     found = check("members", listing(*two, replace(third, name="")))
-    assert (found.ok, found.detail) == (False, "not voting: etcd3; neither voter nor expected: etcd3")
+    assert (found.ok, found.detail) == (False, "not voting: etcd3; unexpected or not a voter: etcd3")
 
 
 @pytest.mark.parametrize(
@@ -418,7 +416,7 @@ def test_a_member_on_a_host_that_the_inventory_lacks(dead: frozenset[str] | None
 def test_who_was_left_out_is_to_be_no_member() -> None:
     two = Expectation(("etcd1", "etcd2"), {"etcd3": "declared dead"})
     found = check("members", listing(*surveys.members(1, 2, 3)), expected=two)
-    assert (found.ok, found.detail) == (False, "neither voter nor expected: etcd3")
+    assert (found.ok, found.detail) == (False, "unexpected or not a voter: etcd3")
 
 
 # --- what is named, and what to type ---
@@ -463,7 +461,7 @@ def test_where_there_is_no_policy_to_tell_that_is_said() -> None:
 @pytest.mark.parametrize(
     ("proven", "then", "good", "said"),
     [
-        (7, (7, 3), True, "revision 30; up to 20 it has the survivor's hash"),
+        (7, (7, 3), True, "revision 30; the hash at 20 matches the survivor's"),
         (7, (8, 3), False, "the hash at revision 20 is 8; the survivor's was 7"),
         (7, (8, 4), True, "revision 30, not behind the survivor's 20"),
         (7, None, True, "revision 30, not behind the survivor's 20"),

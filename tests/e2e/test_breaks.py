@@ -247,7 +247,7 @@ def test_15_a_living_host_with_the_best_log_is_called_dead(fleet: Fleet) -> None
     before = tree_hash(lab, "etcd2", MEMBER)
     refused = recover(lab, tool, "--dead", "etcd1")
     assert refused.code == 20, refused.err
-    assert re.search(r"etcd1 answers SSH", refused.err)
+    assert re.search(r"etcd1 responds to SSH", refused.err)
     assert re.search(r"[1-9]\d* entr(y|ies) ahead of etcd2", refused.err), refused.err
     assert tree_hash(lab, "etcd2", MEMBER) == before
     assert_brought_back(lab, tool, keys)

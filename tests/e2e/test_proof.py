@@ -80,7 +80,9 @@ def test_a_lease_that_ends_in_quarantine_is_no_write_of_the_survivor(
     assert report.judgement is not None
     [check] = [each for each in report.judgement.checks if each.name == "revision"]
     # The copy has moved past a bumped revision, which is compacted and can be hashed only while it is the current one.
-    proven = f"not behind the survivor's {revision + bump}" if bump else f"up to {revision} it has the survivor's hash"
+    proven = (
+        f"not behind the survivor's {revision + bump}" if bump else f"the hash at {revision} matches the survivor's"
+    )
     assert proven in check.detail
 
 

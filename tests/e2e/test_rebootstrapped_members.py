@@ -16,10 +16,10 @@ pytestmark = pytest.mark.lab
 
 
 def obey(hint: str) -> None:
-    """Type what the hint says to go on from etcd1, as it stands."""
+    """Type what the hint says to recover from etcd1, as it stands."""
     wanted = hint
     if not hint.startswith("stop the empty side"):
-        wanted = re.split(r"; to go on from|; then ", hint.partition("to go on from etcd1")[2])[0]
+        wanted = re.split(r"; to recover from|; then ", hint.partition("to recover from etcd1")[2])[0]
     lines = re.findall(r"`((?:for host in [^;]+; do )?ssh [^`]+)`", wanted)
     assert lines, hint
     for line in lines:

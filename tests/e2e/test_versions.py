@@ -88,7 +88,7 @@ def test_a_rolling_upgrade_that_was_caught_by_the_loss(fleet: Fleet, old: str, n
     refused = tool.run("recover", "--yes", lab.name)
     assert refused.code == 20, refused.err
     assert "etcd2: its etcd is" in refused.err
-    assert "older etcd does not join" in refused.err
+    assert "older etcd cannot join" in refused.err
     assert {host.name: picture(lab, host.name) for host in lab.hosts} == was
     reseeded = tool.recover(lab.name, "--method", "reseed").document
     assert (reseeded["outcome"], reseeded["survivor"]["name"]) == ("recovered", "etcd1")

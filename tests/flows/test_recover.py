@@ -190,7 +190,7 @@ def test_what_stops_a_run_after_its_fence_does_not_say_that_nothing_was_changed(
     made = world(seen, seen, gone)
     with pytest.raises(StoppedPartWay) as raised:
         flow.recover(made.means(), RecoverOptions())
-    assert "n3 is neither reachable nor declared dead" in raised.value.message
+    assert "n3 is unreachable and not declared dead" in raised.value.message
     assert "nothing was changed" not in raised.value.message
 
 
@@ -261,7 +261,7 @@ def test_it_looks_again_an_election_timeout_later_and_blocks_where_a_leader_is_s
     world: Callable[..., World],
 ) -> None:
     seen = world(led())
-    with pytest.raises(Undetermined, match="etcd2 names etcd1 as leader"):
+    with pytest.raises(Undetermined, match="etcd2 reports etcd1 as leader"):
         flow.recover(seen.means(), RecoverOptions(frozenset({"etcd1"})))
     assert seen.waits == [5.0, 6.0]
     assert seen.done == []
@@ -318,29 +318,29 @@ class TestLivingDead:
             flow.recover(made.means(), RecoverOptions(frozenset(dead)))
         assert made.done == []
         assert raised.value.code == 20
-        assert "--dead is for hosts that are switched off; nothing was changed" in raised.value.message
+        assert "--dead is for hosts that are powered off; nothing was changed" in raised.value.message
         return raised.value
 
     @pytest.mark.parametrize("word", ["etcd1", "1"])
     def test_it_is_told_what_would_be_lost(self, world: Callable[..., World], word: str) -> None:
         error = self.refused(world, answering(), word, "etcd3")
-        assert "etcd1 answers SSH and its log is 40 entries ahead of etcd2" in error.message
+        assert "etcd1 responds to SSH and its WAL is 40 entries ahead of etcd2" in error.message
         assert error.hint is not None
         assert f"leave --dead {word} out" in error.hint
 
     def test_one_entry_is_one_entry(self, world: Callable[..., World]) -> None:
         error = self.refused(world, answering(log=log(1, [(2, 17)])), "etcd1", "etcd3")
-        assert "its log is 1 entry ahead of etcd2" in error.message
+        assert "its WAL is 1 entry ahead of etcd2" in error.message
 
     def test_a_healthy_cluster_is_no_exception(self, world: Callable[..., World]) -> None:
         error = self.refused(world, mended(), "n2")
-        assert "n2 answers SSH, and its etcd is healthy" in error.message
+        assert "n2 responds to SSH, and its etcd is healthy" in error.message
 
     def test_a_ruined_disk_needs_no_such_word(self, world: Callable[..., World]) -> None:
         ruined = answering(log=None, log_problem=Problem("corrupt", "a bit flip"))
         error = self.refused(world, ruined, "etcd1", "etcd3")
         assert error.hint is not None
-        assert "joins anew" in error.hint
+        assert "added as a new member" in error.hint
         _, _, plan = look(world(ruined).means(), RecoverOptions(frozenset({"etcd3"})))
         assert plan is not None
         assert plan.survivor == "etcd2"
@@ -348,10 +348,10 @@ class TestLivingDead:
     def test_an_engine_that_does_not_answer_is_named(self, world: Callable[..., World]) -> None:
         seen = answering(cli_version=None, cli_problem=Problem("format", "Cannot connect to the Docker daemon"))
         error = self.refused(world, seen, "etcd1", "etcd3")
-        assert "its container runtime does not: Cannot connect" in error.message
+        assert "its container runtime is not responding: Cannot connect" in error.message
         assert error.hint is not None
         assert "start the container runtime" in error.hint
-        assert "switch etcd1 off" in error.hint
+        assert "power etcd1 off" in error.hint
 
     @pytest.mark.parametrize("kind", ["host-key", "login", "sudo"])
     def test_a_host_that_does_not_let_us_in_is_switched_on(self, world: Callable[..., World], kind: str) -> None:
@@ -516,10 +516,10 @@ def test_checks_do_not_guess_about_what_was_not_reached() -> None:
         return {check.name: (check.ok, check.detail) for check in found.checks}
 
     seen = checks(off(2), ("etcd1", "etcd2", "etcd3"))
-    assert seen["restart policies"] == (False, "not known: etcd2 was not reached")
-    assert seen["healthy"] == (False, "no linearizable read on etcd2 (etcd2 was not reached)")
+    assert seen["restart policies"] == (False, "etcd2 unreachable")
+    assert seen["healthy"] == (False, "no linearizable read on etcd2 (etcd2 unreachable)")
     for name in ("no returned member", "no second container", "no force flag", "no alarm"):
-        assert seen[name][1].endswith("; not known: etcd2 was not reached"), seen[name]
+        assert seen[name][1].endswith("; etcd2 unreachable"), seen[name]
     left_out = checks(off(2), ("etcd1", "etcd3"))
     assert left_out["restart policies"] == (True, "always on etcd1, etcd3")
     there = checks(node(2, None, containers=()), ("etcd1", "etcd2", "etcd3"))

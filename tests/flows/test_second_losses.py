@@ -64,7 +64,7 @@ def test_a_database_that_a_repair_has_set_aside_is_put_back_before_it_is_restore
     found = judged(survey(off(1), set_aside(left)), "etcd1")
     assert found.cause is not None
     first, _, then = found.cause.advice.partition("; then ")
-    assert first.endswith(f"`fleetrecover undo {RUN}`, which has set it aside")
+    assert first.endswith(f"`fleetrecover undo {RUN}` restores its backup")
     assert then.startswith("`fleetrecover snapshot restore etcd2:/var/lib/etcd/member/snap/db --dead etcd1`")
 
 
@@ -227,7 +227,10 @@ def test_data_that_lies_ready_is_put_in_place_by_hand_where_its_survivor_is_dead
     there = node(2, None, containers=DOWN, keeps=(ready,))
     assert there.data is not None
     apart = replace(there, data=replace(there.data, wal="/wal"))
-    for each, said in ((there, "work/member /var/lib/etcd/member && rmdir"), (apart, "what is in its `wal` to /wal")):
+    for each, said in (
+        (there, "work/member /var/lib/etcd/member && rmdir"),
+        (apart, "the contents of its `wal` to /wal"),
+    ):
         found = judged(survey(off(1), each), "etcd1")
         assert found.cause is not None and said in found.cause.advice
-        assert "--dead etcd1` goes on from its data, which etcd2 has, too" in str(judged(survey(off(1), each)).cause)
+        assert "--dead etcd1` recovers from the copy of its data on etcd2" in str(judged(survey(off(1), each)).cause)

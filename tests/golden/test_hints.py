@@ -121,7 +121,7 @@ class Person:
 
     def next(self, text: str) -> str:
         """The command that is named; what only a person can do is done before."""
-        if "It serves, but on" in text:
+        if "The cluster is available on only" in text:
             self.bring_back()
         if "move its manifest out" in text:
             assert isinstance(self.fleet, SeenFleet)

@@ -42,7 +42,7 @@ def test_recover_promises_undo_only_where_it_works(fleet: UndoFleet, works: bool
 
 def test_an_interrupted_repair_is_not_offered_an_undo() -> None:
     told = said(interrupted(wiped_last(serving()), "Join"), "diagnose")
-    assert "has not been finished" in told and "fleetrecover undo" not in told
+    assert "is unfinished" in told and "fleetrecover undo" not in told
     assert "fleetrecover undo" in said(interrupted(lost(), "Join"), "diagnose")
 
 

@@ -171,7 +171,7 @@ def test_content_that_differs_is_not_healthy() -> None:
     told = conclude(seen, RecoverOptions(), Hashes(30, {"n1": (7, 0), "n2": (8, 0), "n3": (7, 0)}))
     assert (told.verdict, told.diagnosis.remedy) == (Verdict.DEGRADED, Remedy.NONE)
     assert next(finding.code for finding in told.diagnosis.findings) == "not-whole"
-    assert "does" in told.next
+    assert "cannot fix this" in told.next
     assert conclude(seen, RecoverOptions()).verdict is Verdict.HEALTHY, "nothing is said of what was not asked"
 
 
@@ -183,9 +183,11 @@ def test_what_is_missing_and_what_to_type() -> None:
     told = combine(seen, diagnose(seen, wish), same_hashes(seen))
     assert (told.exit_code, told.missing) == (10, ("n3",))
     assert told.next == (
-        "It serves, but on 2 of 3 members: when n3 is back (an empty disk is fine), run `fleetrecover recover`."
+        "The cluster is available on only 2 of 3 members. When n3 is back (an empty disk is fine), run `fleetrecover recover`."
     )
-    assert fewer(("etcd2", "etcd3"), 3).startswith("It serves, but on one member: when etcd2, etcd3 are back")
+    assert fewer(("etcd2", "etcd3"), 3).startswith(
+        "The cluster is available on only one member. When etcd2, etcd3 are back"
+    )
 
 
 def test_a_learner_and_one_that_has_not_started_are_missing_yet() -> None:
@@ -198,9 +200,9 @@ def test_a_learner_and_one_that_has_not_started_are_missing_yet() -> None:
 @pytest.mark.parametrize(
     ("verdict", "advice", "told"),
     [
-        (Verdict.DEGRADED, "bring it back", "It serves, but something waits for you: bring it back."),
-        (Verdict.UNDETERMINED, "bring it back", "Nothing can be done safely yet; first do what the first arrow says."),
-        (Verdict.UNDETERMINED, "", "Nothing can be done safely yet; see the findings above."),
+        (Verdict.DEGRADED, "bring it back", "The cluster is available, but needs your action: bring it back."),
+        (Verdict.UNDETERMINED, "bring it back", "Recovery is blocked. Start with the first → above."),
+        (Verdict.UNDETERMINED, "", "Recovery is blocked. See the findings above."),
     ],
 )
 def test_what_is_next_where_something_blocks(verdict: Verdict, advice: str, told: str) -> None:
@@ -218,4 +220,4 @@ def test_what_is_to_be_done_by_hand_is_the_advice_against_what_is_wrong() -> Non
 
     mute, aside = (Severity.WARNING, ""), (Severity.INFO, "clean some day")
     assert by_hand(of((Severity.ERROR, "stop it"), mute, (Severity.WARNING, "disarm"), aside)) == "stop it; disarm"
-    assert by_hand(of(mute, aside)).startswith("`fleetrecover recover` would do nothing about it")
+    assert by_hand(of(mute, aside)).startswith("`fleetrecover recover` cannot fix this")

@@ -18,7 +18,7 @@ from tests.planning.methods.test_reseed import changed, fleet
 
 AUTH = Finding(Severity.ERROR, None, "auth-enabled", "authentication is on")
 PROMISE = suggest("`{recover}` does it")
-MENDS = "`recover` mends it on its way, once nothing blocks it"
+MENDS = "`recover` fixes this too, once nothing blocks the recovery"
 
 
 @pytest.mark.parametrize(
@@ -57,7 +57,11 @@ def test_nothing_is_promised_of_a_command_that_would_not_act(
 @pytest.mark.parametrize(
     ("code", "advice", "instead"),
     [
-        ("run-open", PROMISE, "`recover` goes on with it once nothing blocks it; `fleetrecover undo r1` takes it back"),
+        (
+            "run-open",
+            PROMISE,
+            "`recover` resumes it once nothing blocks the recovery; `fleetrecover undo r1` rolls it back",
+        ),
         ("force-flag", PROMISE, MENDS),
         ("force-flag", with_dead(PROMISE, ("a", "b")), MENDS),
         (

@@ -161,7 +161,7 @@ def test_a_serving_cluster_is_not_overwritten_unasked() -> None:
 def test_etcds_that_run_and_cannot_be_asked_may_serve() -> None:
     mute = Problem("command", "endpoint-status: context deadline exceeded")
     nodes = [surveys.node(n, log(n, [(2, 20)]), status_problem=mute) for n in (1, 2, 3)]
-    with pytest.raises(Undetermined, match=r"could not be asked: .*; nothing was changed") as told:
+    with pytest.raises(Undetermined, match=r"could not be queried: .*; nothing was changed") as told:
         make(surveys.survey(*nodes))
     assert (told.value.hint or "").endswith("to restore the snapshot anyway: --replace-living")
 
@@ -171,7 +171,7 @@ def test_data_that_is_ahead_of_what_serves_is_told_first() -> None:
     full = surveys.node(1, log(1, [(1, 3), (2, 40)], writes=40), containers=(surveys.container("exited"),))
     said = {n: surveys.status(n, healthy=True, leader=2, commit=9) for n in (2, 3)}
     empty = [surveys.node(n, status=said[n], members=surveys.members(1, 2, 3)) for n in (2, 3)]
-    with pytest.raises(Refused, match="etcd1's data has what was decided and is not there") as told:
+    with pytest.raises(Refused, match="lacks committed writes that are in etcd1's data") as told:
         make(surveys.survey(full, *empty))
     assert "`fleetrecover diagnose`" in (told.value.hint or "") and "--replace-living" in (told.value.hint or "")
 

@@ -155,7 +155,7 @@ def test_a_voter_that_was_added_and_has_not_started_is_brought_in_first() -> Non
     joiner.accessible = False
     found = diagnose(close_stale(fleet.survey(), RecoverOptions()), RecoverOptions())
     assert (found.verdict, found.remedy) == (Verdict.UNDETERMINED, Remedy.BLOCKED)
-    assert "n2 added as a voter since" in found.why
+    assert "n2, added as a voter after" in found.why
     assert any(finding.code == "unaccounted" and "--dead n2" in finding.advice for finding in found.findings)
 
 

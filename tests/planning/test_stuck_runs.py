@@ -219,7 +219,7 @@ def test_that_a_run_has_chosen_is_no_word_for_what_it_lacks() -> None:
     found = diagnose(seen, wish)
     assert (found.remedy, found.cause.code if found.cause else "") == (Remedy.BLOCKED, "richer-disk")
     assert found.cause is not None
-    assert found.cause.advice.endswith("to give that up: --survivor etcd1")
+    assert found.cause.advice.endswith("to discard that data: --survivor etcd1")
     assert best_seen(
         seen, replace(found, choice=Choice("etcd1", "", ProofKind.BEST, 0, 0, 0, (), (), overridden=True)), wish
     ) == SeenRevision(25, "etcd2")

@@ -272,7 +272,7 @@ BY_HAND = replace(FLEETING, id="anew")
 def test_nothing_is_begun_where_what_a_stop_destroys_is_in_the_way(there: NodeFacts) -> None:
     with pytest.raises(Refused, match=r"etcd1: container etcd was started with --rm.*nothing was changed") as refused:
         undo(there)
-    assert "take --rm out of it" in str(refused.value.hint)
+    assert "Remove --rm from it" in str(refused.value.hint)
 
 
 @pytest.mark.parametrize(

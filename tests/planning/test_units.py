@@ -416,7 +416,7 @@ def test_who_serves_is_held_only_where_it_is_touched_and_nobody_where_nothing_is
 def test_it_is_told_for_information_and_a_hold_that_was_left_is_told_with_what_to_type() -> None:
     survey = lost().survey()
     for told in manager_findings(survey):
-        assert (told.code, told.severity, "gives it back" in told.advice) == ("managed-by-unit", Severity.INFO, True)
+        assert (told.code, told.severity, "then releases it" in told.advice) == ("managed-by-unit", Severity.INFO, True)
     left = change(survey, 0, held_by="r-gone", was_active=True, active=False)
     [found] = [each for each in manager_findings(left) if each.code == UNIT_HELD]
     assert (found.node, found.severity) == ("n1", Severity.WARNING)

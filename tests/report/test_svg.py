@@ -184,7 +184,11 @@ def test_the_summary() -> None:
 
 
 def test_what_is_not_proven_is_not_called_nothing() -> None:
-    doubtful = CHOICE | {"proof": "best-available", "missing": ["etcd2"], "may_miss": ["etcd2 may hold more"]}
+    doubtful = CHOICE | {
+        "proof": "best-available",
+        "missing": ["etcd2"],
+        "may_miss": ["etcd2 may have had more writes"],
+    }
     found = told([begin(diagnosis=LOST | {"survivor": doubtful})])
     assert "not proven complete: writes that only etcd2 held; etcd2 may hold more" in found["what may be lost"]
     assert "does not show it writable" in found["downtime"]

@@ -141,7 +141,10 @@ def test_no_plan_of_an_ill_cluster_says_what_waits() -> None:
     waits = Finding(Severity.WARNING, "n3", "member-unhealthy", "n3 is away", "bring n3 back", waits=True)
     screen = Screen(100)
     print_nothing_to_do(screen.out, survey, replace(told, findings=(waits,)))
-    assert screen.lines == ["Nothing to do: n3 is away.", "It serves, but something waits for you: bring n3 back."]
+    assert screen.lines == [
+        "Nothing to do: n3 is away.",
+        "The cluster is available, but needs your action: bring n3 back.",
+    ]
     well = Screen(100)
     print_nothing_to_do(well.out, survey, replace(told, verdict=Verdict.HEALTHY))
     assert well.lines == ["Nothing to do: n3 is away."]

@@ -140,7 +140,7 @@ class Subset:
         by_name = {f"etcd{node.id}": node for node in self.disks}
         chosen = by_name[choice.survivor]
         lost = self.cluster.acknowledged - self.held[chosen.id]
-        count.hidden += any("who voted before" in doubt for doubt in choice.doubts)
+        count.hidden += any("shows the voters before" in doubt for doubt in choice.doubts)
         if choice.proof is ProofKind.COMPLETE:
             self.judge_complete(chosen, lost)
         else:

@@ -79,7 +79,7 @@ def test_another_write_at_the_same_revision_is_seen_and_nothing_is_removed(fleet
     fleet.write(fleet.serving, WRITES | {9: b"of others", 10: b"of others", 11: b"of others"})
     assert fleet.differs() == 9
     assert ahead_of_serving(fleet.look(), RUN).unknown == (
-        f"etcd2: {fleet.keep}/original: what serves has another write at its revision 9",
+        f"etcd2: {fleet.keep}/original: the running cluster has a different write at revision 9",
     )
     with pytest.raises(Refused, match="cannot tell whether the backups are ahead of the live cluster"):
         check_kept(fleet.look(), RUN, AcceptedLoss())

@@ -59,7 +59,7 @@ def test_as_many_logs_as_needed_and_one_fewer(voters: int, needed: int) -> None:
 
 
 def test_without_a_log_there_is_nobody() -> None:
-    assert refused([]).reason == "no member's log could be read"
+    assert refused([]).reason == "no member's WAL is readable"
     assert not refused([]).contradiction
 
 
@@ -82,7 +82,7 @@ def test_an_override_that_loses_nothing_acknowledged_is_still_proven() -> None:
 
 
 def test_an_override_to_nobody() -> None:
-    assert "no sound log" in refused([candidate(log(1, [(1, 5)]))], "etcd2").reason
+    assert "no intact WAL" in refused([candidate(log(1, [(1, 5)]))], "etcd2").reason
 
 
 # --- what is no evidence ---
@@ -95,7 +95,7 @@ def test_a_log_that_has_lost_data_is_neither_chosen_nor_counted() -> None:
     assert choice.survivor == "etcd2"
     assert choice.proof is ProofKind.BEST
     assert [(found.host, found.code) for found in choice.aside] == [("etcd1", "wal-lost-data")]
-    assert "cannot survive" in refused([lost, candidate(log(2, [(1, 9)]))], "etcd1").reason
+    assert "cannot be the survivor" in refused([lost, candidate(log(2, [(1, 9)]))], "etcd1").reason
 
 
 def test_a_log_without_fsync_may_be_chosen_but_proves_nothing() -> None:
@@ -145,7 +145,7 @@ def test_a_removed_member_whose_log_is_the_longest_is_believed_about_the_members
     choice = chosen([removed, behind])
     assert choice.survivor == "etcd2"
     assert choice.proof is ProofKind.BEST
-    assert any("etcd3's log goes on" in doubt for doubt in choice.doubts)
+    assert any("etcd3's WAL continues" in doubt for doubt in choice.doubts)
 
 
 def test_a_member_of_an_older_membership_does_not_count() -> None:
@@ -160,7 +160,7 @@ def test_a_member_of_an_older_membership_does_not_count() -> None:
 
 def test_different_content_at_one_place_is_a_contradiction() -> None:
     choice = refused([candidate(log(1, [(1, 9)])), candidate(log(2, [(1, 9)], salt=1))])
-    assert choice.contradiction and "different histories" in choice.reason
+    assert choice.contradiction and "have diverged" in choice.reason
 
 
 def test_a_fork_by_an_earlier_reset_is_found_though_the_other_side_was_expelled() -> None:
@@ -230,7 +230,7 @@ def test_what_those_had_acknowledged_whom_a_reset_has_expelled_is_not_known() ->
     forced = log(1, [(2, 9), (3, 4)], commit=13, voters=(1,), removed=(2, 3), changes=EXPELLED)
     choice = chosen([candidate(forced), candidate(log(2, [(2, 6)]))])
     assert (choice.survivor, choice.proof) == ("etcd1", ProofKind.BEST)
-    assert "was reset" in choice.doubts[0] and "expelled 2 voters" in choice.doubts[0]
+    assert "was reset" in choice.doubts[0] and "removed 2 voters" in choice.doubts[0]
 
 
 @pytest.mark.parametrize(("vote", "proof"), [(0, ProofKind.COMPLETE), (3, ProofKind.COMPLETE), (9, ProofKind.BEST)])
@@ -239,7 +239,7 @@ def test_a_vote_for_a_stranger_shows_that_its_addition_is_missing(vote: int, pro
     second = replace(second, hard_state=replace(second.hard_state, vote=vote))
     choice = chosen([candidate(log(1, [(2, 10)])), candidate(second)])
     assert choice.proof is proof
-    assert ("etcd2's disk tells of a member that etcd1's log has never heard of" in choice.doubts) == (vote == 9)
+    assert ("etcd2's WAL refers to a member that is not in etcd1's WAL" in choice.doubts) == (vote == 9)
 
 
 def test_members_that_were_asked_to_leave_are_no_reset() -> None:
@@ -266,7 +266,7 @@ def test_the_membership_before_a_young_change_is_an_electorate_too() -> None:
     assert set(electorates(found)) == {frozenset({1, 2}), frozenset({1, 2, 3})}
     choice = chosen([candidate(found)])
     assert choice.proof is ProofKind.BEST
-    assert any("membership was changing" in doubt for doubt in choice.doubts)
+    assert any("hold a membership change" in doubt for doubt in choice.doubts)
     assert chosen([candidate(found), candidate(log(2, [(2, 18)]))]).proof is ProofKind.COMPLETE
 
 
@@ -354,7 +354,7 @@ def test_by_name_a_disk_that_may_have_forgotten_survives_all_the_same() -> None:
     assert "9 log entries" in choice.loses
     assert not chosen(others).overridden
     assert not chosen(others, override="etcd2").overridden
-    assert "has no sound log" in refused(others, override="etcd7").reason
+    assert "has no intact WAL" in refused(others, override="etcd7").reason
 
 
 def test_a_log_that_was_reset_proves_something_once_the_cluster_has_grown_beyond_what_was_expelled() -> None:
@@ -369,16 +369,16 @@ def test_only_one_that_cannot_survive_is_told_of_beside_the_choice() -> None:
     further, near = candidate(log(1, [(1, 3), (2, 20)], commit=5)), candidate(log(2, [(1, 3), (2, 9)], commit=5))
     assert not any("no voter" in doubt for doubt in chosen([further, near], override="etcd2").doubts)
     leaving = candidate(log(1, [(1, 3), (2, 20)], commit=5, voters_at_end=(2, 3)))
-    assert any("by its own log it is no voter" in doubt for doubt in chosen([leaving, near]).doubts)
+    assert any("shows that it is not a voter" in doubt for doubt in chosen([leaving, near]).doubts)
 
 
 def test_why_the_one_that_was_named_cannot_survive_is_its_own_reason() -> None:
     best = log(1, [(2, 20)], learners=(4,), removed=(5,))
     others = [log(n, [(2, end)], learners=(4,), removed=(5,)) for n, end in ((5, 19), (4, 18))]
     found = choose_survivor([candidate(each) for each in (best, *others)], {}, "etcd4")
-    assert isinstance(found, NoChoice) and found.reason.startswith("etcd4 cannot survive: etcd4 is a learner")
+    assert isinstance(found, NoChoice) and found.reason.startswith("etcd4 cannot be the survivor: etcd4 is a learner")
     nobody = choose_survivor([candidate(others[1])], {})
-    assert isinstance(nobody, NoChoice) and "etcd4 is a learner: it never took part" in nobody.reason
+    assert isinstance(nobody, NoChoice) and "etcd4 is a learner, so it never counted" in nobody.reason
 
 
 def test_who_does_not_vote_holds_nothing_for_a_quorum() -> None:

@@ -34,7 +34,7 @@ def beside(*nodes: NodeFacts) -> tuple[bool, tuple[str, ...]]:
 
 
 def test_data_that_a_repair_has_set_aside_proves_nothing_of_what_came_after() -> None:
-    by_quorum = "run r1, which had set etcd1's data aside, did so by a quorum that stood without it"
+    by_quorum = "writes since run r1 backed up etcd1's data: the cluster had quorum without etcd1"
     assert beside(without_data(keeps=(keep("r1", "repair", original=True),))) == (False, (by_quorum,))
     for other in (keep("r1", "repair"), keep("r1", "reset", original=True)):
         assert beside(without_data(keeps=(other,))) == (True, ())
@@ -46,7 +46,7 @@ def test_data_that_a_repair_has_set_aside_proves_nothing_of_what_came_after() ->
 def test_an_undo_that_has_not_reached_its_survivor_takes_nothing_back_that_was_written_there(going_on: Any) -> None:
     undone = keep("r1", survivor="etcd3", undone=True)
     first = node(1, log(1, [(2, 20)]), keeps=(undone, *going_on))
-    since = "what was written since run r1 has reset etcd3's data: it is not in the log of etcd1"
+    since = "writes since run r1 recovered from etcd3: they are not in etcd1's WAL"
     assert beside(first, node(3, reachable=False)) == (False, (since,))
     assert beside(first, node(3, keeps=(undone,))) == (True, ())
 
@@ -87,8 +87,8 @@ def test_a_log_that_is_set_aside_is_told_with_what_becomes_of_it() -> None:
     assert told("learner-log") == (Severity.INFO, "it is so; it is not counted as evidence", "")
     assert told("of a later version") == (Severity.WARNING, "it is so", "")
     assert told("rolled-back")[2] == "find out whether the disk was restored from a backup or an image"
-    assert told("no-database")[2].startswith("keep its disk: what its log holds is nowhere else")
-    assert told(LOG_LOST)[2].startswith("should nothing else be left: ")
+    assert told("no-database")[2].startswith("keep its disk: its WAL may hold writes that no other member has")
+    assert told(LOG_LOST)[2].startswith("as a last resort: ")
     assert "member/snap/db" in told("no-database", damaged)[2], "etcd makes it anew from a whole log"
     assert told("unproven", damaged)[2] == ""
 

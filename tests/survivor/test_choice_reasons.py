@@ -39,7 +39,7 @@ def test_a_log_that_has_lost_data_says_so_in_its_own_words_or_in_ours() -> None:
     """Also where it is a copy of another one's."""
     one, two = (log(n, [(2, 20)]) for n in (1, 2))
     lost = replace(candidate(log(3, [(2, 18)])), usable=False, honest=False)
-    assert told(one, two, lost) == "etcd3's log has lost data"
+    assert told(one, two, lost) == "etcd3's WAL has lost data"
     assert told(one, two, replace(lost, note="page 3 is gone")) == "page 3 is gone"
     assert aside(one, two, replace(lost, host="copy", log=log(1, [(2, 18)]))) == {"copy": "wal-lost-data"}
 
@@ -53,8 +53,8 @@ def test_one_that_forgot_what_the_other_one_knows_is_told_in_the_singular() -> N
     """Of two voters none can lack anything that is decided."""
     both = (1, 2)
     words = told(log(1, [(2, 20)], voters=both), log(2, [(2, 9)], voters=both))
-    assert words.startswith("etcd2 does not know entry 20, which etcd1 knows to be decided; a quorum had it on disk")
-    assert "forgotten what it acknowledged (a disk rolled back, or wiped under its old id)" in words
+    assert words.startswith("etcd2 does not have entry 20, which etcd1 has committed. A quorum had it on disk")
+    assert "lost data that it acknowledged (a disk rolled back, or wiped under its old id)" in words
 
 
 def test_who_voted_when_a_term_began_is_asked_of_what_came_before_it() -> None:
@@ -81,8 +81,8 @@ def test_of_those_who_know_of_a_term_the_one_that_reaches_back_furthest_is_asked
 
 def test_a_disk_from_before_a_reseed_is_told_so() -> None:
     reseeded = log(1, [(2, 20), (1_000_000_002, 2)])
-    assert "etcd2's disk is older than the reseed" in told(reseeded, log(2, [(2, 20)]))
-    assert "older than the reseed" not in told(log(1, [(2, 20), (1_000_000_001, 2)]), log(2, [(2, 20)]))
+    assert "etcd2's disk is from before the cluster was reseeded" in told(reseeded, log(2, [(2, 20)]))
+    assert "from before the cluster was reseeded" not in told(log(1, [(2, 20), (1_000_000_001, 2)]), log(2, [(2, 20)]))
 
 
 def test_logs_meet_by_way_of_one_that_begins_and_ends_with_a_snapshot() -> None:
@@ -110,7 +110,9 @@ def test_removed_members_whose_logs_the_chosen_one_has_have_nothing_of_their_own
 
 def test_voters_that_were_emptied_are_not_called_removed() -> None:
     led = log(1, [(5, 6000)], snapshot=(4, 5000), first=5001)
-    assert not any("removed, with a log" in doubt for doubt in chosen(led, removed(2), removed(3)).doubts)
+    assert not any(
+        "removed from the cluster, with a WAL" in doubt for doubt in chosen(led, removed(2), removed(3)).doubts
+    )
 
 
 # --- what clients wrote beyond another log ---
@@ -173,7 +175,7 @@ def test_who_is_no_voter_of_its_own_log_cannot_be_named() -> None:
     leaving = log(3, [(2, 20)], commit=19, voters_at_end=(1, 2))
     choice = choose_survivor([candidate(log(n, [(2, 20)])) for n in (1, 2)] + [candidate(leaving)], {}, "etcd3")
     assert isinstance(choice, NoChoice)
-    assert choice.reason == "etcd3 is not a voter of its own configuration: the reset would leave no voter at all"
+    assert choice.reason == "etcd3 is not a voter according to its own WAL, so a reset would leave no voter"
 
 
 def test_a_disk_that_may_have_forgotten_and_has_left_is_told_that_it_has_left() -> None:
@@ -182,7 +184,7 @@ def test_a_disk_that_may_have_forgotten_and_has_left_is_told_that_it_has_left() 
     assert aside(*logs) == {"etcd2": "rolled-back", "etcd3": "rolled-back"}
     choice = choose_survivor([candidate(each) for each in logs], {}, "etcd3")
     assert isinstance(choice, NoChoice)
-    assert "not a voter of its own configuration" in choice.reason
+    assert "not a voter according to its own WAL" in choice.reason
 
 
 # --- why, and what weakens it ---
@@ -190,38 +192,35 @@ def test_a_disk_that_may_have_forgotten_and_has_left_is_told_that_it_has_left() 
 
 def test_why_one_survives_names_all_others_with_their_ends() -> None:
     logs = [log(1, [(2, 20)], commit=18), log(2, [(2, 19)], commit=18), log(3, [(2, 18)], commit=18)]
-    assert chosen(logs[0]).why == "its log ends at term 2, index 20 (commit 18); it is the only log that could be read"
+    assert chosen(logs[0]).why == "its WAL ends at term 2, index 20 (commit 18); it is the only readable WAL"
     assert chosen(*logs).why == (
-        "its log ends at term 2, index 20 (commit 18); etcd2 at term 2, index 19, etcd3 at term 2, index 18"
+        "its WAL ends at term 2, index 20 (commit 18); etcd2 at term 2, index 19, etcd3 at term 2, index 18"
     )
 
 
 def test_an_empty_survivor_is_doubted_in_the_words_for_what_it_lacks() -> None:
     newborn, opened = chosen(log(1, [(1, 3)])), chosen(log(1, [(1, 3), (2, 1)], writes=0))
-    assert any("does not hold more than the members with which a cluster begins" in each for each in newborn.doubts)
-    assert any("does not hold a client's write" in each for each in opened.doubts)
+    assert any("holds only the initial membership" in each for each in newborn.doubts)
+    assert any("holds no client writes" in each for each in opened.doubts)
 
 
 def test_what_is_decided_and_not_there_is_said_to_be_missing_or_another() -> None:
     shorter, ahead = log(1, [(2, 12)], commit=10), log(9, [(2, 20)], commit=12, removed=(9,))
-    assert not any("knows entry" in each for each in chosen(shorter, ahead).doubts)
+    assert not any("has committed entry" in each for each in chosen(shorter, ahead).doubts)
     more = replace(ahead, hard_state=replace(ahead.hard_state, commit=13))
-    assert "etcd9 knows entry 13 to be decided, and etcd1's log ends at 12" in chosen(shorter, more).doubts
+    assert "etcd9 has committed entry 13, but etcd1's WAL ends at 12" in chosen(shorter, more).doubts
 
 
 def test_what_is_decided_and_another_one_there_is_said_so() -> None:
     learner = log(4, [(2, 11), (3, 1)], commit=12, learners=(4,))
     best = log(1, [(2, 12)], term=3, commit=10, learners=(4,))
-    told = "etcd4 knows entry 12 to be decided, and etcd1's log holds another one there"
+    told = "etcd4 has committed entry 12, but etcd1's WAL has a different entry there"
     assert told in chosen(best, learner).doubts
 
 
 def test_a_log_of_two_histories_is_a_doubt() -> None:
     grafted = replace(log(2, [(2, 20)]), grafted=7)
-    assert any(
-        each.startswith("etcd2's log has entries of two histories")
-        for each in chosen(log(1, [(2, 20)]), grafted).doubts
-    )
+    assert any(each.startswith("etcd2's WAL mixes two histories") for each in chosen(log(1, [(2, 20)]), grafted).doubts)
     enough = log(1, [(2, 20)]), log(3, [(2, 20)])
     assert (chosen(*enough).proof, chosen(*enough, grafted).proof) == (ProofKind.COMPLETE, ProofKind.BEST)
 
@@ -299,12 +298,12 @@ def test_one_entry_that_nobody_has_read_may_have_been_a_change(snapshot: int, kn
     assert (found.unknown == "") is known
     assert (frozenset({1, 2, 3, 7}) in found.electorates) is known
     if not known:
-        assert "who voted before the snapshot at 11" in found.unknown
+        assert "shows the voters before the snapshot at 11" in found.unknown
 
 
 def test_what_was_read_behind_a_snapshot_is_told_by_its_entry() -> None:
     assert (
-        "who voted before entry 4001"
+        "shows the voters before entry 4001"
         in combined_commit([log(1, [(2, 2000)], first=4001, snapshot=(2, 5000), commit=6000)]).unknown
     )
 

@@ -80,7 +80,7 @@ def test_doubtful_changes_are_followed_up_to_a_bound() -> None:
 def test_more_undecided_changes_than_etcd_ever_has_prove_nothing() -> None:
     above = [ConfChange(n, 2, "update", 3) for n in range(10, 10 + module.MAX_CHANGES + 1)]
     many = log(1, [(2, 200)], commit=9, above=above)
-    assert "more than 100 changes" in combined_commit([many]).unknown
+    assert "more than 100 uncommitted membership changes" in combined_commit([many]).unknown
     assert combined_commit([log(1, [(2, 200)], commit=9, above=above[:-1])]).unknown == ""
     assert chosen(many, log(2, [(2, 150)])).proof is ProofKind.BEST
 
@@ -111,14 +111,14 @@ def test_what_one_log_hides_behind_its_snapshot_another_one_tells() -> None:
 def test_where_nobody_can_know_it_is_best_available_and_says_why() -> None:
     _, four = added()
     two = log(2, [(2, 3)], first=4998, snapshot=(2, 4997), voters=(1, 2, 3))
-    assert "who voted before the snapshot at 5000" in combined_commit([four]).unknown
+    assert "shows the voters before the snapshot at 5000" in combined_commit([four]).unknown
     others = [log(n, [], snapshot=(2, 5000), voters=(1, 2, 3, 4)) for n in (1, 2, 3)]
     choice = chosen(four, *others)
     assert (choice.proof, choice.logs_read, choice.missing) == (ProofKind.BEST, 4, ())
-    assert any("no log that was read tells who voted before" in doubt for doubt in choice.doubts)
+    assert any("no readable WAL shows the voters before" in doubt for doubt in choice.doubts)
     assert choice.unacknowledged == 0
     # an entry right before the snapshot tells of three entries, which are not enough
-    assert "who voted before" in combined_commit([four, two]).unknown
+    assert "shows the voters before" in combined_commit([four, two]).unknown
 
 
 @pytest.mark.parametrize(("entries", "known"), [(module.MAX_UNAPPLIED - 1, False), (module.MAX_UNAPPLIED, True)])
@@ -183,7 +183,7 @@ def test_whatever_any_log_knows_to_be_decided_is_held_against_the_choice(role: s
     assert chosen(*voters).proof is ProofKind.COMPLETE
     choice = chosen(*voters, knows)
     assert (choice.survivor, choice.proof) == ("etcd1", ProofKind.BEST)
-    assert "etcd4 knows entry 14 to be decided, and etcd1's log ends at 11" in choice.doubts
+    assert "etcd4 has committed entry 14, but etcd1's WAL ends at 11" in choice.doubts
     less = log(4, [(2, 14)], commit=11, learners=learners, removed=(4,) if role == "removed" else ())
     assert chosen(*voters, less).proof is (ProofKind.BEST if role == "stranger" else ProofKind.COMPLETE)
 
@@ -193,7 +193,7 @@ def test_another_entry_in_the_place_of_a_decided_one_is_held_against_it_too() ->
     learner = log(4, [(2, 14)], commit=14, learners=(4,), term=9)
     choice = chosen(*voters, learner)
     assert choice.proof is ProofKind.BEST
-    assert "etcd4 knows entry 14 to be decided, and etcd1's log holds another one there" in choice.doubts
+    assert "etcd4 has committed entry 14, but etcd1's WAL has a different entry there" in choice.doubts
 
 
 def test_who_lacks_what_was_decided_is_chosen_only_where_nobody_holds_it() -> None:

@@ -136,9 +136,9 @@ def test_how_much_a_missing_member_may_hold_is_told_in_seconds_and_writes() -> N
     assert found.choice is not None
     told = found.choice.may_miss
     assert told[0].startswith(
-        "etcd2 may hold up to 30 s / 60 writes more: its last sign of life was 2026-01-02 11:58:50"
+        "etcd2 ran for up to 30 s (about 60 writes) longer than etcd1: it was last seen 2026-01-02 11:58:50"
     )
-    assert "nothing here tells how much" in told[1] and "2.0 entries a second" in told[1]
+    assert "there is no evidence of how many" in told[1] and "2.0 entries a second" in told[1]
     assert codes(found).count("may-be-missing") == 3
 
 
@@ -148,7 +148,9 @@ def test_what_is_started_again_on_an_emptied_disk_is_no_sign_of_the_data_that_wa
     gone = node(3, reachable=False, cli_version=None, containers=())
     found = diagnose(survey(survivor, fresh, gone), RecoverOptions(frozenset({"etcd3"})))
     assert found.choice is not None
-    assert found.choice.may_miss[0].startswith("etcd2, etcd3 may hold more, and nothing here tells how much")
+    assert found.choice.may_miss[0].startswith(
+        "etcd2, etcd3 may have had more writes, and there is no evidence of how many"
+    )
 
 
 def test_nothing_may_be_missing_where_it_is_proven() -> None:
@@ -268,4 +270,4 @@ def test_the_last_sign_is_told_in_our_time_not_in_the_hosts() -> None:
     ended = container("exited", finished_at="2026-01-02T11:30:00Z")
     seen = node(1, containers=(ended,), clock_offset=600.0, signs=(LastWrite("db", 1),))
     moment, what = last_seen(survey(seen), seen) or (0.0, "")
-    assert (moment, what) == (seconds("2026-01-02T11:20:00Z"), "its container ended")
+    assert (moment, what) == (seconds("2026-01-02T11:20:00Z"), "its container exited")

@@ -55,23 +55,23 @@ AFTER, BEFORE = "2026-01-02T11:58:21Z", "2026-01-02T11:58:20Z"
         (
             SIGNS,
             ended(2, AFTER),
-            "etcd2 may hold up to 1 s / 2 writes more: its last sign of life was 2026-01-02 11:58:21",
+            "etcd2 ran for up to 1 s (about 2 writes) longer than etcd1: it was last seen 2026-01-02 11:58:21",
         ),
-        (SIGNS, ended(2, BEFORE), "etcd2 seems to have ended before etcd1 did"),
-        (SIGNS[1:], ended(2, AFTER), "etcd2 may hold up to 1 s more: "),
+        (SIGNS, ended(2, BEFORE), "etcd2 seems to have stopped before etcd1"),
+        (SIGNS[1:], ended(2, AFTER), "etcd2 ran for up to 1 s longer than etcd1: "),
         (
             (),
             ended(2, AFTER),
-            "etcd2 may hold more: its last sign of life was 2026-01-02 11:58:21 UTC (its container ended)",
+            "etcd2 may have had more writes: it was last seen 2026-01-02 11:58:21 UTC (its container exited)",
         ),
         (
             SIGNS,
             gone(2),
-            "may hold more, and nothing here tells how much: the log of etcd1 was last written 2026-01-02 11:58:20",
+            "may have had more writes, and there is no evidence of how many: etcd1's WAL was last written 2026-01-02 11:58:20",
         ),
         (SIGNS, gone(2), "when it was last seen"),
-        (SIGNS, gone(2), "without etcd1 is missing (at 2.0 entries a second, as etcd1 wrote before)"),
-        ((), gone(2), "nothing here tells how much; find out"),
+        (SIGNS, gone(2), "without etcd1 until then are missing (etcd1 was writing 2.0 entries a second)"),
+        ((), gone(2), "there is no evidence of how many. Find out"),
     ],
 )
 def test_each_member_without_a_log_is_told_with_its_last_sign_of_life(
@@ -84,32 +84,34 @@ def test_each_member_without_a_log_is_told_with_its_last_sign_of_life(
 
 def test_those_who_left_no_sign_stand_together() -> None:
     first, second, _ = told(chief(*SIGNS), gone(2), ended(3, AFTER), gone(4), voters=5)
-    assert first.startswith("etcd3 may hold up to 1 s")
-    assert second.startswith("etcd2, etcd4 may hold more, and") and "when they were last seen" in second
+    assert first.startswith("etcd3 ran for up to 1 s")
+    assert second.startswith("etcd2, etcd4 may have had more writes, and") and "when they were last seen" in second
 
 
 @pytest.mark.parametrize(
     ("missing", "voters", "who"),
     [
         ((2,), 3, ""),
-        ((2, 3), 3, "what etcd2 and etcd3 acknowledged together"),
+        ((2, 3), 3, "writes that etcd2 and etcd3 committed"),
         ((2, 3), 5, ""),
-        ((2, 3, 4), 5, "what 3 of etcd2, etcd3, etcd4 acknowledged together"),
-        ((2, 3, 4), 3, "what 2 of etcd2, etcd3, etcd4 acknowledged together"),
-        ((2,), 1, "what 1 of etcd2 acknowledged together"),
+        ((2, 3, 4), 5, "writes that 3 of etcd2, etcd3, etcd4 committed"),
+        ((2, 3, 4), 3, "writes that 2 of etcd2, etcd3, etcd4 committed"),
+        ((2,), 1, "writes that 1 of etcd2 committed"),
     ],
 )
 def test_only_a_quorum_of_the_missing_can_have_acknowledged_more(
     missing: tuple[int, ...], voters: int, who: str
 ) -> None:
-    found = [each for each in told(chief(), *map(gone, missing), voters=voters) if "acknowledged together" in each]
+    found = [
+        each for each in told(chief(), *map(gone, missing), voters=voters) if "committed without the members" in each
+    ]
     assert len(found) == bool(who)
     assert all(who in each for each in found)
 
 
-@pytest.mark.parametrize(("term", "says"), [(2, ""), (3, "1 election that"), (7, "5 elections that")])
+@pytest.mark.parametrize(("term", "says"), [(2, ""), (3, "1 failed election after"), (7, "5 failed elections after")])
 def test_elections_that_nobody_won_make_the_last_write_older(term: int, says: str) -> None:
-    found = [each for each in told(chief(*SIGNS, term=term), gone(2)) if "without quorum for a while" in each]
+    found = [each for each in told(chief(*SIGNS, term=term), gone(2)) if "the loss window may be longer" in each]
     assert len(found) == bool(says)
     assert all(says in each for each in found)
 
@@ -160,19 +162,19 @@ def test_the_last_entry_is_as_old_as_the_older_of_log_and_database() -> None:
 
 def test_a_container_that_runs_lives_now_unless_its_disk_is_empty() -> None:
     runs = node(2, signs=(LastWrite(WAL, NOON - 9), LastWrite("db", NOON - 9)))
-    assert last_seen(survey(runs), runs) == (NOON, "its container runs")
+    assert last_seen(survey(runs), runs) == (NOON, "its container is running")
     emptied = node(2, signs=(LastWrite("db", NOON - 9),))
     assert last_seen(survey(emptied), emptied) is None
     unread = node(2, signs=(LastWrite("db", NOON - 9),), data=None)
-    assert last_seen(survey(unread), unread) == (NOON, "its container runs")
+    assert last_seen(survey(unread), unread) == (NOON, "its container is running")
     assert emptied.data is not None
     closed = replace(emptied, data=replace(emptied.data, forbidden="/var/lib/etcd/member"))
-    assert last_seen(survey(closed), closed) == (NOON, "its container runs")
+    assert last_seen(survey(closed), closed) == (NOON, "its container is running")
 
 
 def test_the_last_sign_is_the_youngest_by_our_clock() -> None:
     stopped = container("exited", finished_at="2026-01-02T11:59:50Z")
-    for behind, what in ((9, "its file db was written"), (11, "its container ended")):
+    for behind, what in ((9, "its file db was written"), (11, "its container exited")):
         for offset in (0.0, 5.0):
             seen = node(2, signs=(LastWrite("db", NOON - behind),), containers=(stopped,), clock_offset=offset)
             assert last_seen(survey(seen), seen) == (NOON - min(behind, 10) - offset, what)

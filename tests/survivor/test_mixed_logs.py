@@ -63,7 +63,7 @@ def test_such_a_disk_proves_nothing_and_survives_only_where_no_other_can() -> No
     assert isinstance(choice, Choice)
     assert (choice.survivor, choice.logs_read, choice.proof) == ("etcd1", 1, ProofKind.BEST)
     assert [(each.host, each.code) for each in choice.aside] == [("etcd2", "grafted")]
-    assert "goes on at entry 7" in choice.aside[0].reason
+    assert "entry 7 starts a term" in choice.aside[0].reason
     alone = choose_survivor([candidate(grafted(2))], {})
     assert isinstance(alone, Choice)
     assert (alone.survivor, alone.proof) == ("etcd2", ProofKind.BEST)

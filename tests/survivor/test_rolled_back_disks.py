@@ -37,7 +37,7 @@ def test_a_disk_that_was_begun_anew_is_no_evidence(state: str) -> None:
     choice = chosen(one, read_log(writer.done()))
     assert (choice.survivor, choice.proof, choice.logs_read) == ("etcd1", ProofKind.BEST, 1)
     assert [(found.host, found.code) for found in choice.aside] == [("etcd2", "newborn")]
-    word = "nothing but the membership" if state == "new" else "no entry"
+    word = "only the initial membership" if state == "new" else "no entry"
     assert word in choice.aside[0].reason
 
 
@@ -59,7 +59,7 @@ def test_one_that_meets_none_of_those_that_go_on_may_have_begun_anew() -> None:
     choice = chosen(led, anew)
     assert (choice.survivor, choice.proof) == ("etcd1", ProofKind.BEST)
     assert {found.host: found.code for found in choice.aside} == {"etcd2": "unproven"}
-    assert "log ends at entry 12, before etcd1's begins" in choice.aside[0].reason
+    assert "to entry 12, and ends before etcd1's begins" in choice.aside[0].reason
 
 
 def test_one_that_meets_them_by_way_of_another_log_has_not() -> None:
@@ -88,7 +88,9 @@ def test_removed_members_that_may_have_decided_among_themselves() -> None:
     led = [log(n, [(5, 6000)], snapshot=(4, 5000), first=5001, voters=(1, 12), removed=(2, 3, 4)) for n in (1, 12)]
     both = chosen(*led, *(log(n, [(1, 3), (2, 9)]) for n in (2, 3)))
     assert (both.survivor, both.proof) == ("etcd1", ProofKind.BEST)
-    assert any(doubt.startswith("etcd2, etcd3: removed, with a log that ends") for doubt in both.doubts)
+    assert any(
+        doubt.startswith("etcd2, etcd3: removed from the cluster, with a WAL that ends") for doubt in both.doubts
+    )
     one = log(2, [(1, 3), (2, 9)])
     assert chosen(*led, one).proof is ProofKind.BEST, "who decided with it may have been filled by a snapshot since"
     assert chosen(*led, one, log(3, [(1, 3), (2, 10)], voters=(1, 3, 4), removed=(2,))).proof is ProofKind.BEST
@@ -122,7 +124,7 @@ def test_it_is_seen_by_entries_that_nobody_knows_to_be_decided_and_by_any_log() 
 def test_where_nobody_goes_on_nothing_is_proven_and_nobody_set_aside() -> None:
     choice = chosen(*(log(n, [(1, 3)]) for n in (1, 2, 3)))
     assert (choice.proof, choice.aside) == (ProofKind.BEST, ())
-    assert any("has just begun, or was emptied" in doubt for doubt in choice.doubts)
+    assert any("is new, or was wiped" in doubt for doubt in choice.doubts)
     assert chosen(*(log(n, [(1, 4)]) for n in (1, 2, 3))).proof is ProofKind.COMPLETE
 
 
@@ -163,7 +165,7 @@ def test_disks_that_lack_what_was_decided_are_set_aside_behind_a_snapshot_too(be
     choice = chosen(behind_a_snapshot(began), emptied(2), emptied(3))
     assert (choice.survivor, choice.proof, choice.logs_read) == ("etcd1", ProofKind.BEST, 1)
     assert {found.host: found.code for found in choice.aside} == {"etcd2": "unproven", "etcd3": "unproven"}
-    assert "nobody can tell" in choice.aside[0].reason
+    assert "which the WALs do not show" in choice.aside[0].reason
 
 
 def test_where_the_entries_tell_that_nobody_else_voted_it_is_proof() -> None:
@@ -190,7 +192,7 @@ def test_who_knows_what_they_have_forgotten_is_named() -> None:
         "etcd2": "rolled-back",
         "etcd3": "rolled-back",
     }
-    assert "entry 20, which etcd4 knows to be decided" in accused[1].reason
+    assert "entry 20, which etcd4 has committed" in accused[1].reason
 
 
 # --- a leader ---

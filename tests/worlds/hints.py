@@ -19,10 +19,10 @@ _PRODUCT = re.compile(
 )
 _DEAD = re.compile(r"--dead '?(etcd-n(?:ode)?\d+|etcd\d+|n\d+|member|[0-9a-f]+)\b")
 _RESTORE = re.compile("`fleetrecover snapshot restore [^`]*`")
-_WAYS = re.compile(r"to go on from ([^:]+): (.*?)(?=; to go on from|; then|$)")
+_WAYS = re.compile(r"to recover from ([^:]+): (.*?)(?=; to recover from|; then|$)")
 _MADE = re.compile(r"`fleetrecover run-config (\S+) \| ssh [^`]+`")
 _SAME = re.compile(
-    r"(?:the|run the|give the) same command again|the same command goes on|run it again|run this again|look again"
+    r"(?:the|run the|give the) same command again|the same command goes on|run it again|run this again|look again|[Cc]heck again"
 )
 _MEND = re.compile(
     r"reachable|bring|switch|power|mended|fix that|\bback\b|start the container (?:engine|runtime)"
@@ -102,7 +102,7 @@ class Typed:
 
 
 def shell_ways(world: World, text: str) -> Iterator[Typed]:
-    """What a hint's shell commands offer; where it says "to go on from A …; to go on from B …", only the better side's."""
+    """What a hint's shell commands offer; where it says "to recover from A …; to recover from B …", only the better side's."""
     ways = [(hosts_in(world, names), Typed(tuple(_at(world, rest)))) for names, rest in _WAYS.findall(text)]
     if ways:
         best = max(ways, key=lambda way: _worth(world, way[0]))[1]

@@ -296,7 +296,10 @@ _FINDING = re.compile(r"^\s*→ (.*)$", re.M)
 def said(ran: Ran) -> list[str]:
     """The hints that the program prints, in order: what stands after an arrow, its next line too, and its last sentence."""
     text = re.sub(r"\n {11,}(?=\S)", " ", ran.err + "\n" + ran.out)
-    return [*_FINDING.findall(text), *re.findall(r"^(?:Next: |It serves, but).*$", text, re.M)]
+    return [
+        *_FINDING.findall(text),
+        *re.findall(r"^(?:Next: |The cluster is available(?:, but| on only)).*$", text, re.M),
+    ]
 
 
 def work(world: LabWorld) -> LabNight:
@@ -377,7 +380,7 @@ def follow(night: LabNight, ran: Ran, dead: frozenset[str]) -> tuple[bool, froze
         if restored(world, text):
             return True, dead, True
         chosen = re.search(r"`fleetrecover recover --survivor (\w+)", hints.first_way(text))
-        if "to go on from" in text and chosen is not None:
+        if "to recover from" in text and chosen is not None:
             night.survivor = chosen[1]
             return False, dead, True
         way = hints.first_way(text)

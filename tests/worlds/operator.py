@@ -200,7 +200,7 @@ class Operator:
         if hints.leave_out(move.hint):
             told = False  # what is left of the words may be wrong, too, and is told of then
         elif "--dead" in move.hint:  # another thing may be wrong, too; that is no fault of this hint
-            told = "declared dead" in answer.message or "no member's log" in answer.message
+            told = "declared dead" in answer.message or "no member's WAL" in answer.message
         if told and answer.code in (2, 3, 20) and not step.changed and answer.command.verb != "diagnose":
             return f"{answer.command} after {move.hint!r}: {answer.message}"
         return ""
@@ -262,7 +262,7 @@ class Operator:
         return Move(f"mend {', '.join(names)}", hint, act=act)
 
     def in_shells(self, text: str, code: str) -> Iterator[Move]:
-        if code == "split-brain" or "on the side that was to be gone" in text:
+        if code == "split-brain" or "on the side that should be gone" in text:
             yield from self.stop_lesser_side(text)
         elif code == "forgotten" and text.startswith("stop etcd on"):
             names = hints.hosts_in(self.world, text.partition(" before ")[0])
@@ -385,7 +385,7 @@ class Operator:
 
 def _comes_first(move: Move) -> bool:
     """Whether it is the undo without which the `recover` of its hint has no data to go on from."""
-    return move.hint.startswith(f"`fleetrecover {move.name}`") and "puts the data back" in move.hint
+    return move.hint.startswith(f"`fleetrecover {move.name}`") and "restores the backup of" in move.hint
 
 
 def _named(words: list[str], option: str) -> list[str]:

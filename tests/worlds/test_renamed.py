@@ -143,7 +143,7 @@ def test_one_with_the_force_flag_is_rebuilt_not_renamed() -> None:
     found = diagnose(made.survey(), RecoverOptions())
     assert found.remedy is Remedy.REPAIR
     [advice] = [each.advice for each in found.findings if each.code == "force-flag"]
-    assert advice == "`fleetrecover recover` takes it away"
+    assert advice == "`fleetrecover recover` removes the flag"
     done = say(made, "recover")
     assert (done.code, made.hosts[0].containers[-1].name) == (0, "etcd")
     assert not any(isinstance(step, s.GiveNameBack) for step in done.plans[0].steps)

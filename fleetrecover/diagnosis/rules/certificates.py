@@ -17,8 +17,8 @@ BAD_FILE = FindingType(
     "certificate-file",
     Severity.ERROR,
     "{node}: {path} {problem}",
-    "put the matching file back from a backup, or issue the pair anew (RKE: `rke cert rotate`, Rancher: Rotate "
-    "Certificates), then give the same command again",
+    "restore the matching file from a backup, or reissue the certificate and key (RKE: `rke cert rotate`, "
+    "Rancher: Rotate Certificates), then run the same command again",
     check="certificates",
 )
 
@@ -59,7 +59,7 @@ def _has(node: NodeFacts, path: str) -> bool:
     return node.reachable and path in named and path not in {fault.path for fault in files_missing(node)}
 
 
-RENEW = "renew it (RKE: `rke cert rotate`, Rancher: Rotate Certificates), then give the same command again"
+RENEW = "renew it (RKE: `rke cert rotate`, Rancher: Rotate Certificates), then run the same command again"
 
 CERTIFICATE_EXPIRED = FindingType(
     "certificate-expired", Severity.ERROR, "{node}: certificate {path} expired {time}", RENEW, check="certificates"
@@ -67,14 +67,14 @@ CERTIFICATE_EXPIRED = FindingType(
 
 NOT_YET_VALID = CERTIFICATE_EXPIRED.variant(
     "{node}: certificate {path} is not valid before {time}",
-    "it is {now} by {node}'s clock: set that (chrony, timedatectl), then give the same command again",
+    "{node}'s clock shows {now}: correct it (chrony, timedatectl), then run the same command again",
 )
 
 CA_EXPIRED = FindingType(
     "certificate-ca-expired",
     Severity.ERROR,
-    "{certificate} was issued by a CA that expired {time}: no member and no client is let in with it",
-    "renew the CA, and the certificates with it (RKE: `rke cert rotate --rotate-ca`), then give the same command again",
+    "{certificate} was issued by a CA that expired {time}, so TLS connections with it fail for members and clients",
+    "renew the CA and its certificates (RKE: `rke cert rotate --rotate-ca`), then run the same command again",
 )
 
 
@@ -126,8 +126,8 @@ EXPIRES_SOON = FindingType(
 WRONG_CA = FindingType(
     "certificate-ca",
     Severity.ERROR,
-    "{certificate} was not issued by the CA that etcd is told to trust",
-    "put certificates of one CA on all nodes",
+    "{certificate} was not issued by the CA that etcd is configured to trust",
+    "use certificates from the same CA on all nodes",
     check="certificates",
 )
 
@@ -157,8 +157,8 @@ def certificate_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 WRONG_NAMES = FindingType(
     "certificate-names",
     Severity.WARNING,
-    "{certificate} is for {names}, and for none of {addresses}",
-    "peers and clients will refuse it; issue one for this node's address",
+    "{certificate} is valid for {names}, but not for {addresses}",
+    "peers and clients will reject it: issue one for this node's address",
     check="certificates",
     degrades=False,
 )

@@ -30,15 +30,15 @@ LESS = "less-than-before"
 REVISION_FELL = FindingType(
     LESS,
     Severity.WARNING,
-    "{names} {one:serves|serve} revision {revision:,}, and run {run} ended with revision {before:,}: data was lost since, "
-    "or an older snapshot was restored by hand",
-    "{restore}; clean no run before",
+    "{names} {one:is|are} at revision {revision:,}, but run {run} ended at revision {before:,}: data was lost "
+    "since, or an older snapshot was restored by hand",
+    "{restore}; do not delete any run's backups yet",
 )
 
 CLUSTER_EMPTY = FindingType(
     EMPTY,
     Severity.INFO,
-    "the cluster that {names} {one:serves|serve} is empty: nothing was ever written to it",
+    "the cluster on {names} is empty: nothing was ever written to it",
     "if it is not new: {restore}",
 )
 
@@ -57,7 +57,7 @@ def emptied(survey: Survey, live: Sequence[NodeFacts]) -> Finding | None:
             None, names=names, one=one, revision=revision, run=last.run, before=last.proof.served, restore=restore
         )
     if all(Replica.of(node).is_empty for node in live):
-        return CLUSTER_EMPTY.on(None, names=names, one=one, restore=restore)
+        return CLUSTER_EMPTY.on(None, names=names, restore=restore)
     return None
 
 
@@ -78,8 +78,8 @@ SAME_MACHINE = FindingType(
     "same-machine",
     Severity.ERROR,
     "{names} are one machine under two names (same machine-id, boot and host name)",
-    "look at the addresses of {names} in hosts.toml, and at what they resolve to (`getent hosts`, `ssh -G`); an entry that "
-    "leads elsewhere must be mended, or taken out",
+    "check the addresses of {names} in hosts.toml and what they resolve to (`getent hosts`, `ssh -G`), and "
+    "fix or remove the wrong entry",
     check="login",
 )
 
@@ -129,13 +129,13 @@ def _copy_away(survey: Survey, one: NodeFacts, other: NodeFacts) -> str:
         copies = [node for node in survey.nodes if node is not keeps and (node in (one, other) or _copied(keeps, node))]
         lines = on_hosts(survey.fleet, [(node.host, move_away(survey, node, "copy")) for node in copies])
         typed = ", ".join(f"`{line}`" for line in lines)
-        return f"{keeps.name} {why}: {typed}, then the same command again"
+        return f"{keeps.name} {why}. Move the copy away: {typed}, then run the same command again"
     ahead = _ahead(one, other)
     if ahead is not None:
         sides = by_cluster(survey, ((one.name,), (other.name,)))
         return go_on_from(survey, sides, sides)
     return (
-        "decide which of them is the member, and on the other one stop etcd and move the copy away: "
+        "decide which host is the real member. On the other, stop etcd and move the copy away: "
         f"`{set_aside(other.data, 'copy')}`"
     )
 
@@ -149,9 +149,9 @@ def _member_of(one: NodeFacts, other: NodeFacts) -> tuple[NodeFacts | None, str]
     for keeps, leaves in ((one, other), (other, one)):
         at_home = _at_home(keeps) and not _at_home(leaves)
         if leaves is not ahead and not leaves.healthy and (keeps.healthy or at_home):
-            return keeps, "serves" if keeps.healthy else "is where its peer URL leads"
+            return keeps, "is healthy" if keeps.healthy else "is at the member's peer URL"
     if one.log is not None and other.log is not None and not (one.healthy or other.healthy):
-        return other if ahead is other else one, "has as much as the other, or more"
+        return other if ahead is other else one, "has at least as much data as the other"
     return None, ""
 
 
@@ -205,8 +205,8 @@ def _member(node: NodeFacts) -> Hashable | None:
 CLUSTER_BEHIND_DISK = FindingType(
     "forgotten",
     Severity.ERROR,
-    "{names} {one:serves|serve}, but {disk} has what was decided and is not there: {sides}; what serves was emptied or "
-    "rolled back, or an earlier reset has forked the cluster",
+    "the cluster on {names} is available, but lacks committed writes that are in {disk}: {sides}. It was "
+    "wiped or rolled back, or an earlier reset forked it",
 )
 
 
@@ -217,9 +217,7 @@ def beyond_finding(survey: Survey, better: Sequence[NodeFacts], survivor: str | 
     """
     live = History(serving_nodes(survey))
     other = History(tuple(better))
-    where = (
-        f"data of {other.names}, which a run keeps," if any(map(read_from_backup, better)) else f"{other.names}'s data"
-    )
+    where = f"a run's backup of {other.names}" if any(map(read_from_backup, better)) else f"{other.names}'s data"
     advice, best = way_out(survey, (live, other)), best_history((live, other))
     # A side without a WAL is restored, which takes no --survivor. The option may still be needed for the other side.
     able = best.nodes if best is not None and from_database(survey, best) is None else ()
@@ -228,7 +226,6 @@ def beyond_finding(survey: Survey, better: Sequence[NodeFacts], survivor: str | 
     return CLUSTER_BEHIND_DISK.on(
         better[0].name,
         names=live.names,
-        one=len(live.nodes) == 1,
         disk=where,
         sides=_describe_sides((live, other)),
         advice=advice,
@@ -246,7 +243,7 @@ def two_histories(survey: Survey, sides: Sequence[History], reason: str = "") ->
 def describe_histories(sides: Sequence[History], reason: str = "") -> str:
     """Describe diverged histories: what each side has, and which is ahead."""
     why = f" ({reason})" if reason else ""
-    return f"there are {len(sides)} histories that exclude each other: {_describe_sides(sides)}{why}"
+    return f"split brain: the data has diverged into {len(sides)} histories. {_describe_sides(sides)}{why}"
 
 
 SEVERAL_CLUSTERS = FindingType(
@@ -266,7 +263,7 @@ def two_clusters(survey: Survey, sides: Sequence[History]) -> Finding:
         advice = go_on_serving(survey, serving[0], sides)
     else:
         advice = way_out(survey, sides)
-    advice += "; a node that belongs to neither is taken out of the inventory"
+    advice += "; remove any node that belongs to neither from the inventory"
     return SEVERAL_CLUSTERS.on(
         None, count=len(sides), sides=_describe_sides(sides, cluster=True, level=restored), advice=advice
     )
@@ -275,4 +272,4 @@ def two_clusters(survey: Survey, sides: Sequence[History]) -> Finding:
 def _describe_sides(sides: Sequence[History], *, cluster: bool = False, level: bool = False) -> str:
     best = None if level else best_history(sides)
     told = "; ".join(side.told(cluster=cluster) for side in sides)
-    return told + (f"; ahead: {best.names}" if best is not None else "; none is ahead of the other")
+    return told + (f"; ahead: {best.names}" if best is not None else "; no side is ahead")

@@ -31,8 +31,8 @@ CLOCK_SKEW = FindingType(
     "clock",
     Severity.WARNING,
     "{node}'s clock is {seconds:,.1f} s {ahead:ahead of|behind} this machine's",
-    "set it (chrony, timedatectl): certificates and leases depend on it"
-    "{large:; an offset this large makes fresh certificates invalid|}",
+    "correct it (chrony, timedatectl): certificates and leases depend on "
+    "it{large:, and an offset this large makes new certificates invalid|}",
     check="clock",
     degrades=False,
 )
@@ -48,7 +48,7 @@ STORED_ALARM = FindingType(
     "alarm",
     Severity.WARNING,
     "{node}'s database has the alarm {kind} of member {member}",
-    "a recovery keeps it; `fleetrecover verify` says what to type against it once etcd runs",
+    "the alarm survives a recovery; once etcd runs, `fleetrecover verify` shows how to clear it",
     check="alarms",
 )
 
@@ -64,19 +64,19 @@ DISK_FULL = FindingType(
     "space",
     Severity.ERROR,
     "{node}: {left} on the filesystem of {path}: etcd cannot write there",
-    "free {missing:,.0f} MB on it, then give the same command again",
+    "free {missing:,.0f} MB on it, then run the same command again",
     check="space",
     degrades=False,
 )
 
 WAL_DISK_FULL = DISK_FULL.variant(
-    "{node}: only {free:,.0f} MB are free on the filesystem of {path}: etcd cannot write its log there"
+    "{node}: only {free:,.0f} MB are free on the filesystem of {path}: etcd cannot write its WAL there"
 )
 
 NO_SPACE_FOR_COPY = DISK_FULL.variant(
-    "{node}: {free:,.0f} MB are free; as survivor its copy would need {needed:,.0f} MB",
-    "free {missing:,.0f} MB on the filesystem of {path}, or have it kept on another one of that node: "
-    "`recover --work-dir DIR`",
+    "{node}: {free:,.0f} MB are free, but a recovery from this node needs {needed:,.0f} MB to copy its data",
+    "free {missing:,.0f} MB on the filesystem of {path}, or use another filesystem of that node: `recover "
+    "--work-dir DIR`",
     severity=Severity.WARNING,
 )
 
@@ -119,15 +119,15 @@ def _quota(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 PEER_PORT_SILENT = FindingType(
     "peer-port",
     Severity.WARNING,
-    "{node} gets no answer from {host} at {address}:{port}",
-    "look at the firewalls between them: members that cannot reach each other elect no leader",
+    "{node} gets no response from {host} at {address}:{port}",
+    "check the firewalls between them: members that cannot reach each other cannot elect a leader",
     check="ports",
     degrades=False,
 )
 
 PEER_PORT_REFUSED = PEER_PORT_SILENT.variant(
-    "{node} is refused by {host} at {address}:{port}, though etcd runs there",
-    "see --listen-peer-urls there, and the firewalls between them",
+    "{host} refuses connections from {node} at {address}:{port}, although etcd runs there",
+    "check --listen-peer-urls there, and the firewalls between them",
 )
 
 

@@ -59,7 +59,7 @@ def node_findings(survey: Survey, wish: RecoverOptions) -> list[Finding]:
 
 
 RUNTIME_DOWN = FindingType(
-    "no-engine", Severity.ERROR, "{node}: `{cli}` does not answer: {problem}", check="engine", degrades=False
+    "no-engine", Severity.ERROR, "{node}: `{cli}` is not responding: {problem}", check="engine", degrades=False
 )
 
 NO_INSTANCE = FindingType("no-container", Severity.WARNING, "{node} has no etcd {noun}", check="engine", degrades=False)
@@ -67,15 +67,15 @@ NO_INSTANCE = FindingType("no-container", Severity.WARNING, "{node} has no etcd 
 WAL_CORRUPT = FindingType(
     "log-unsound",
     Severity.WARNING,
-    "{node}'s log is no evidence: {problem}; it will not be chosen, and its data is kept",
+    "{node}'s WAL is corrupt: {problem}. It cannot be the survivor, and its data is not deleted",
     degrades=False,
 )
 
 UNTRACKED_INSTANCE = FindingType(
     "unseen-container",
     Severity.INFO,
-    "{node}: {instance} runs, and its engine, which has died beside it, says that it does not",
-    "after a reboot it sees it again: one host after another, while the others are well",
+    "{node}: {instance} is running, but the container runtime crashed and reports it as stopped",
+    "a reboot fixes this: reboot one host at a time, while the others are healthy",
 )
 
 
@@ -106,8 +106,8 @@ def _dangerous(container: Container, name: str) -> bool:
 FORCE_FLAG = FindingType(
     "force-flag",
     Severity.WARNING,
-    "{node}: {instance} carries --force-new-cluster; its next start expels every other member",
-    "`{recover}` takes it away",
+    "{node}: {instance} has --force-new-cluster set, so its next start removes every other member",
+    "`{recover}` removes the flag",
     check="autostart",
     fixed_in_passing=True,
 )
@@ -118,7 +118,7 @@ def _force_finding(survey: Survey, node: NodeFacts, container: Container) -> Fin
     # We never remove a foreign container beside a healthy member: only the operator knows what it is for.
     if node.healthy and name != own_name(survey, node) and container is not renamed(survey, node):
         remove = OnHost(survey.fleet, node.host, f"{hand.no_autostart(name)} && {hand.remove(name)}")
-        advice = suggest("when you have seen that nothing needs it: `{remove}`", remove=remove)
+        advice = suggest("check that nothing needs it, then `{remove}`", remove=remove)
     severity = Severity.ERROR if container.restart_policy not in ("no", "") else Severity.WARNING
     return FORCE_FLAG.on(node.name, severity=severity, instance=called(survey, node, container), advice=advice)
 
@@ -128,7 +128,7 @@ RENAMED_INSTANCE = FindingType(
     Severity.WARNING,
     "{node}: its etcd {noun} is called {container}, and there is no {name}",
     # Its restart policy is all that brings etcd back on this node, so the advice must not take that away.
-    "leave it as it is: `{recover}` gives it the name {name} back",
+    "leave it as it is: `{recover}` renames it back to {name}",
     check="autostart",
     fixed_in_passing=True,
 )
@@ -142,7 +142,7 @@ def _container_finding(survey: Survey, node: NodeFacts, container: Container) ->
         return _second_finding(survey, node, container, name)
     if node.healthy and container is not renamed(survey, node):
         rename = OnHost(survey.fleet, node.host, runtime_of(survey.fleet, node.host).hand.rename(container.name, name))
-        advice = suggest("`{rename}`, which etcd does not notice", rename=rename)
+        advice = suggest("`{rename}` (this does not interrupt etcd)", rename=rename)
     return RENAMED_INSTANCE.on(
         node.name, noun=noun_for(survey, node), container=container.name, name=name, advice=advice
     )
@@ -151,15 +151,17 @@ def _container_finding(survey: Survey, node: NodeFacts, container: Container) ->
 SECOND_INSTANCE = FindingType(
     "second-container",
     Severity.WARNING,
-    "{node}: {instance} has restart policy {policy} beside {name}: after a reboot both would run on one data directory",
+    "{node}: {instance} has restart policy {policy}, so after a reboot it and {name} would both run on one "
+    "data directory",
     "`{command}`",
     check="autostart",
 )
 
-SECOND_INSTANCE_RUNS = SECOND_INSTANCE.variant("{node}: {instance} runs beside {name}, on one data directory")
+SECOND_INSTANCE_RUNS = SECOND_INSTANCE.variant("{node}: {instance} and {name} are both running on one data directory")
 
 SECOND_INSTANCE_SERVES = SECOND_INSTANCE.variant(
-    "{node}: {instance} serves, and {name}, on the same data directory, does not run", "`{command}`; its etcd runs on"
+    "{node}: etcd runs in {instance}, while {name}, which uses the same data directory, is stopped",
+    "`{command}` (this does not interrupt etcd)",
 )
 
 
@@ -187,8 +189,8 @@ def _second_finding(survey: Survey, node: NodeFacts, container: Container, name:
 LEFTOVER_OF_RUN = FindingType(
     "leftover-container",
     Severity.WARNING,
-    "{node}: {instance} was made by run {owner} for a while, and was left standing",
-    "`{recover}` takes it away, and starts the node's own one",
+    "{node}: temporary {instance} was left behind by run {owner}",
+    "`{recover}` removes it and starts the node's original etcd",
     check="autostart",
     needs_repair=True,
     fixed_in_passing=True,
@@ -229,15 +231,16 @@ def unmanageable_findings(survey: Survey) -> list[Finding]:
 WRONG_RUNTIME = FindingType(
     OTHER_RUNTIME,
     Severity.ERROR,
-    "{node}: its etcd is run by {running}, and the inventory says {runtime}",
-    'runtime = "{running}" in the [[hosts]] table of {node} in hosts.toml',
+    "{node}: its etcd is run by {running}, but the inventory says {runtime}",
+    'set runtime = "{running}" in the [[hosts]] table of {node} in hosts.toml',
     check="engine",
 )
 
 UNSUPPORTED_RUNTIME = WRONG_RUNTIME.variant(
-    '{node}: its etcd is run by {runtime} (runtime = "{runtime}" in hosts.toml), and this version stops, moves and starts '
-    "etcd by {supported} alone",
-    "what can be read is read: `fleetrecover survey`, `diagnose`, `inspect`; name another where that is what runs it",
+    '{node}: runtime = "{runtime}" in hosts.toml is not supported. This version can stop and start etcd only '
+    "with {supported}",
+    "read-only commands still work (`fleetrecover survey`, `diagnose`, `inspect`); if a supported runtime "
+    "runs etcd there, set that one",
 )
 
 
@@ -256,8 +259,8 @@ def other_runtime(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 SUPERVISORS_UNKNOWN = FindingType(
     "managers-unknown",
     Severity.WARNING,
-    "{node}: it could not be seen whether a unit or cron starts etcd there: {problem}",
-    "look yourself before it is recovered: `{units}`, `{cron}`",
+    "{node}: cannot check whether a systemd unit or cron starts etcd: {problem}",
+    "check by hand before a recovery: `{units}`, `{cron}`",
     check="managers",
 )
 
@@ -283,7 +286,7 @@ DATA_UNREADABLE = FindingType(FORBIDDEN, Severity.ERROR, "{node}: {problem}", ch
 DATA_UNWRITABLE = FindingType(
     UNWRITABLE,
     Severity.ERROR,
-    "{node}: the login user {who} may not write in {directory}, so nothing could be kept or moved there",
+    "{node}: the login user {who} may not write in {directory}, so data cannot be backed up or moved there",
     check="login",
 )
 """Raised by `planning.guards` and `checks.login`: it matters only to a command that would write."""
@@ -301,9 +304,9 @@ def forbidden(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 DATA_IN_CONTAINER = FindingType(
     IN_CONTAINER,
     Severity.ERROR,
-    "{node}: the data of {instance} ({where}) is in no mount: it is in the container itself, and goes with it",
-    "do not remove that container; `{copy}` copies the data out to DIR there (stop it before: `{stop}`), and "
-    "`fleetrecover inspect DIR` shows what is in it; then run etcd with a volume on DIR",
+    "{node}: the data of {instance} ({where}) is in no mount, so removing the container deletes it",
+    "do not remove that container. `{copy}` copies the data to DIR on the node (stop etcd first: `{stop}`), "
+    "and `fleetrecover inspect DIR` shows its contents. Then run etcd with DIR as a volume",
     check="engine",
 )
 
@@ -327,8 +330,9 @@ def in_container(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 WRAPPER_SCRIPT = FindingType(
     WRAPPED,
     Severity.ERROR,
-    "{node}: the command {script} of {instance} does not start etcd itself, and what that script does to the data is not known",
-    "its data is only read; start it by hand where that is right, or run etcd from a {noun} whose command is etcd and its flags",
+    "{node}: the command {script} of {instance} does not start etcd itself, and the script's effect on the "
+    "data is unknown",
+    "fleetrecover only reads its data. Start it by hand if that is safe, or use a {noun} that runs etcd directly",
     check="engine",
 )
 
@@ -350,7 +354,7 @@ AMBIGUOUS_INSTANCE = FindingType(
     WHICH,
     Severity.ERROR,
     "{node} has no {noun} {wanted}, and each of these could be its etcd: {candidates}",
-    'say which it is: {by_unit:unit|container} = "NAME" in the [[hosts]] table of {node} in hosts.toml',
+    'choose one: set {by_unit:unit|container} = "NAME" in the [[hosts]] table of {node} in hosts.toml',
     check="engine",
 )
 
@@ -372,7 +376,7 @@ def unclear_finding(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 SEPARATE_WAL = FindingType(
     WAL_APART,
     Severity.INFO,
-    "{node}: its etcd keeps the WAL apart, in {path}; it is read there, and kept, copied and moved with the data",
+    "{node}: etcd has a separate WAL directory, {path}, which is read, backed up and moved with the data",
     check="engine",
 )
 
@@ -386,9 +390,10 @@ def _wal_apart(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 REMOVED_ON_STOP = FindingType(
     "auto-remove",
     Severity.ERROR,
-    "{node}: container {name} was started with --rm: stopping it destroys it, and nothing could put it back",
-    "`fleetrecover run-config {node} --container {name}` prints its command: take --rm out of it, stop what starts it (a "
-    "unit, a script), `{stop}`, and run the command there; then give the same command again",
+    "{node}: container {name} was started with --rm, so stopping it deletes it and it could not be restored",
+    "`fleetrecover run-config {node} --container {name}` prints its command. Remove --rm from it, stop "
+    "whatever starts the container (a unit, a script), run `{stop}`, and run the edited command on the node. "
+    "Then run the same command again",
     check="engine",
     forbids=("reset", "repair"),
 )
@@ -405,7 +410,7 @@ def auto_remove(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 
 LEFTOVER_INSTANCE = LEFTOVER_OF_RUN.variant(
     "{node}: {instance} ({state}) is left over from an earlier attempt",
-    "keep it until the cluster is whole, then {remove}",
+    "keep it until the cluster is healthy, then {remove}",
     severity=Severity.INFO,
 )
 
@@ -416,7 +421,7 @@ LEFTOVER_HELPER = LEFTOVER_INSTANCE.variant(
 LEFTOVER_TRIAL = FindingType(
     "leftover-trial",
     Severity.INFO,
-    "{node}: a trial was cut off and has left {path} ({size:,.0f} MB)",
+    "{node}: an interrupted trial left {path} ({size:,.0f} MB)",
     "the next `fleetrecover diagnose --trial` removes it",
 )
 
@@ -446,7 +451,7 @@ def stray_container_findings(survey: Survey, node: NodeFacts) -> Iterator[Findin
 NO_RESTART_POLICY = FindingType(
     "no-restart-policy",
     Severity.WARNING,
-    "{node}: {instance} has no restart policy, so etcd stays away after a reboot",
+    "{node}: {instance} has no restart policy, so etcd will not start after a reboot",
     "`{command}`, unless something else starts it",
     check="autostart",
     degrades=False,
@@ -467,8 +472,8 @@ def policy_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 CRASH_LOOP = FindingType(
     "crash-loop",
     Severity.WARNING,
-    "{node}: {instance} ends and is restarted again and again{exit_code}",
-    "`{logs}` tells why",
+    "{node}: {instance} is crash-looping{exit_code}",
+    "`{logs}` shows why",
     check="autostart",
 )
 

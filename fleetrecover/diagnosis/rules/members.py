@@ -55,14 +55,15 @@ def authentication(survey: Survey) -> Iterator[Finding]:
 SPLIT_BRAIN = FindingType(
     "split-brain",
     Severity.ERROR,
-    "SPLIT BRAIN: healthy members disagree on who the members are ({sides}); clients of both sides are served",
-    "stop etcd on the side that was to be gone, then look again: {commands}",
+    "SPLIT BRAIN: healthy members report different member lists ({sides}), and both sides accept client requests",
+    "stop etcd on the side that should be gone, then check again: {commands}",
 )
 
 OTHER_QUORUM = SPLIT_BRAIN.variant(
-    "{node} is no member of the cluster that serves, and names member {leader} as its leader: another quorum may serve "
-    "beside it",
-    "look again in a minute; if it goes on, stop etcd on the side that was to be gone, then look again: on this one `{stop}`",
+    "{node} is not a member of the available cluster and reports member {leader} as its leader: a second "
+    "quorum may be running",
+    "check again in a minute. If this persists, stop etcd on the side that should be gone and check again. To "
+    "stop this side: `{stop}`",
 )
 
 
@@ -81,11 +82,11 @@ def other_quorum(survey: Survey, known: Sequence[ClusterMember]) -> Finding | No
 LEADER_WITHOUT_READS = FindingType(
     "slow",
     Severity.ERROR,
-    "{followers} {one:names|name} {name} as leader, and a member that goes on naming one proves that it lives with a quorum "
-    "behind it; but no linearizable read came back: {problem}",
-    "the cluster serves, or did a moment ago: look at {name}, at the disks and the load (slow?), and whether etcd's "
-    "authentication is on; where all of it is down for good, give the same command again in a minute; where it goes on, and "
-    "clients get nothing, `{stop}`, then the same command again",
+    "{followers} {one:reports|report} {name} as leader, which implies a quorum, but no linearizable read "
+    "succeeded: {problem}",
+    "the cluster is available, or was a moment ago. Check {name}, the disks, the load, and whether etcd "
+    "authentication is enabled. If every member is really down, run the same command again in a minute. If "
+    "this persists and clients get no response, run `{stop}`, then the same command again",
 )
 
 
@@ -112,15 +113,15 @@ def led_finding(survey: Survey, known: Sequence[ClusterMember]) -> Finding | Non
 WRONG_HOST = FindingType(
     "wrong-host",
     Severity.WARNING,
-    "{node} runs member {member}, whose peer URL {urls} is that of {owners}: were disks or addresses exchanged? The others "
-    "do not find it there",
-    "`{recover}` gives it the peer URL of its host",
+    "{node} runs member {member}, but its peer URL {urls} points to {owners}, so the other members cannot "
+    "reach it. Were disks or addresses swapped?",
+    "`{recover}` updates the peer URL to this host",
     needs_repair=True,
     fixed_in_passing=True,
 )
 
 URL_SWAP_INTERRUPTED = WRONG_HOST.variant(
-    "{node}: its peer URL {urls} is one that an exchange of URLs was interrupted at"
+    "{node}: an interrupted swap of peer URLs left it with the temporary URL {urls}"
 )
 
 
@@ -137,7 +138,7 @@ def misplaced_finding(survey: Survey, one: MisplacedMember) -> Finding:
 
 
 MEMBER_DISPLACED = MEMBER_GONE.variant(
-    "{member} runs nowhere: another one serves at its peer URL {urls}, and no host has its data",
+    "{member} is not running anywhere: another member uses its peer URL {urls}, and no host has its data",
     "`{recover}` removes it",
 )
 
@@ -179,13 +180,13 @@ MEMBER_RETURNED = FindingType(
     "returned-member",
     Severity.WARNING,
     "{node} has come back with the data of member {member}, which this cluster has removed",
-    "`{recover}` fences it, keeps its data aside, and brings it in as a new member",
+    "`{recover}` fences it, backs up its data, and adds it as a new member",
     fixed_in_passing=True,
 )
 
 OLD_QUORUM_RETURNED = MEMBER_RETURNED.variant(
-    "{node} has come back with the data of member {member}, which this cluster has removed; {hosts} could form the OLD "
-    "quorum, and serve what was true before the recovery",
+    "{node} has come back with the data of member {member}, which this cluster has removed. {hosts} could "
+    "form the OLD quorum and serve data from before the recovery",
     severity=Severity.ERROR,
 )
 

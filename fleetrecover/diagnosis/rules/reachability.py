@@ -46,9 +46,9 @@ def away_finding(
     hosts = [host for label in labels if (host := _host(survey, label, of.get(label))) is not None]
     verb = "is" if len(labels) == 1 else "are"
     names = ", ".join(labels)
-    what = f"{names} {verb} neither reachable nor declared dead, and may be serving on the other side of a partition"
+    what = f"{names} {verb} unreachable and not declared dead, and may still be running behind a network partition"
     if not hosts:
-        what = f"{names} {verb} on no host of the inventory and not declared dead, and may be serving elsewhere"
+        what = f"{names} {verb} on no host of the inventory and not declared dead, and may still be running elsewhere"
     causes = [f"{node.name}: {cause(survey, node)}" for node in hosts]
     message = (so or what) + (f" ({'; '.join(causes)})" if causes else "")
     advice = _advice(survey, labels, hosts, of, Again(command, dead))
@@ -59,7 +59,7 @@ def away_finding(
     gone = [node.name for node in survey.nodes if not node.accessible and node.name in dead]
     if lost and gone and not hidden:
         advice = (
-            f"if {' or '.join(gone)} lives after all, bring it back: {' or '.join(lost)} may be what it holds; {advice}"
+            f"if {' or '.join(gone)} still exists, bring it back: it may have the data of {' or '.join(lost)}; {advice}"
         )
     return UNACCOUNTED.on(labels[0] if len(labels) == 1 else None, problem=message, advice=advice)
 
@@ -67,15 +67,15 @@ def away_finding(
 def _may_hold_member(survey: Survey, node: NodeFacts, lost: Sequence[str]) -> str:
     """Return the advice for an unreadable host that may hold a member without a host, since disks get swapped."""
     back = _restore_access(survey, node) if ssh_responds(node) else f"bring {node.name} back"
-    return f"{back}: {' or '.join(lost)} may be what it holds"
+    return f"{back}: it may have the data of {' or '.join(lost)}"
 
 
-REPAIR_ADVICE = "`{recover}` mends it without any reset"
+REPAIR_ADVICE = "`{recover}` repairs it, with no reset"
 
 MEMBER_GONE = FindingType(
     "member-gone",
     Severity.WARNING,
-    "{member} is no host of the inventory",
+    "{member} is on no host of the inventory",
     "`{recover}` removes it, since it is declared dead",
     needs_repair=True,
 )
@@ -94,10 +94,10 @@ MEMBER_UNHEALTHY = FindingType(
 
 MEMBER_WITHOUT_HOST = MEMBER_GONE.variant(MEMBER_GONE.message, waits=True)
 
-MEMBER_UNREACHABLE = MEMBER_UNHEALTHY.variant("{member} cannot be looked after: {cause}", waits=True)
+MEMBER_UNREACHABLE = MEMBER_UNHEALTHY.variant("{member} cannot be managed: {cause}", waits=True)
 
 UNSTARTED_AND_UNREACHABLE = MEMBER_UNSTARTED.variant(
-    "{member} was added as a member but has not started, and cannot be reached: {cause}", waits=True
+    "{member} was added as a member but has not started, and is unreachable: {cause}", waits=True
 )
 
 
@@ -105,9 +105,9 @@ def missed(survey: Survey, seat: ClusterMember, dead: frozenset[str]) -> Finding
     """Return a finding if a member of the available cluster is unreachable and has not been declared dead."""
     if seat.among(dead):
         return None
-    removes = suggest("`{recover}` has it removed", recover=Rerun(("recover",), (dead_argument_for(survey, seat),)))
+    removes = suggest("`{recover}` removes it", recover=Rerun(("recover",), (dead_argument_for(survey, seat),)))
     # The current leader is alive, so `--dead` is not offered for it.
-    gone = "" if seat.id in leading(survey) else f"; or, if it is gone for good and switched off, {removes}"
+    gone = "" if seat.id in leading(survey) else f"; or, if it is gone for good and powered off, {removes}"
     if seat.host is None:
         hidden = [node for node in survey.nodes if not node.accessible and node.name not in dead]
         advice = f"add its host to the inventory{gone}"
@@ -131,8 +131,8 @@ def keeps_others_out(survey: Survey, listed: Sequence[Member]) -> str:
     names, verb = " and ".join(seat.label for seat in away), "is" if len(away) == 1 else "are"
     gone = Again("recover", frozenset()).with_dead(dead_argument_for(survey, seat) for seat in away)
     return (
-        f"etcd takes no new member before every voter is connected, and {names} {verb} on no host that answers: bring {names} "
-        f"back; or, if gone for good and switched off: {gone}"
+        f"etcd accepts no new member until every voter is connected, and {names} {verb} unreachable: bring "
+        f"{names} back; or, if gone for good and powered off: {gone}"
     )
 
 
@@ -141,8 +141,8 @@ HOST_NOT_MEMBER = FindingType(
 )
 
 NON_MEMBER_UNREACHABLE = HOST_NOT_MEMBER.variant(
-    "{node} is not a member of the cluster, and cannot be reached: {cause}",
-    "{fix}: then `{recover}` brings it in",
+    "{node} is not a member of the cluster, and is unreachable: {cause}",
+    "{fix}, then `{recover}` adds it",
     waits=True,
 )
 
@@ -156,7 +156,7 @@ def outside(survey: Survey, node: NodeFacts) -> Finding:
 NO_SURVIVOR = FindingType("no-survivor", Severity.ERROR, "{problem}")
 
 SURVIVOR_UNREACHABLE = NO_SURVIVOR.variant(
-    "{node} was named as survivor, and its log cannot be read: {cause}", "{fix}; or {otherwise}"
+    "the WAL of --survivor {node} cannot be read: {cause}", "{fix}; or {otherwise}"
 )
 
 
@@ -181,7 +181,7 @@ def cause(survey: Survey, node: NodeFacts) -> str:
     """Return why we cannot stop etcd on a node, without the node's name."""
     if node.reachable:
         said = node.cli_problem.message.removeprefix(f"{node.name}: ") if node.cli_problem else "no answer"
-        return f"answers SSH, but `{runtime_of(survey.fleet, node.host).cli}` does not: {said}"
+        return f"SSH works, but `{runtime_of(survey.fleet, node.host).cli}` is not responding: {said}"
     said = node.problem.message if node.problem else "cannot be reached"
     return said.removeprefix(f"{node.name}: ")
 
@@ -203,7 +203,7 @@ class Again:
         if not silent:
             return ""
         verb = "is" if len(silent) == 1 else "are"
-        return f"; if {', '.join(silent)} {verb} gone for good and switched off: {self.with_dead(silent)}"
+        return f"; if {', '.join(silent)} {verb} gone for good and powered off: {self.with_dead(silent)}"
 
 
 def _advice(
@@ -219,8 +219,8 @@ def _advice(
     if silent and not any(ssh_responds(node) for node in survey.nodes):
         hints = dict.fromkeys(node.problem.hint for node in silent if node.problem and node.problem.hint)
         told.append(
-            "no host answers at all, so look on this machine's side first (network, gateway, names, firewall): "
-            + ("; ".join(hints) or "`fleetrecover survey` says what was tried")
+            "no host responds, so check this machine first (network, gateway, DNS, firewall): "
+            + ("; ".join(hints) or "`fleetrecover survey` shows what was tried")
         )
         return "; ".join(told)
     words = [_word(survey, label, of.get(label)) for label in labels if _nobody_answers(label, of.get(label), alive)]
@@ -228,8 +228,8 @@ def _advice(
         names = ", ".join(label for label in labels if _nobody_answers(label, of.get(label), alive))
         if not any(node.log is not None for node in survey.nodes):
             told.append(
-                f"make {names} reachable: no other member's log can be read; if gone for good, what is left is data that "
-                "was moved aside, or a snapshot: `fleetrecover snapshot list`"
+                f"make {names} reachable: no other member's WAL is readable. If gone for good, only a backup "
+                "or a snapshot is left: `fleetrecover snapshot list`"
             )
             return "; ".join(told)
         unread = ", ".join(
@@ -237,18 +237,16 @@ def _advice(
         )
         if not hosts and unread:
             told.append(
-                f"what lies on {unread} cannot be read, and may be the data of {names}: if it is, or if its disk was overwritten "
-                f"or is gone for good, say so: {again.with_dead(words)}"
+                f"the data on {unread} is unreadable and may belong to {names}. If it does, or if that "
+                f"member's disk was overwritten or is gone for good: {again.with_dead(words)}"
             )
         elif not hosts:
             told.append(
-                f"no host has the data of {names}: find its disk; or, if it was overwritten or is gone for good, say so: "
-                f"{again.with_dead(words)}"
+                f"no host has the data of {names}: find its disk; or, if it was overwritten or is gone for "
+                f"good: {again.with_dead(words)}"
             )
         else:
-            told.append(
-                f"make {names} reachable; or, if gone for good and switched off, say so: {again.with_dead(words)}"
-            )
+            told.append(f"make {names} reachable; or, if gone for good and powered off: {again.with_dead(words)}")
     return "; ".join(told)
 
 
@@ -268,15 +266,15 @@ def _restore_access(survey: Survey, node: NodeFacts) -> str:
     if node.reachable:
         return engine_advice(survey, node)
     hint = node.problem.hint if node.problem is not None else None
-    return f"{node.name} is switched on, but does not let us in: {hint or 'see `fleetrecover survey`'}"
+    return f"{node.name} is powered on, but the login failed: {hint or 'see `fleetrecover survey`'}"
 
 
 STATUS_UNKNOWN = FindingType(
     "not-asked",
     Severity.ERROR,
-    "etcd runs on {hosts} but could not be asked: {problem}",
-    "see that `{status}` works: the cluster may be serving; where it does not, and its clients get nothing either, "
-    "`{stop}`, then run the same command again",
+    "etcd runs on {hosts} but could not be queried: {problem}",
+    "the cluster may be available: check that `{status}` works. If it fails and clients get no response "
+    "either, run `{stop}`, then run the same command again",
 )
 
 
@@ -303,8 +301,10 @@ def check_wish(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMemb
     for name in sorted(unknown):
         raise InputError(
             f"--dead {name}: there is no such host in the inventory and no such member in the cluster",
-            hint=f"hosts: {', '.join(sorted(hosts))}; members: {', '.join(sorted(members)) or 'not known'}; if it was one and is "
-            f"removed by now, leave --dead {name} out",
+            hint=(
+                f"hosts: {', '.join(sorted(hosts))}; members: {', '.join(sorted(members)) or 'unknown'}. If it has "
+                f"already been removed, leave --dead {name} out"
+            ),
         )
     if wish.survivor is not None and wish.survivor not in hosts:
         raise InputError(
@@ -325,20 +325,22 @@ def refuse_living_dead(survey: Survey, wish: RecoverOptions) -> None:
     typed = [word for node in alive for word in sorted(wish.dead) if stands_for.get(word, word) == node.name]
     words = " ".join(f"--dead {word}" for word in typed)
     raise Refused(
-        f"{told}; --dead is for hosts that are switched off; nothing was changed",
+        f"{told}; --dead is for hosts that are powered off; nothing was changed",
         hint=f"leave {words} out: {' and '.join(_dead_advice(survey, node) for node in alive)}",
     )
 
 
 def _signs_of_life(survey: Survey, node: NodeFacts, wish: RecoverOptions) -> str:
     if node.healthy:
-        return f"{node.name} answers SSH, and its etcd is healthy"
+        return f"{node.name} responds to SSH, and its etcd is healthy"
     if not node.reachable:
-        return f"{node.name} answers SSH, but does not let us in: {_message(node, node.problem)}"
+        return f"{node.name} responds to SSH, but the login failed: {_message(node, node.problem)}"
     if node.cli_version is None:
         hand = runtime_of(survey.fleet, node.host).hand
-        return f"{node.name} answers SSH, but its {hand.engine} does not: {_message(node, node.cli_problem)}"
-    return f"{node.name} answers SSH{_lead(survey, node, wish)}"
+        return (
+            f"{node.name} responds to SSH, but its {hand.engine} is not responding: {_message(node, node.cli_problem)}"
+        )
+    return f"{node.name} responds to SSH{_lead(survey, node, wish)}"
 
 
 def _message(node: NodeFacts, problem: Problem | None) -> str:
@@ -353,13 +355,13 @@ def _lead(survey: Survey, node: NodeFacts, wish: RecoverOptions) -> str:
     ends = [(other.log.last, other.name) for other in survey.nodes if other.log is not None and other.name not in dead]
     best = max(ends, default=None)
     if best is None:
-        return ", and its log is the only one that could be read"
+        return ", and has the only readable WAL"
     end, name = best
     ahead = node.log.last.index - end.index
     if node.log.last > end and ahead > 0:
-        return f" and its log is {entries(ahead)} ahead of {name}"
+        return f" and its WAL is {entries(ahead)} ahead of {name}"
     if node.log.last > end:
-        return f" and its log ends in term {node.log.last.term}, that of {name} in term {end.term}"
+        return f" and its WAL ends in term {node.log.last.term}, {name}'s in term {end.term}"
     return ""
 
 
@@ -374,10 +376,10 @@ def entries(count: int) -> str:
 
 def _dead_advice(survey: Survey, node: NodeFacts) -> str:
     if not node.reachable:
-        why = node.problem.hint if node.problem is not None and node.problem.hint else "let us in there"
-        return f"{node.name} can be read once we are let in ({why}), or else must be switched off"
+        why = node.problem.hint if node.problem is not None and node.problem.hint else "check the SSH user and key"
+        return f"fix the login to {node.name} ({why}), or power it off"
     if node.cli_version is None:
-        return f"{engine_advice(survey, node)}; or switch {node.name} off, if it is to be left out"
+        return f"{engine_advice(survey, node)}; or power {node.name} off to exclude it"
     if node.log is None:
-        return f"{node.name} is stopped and joins anew as it is, with or without its data"
-    return f"{node.name}'s etcd is stopped like the others, and its log counts"
+        return f"{node.name} will be stopped and added as a new member, with or without its data"
+    return f"{node.name}'s etcd will be stopped like the others, and its WAL counts as evidence"

@@ -52,14 +52,13 @@ def ahead_of_survivor_finding(survey: Survey, wish: RecoverOptions, choice: Choi
 AHEAD_OF_SURVIVOR = FindingType(
     MORE_DATA,
     Severity.ERROR,
-    "{survivor} is the best that can survive, but {names}'s data has what was decided or written and is not there: "
-    "{theirs}; {ours}",
+    "{survivor} is the best eligible survivor, but lacks writes that are in the data of {names}: {theirs}; {ours}",
 )
 
 BACKUP_AHEAD = AHEAD_OF_SURVIVOR.variant(
-    "{node} is the best that can survive, at revision {revision:,}, but run {run} had gone on from revision {before:,}, and "
-    "that data is kept",
-    "{restore}; to give it up: `{recover}`",
+    "{node} is the best eligible survivor, at revision {revision:,}, but run {run} recovered from revision "
+    "{before:,}, and that data still exists",
+    "{restore}; to discard that data: `{recover}`",
 )
 
 
@@ -104,20 +103,26 @@ def _restore_or_give_up(survey: Survey, best: NodeFacts, source: NodeFacts) -> s
     problem = without_database(best)
     if problem and (rebuild := made_anew(survey, best)):
         return suggest(
-            "{rebuild}; to go on without it: {first}`{recover}`", rebuild=rebuild, first=first, recover=recover
+            "{rebuild}; to recover without it: {first}`{recover}`", rebuild=rebuild, first=first, recover=recover
         )
     if problem:
         return suggest(
-            "{problem}; keep its disk; {first}`{recover}` goes on without it",
+            "{problem}; keep its disk; {first}`{recover}` recovers without it",
             problem=problem,
             first=first,
             recover=recover,
         )
     if _ahead_only_in_log(Replica.of(best), Replica.of(source)):
-        so = f"what {best.name}'s log has beyond is in no database yet, and may never have been acknowledged: keep its disk; "
-        return suggest("{first}`{recover}` goes on without it", first=so + first, recover=recover)
+        so = (
+            f"the extra entries in {best.name}'s WAL are in no database and may never have been acknowledged: keep "
+            "its disk; "
+        )
+        return suggest("{first}`{recover}` recovers without it", first=so + first, recover=recover)
     return suggest(
-        "{restore}; to give it up: {first}`{recover}`", restore=restored(survey, best), first=first, recover=recover
+        "{restore}; to discard that data: {first}`{recover}`",
+        restore=restored(survey, best),
+        first=first,
+        recover=recover,
     )
 
 
@@ -138,8 +143,9 @@ def best_database(survey: Survey, wish: RecoverOptions) -> NodeFacts | None:
 
 
 AHEAD_OF_RUN = AHEAD_OF_SURVIVOR.variant(
-    "run {run} has chosen {survivor}, {lacks}, and {names}'s data is here now: {theirs}",
-    "`fleetrecover undo {run}`, then `{recover}` goes on from the data of {node}; to give that up: --survivor {survivor}",
+    "run {run} has chosen {survivor}, {lacks}, and the data of {names} is now reachable: {theirs}",
+    "`fleetrecover undo {run}`, then `{recover}` recovers from the data of {node}; to discard that data: "
+    "--survivor {survivor}",
 )
 
 
@@ -156,11 +162,9 @@ def ahead_of_run_finding(survey: Survey, wish: RecoverOptions, run: ActiveRun) -
     if not found:
         return None
     names = ", ".join(node.name for node in found)
-    lacks = (
-        "on whose disk nothing was ever written" if Replica.of(source).is_empty else "whose disk lacks what was decided"
-    )
+    lacks = "whose data is empty" if Replica.of(source).is_empty else "which lacks committed writes"
     if all(node.log is not None and have_diverged(node, source, By.LOG_FORK) for node in found):
-        lacks = "whose disk is of another history"
+        lacks = "whose WAL has diverged"
     theirs = "; ".join(History((node,)).told() for node in found)
     return AHEAD_OF_RUN.on(found[0].name, run=run.run, survivor=run.survivor, lacks=lacks, names=names, theirs=theirs)
 
@@ -187,8 +191,8 @@ def _full(node: NodeFacts, source: NodeFacts, run: ActiveRun) -> bool:
 UNLOGGED_WRITES = FindingType(
     "unlogged",
     Severity.ERROR,
-    "{node}'s database has {revisions} that its log does not tell of (a --force-new-cluster made by hand cuts the log): a "
-    "member that joins would get the log, and lack them for ever",
+    "{node}'s database has {revisions} missing from its WAL (a manual --force-new-cluster truncates the WAL). "
+    "A new member would receive only the WAL and never get them",
 )
 
 
@@ -212,8 +216,8 @@ def unlogged_finding(nodes: Iterable[NodeFacts]) -> Finding | None:
 WAL_RESTARTED = FindingType(
     "log-begun-anew",
     Severity.ERROR,
-    "{node} answers reads and applies no write: its log ends at index {last:,}, and its database has applied up to "
-    "{applied:,}: the log was lost, and etcd has begun another one",
+    "{node} serves reads but applies no writes: etcd lost its WAL and started a new one. The WAL ends at "
+    "index {last:,}, and the database has applied index {applied:,}",
 )
 
 
@@ -240,9 +244,9 @@ LOOKED_AT = frozenset({"missing", "corrupt", FORBIDDEN, IN_CONTAINER})
 WAL_UNREAD = FindingType(
     CODE,
     Severity.ERROR,
-    "it could not be seen what data {names} {one:has|have}: {problems}",
-    "see what is wrong there, and look again: it may be all that is needed, or more than {survivor} has; to go on without: "
-    "`{recover}`",
+    "cannot determine what data {names} {one:has|have}: {problems}",
+    "fix that and check again: the data may restore quorum, or be ahead of {survivor}'s; to recover without "
+    "it: `{recover}`",
 )
 
 
@@ -276,7 +280,7 @@ _NO_EVIDENCE = "it is not counted as evidence"
 
 _NOT_STARTED = f"{_NO_EVIDENCE}, nor started with the others"
 
-_BACKED_UP = "its data is kept aside when the node joins again"
+_BACKED_UP = "its data is backed up when the node rejoins"
 
 
 def _disqualified(code: str, severity: Severity, effect: str, advice: str = "") -> FindingType:
@@ -290,7 +294,7 @@ NO_DATABASE = _disqualified(
     "no-database",
     Severity.WARNING,
     _NOT_USED,
-    "keep its disk: what its log holds is nowhere else, if no other member has it",
+    "keep its disk: its WAL may hold writes that no other member has",
 )
 
 ROLLED_BACK = _disqualified(
@@ -300,11 +304,11 @@ ROLLED_BACK = _disqualified(
 UNPROVEN = _disqualified("unproven", Severity.WARNING, _NOT_STARTED)
 
 GRAFTED = _disqualified(
-    "grafted", Severity.WARNING, f"{_NOT_STARTED}: no etcd that applies it has what the others have"
+    "grafted", Severity.WARNING, f"{_NOT_STARTED}: applying it would give different data than the other members have"
 )
 
 DUPLICATE_MEMBER = _disqualified(
-    "same-member", Severity.WARNING, _NO_EVIDENCE, "see which of the two hosts the member belongs to"
+    "same-member", Severity.WARNING, _NO_EVIDENCE, "check which of the two hosts the member belongs to"
 )
 
 REBOOTSTRAPPED = _disqualified("newborn", Severity.WARNING, f"{_NOT_STARTED}; {_BACKED_UP}")
@@ -319,7 +323,7 @@ POSSIBLE_LOSS = FindingType(
     "may-be-missing",
     Severity.WARNING,
     "{problem}",
-    "if the disk of a member whose log is missing still exists, bring it back before you recover; if not, go on",
+    "if a missing member's disk still exists, bring it back before you recover; otherwise continue",
 )
 
 
@@ -339,8 +343,8 @@ SKIPPING = ("3.5.0", "3.5.1", "3.5.2")
 MAY_HAVE_SKIPPED = FindingType(
     "may-have-skipped",
     Severity.WARNING,
-    "{node} has etcd {version}, whose database may lack a write of its log after a crash; no check sees that",
-    "go on, keep what the run sets aside, and then upgrade to the latest 3.5",
+    "{node} runs etcd {version}, which can lose a write from its database in a crash. No check can detect that",
+    "continue, keep the run's backups, and then upgrade to the latest 3.5",
 )
 
 
@@ -355,5 +359,5 @@ def _aside_finding(survey: Survey, aside: Disqualified) -> Finding:
     if declared is NO_DATABASE:
         advice = made_anew(survey, survey.node(aside.host)) or None
     elif declared is WAL_LOST_DATA:
-        advice = suggest("should nothing else be left: {restore}", restore=restored(survey, survey.node(aside.host)))
+        advice = suggest("as a last resort: {restore}", restore=restored(survey, survey.node(aside.host)))
     return declared.on(aside.host, problem=aside.reason, advice=advice)

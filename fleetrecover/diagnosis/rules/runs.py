@@ -29,8 +29,8 @@ class RunNamed(Protocol):
 UNDO_INTERRUPTED = FindingType(
     "undo-open",
     Severity.ERROR,
-    "the undo of run {run} was begun and has not ended on {names}: what was before the run is in place in part only",
-    "`fleetrecover undo {run}` ends it, whatever state it was interrupted in; then look again",
+    "the undo of run {run} was interrupted on {names}, so the old data is only partly restored",
+    "`fleetrecover undo {run}` finishes it from any state; then check again",
 )
 
 
@@ -47,8 +47,8 @@ def half_undone(survey: Survey) -> Finding | None:
 RUN_OPEN = FindingType(
     "run-open",
     Severity.WARNING,
-    "run {run} ({survivor}begun {started} UTC) has not been finished",
-    "{resume} finishes it; `fleetrecover undo {run}` takes it back",
+    "run {run} ({survivor}started {started} UTC) is unfinished",
+    "{resume} finishes it; `fleetrecover undo {run}` rolls it back",
     fixed_in_passing=True,
 )
 
@@ -58,7 +58,7 @@ def run_finding(run: ActiveRun, *, able: bool = True, undoable: bool = True) -> 
     resume = suggest("`{recover}`") if run.kind != RESTORE else "the same `fleetrecover snapshot restore` again"
     advice: str | None = None if undoable else suggest("{resume} finishes it", resume=resume)
     if not able:
-        advice = f"`fleetrecover undo {run.run}` takes it back"
+        advice = f"`fleetrecover undo {run.run}` rolls it back"
     survivor = f"survivor {run.survivor}, " if run.survivor else ""
     started = run.started[:19].replace("T", " ")
     return RUN_OPEN.on(None, run=run.run, survivor=survivor, started=started, resume=resume, advice=advice)
@@ -67,8 +67,8 @@ def run_finding(run: ActiveRun, *, able: bool = True, undoable: bool = True) -> 
 RUN_OBSOLETE = FindingType(
     "outgrown-run",
     Severity.WARNING,
-    "run {run} had reset {node} and added voters since, and without those that are dead now there is no quorum again",
-    "a new run recovers it from the data as it is now, with what was written since",
+    "quorum is lost again: run {run} reset {node} and added voters, and some of those are now dead",
+    "a new run recovers from the current data, including the writes made since",
 )
 
 
@@ -86,7 +86,7 @@ RESTORE_OPEN = FindingType(
     "restore-open",
     Severity.ERROR,
     "run {run} is restoring a snapshot on {hosts}{moved: and has moved data|}",
-    "finish it: the same `fleetrecover snapshot restore` again; or take it back: `fleetrecover undo {run}`",
+    "to finish it, run the same `fleetrecover snapshot restore` again; to roll it back, `fleetrecover undo {run}`",
 )
 
 
@@ -107,8 +107,8 @@ def restore_open(run: ActiveRun | None, known: tuple[ClusterMember, ...], found:
 BACKUPS_REMAIN = FindingType(
     "kept-data",
     Severity.INFO,
-    "{runs} {what}, on {names}",
-    "`fleetrecover clean {which}` removes it, once all is whole and you are sure",
+    "{runs} {what} on {names}",
+    "once the cluster is healthy and you no longer need the backups: `fleetrecover clean {which}`",
     degrades=False,
 )
 
@@ -122,9 +122,9 @@ def backup_findings(survey: Survey) -> Iterator[Finding]:
     names = ", ".join(node.name for node in survey.nodes if node.name in dict(kept))
     size = sum(keep.bytes + keep.elsewhere_bytes for _, keep in kept) / 1e6
     who, word = (
-        (f"run {runs[0]} keeps", runs[0]) if len(runs) == 1 else (f"{len(runs)} runs that are over keep", "--finished")
+        (f"run {runs[0]} left", runs[0]) if len(runs) == 1 else (f"{len(runs)} finished runs left", "--finished")
     )
-    what = f"{size:,.0f} MB of what was there before" if size >= 1 else "what little was there before"
+    what = f"{size:,.0f} MB of backups" if size >= 1 else "less than 1 MB of backups"
     yield BACKUPS_REMAIN.on(None, runs=who, what=what, names=names, which=word)
 
 

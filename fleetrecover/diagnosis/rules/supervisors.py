@@ -43,7 +43,7 @@ MANAGED_BY = {
         f"managed-by-{code}",
         Severity.INFO,
         "{node}: {instance} {supervised}",
-        "`recover` keeps it from starting while it works, and gives it back, started where it ran",
+        "`recover` keeps it from starting during a recovery, then releases it and starts it again if it was running",
         check="managers",
     )
     for code in MANAGERS
@@ -71,15 +71,15 @@ def manager_finding(survey: Survey, node: NodeFacts, container: Container, manag
         severity=severity,
         instance=called(survey, node, container),
         supervised=f"{manager.what} ({why})" if why else manager.what,
-        advice=f"should it have to be recovered: {advice}" if node.healthy else advice,
+        advice=f"before any recovery of this node: {advice}" if node.healthy else advice,
     )
 
 
 CRON_DISABLED = FindingType(
     "switched-off",
     Severity.INFO,
-    "{node}: a line of {file} was made a comment for the recovery: {line}",
-    "`{command}` gives it back",
+    "{node}: a line of {file} was commented out for the recovery: {line}",
+    "`{command}` enables it again",
 )
 
 
@@ -94,8 +94,8 @@ def _switched_off(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 UNIT_STILL_HELD = FindingType(
     "unit-held",
     Severity.WARNING,
-    "{node}: the unit {unit} is still kept from starting by run {owner}, which is not open",
-    "where its etcd is to run: `{command}`; or `{recover}`, which does so when it has work there",
+    "{node}: the unit {unit} is still blocked from starting by run {owner}, which is not open",
+    "to release it: `{command}`; `{recover}` also releases it if it changes this node",
     check="managers",
 )
 
@@ -121,7 +121,7 @@ def unit_findings(survey: Survey, node: NodeFacts) -> list[Finding]:
 OTHER_ETCD_UNIT = FindingType(
     "etcd-unit",
     Severity.WARNING,
-    "{node}: the unit {unit} {active:runs now|is started at boot} and starts {etcd}",
+    "{node}: the unit {unit} {active:is running|is enabled at boot} and starts {etcd}",
     "{if_ours}if nothing uses it: {disable}",
     check="managers",
 )
@@ -129,7 +129,7 @@ OTHER_ETCD_UNIT = FindingType(
 
 def _own_unit_finding(survey: Survey, node: NodeFacts, starter: Supervisor) -> Finding:
     etcd = (
-        f"an etcd beside the {noun_for(survey, node)}'s"
+        f"a second etcd besides the {noun_for(survey, node)}'s"
         if node.containers
         else f"etcd without a {noun_for(survey, node)}"
     )
@@ -139,6 +139,6 @@ def _own_unit_finding(survey: Survey, node: NodeFacts, starter: Supervisor) -> F
         unit=starter.name,
         active=starter.active,
         etcd=etcd,
-        if_ours="" if node.containers else f"if it is this cluster's: {by_unit(node, starter)}; ",
+        if_ours="" if node.containers else f"if it belongs to this cluster, {by_unit(node, starter)}; ",
         disable=f"systemctl disable --now {shlex.quote(starter.name)} on {node.name}",
     )

@@ -63,8 +63,9 @@ READS = (3, 6)
 GHOST, LEARNER, MISSING, MOVED = "ghost-member", "stale-learner", "member-not-stored", "stale-peer-url"
 V2_KEYS, V2_ENTRIES = "v2-keys", "v2-entries"
 _SNAPSHOT = (
-    "let every member take a snapshot, as it does by itself after 10,000 entries (3.5: 100,000; --snapshot-count); sooner: "
-    "restart them with --snapshot-count=100, one after another, and write 100 keys; then look again with `fleetrecover verify`"
+    "wait until every member has taken a Raft snapshot (every 10,000 entries, or 100,000 in 3.5; see "
+    "--snapshot-count). To force one, restart the members one at a time with --snapshot-count=100 and write "
+    "100 keys. Then check again with `fleetrecover verify`"
 )
 
 
@@ -82,17 +83,17 @@ KINDS = (
     _Kind(
         GHOST,
         lambda d: d.ghosts,
-        "still holds {}, which was removed",
-        "makes it a member again, whose removal no etcd survives",
+        "still lists {}, which was removed",
+        "makes it a member again. Removing it then crashes every etcd",
     ),
     _Kind(
         LEARNER,
         lambda d: d.stale_learners,
-        "has {}, which votes, as a learner",
-        "does not start on two learners",
+        "lists the voter {} as a learner",
+        "does not start with two learners",
     ),
-    _Kind(MISSING, lambda d: d.missing, "does not hold {}, which is a member", "does not know it"),
-    _Kind(MOVED, lambda d: d.moved, "has an old peer URL of {}", "looks for it in the wrong place"),
+    _Kind(MISSING, lambda d: d.missing, "does not list the member {}", "does not know that member"),
+    _Kind(MOVED, lambda d: d.moved, "has an old peer URL of {}", "contacts it at the old URL"),
 )
 
 
@@ -110,9 +111,9 @@ def upgrade_findings(survey: Survey) -> list[Finding]:
 V2_KEYS_LEFT = FindingType(
     "v2-keys",
     Severity.WARNING,
-    "the v2 store of {hosts} still has keys of clients; nothing is wrong with that in etcd 3.5, but 3.6 does not start on them",
-    "before 3.6: start etcd with --enable-v2, delete them by the v2 API (a GET of /v2/keys/?recursive=true lists them), "
-    "and take --enable-v2 away; then {snapshot}",
+    "the v2 store of {hosts} still has client keys. That is harmless in etcd 3.5, but 3.6 does not start with them",
+    "before 3.6: start etcd with --enable-v2, delete the keys with the v2 API (GET /v2/keys/?recursive=true "
+    "lists them), and remove --enable-v2; then {snapshot}",
     check="upgrade",
     waits=True,
 )
@@ -120,7 +121,7 @@ V2_KEYS_LEFT = FindingType(
 V2_ENTRIES_LEFT = FindingType(
     "v2-entries",
     Severity.INFO,
-    "the log of {hosts} has requests to the v2 store behind its last snapshot: etcd {following} would not start on them",
+    "the WAL of {hosts} has v2 store requests after its last snapshot: etcd {following} would not start with them",
     "before {following}: {snapshot}",
     check="upgrade",
 )
@@ -144,7 +145,8 @@ STALE_MEMBERSHIP = {
     kind.code: FindingType(
         kind.code,
         Severity.WARNING,
-        "{database} {difference}; nothing is wrong with that in etcd 3.5, but 3.6 starts from it, and {effect}",
+        "{database} {difference}. That is harmless in etcd 3.5, but 3.6 reads the membership from the "
+        "database and {effect}",
         check="upgrade",
         waits=True,
     )
@@ -153,7 +155,7 @@ STALE_MEMBERSHIP = {
 """One type for each of `KINDS`."""
 
 ONE_STALE_LEARNER = STALE_MEMBERSHIP[LEARNER].variant(
-    "{database} {difference}; etcd 3.6 sets one such right as it starts, and does not start on two",
+    "{database} {difference}. etcd 3.6 corrects one stale learner at startup, but does not start with two",
     severity=Severity.INFO,
     waits=False,
 )
@@ -167,11 +169,17 @@ def _finding(kind: _Kind, found: dict[str, Differences], survey: Survey, version
     difference = kind.so.format(", ".join(_named(member, survey.nodes) for member in meant.values()))
     database = f"the database of {', '.join(where)}"
     if kind.code == LEARNER and (version >= READS or _lets_start(survey, where)):
-        advice = f"restart etcd on {', '.join(where)}" if version >= READS else "nothing, while no other learner joins"
+        advice = (
+            f"restart etcd on {', '.join(where)}"
+            if version >= READS
+            else "no action is needed unless another learner joins"
+        )
         return ONE_STALE_LEARNER.on(None, database=database, difference=difference, advice=advice)
     stale = STALE_MEMBERSHIP[kind.code]
     if version >= READS:
-        stale = stale.variant("{database} {difference}; etcd {running} starts from it, and {effect}")
+        stale = stale.variant(
+            "{database} {difference}. etcd {running} reads the membership from the database and {effect}"
+        )
     advice = _cure(kind, version, survey, meant.values())
     return stale.on(
         None, database=database, difference=difference, running=version_text(version), effect=kind.then, advice=advice
@@ -202,15 +210,15 @@ def _cure(kind: _Kind, version: tuple[int, ...], survey: Survey, members: Iterab
             return everybody_from_it(serves=True)
         named = " or ".join(hex_id(member.id) for member in members)
         return (
-            f"never have {named} removed (etcdctl member remove): every etcd would die of it; "
-            f"{everybody_from_it(serves=True)}, and no member that is none"
+            f"do not remove {named} (etcdctl member remove): that would crash every etcd. Instead run "
+            f"{everybody_from_it(serves=True)}, without the stale member"
         )
     if version >= CURES:
-        return "restart etcd, one member after another, and look again with `fleetrecover verify`"
+        return "restart etcd one member at a time, then check again with `fleetrecover verify`"
     return (
-        f"before 3.6, bring every member to {version_text(CURES)} or a later 3.5, one after another, and when all are there "
-        "restart each once more: a member's start mends this in all that are there by then; then look again with `fleetrecover "
-        "verify`"
+        f"before 3.6, upgrade every member to {version_text(CURES)} or a later 3.5, one at a time. Then "
+        "restart each once more, since a restart fixes this only on members that are already upgraded. Check "
+        "again with `fleetrecover verify`"
     )
 
 
@@ -331,9 +339,9 @@ def _minor(node: NodeFacts, own: Container, wrong: Collection[str]) -> tuple[int
 IMAGE_VERSION = FindingType(
     "image-version",
     Severity.ERROR,
-    "{node}: its image {image} is etcd {found}, and the data are of {written}: "
-    "{older:an older etcd does not read what a newer one wrote|etcd reads one version back only}",
-    "give {node} {replacement}, then give the same command again",
+    "{node}: its image {image} is etcd {found}, but the data was written by {written}: "
+    "{older:an older etcd cannot read newer data|etcd reads data from at most one minor version back}",
+    "give {node} {replacement}, then run the same command again",
     forbids=("reset", "repair", "start"),
 )
 
@@ -353,10 +361,10 @@ def _image(
 
 
 IMAGE_REJECTS_V2 = IMAGE_VERSION.variant(
-    "{node}: its image {image} is etcd {found}, which does not start on the log that it would get: that has requests to the "
-    "v2 store",
-    "give {node} {replacement}, then give the same command again; once all serve, `fleetrecover verify` says what has to go "
-    "before the upgrade",
+    "{node}: its image {image} is etcd {found}, which cannot start on the WAL that it would get, because that "
+    "WAL has v2 store requests",
+    "give {node} {replacement}, then run the same command again. Once all members are healthy, `fleetrecover "
+    "verify` shows what to remove before the upgrade",
 )
 
 
@@ -368,10 +376,10 @@ def _left(survey: Survey, node: NodeFacts, own: Container, found: tuple[int, ...
 JOINER_TOO_OLD = FindingType(
     "joiner-version",
     Severity.ERROR,
-    "{node}: its etcd is {found}, and {survivor}, from whose data the cluster is begun anew, has {needed}: an older etcd "
-    "does not join a newer cluster",
-    "give {node} {replacement}: not started yet; then give the same command again"
-    "{both:; or give it with `--method reseed`: where all get the data, both versions start on them|}",
+    "{node}: its etcd is {found}, but the survivor {survivor} has {needed}, and an older etcd cannot join a "
+    "newer cluster",
+    "give {node} {replacement} without starting it, then run the same command "
+    "again{both:; or add `--method reseed`: both versions can start on a copy of the data|}",
     forbids=("reset",),
 )
 
@@ -394,9 +402,9 @@ def _joiner(
 UNKNOWN_FLAG = FindingType(
     "unknown-flag",
     Severity.ERROR,
-    "{node}: {instance} starts etcd {found} with {flags}, which it does not know: it exits at once",
-    "`fleetrecover run-config {node} --container {name}` prints its command: make it anew without (--experimental-X became "
-    "--X or --feature-gates=X=true), then give the same command again",
+    "{node}: {instance} starts etcd {found} with {flags}, which that version rejects, so it exits at once",
+    "`fleetrecover run-config {node} --container {name}` prints its command. Recreate it without those flags "
+    "(--experimental-X became --X or --feature-gates=X=true), then run the same command again",
     forbids=("reset", "repair", "start"),
 )
 
@@ -413,9 +421,9 @@ def _flags(
 DOWNGRADE_ENABLED = FindingType(
     "downgrade-enabled",
     Severity.ERROR,
-    "a downgrade to {target} is enabled (by the data of {hosts}): an etcd that is stopped now may not start again",
-    "while the cluster serves: `{cancel}`, or end the downgrade; without a quorum: bring back enough members with etcd "
-    "{target}, or restore a snapshot",
+    "a downgrade to {target} is enabled (in the data of {hosts}): an etcd that is stopped now may not start again",
+    "with a quorum: `{cancel}`, or finish the downgrade; without a quorum: bring back enough members with "
+    "etcd {target}, or restore a snapshot",
     forbids=("reset", "repair", "start"),
 )
 

@@ -72,7 +72,7 @@ def test_nobody_is_brought_in_from_such_a_log() -> None:
     assert (told.verdict, told.remedy) == (Verdict.UNDETERMINED, Remedy.BLOCKED)
     assert told.cause is not None
     assert (told.cause.code, told.cause.node) == ("unlogged", "etcd1")
-    assert "etcd1's database has 2 revisions that its log does not tell of" in told.cause.message
+    assert "etcd1's database has 2 revisions missing from its WAL" in told.cause.message
     assert (
         "snapshot save everything`, then `fleetrecover snapshot restore everything --replace-living`"
         in told.cause.advice

@@ -70,9 +70,9 @@ def told(revisions: list[int], *keeps: RunDir) -> str:
     return found.message.partition(":")[0] if found else ""
 
 
-@pytest.mark.parametrize(("revisions", "who"), [([29], "etcd1 serves"), ([28, 29], "etcd1, etcd2 serve")])
+@pytest.mark.parametrize(("revisions", "who"), [([29], "etcd1 is at"), ([28, 29], "etcd1, etcd2 are at")])
 def test_who_serves_less_is_named(revisions: list[int], who: str) -> None:
-    assert told(revisions, ENDED) == f"{who} revision 29, and run r1 ended with revision 30"
+    assert told(revisions, ENDED) == f"{who} revision 29, but run r1 ended at revision 30"
 
 
 def test_a_member_that_has_yet_to_catch_up_is_no_loss() -> None:
@@ -88,7 +88,7 @@ def test_a_member_that_has_yet_to_catch_up_is_no_loss() -> None:
     ],
 )
 def test_a_run_without_a_record_or_an_end_hides_no_loss(later: RunDir) -> None:
-    assert told([29], ENDED, later).endswith("run r1 ended with revision 30")
+    assert told([29], ENDED, later).endswith("run r1 ended at revision 30")
 
 
 @pytest.mark.parametrize(("kind", "warned"), [("repair", True), ("restore", False), ("reset", False)])
@@ -101,4 +101,4 @@ def test_only_a_later_run_that_may_go_back_accounts_for_less(kind: str, warned: 
 
 
 def test_the_host_that_has_the_proof_of_a_run_speaks_for_it() -> None:
-    assert told([29], replace(ENDED, proof=None), ENDED).endswith("run r1 ended with revision 30")
+    assert told([29], replace(ENDED, proof=None), ENDED).endswith("run r1 ended at revision 30")

@@ -49,13 +49,13 @@ def only(found: list[tuple[str, str]], code: str | None, says: str = "") -> None
         (-0.9, ""),
         (1.0, "1.0 s ahead of this machine's"),
         (-1.0, "1.0 s behind this machine's"),
-        (-30.0, "makes fresh certificates invalid"),
+        (-30.0, "makes new certificates invalid"),
     ],
 )
 def test_a_clock_is_told_from_a_second_on(offset: float | None, says: str) -> None:
     found = told(node(1, clock_offset=offset))
     only(found, "clock" if says else None, says)
-    assert all(("fresh certificates" in words) is (offset == -30) for _, words in found)
+    assert all(("new certificates" in words) is (offset == -30) for _, words in found)
 
 
 def at(seconds: float) -> str:
@@ -80,13 +80,13 @@ ITSELF, OTHER = FileFault("/c.pem", "is missing"), FileFault("/ca.pem", "is empt
         ),
         (certificate(expired=True, not_before=at(0)), [], ""),
         (certificate(expired=True, not_before="", not_after=at(-1)), ["certificate-expired"], "expired 2026"),
-        (certificate(ca_matches=False), ["certificate-ca"], "of one CA"),
+        (certificate(ca_matches=False), ["certificate-ca"], "from the same CA"),
         (certificate(ca_matches=None), [], ""),
         (certificate(names=("other", "10.0.0.1")), [], ""),
         (
             certificate(names=("other", "10.0.0.7")),
             ["certificate-names"],
-            "for other, 10.0.0.7, and for none of 10.0.0.1",
+            "for other, 10.0.0.7, but not for 10.0.0.1",
         ),
         (certificate(names=()), [], ""),
         (certificate(problem="no PEM", expired=True, not_after=at(-1)), ["certificate-unread"], "no PEM"),
@@ -134,7 +134,7 @@ APART: dict[str, Any] = {"wal": "/w", "wal_size": 10**8}
     ("data", "says"),
     [
         (directory(SPACE_MARGIN + 10**9), ""),
-        (directory(SPACE_MARGIN + 10**9 - 1), "1,067 MB are free; as survivor its copy would need 1,067 MB"),
+        (directory(SPACE_MARGIN + 10**9 - 1), "1,067 MB are free, but a recovery from this node needs 1,067 MB"),
         (directory(SPACE_MARGIN, has_member=False), ""),
         (
             directory(SPACE_MARGIN - 1, has_member=False),
@@ -147,7 +147,7 @@ APART: dict[str, Any] = {"wal": "/w", "wal_size": 10**8}
         (directory(10**10, wal_free=SPACE_MARGIN, **APART), ""),
         (
             directory(10**10, wal_free=SPACE_MARGIN - 1, **APART),
-            "on the filesystem of /w: etcd cannot write its log there",
+            "on the filesystem of /w: etcd cannot write its WAL there",
         ),
         (directory(10**10, wal_free=0, **APART), "free 167 MB on it"),
         (directory(10**10, wal_free=0, wal_shared=True, **APART), ""),
@@ -163,13 +163,17 @@ def test_too_little_space_is_told_with_how_much_is_to_be_freed(data: DataDir, sa
     [
         ("open", {"status": status(2)}, ""),
         ("unknown", {}, ""),
-        ("silent", {}, "etcd1 gets no answer from etcd2 at 10.0.0.2:2380"),
+        ("silent", {}, "etcd1 gets no response from etcd2 at 10.0.0.2:2380"),
         ("silent", {"reachable": False}, ""),
-        ("refused", {"status": status(2)}, "etcd1 is refused by etcd2 at 10.0.0.2:2380, though etcd runs there"),
+        (
+            "refused",
+            {"status": status(2)},
+            "etcd2 refuses connections from etcd1 at 10.0.0.2:2380, although etcd runs there",
+        ),
         (
             "refused",
             {"status": status(2), "containers": (container("exited", name="old"), container())},
-            "is refused by",
+            "refuses connections from",
         ),
         ("refused", {}, ""),
         ("refused", {"status": status(2), "containers": (container("exited"),)}, ""),
@@ -237,7 +241,7 @@ def test_what_is_left_over_or_does_not_come_back_is_told(more: dict[str, Any], c
 
 
 def test_the_exit_code_of_one_that_crashes_is_told_if_it_has_one() -> None:
-    for code, says in ((0, "again and again;"), (137, "again and again (exit code 137);")):
+    for code, says in ((0, "is crash-looping;"), (137, "is crash-looping (exit code 137);")):
         only(told(node(1, containers=(container("restarting", exit_code=code),))), "crash-loop", says)
 
 
@@ -252,16 +256,17 @@ def kept(run: str, **more: object) -> RunDir:
         (
             (kept("r1"),),
             (kept("r1"),),
-            "run r1 keeps 4 MB of what was there before, on etcd1, etcd2; `fleetrecover clean r1`",
+            "run r1 left 4 MB of backups on etcd1, etcd2; once the cluster is healthy and you no longer need the backups: "
+            "`fleetrecover clean r1`",
         ),
-        ((kept("r1"),), (), "run r1 keeps 2 MB of what was there before, on etcd1;"),
-        ((kept("r1"), kept("r2")), (), "2 runs that are over keep 4 MB of what was there before, on etcd1;"),
+        ((kept("r1"),), (), "run r1 left 2 MB of backups on etcd1;"),
+        ((kept("r1"), kept("r2")), (), "2 finished runs left 4 MB of backups on etcd1;"),
         ((kept("r1"), kept("r2")), (), "`fleetrecover clean --finished`"),
-        ((kept("r1", finished=False),), (kept("r2", finished=False, undone=True),), "run r2 keeps 2 MB"),
-        ((kept("r1", bytes=0, elsewhere_bytes=10**6),), (), "keeps 1 MB"),
-        ((kept("r1", bytes=10**6 - 1),), (), "keeps what little was there before"),
+        ((kept("r1", finished=False),), (kept("r2", finished=False, undone=True),), "run r2 left 2 MB"),
+        ((kept("r1", bytes=0, elsewhere_bytes=10**6),), (), "left 1 MB"),
+        ((kept("r1", bytes=10**6 - 1),), (), "left less than 1 MB of backups"),
         ((kept("r1"),), (kept("r1", undoing=True),), ""),
-        ((kept("r1"),), (kept("r1", undoing=True, undone=True),), "run r1 keeps 4 MB"),
+        ((kept("r1"),), (kept("r1", undoing=True, undone=True),), "run r1 left 4 MB"),
         ((kept("r1", finished=False),), (), ""),
         ((replace(kept("r1"), pin=None),), (), ""),
     ],

@@ -30,7 +30,7 @@ def test_a_host_that_is_silent_is_told_once_and_quietly_where_it_is_declared_dea
 
 def test_an_engine_that_does_not_answer_and_one_that_has_lost_sight() -> None:
     [found] = told(node(2, cli_version=None, cli_problem=Problem("x", "etcd2: no socket"), containers=()))
-    assert (found.code, found.message) == ("no-engine", "etcd2: `docker` does not answer: no socket")
+    assert (found.code, found.message) == ("no-engine", "etcd2: `docker` is not responding: no socket")
     assert [each.code for each in told(node(2, containers=(container(unseen=True),)))] == ["unseen-container"]
 
 
@@ -50,16 +50,16 @@ def test_the_flag_of_one_that_serves_is_taken_away_and_of_another_left_to_a_pers
         return found.advice
 
     for name in ("etcd", "etcd-old"):  # and is renamed
-        assert advice(container(name=name, forced=True)) == "`fleetrecover recover` takes it away"
+        assert advice(container(name=name, forced=True)) == "`fleetrecover recover` removes the flag"
     other = container("exited", name="etcd-old", id="d" * 64, forced=True)
-    assert advice(container(), other).startswith("when you have seen that nothing needs it: `ssh 10.0.0.1")
+    assert advice(container(), other).startswith("check that nothing needs it, then `ssh 10.0.0.1")
 
 
 def test_one_that_serves_under_another_name_gets_its_own_back() -> None:
     [found] = told(node(1, containers=(container(name="etcd-old"),), **SERVES))
     assert (found.code, found.advice) == (
         "renamed-container",
-        "leave it as it is: `fleetrecover recover` gives it the name etcd back",
+        "leave it as it is: `fleetrecover recover` renames it back to etcd",
     )
 
 

@@ -160,7 +160,7 @@ def test_of_two_undos_that_have_not_ended_the_younger_is_told_with_its_hosts() -
         survey(node(1, keeps=(older, replace(younger, undoing=False))), node(2, keeps=(younger,)), node(3))
     )
     assert found is not None and found.node == "etcd2"
-    assert "the undo of run r2 was begun and has not ended on etcd2:" in found.message
+    assert "the undo of run r2 was interrupted on etcd2," in found.message
 
 
 @pytest.mark.parametrize(("cluster", "found"), [("prod", []), ("", []), ("staging", ["other-name"])])

@@ -31,8 +31,8 @@ from tests.fakes.surveys import node, status, survey
 FIRST = node(1, log(1, [(2, 20)]))
 CLOSED = replace(off(2), problem=Problem("login", "it does not let op in", "see its keys"))
 UNREADABLE = replace(node(2, log(2, [(2, 20)])), log=None)
-LET_IN = "etcd2 is switched on, but does not let us in: see its keys"
-NO_HOST_HAS = "no host has the data of etcd9: find its disk; or, if it was overwritten or is gone for good, say so: "
+LET_IN = "etcd2 is powered on, but the login failed: see its keys"
+NO_HOST_HAS = "no host has the data of etcd9: find its disk; or, if it was overwritten or is gone for good: "
 
 
 def seats(there: Survey, *voters: int) -> tuple[ClusterMember, ...]:
@@ -47,14 +47,14 @@ def seats(there: Survey, *voters: int) -> tuple[ClusterMember, ...]:
             ["etcd3"],
             (1, 2, 3),
             [],
-            "make etcd3 reachable; or, if gone for good and switched off, say so: `fleetrecover recover --dead etcd3`",
+            "make etcd3 reachable; or, if gone for good and powered off: `fleetrecover recover --dead etcd3`",
         ),
         (
             [FIRST, off(2), off(3)],
             ["etcd2"],
             (1, 2),
             [],
-            "make etcd2 reachable; or, if gone for good and switched off, say so: `fleetrecover recover --dead etcd2`",
+            "make etcd2 reachable; or, if gone for good and powered off: `fleetrecover recover --dead etcd2`",
         ),
         ([FIRST, node(2)], ["etcd9"], (1, 2, 9), [], f"{NO_HOST_HAS}`fleetrecover recover --dead etcd9`"),
         (
@@ -62,14 +62,14 @@ def seats(there: Survey, *voters: int) -> tuple[ClusterMember, ...]:
             ["etcd9"],
             (1, 2, 9),
             [],
-            f"bring etcd3 back: etcd9 may be what it holds; {NO_HOST_HAS}`fleetrecover recover --dead etcd9`",
+            f"bring etcd3 back: it may have the data of etcd9; {NO_HOST_HAS}`fleetrecover recover --dead etcd9`",
         ),
         (
             [FIRST, node(2), off(3)],
             ["etcd9"],
             (1, 2, 9),
             ["etcd3"],
-            "if etcd3 lives after all, bring it back: etcd9 may be what it holds; "
+            "if etcd3 still exists, bring it back: it may have the data of etcd9; "
             f"{NO_HOST_HAS}`fleetrecover recover --dead etcd3 --dead etcd9`",
         ),
         (
@@ -77,31 +77,31 @@ def seats(there: Survey, *voters: int) -> tuple[ClusterMember, ...]:
             ["etcd9"],
             (1, 2, 9),
             [],
-            "what lies on etcd2 cannot be read, and may be the data of etcd9: if it is, or if its disk was overwritten or is "
-            "gone for good, say so: `fleetrecover recover --dead etcd9`",
+            "the data on etcd2 is unreadable and may belong to etcd9. If it does, or if that member's disk was overwritten or is "
+            "gone for good: `fleetrecover recover --dead etcd9`",
         ),
         (
             [node(1), off(3)],
             ["etcd3"],
             (1, 3),
             [],
-            "make etcd3 reachable: no other member's log can be read; if gone for good, what is left is data that "
-            "was moved aside, or a snapshot: `fleetrecover snapshot list`",
+            "make etcd3 reachable: no other member's WAL is readable. If gone for good, only a backup "
+            "or a snapshot is left: `fleetrecover snapshot list`",
         ),
         (
             [off(1), replace(off(2), problem=Problem("x", "y", "try getent"))],
             ["etcd1", "etcd2"],
             (1, 2),
             [],
-            "no host answers at all, so look on this machine's side first (network, gateway, names, firewall): try getent",
+            "no host responds, so check this machine first (network, gateway, DNS, firewall): try getent",
         ),
         (
             [off(1)],
             ["etcd1"],
             (1,),
             [],
-            "no host answers at all, so look on this machine's side first (network, gateway, names, firewall): "
-            "`fleetrecover survey` says what was tried",
+            "no host responds, so check this machine first (network, gateway, DNS, firewall): "
+            "`fleetrecover survey` shows what was tried",
         ),
         ([FIRST, CLOSED], ["etcd2"], (1, 2), [], LET_IN),
     ],
@@ -118,18 +118,18 @@ def test_who_is_away_and_why() -> None:
     two = away_finding(there, ["etcd2", "etcd3"], seats(there, 1, 2, 3), command="undo r1")
     assert (two.node, two.message) == (
         None,
-        "etcd2, etcd3 are neither reachable nor declared dead, and may be serving on the other side of a partition "
+        "etcd2, etcd3 are unreachable and not declared dead, and may still be running behind a network partition "
         "(etcd2: no route to it; etcd3: no route to it)",
     )
     assert two.advice.endswith("`fleetrecover undo r1 --dead etcd2 --dead etcd3`")
     one = away_finding(there, ["etcd9"], seats(there, 1, 9))
     assert (one.node, one.message) == (
         "etcd9",
-        "etcd9 is on no host of the inventory and not declared dead, and may be serving elsewhere",
+        "etcd9 is on no host of the inventory and not declared dead, and may still be running elsewhere",
     )
 
 
-REMOVED = "; or, if it is gone for good and switched off, `fleetrecover recover --dead {}` has it removed"
+REMOVED = "; or, if it is gone for good and powered off, `fleetrecover recover --dead {}` removes it"
 LED = replace(FIRST, status=status(1, healthy=True, leader=2))
 
 
@@ -148,7 +148,7 @@ LED = replace(FIRST, status=status(1, healthy=True, leader=2))
             9,
             {},
             "member-gone",
-            f"bring etcd2 back: etcd9 may be what it holds; add its host to the inventory{REMOVED.format('etcd9')}",
+            f"bring etcd2 back: it may have the data of etcd9; add its host to the inventory{REMOVED.format('etcd9')}",
         ),
     ],
 )
@@ -184,8 +184,8 @@ def test_whose_absence_keeps_others_out(members: Sequence[Member], names: list[s
     told = keeps_others_out(survey(FIRST, off(2), off(3)), members)
     who, verb = " and ".join(names), "is" if len(names) == 1 else "are"
     assert told == (
-        f"etcd takes no new member before every voter is connected, and {who} {verb} on no host that answers: bring {who} back; "
-        f"or, if gone for good and switched off: `fleetrecover recover {' '.join(f'--dead {name}' for name in names)}`"
+        f"etcd accepts no new member until every voter is connected, and {who} {verb} unreachable: bring {who} back; "
+        f"or, if gone for good and powered off: `fleetrecover recover {' '.join(f'--dead {name}' for name in names)}`"
         if names
         else ""
     )
@@ -197,13 +197,13 @@ def test_a_host_that_is_to_come_in_or_was_named_and_is_silent() -> None:
     def told(found: Finding) -> tuple[str, str, bool]:
         return found.code, found.advice, found.waits
 
-    brings = "then `fleetrecover recover` brings it in"
+    brings = "then `fleetrecover recover` adds it"
     assert told(outside(there, off(3))) == (
         "host-not-member",
-        f"bring etcd3 back (an empty disk is fine): {brings}",
+        f"bring etcd3 back (an empty disk is fine), {brings}",
         True,
     )
-    assert told(outside(there, CLOSED)) == ("host-not-member", f"{LET_IN}: {brings}", True)
+    assert told(outside(there, CLOSED)) == ("host-not-member", f"{LET_IN}, {brings}", True)
     again = "bring etcd3 back, then run the same command again; or X"
     assert told(silent_survivor(there, off(3), "X")) == ("no-survivor", again, False)
     assert told(silent_survivor(there, CLOSED, "X")) == ("no-survivor", f"{LET_IN}; or X", False)
@@ -228,7 +228,7 @@ def test_where_a_members_data_is_to_be_looked_for_first(
 def test_a_disk_is_not_given_up_as_unreadable_while_its_hosts_engine_is_down() -> None:
     there = survey(FIRST, replace(UNREADABLE, cli_version=None))
     advice = away_finding(there, ["etcd9"], seats(there, 1, 9)).advice
-    assert "etcd9 may be what it holds" in advice and "cannot be read" not in advice
+    assert "it may have the data of etcd9" in advice and "is unreadable" not in advice
 
 
 def test_a_member_that_has_the_name_of_a_living_one_is_declared_dead_by_its_id() -> None:
@@ -242,7 +242,7 @@ def test_a_member_that_has_the_name_of_a_living_one_is_declared_dead_by_its_id()
 )
 def test_what_to_type_if_those_who_are_waited_for_are_gone(silent: list[str], who: str, words: str) -> None:
     told = Again("recover", frozenset()).if_gone(silent)
-    assert told == f"; if {who} gone for good and switched off: `fleetrecover recover {words}`"
+    assert told == f"; if {who} gone for good and powered off: `fleetrecover recover {words}`"
 
 
 def test_a_new_host_with_a_lost_members_name_is_not_said_to_be_away() -> None:

@@ -150,7 +150,7 @@ def test_emptied_disks_do_not_prove_each_other_complete(runs: tuple[tuple[int, i
     choice = choose_survivor([candidate(emptied(number, *runs)) for number in (1, 2, 3)], {})
     assert isinstance(choice, Choice)
     assert choice.proof is ProofKind.BEST
-    assert "or was emptied" in choice.doubts[0]
+    assert "or was wiped" in choice.doubts[0]
 
 
 def test_one_write_of_a_client_is_enough_to_prove_with() -> None:
@@ -241,7 +241,7 @@ def test_a_database_counts_where_its_log_ends_before_what_it_has_applied() -> No
     def there(applied: int, *, stable: bool = True) -> NodeFacts:
         return node(1, cut, containers=DOWN, db=database(9, applied=applied, stable=stable))
 
-    assert "etcd1's data has what was decided" in best(chief, there(12))
+    assert "lacks writes that are in the data of etcd1" in best(chief, there(12))
     assert not best(chief, there(11)), "its log has all of it"
     assert not best(chief, there(12, stable=False))
     assert not best(chief, there(12), wish=RecoverOptions(frozenset({"etcd1"})))
@@ -260,11 +260,11 @@ def test_what_a_run_that_is_over_had_gone_on_from_is_shown_where_it_is_more() ->
         chief = node(2, log(2, [(1, 3), (2, 7)]), containers=DOWN, db=database(revision, applied=applied))
         return best(node(1, keeps=keeps or (kept(FIRST),)), replace(chief, db=None) if alone else chief)
 
-    assert f"at revision 19, but run {FIRST} had gone on from revision 20, and that data is kept" in told(19)
-    assert f"`fleetrecover undo {FIRST}` puts the data back" in told(19)
+    assert f"at revision 19, but run {FIRST} recovered from revision 20, and that data still exists" in told(19)
+    assert f"`fleetrecover undo {FIRST}` restores the backup" in told(19)
     assert not told(20) and not told(19, applied=9) and not told(19, alone=True)
     two = (kept(FIRST), kept(SECOND, replace(AT, revision=50)))
-    assert f"run {SECOND} had gone on from revision 50" in told(19, *two)
+    assert f"run {SECOND} recovered from revision 50" in told(19, *two)
 
 
 @pytest.mark.parametrize(
@@ -320,7 +320,7 @@ def test_where_no_log_can_be_read_the_best_database_can_be_restored() -> None:
     def restores(number: int, *more: str) -> str:
         return " ".join([f"snapshot restore etcd{number}:/var/lib/etcd/member/snap/db", *more]) + "`"
 
-    assert f"{restores(3)}; what its log had beyond that is lost" in advice(empty, some, more)
+    assert f"{restores(3)}; writes that are only in its WAL are lost" in advice(empty, some, more)
     assert restores(2, "--dead etcd3") in advice(empty, some, more, dead=frozenset({"etcd3"}))
     assert restores(2) in advice(empty, replace(some, db=database(2))), "one write"
     assert "snapshot restore" not in advice(empty)
@@ -341,17 +341,17 @@ def test_a_run_does_not_go_on_over_a_disk_of_another_history() -> None:
     back = node(1, log(1, [(1, 3), (3, 5)], commit=7), containers=DOWN)
     found = diagnose(survey(back, node(2), chief), RecoverOptions())
     assert found.cause is not None and (found.remedy, found.cause.code) == (Remedy.BLOCKED, MORE_DATA)
-    assert "of another history" in found.cause.message and f"fleetrecover undo {RUN}" in found.cause.advice
+    assert "whose WAL has diverged" in found.cause.message and f"fleetrecover undo {RUN}" in found.cause.advice
 
 
 @pytest.mark.parametrize(
     ("back", "lacks"),
     [
-        (log(1, [(1, 3), (2, 10)], commit=13), "whose disk lacks what was decided"),
+        (log(1, [(1, 3), (2, 10)], commit=13), "which lacks committed writes"),
         (log(1, [(1, 3), (2, 9)], commit=12), ""),  # level is not ahead
         (log(1, [(1, 3), (2, 20)], commit=12), ""),  # what it has beyond may never have been decided
         (log(1, [(1, 3), (2, 20)], writes=0), ""),  # nothing was ever written there
-        (log(1, [(1, 3), (3, 5)], commit=8), "whose disk is of another history"),
+        (log(1, [(1, 3), (3, 5)], commit=8), "whose WAL has diverged"),
     ],
 )
 def test_only_data_that_is_beyond_the_chosen_disk_holds_a_run_up(back: Log, lacks: str) -> None:
@@ -379,7 +379,7 @@ def test_another_history_is_only_spoken_of_where_all_that_is_back_is_of_one() ->
     assert run is not None
     other, beyond = node(1, log(1, [(1, 3), (3, 5)], commit=8)), node(2, log(2, [(1, 3), (2, 10)], commit=13))
     found = ahead_of_run_finding(survey(other, beyond, chief), RecoverOptions(), run)
-    assert found is not None and "whose disk lacks what was decided" in found.message
+    assert found is not None and "which lacks committed writes" in found.message
 
 
 def test_a_disk_on_which_nothing_was_written_is_said_to_be_so() -> None:
@@ -388,7 +388,7 @@ def test_a_disk_on_which_nothing_was_written_is_said_to_be_so() -> None:
     run = find_open_run(survey(chief))
     assert run is not None
     found = ahead_of_run_finding(survey(back, node(2), chief), RecoverOptions(), run)
-    assert found is not None and "on whose disk nothing was ever written" in found.message
+    assert found is not None and "whose data is empty" in found.message
 
 
 @pytest.mark.parametrize("removed_too", [False, True])
@@ -399,7 +399,7 @@ def test_what_is_in_a_log_alone_is_kept_and_gone_on_without(removed_too: bool) -
     found = diagnose(survey(node(1, None), chief, best), RecoverOptions(frozenset({"etcd1"})))
     assert found.cause is not None and found.cause.code == MORE_DATA
     before, command, _ = found.cause.advice.partition(
-        "`fleetrecover recover --survivor etcd2 --dead etcd1` goes on without it"
+        "`fleetrecover recover --survivor etcd2 --dead etcd1` recovers without it"
     )
     assert command and "keep its disk" in before
     assert ("etcd2 has no etcd container" in before and "`fleetrecover run-config etcd2`" in before) is removed_too
@@ -407,8 +407,8 @@ def test_what_is_in_a_log_alone_is_kept_and_gone_on_without(removed_too: bool) -
     better = replace(best, db=database(50, applied=25))
     found = diagnose(survey(node(1, None), chief, better), RecoverOptions(frozenset({"etcd1"})))
     before = found.cause.advice.partition("`fleetrecover recover --survivor etcd2`")[0] if found.cause else ""
-    assert "to give it up: " in before
-    assert ("etcd2 has no etcd container" in before.partition("to give it up: ")[2]) is removed_too
+    assert "to discard that data: " in before
+    assert ("etcd2 has no etcd container" in before.partition("to discard that data: ")[2]) is removed_too
 
 
 # --- what is announced is what is done ---
@@ -420,9 +420,9 @@ def advice(*nodes: NodeFacts) -> str:
 
 
 def test_the_way_out_only_promises_who_can_survive() -> None:
-    assert "goes on from the data of etcd1" in advice(node(1, log(1, [(1, 3), (2, 9)])), node(2, emptied(2)))
+    assert "recovers from the data of etcd1" in advice(node(1, log(1, [(1, 3), (2, 9)])), node(2, emptied(2)))
     told = advice(node(2, emptied(2)), node(3, removed()))
-    assert "goes on from" not in told and "restored" in told
+    assert "` recovers from" not in told and "shows how to restore" in told
 
 
 def test_the_way_out_takes_a_run_back_that_goes_on_from_another() -> None:
@@ -439,8 +439,8 @@ def test_data_that_an_open_run_keeps_is_not_moved_away_by_hand() -> None:
         assert chief.data is not None
         chief = replace(chief, data=replace(chief.data, has_member=has_member))
         told = same_machine(survey(chief, node(2, other)))[0].advice
-        assert f"to go on from etcd2: `fleetrecover undo {RUN}`" in told
-        assert 'to go on from etcd1: `ssh 10.0.0.2 "docker stop -t 30 etcd && mv ' in told
+        assert f"to recover from etcd2: `fleetrecover undo {RUN}`" in told
+        assert 'to recover from etcd1: `ssh 10.0.0.2 "docker stop -t 30 etcd && mv ' in told
 
 
 # --- a repair that lost its quorum ---

@@ -121,7 +121,7 @@ def test_a_line_that_was_switched_off_is_told_when_all_is_over() -> None:
     serving = node(1, containers=(container(),), starters=(off,), status=status(1, healthy=True, leader=1))
     [found] = manager_findings(survey(serving))
     give = "sed -i 's/^#fleetrecover://' /etc/cron.d/etcd"
-    assert found.advice == f'`ssh {serving.host.address} "{give}"` gives it back'
+    assert found.advice == f'`ssh {serving.host.address} "{give}"` enables it again'
     assert manager_findings(survey(replace(serving, status=None))) == []
     on = replace(serving, starters=(replace(off, enabled=True),))
     assert "switched-off" not in {each.code for each in manager_findings(survey(on))}
@@ -190,7 +190,7 @@ def test_a_managers_labels(code: str) -> None:
     assert finding.advice
     assert [manager.code for _, manager in supervised_elsewhere(where)] == [code]
     [well] = manager_findings(survey(replace(where, status=status(1, healthy=True))))
-    assert (well.severity, well.advice) == (Severity.INFO, f"should it have to be recovered: {finding.advice}")
+    assert (well.severity, well.advice) == (Severity.INFO, f"before any recovery of this node: {finding.advice}")
 
 
 def test_compose_is_noted_and_harmless() -> None:
@@ -230,7 +230,7 @@ def test_where_docker_does_not_answer_and_a_unit_runs_etcd_the_inventory_is_wron
     where = replace(node(1, containers=(), starters=(unit,)), cli_version=None, cli_problem=mute)
     assert 'runtime = "systemd", unit = "etcd.service"' in engine_advice(survey(where), where)
     said = replace(where, host=replace(where.host, runtime="systemd", unit="etcd.service"))
-    assert "no container but the unit" not in engine_advice(survey(said), said)
+    assert "runs etcd as the unit" not in engine_advice(survey(said), said)
     assert "set `cli`" in engine_advice(survey(where), replace(where, starters=()))
 
 
@@ -284,8 +284,8 @@ PROGRAM = Supervisor(SupervisorKind.UNIT, "etcd.service", "/usr/bin/etcd", activ
 @pytest.mark.parametrize(
     ("active", "beside", "said", "severity"),
     [
-        (True, True, "runs now and starts an etcd beside the container's", Severity.ERROR),
-        (False, False, "is started at boot and starts etcd without a container", Severity.WARNING),
+        (True, True, "is running and starts a second etcd besides the container's", Severity.ERROR),
+        (False, False, "is enabled at boot and starts etcd without a container", Severity.WARNING),
     ],
 )
 def test_when_a_unit_starts_an_etcd_and_beside_what(active: bool, beside: bool, said: str, severity: Severity) -> None:

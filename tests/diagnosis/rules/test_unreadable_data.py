@@ -91,14 +91,14 @@ def test_a_host_whose_engine_is_mute_is_not_one_to_go_on_without_by_a_word() -> 
 
 GONE, DAMAGED = Problem("missing", "no database there"), Problem("corrupt", "no meta page")
 COMPACTED = node(1, log(1, [(2, 20)], first=101, snapshot=(2, 110)), containers=DOWN)
-BEGINS = "etcd1's log begins with the snapshot at 110, and"
+BEGINS = "its WAL begins with the snapshot at 110, and"
 
 
 @pytest.mark.parametrize(
     ("there", "why"),
     [
         (replace(whole(1), db_problem=GONE), ""),
-        (replace(whole(1), db_problem=DAMAGED), "etcd1 has a log, but its database is damaged (no meta page)"),
+        (replace(whole(1), db_problem=DAMAGED), "it has a WAL, but its database is damaged (no meta page)"),
         (replace(COMPACTED, db_problem=GONE), f"{BEGINS} there is no database"),
         (COMPACTED, ""),
         (replace(COMPACTED, db=database(5, applied=90)), f"{BEGINS} its database has only applied entry 90"),
@@ -107,7 +107,7 @@ BEGINS = "etcd1's log begins with the snapshot at 110, and"
     ids=["made anew", "damaged", "gone", "not read", "behind", "the leader's lies beside it"],
 )
 def test_why_no_etcd_starts_with_a_database(there: NodeFacts, why: str) -> None:
-    assert without_database(there) == (f"{why}: no etcd starts on it" if why else "")
+    assert without_database(there) == (f"etcd cannot start on etcd1's data: {why}" if why else "")
 
 
 def test_a_database_that_is_not_there_is_not_to_be_moved_away() -> None:

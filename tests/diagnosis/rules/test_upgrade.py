@@ -54,7 +54,7 @@ def test_nothing_is_said_below_3_5() -> None:
 def test_one_finding_names_every_node_and_member() -> None:
     found = only(upgrade_findings(cluster("3.5.16", stored(2, 3), stored(), stored(3))))
     assert (found.code, found.severity, found.waits) == ("stale-learner", Severity.WARNING, True)
-    assert "the database of etcd1, etcd3 has etcd2 (2), etcd3 (3), which votes" in found.message
+    assert "the database of etcd1, etcd3 lists the voter etcd2 (2), etcd3 (3) as a learner" in found.message
     assert "3.6" in found.message
 
 
@@ -66,11 +66,11 @@ def test_one_finding_names_every_node_and_member() -> None:
         ("3.5.16", "ghost-member", "to 3.5.26 or a later 3.5"),
         ("3.5", "ghost-member", "to 3.5.26 or a later 3.5"),
         ("3.5.25", "stale-learner", "to 3.5.26 or a later 3.5"),
-        ("3.5.26", "stale-learner", "restart etcd, one member after another"),
-        ("3.5.30", "ghost-member", "restart etcd, one member after another"),
-        ("3.6.14", "ghost-member", "never have 9 removed"),
+        ("3.5.26", "stale-learner", "restart etcd one member at a time"),
+        ("3.5.30", "ghost-member", "restart etcd one member at a time"),
+        ("3.6.14", "ghost-member", "do not remove 9"),
         ("3.6.14", "ghost-member", "snapshot restore everything --replace-living"),
-        ("3.6", "ghost-member", "never have 9 removed"),
+        ("3.6", "ghost-member", "do not remove 9"),
         ("3.6", "stale-learner", "restart etcd on etcd1"),
         ("3.6", "stale-peer-url", "etcdctl member update 3"),
         ("3.6", "member-not-stored", "snapshot restore everything --replace-living"),
@@ -91,7 +91,7 @@ def test_the_cure_is_that_of_the_version(version: str, code: str, says: str) -> 
     found = only(upgrade_findings(cluster(version, db, stored(), stored())))
     assert found.code == code
     assert says in found.advice
-    assert ("nothing is wrong with that in etcd 3.5" in found.message) is version.startswith("3.5")
+    assert ("That is harmless in etcd 3.5" in found.message) is version.startswith("3.5")
 
 
 def test_a_peer_url_is_given_by_way_of_a_member_that_answers_well() -> None:
@@ -125,7 +125,7 @@ def test_a_promotion_that_no_database_has_written_down_is_found_where_such_an_et
     [
         ("old", ("", "new"), "old (9)"),
         ("", ("", "new"), "new (9)"),
-        ("", (), "holds 9, which"),
+        ("", (), "lists 9, which"),
     ],
     ids=["in the database", "to another node", "to nobody"],
 )
@@ -144,7 +144,7 @@ def test_a_single_stale_learner_is_a_note() -> None:
     seen = cluster("3.5.16", stored(2), stored(3), stored())
     found = only(upgrade_findings(seen))
     assert (found.severity, found.waits) == (Severity.INFO, False)
-    assert "does not start on two" in found.message
+    assert "does not start with two" in found.message
     assert conclude(seen, RecoverOptions()).exit_code == 0
 
 
@@ -162,8 +162,8 @@ def left(version: str, *found: V2Left) -> Survey:
 def test_keys_of_clients_in_the_v2_store_are_said_before_3_6() -> None:
     found = only(upgrade_findings(left("3.5.30", V2Left(), V2Left(last=4, kept=True), V2Left(last=4))))
     assert (found.code, found.severity, found.waits) == ("v2-keys", Severity.WARNING, True)
-    assert "the v2 store of etcd2 still has keys" in found.message
-    assert "by the v2 API" in found.advice
+    assert "the v2 store of etcd2 still has client keys" in found.message
+    assert "with the v2 API" in found.advice
     assert conclude(left("3.5.30", *[V2Left(kept=True)] * 3), RecoverOptions()).exit_code == 10
 
 
@@ -184,8 +184,8 @@ def test_requests_that_go_with_the_next_snapshot_are_a_note(version: str, v2: V2
     assert [(each.code, each.severity) for each in found] == ([("v2-entries", Severity.INFO)] if following else [])
     assert conclude(seen, RecoverOptions()).exit_code == 0
     if found:
-        assert "the log of etcd1, etcd3 has" in found[0].message
-        assert found[0].advice.startswith(f"before {following}: let every member take a snapshot")
+        assert "the WAL of etcd1, etcd3 has" in found[0].message
+        assert found[0].advice.startswith(f"before {following}: wait until every member has taken a Raft snapshot")
 
 
 def test_the_oldest_that_answers_is_the_version() -> None:

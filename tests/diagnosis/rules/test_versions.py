@@ -58,8 +58,8 @@ def test_the_version_of_an_image_is_that_of_its_tag(image: str, version: tuple[i
     [
         ("3.5.16", "3.5.0", ""),
         ("3.6.14", "3.5.0", ""),
-        ("3.7.1", "3.5.0", "etcd reads one version back only"),
-        ("3.5.30", "3.6.0", "an older etcd does not read what a newer one wrote"),
+        ("3.7.1", "3.5.0", "etcd reads data from at most one minor version back"),
+        ("3.5.30", "3.6.0", "an older etcd cannot read newer data"),
     ],
 )
 def test_an_image_reads_its_own_data_and_that_of_the_version_before(image: str, data: str, why: str) -> None:
