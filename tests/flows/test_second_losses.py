@@ -80,7 +80,7 @@ def test_those_who_were_given_the_survivors_data_go_on_without_it() -> None:
     """All five have it under their own ids, none has started; the survivor burns: the four are a quorum, and have everything."""
     fleet = FakeFleet.broken(5, wiped=3)
     fleet.databases = True
-    begin(fleet, RecoverOptions(method="reseed"), "fence", "keep", "seed", "adopt-first", "adopt")
+    begin(fleet, RecoverOptions(method="reseed"), "fence", "keep", "bump", "seed", "adopt-first", "adopt")
     fleet.node("n1").accessible = False
     seen = fleet.survey()
     assert diagnose(seen, RecoverOptions()).remedy is Remedy.BLOCKED, "it may be back"

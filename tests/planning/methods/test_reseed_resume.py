@@ -100,7 +100,7 @@ def test_a_quorum_that_started_first_is_gone_on_with_without_the_word(last: str)
     """As a hint says it: `fleetrecover recover`."""
     fleet, wish = broken(5, 3, 0, "3.4.23")
     fleet.writable_first = True
-    stages = ["fence", "keep", "seed", "adopt-first", "adopt", "start"]
+    stages = ["fence", "keep", "bump", "seed", "adopt-first", "adopt", "start"]
     begin(fleet, replace(wish, writable_first=True), *stages[: stages.index(last) + 1])
     plain = replace(wish, method="auto")
     assert_whole(fleet, finish(fleet, plain)[0], plain)
@@ -248,7 +248,7 @@ def begin(fleet: FakeFleet, wish: RecoverOptions, *stages: str) -> None:
 def test_a_dead_host_that_is_named_after_the_survivor_has_its_new_data() -> None:
     """Two of three have theirs; the third burns down between: the two are a quorum, and go on."""
     fleet, wish = broken(3, 2, 0, "3.4.23")
-    begin(fleet, wish, "fence", "keep", "seed", "adopt-first")
+    begin(fleet, wish, "fence", "keep", "bump", "seed", "adopt-first")
     fleet.node("n3").accessible = False
     lost = replace(wish, dead=frozenset({"n3"}))
     fleet.node("n3").seed = None
@@ -258,7 +258,7 @@ def test_a_dead_host_that_is_named_after_the_survivor_has_its_new_data() -> None
 def test_whose_new_data_was_lost_again_is_not_started_on_an_empty_disk() -> None:
     """Two such would begin an empty cluster under the old ids. It is brought in when the others serve."""
     fleet, wish = broken(3, 2, 0, "3.4.23")
-    begin(fleet, wish, "fence", "keep", "seed", "adopt-first", "adopt")
+    begin(fleet, wish, "fence", "keep", "bump", "seed", "adopt-first", "adopt")
     fleet.node("n3").data = None
     _, plan = planned(fleet, wish)
     assert plan is not None
@@ -270,7 +270,7 @@ def test_whose_new_data_was_lost_again_is_not_started_on_an_empty_disk() -> None
 def test_who_runs_on_its_new_data_is_not_stopped_again() -> None:
     """The others were not started yet: it waits for their votes."""
     fleet, wish = broken(3, 2, 0, "3.4.23")
-    begin(fleet, wish, "fence", "keep", "seed", "adopt-first", "adopt")
+    begin(fleet, wish, "fence", "keep", "bump", "seed", "adopt-first", "adopt")
     _, plan = planned(fleet, wish)
     start = plan.stage("start") if plan else None
     assert start is not None
@@ -289,7 +289,7 @@ def test_who_is_given_up_half_way_is_left_out_of_what_follows() -> None:
         (True, ("n3",), "declared dead"),
     ):
         fleet, wish = broken(3, 2, 0, "3.4.23")
-        begin(fleet, wish, "fence", "keep", "seed", "adopt-first")
+        begin(fleet, wish, "fence", "keep", "bump", "seed", "adopt-first")
         fleet.node("n3").accessible = accessible
         seen = fleet.survey()
         if why == "not reachable":  # the engine is silent, and all else answers
@@ -308,7 +308,7 @@ def test_who_is_given_up_half_way_is_left_out_of_what_follows() -> None:
 def test_clones_of_another_membership_are_made_anew() -> None:
     """Before anything is in place one more host dies: what lies ready counts it as a voter, and is not used."""
     fleet, wish = broken(3, 2, 0, "3.4.23")
-    begin(fleet, wish, "fence", "keep", "seed")
+    begin(fleet, wish, "fence", "keep", "bump", "seed")
     fleet.node("n3").accessible = False
     lost = replace(wish, dead=frozenset({"n3"}))
     _, plan = planned(fleet, lost)
