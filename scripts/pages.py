@@ -15,6 +15,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from functools import partial
+from importlib import import_module
 from pathlib import Path
 
 ROOT = Path(__file__).parents[1]
@@ -24,8 +25,9 @@ from fleetrecover import errors  # noqa: E402
 from fleetrecover.cli.group import EXAMPLES  # noqa: E402
 from fleetrecover.cli.manpage import ManualEntry, all_entries  # noqa: E402
 from fleetrecover.cli.root import program  # noqa: E402
+from fleetrecover.diagnosis.finding import FindingType  # noqa: E402
 from fleetrecover.language.reader import chinese  # noqa: E402
-from fleetrecover.language.template import parse  # noqa: E402
+from fleetrecover.language.template import numbered, parse  # noqa: E402
 from tests.language.extract import Text, of_expression  # noqa: E402
 
 PACKAGE = ROOT / "fleetrecover"
@@ -234,45 +236,26 @@ def _texts(given: dict[str, list[ast.expr]], value: ast.expr, depth: int = 0) ->
 
 
 def findings() -> dict[str, Told]:
-    """By code."""
+    """Return the wordings of every declared finding type, by code."""
     found: dict[str, Told] = defaultdict(Told)
-    constants = _constants()
-    for called, node, texts in calls():
-        codes = [code for each in node.args for code in _codes(each, constants)]
-        if called != "Finding" or not codes:
+    for path in sorted(PACKAGE.rglob("*.py")):
+        if "FindingType" not in (source := path.read_text(encoding="utf-8")) and ".variant(" not in source:
             continue
-        for code in codes:
-            told = found[code]
-            told.severities |= dict.fromkeys(re.findall(r"Severity\.([A-Z]+)", ast.unparse(node.args[0])))
-            told.messages |= dict.fromkeys(text for each in node.args[3:4] for text in texts(each))
-            told.advice |= dict.fromkeys(text for each in node.args[4:5] for text in texts(each))
+        for declared in vars(import_module(".".join(path.relative_to(ROOT).with_suffix("").parts))).values():
+            if isinstance(declared, FindingType):
+                told = found[declared.code]
+                told.severities[declared.severity.name] = None
+                told.messages |= dict.fromkeys(_template_of(declared.message))
+                told.advice |= dict.fromkeys(_template_of(declared.advice))
     return dict(sorted(found.items()))
 
 
-def _constants() -> dict[str, str]:
-    found = {}
-    for path in PACKAGE.rglob("*.py"):
-        for node in ast.parse(path.read_text(encoding="utf-8")).body:
-            if (
-                isinstance(node, ast.Assign)
-                and isinstance(node.targets[0], ast.Name)
-                and isinstance(node.value, ast.Constant)
-            ):
-                found[f"{path.stem}.{node.targets[0].id}"] = node.value.value
-    return {name.partition(".")[2]: value for name, value in found.items() if isinstance(value, str)}
-
-
-def _codes(value: ast.expr, constants: dict[str, str]) -> list[str]:
-    if isinstance(value, ast.IfExp):
-        return [*_codes(value.body, constants), *_codes(value.orelse, constants)]
-    text = (
-        value.value
-        if isinstance(value, ast.Constant)
-        else constants.get(value.id)
-        if isinstance(value, ast.Name)
-        else None
-    )
-    return [text] if isinstance(text, str) and re.fullmatch(r"[a-z]+(-[a-z]+)*", text) else []
+def _template_of(text: str) -> list[Text]:
+    """Return a template with named fields in the numbered form of all other texts."""
+    return [
+        Text(numbered(each.template)[0], "", tuple(numbered(each.template)[1]))
+        for each in of_expression(ast.Constant(text, lineno=0), "")
+    ]
 
 
 def raised() -> dict[str, Told]:
