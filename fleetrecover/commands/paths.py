@@ -29,7 +29,7 @@ class RunPaths:
     `wal` is the WAL's directory, links resolved, where etcd has one of its own: its data then is two directories, perhaps on
     two filesystems. What is moved whole (original, discarded-N, withdrawn) has its WAL beside the WAL's directory, in
     `<wal>.fleetrecover/RUN/PART`, so that this is a rename, too; the link `wal-of-PART` says where. A copy is in one piece:
-    its WAL lies in its `member/wal`, until it is adopted.
+    its WAL is in its `member/wal` until it is installed.
     """
 
     keep_root: str

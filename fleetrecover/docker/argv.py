@@ -609,7 +609,7 @@ def _labels_with_files(parsed: _Parsed, files: Mapping[str, str] | None) -> tupl
 
 def _file_lines(flag: str, path: str, files: Mapping[str, str] | None) -> list[str]:
     if files is None or path not in files:
-        raise Unsupported(f"`docker run`: --{flag}={path}: the file's text is not at hand")
+        raise Unsupported(f"`docker run`: --{flag}={path}: the file's content is not available")
     lines = (line.lstrip().removesuffix("\r") for line in files[path].split("\n"))
     return [line for line in lines if line and not line.startswith("#")]
 
@@ -619,7 +619,7 @@ def _security_option(text: str, files: Mapping[str, str] | None) -> str:
     if key != "seccomp" or value in ("unconfined", "builtin") or _is_profile(text):
         return text
     if files is None or value not in files:
-        raise Unsupported(f"`docker run`: --security-opt={text}: the file's text is not at hand")
+        raise Unsupported(f"`docker run`: --security-opt={text}: the file's content is not available")
     return "seccomp=" + json.dumps(json.loads(files[value]), separators=(",", ":"))
 
 

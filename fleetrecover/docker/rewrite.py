@@ -184,7 +184,7 @@ def _on_copies(spec: ContainerSpec, copies: Mapping[str, str]) -> ContainerSpec:
         modes[path] = tuple(mode for mode in bind.modes if mode != "ro") if bind else ()
     for path in copies:
         if any(inside(other.destination, path) and other.destination not in dropped for other in _points(spec)):
-            raise Unsupported(f"another mount lies below {path}: a copy of that directory would miss it")
+            raise Unsupported(f"another mount is below {path}: a copy of that directory would miss it")
     binds = [Bind(source, clean_path(path), modes[path]).text for path, source in copies.items()]
     for text in spec.binds:
         bind = Bind.parse(text)

@@ -180,7 +180,7 @@ def _log_lines(log: Log) -> list[str]:
     lines += _configuration_lines(log.configuration)
     for change in log.conf_changes_above_commit:
         note = f", which etcd ignores: {change.rejected}" if change.rejected else ""
-        lines.append(f"  undecided   {change.action} {hex_id(change.member_id)} at index {change.index}{note}")
+        lines.append(f"  uncommitted {change.action} {hex_id(change.member_id)} at index {change.index}{note}")
     return lines
 
 

@@ -340,7 +340,7 @@ def _decided_fork(one: Log, other: Log, differ: int | None) -> Fork | None:
     if differ is None or differ > min(one.commit, other.commit):
         return None
     return Fork(
-        differ, f"decided on both, with terms {one.entries.term_at(differ)} and {other.entries.term_at(differ)}"
+        differ, f"committed on both, with terms {one.entries.term_at(differ)} and {other.entries.term_at(differ)}"
     )
 
 
@@ -349,7 +349,7 @@ def _fallen_term(mine: Log, theirs: Log) -> Fork | None:
     known, begin = mine.term_at(mine.commit), theirs.first_known
     if known is None or not mine.commit < begin.index <= theirs.commit or begin.term >= known:
         return None
-    reason = f"decided in term {known}, and entry {begin.index} after it in term {begin.term}: terms never fall"
+    reason = f"committed in term {known}, but entry {begin.index} has term {begin.term}: terms never fall"
     return Fork(mine.commit, reason)
 
 
@@ -362,7 +362,7 @@ def _leader_without(mine: Log, theirs: Log) -> Fork | None:
     known, own = mine.term_at(decided), theirs.term_at(decided)
     if later.first > decided and (own is None or known is None or own == known):
         return None
-    reason = f"decided by term {term}, and a leader of term {later.term} began at {later.first} without it"
+    reason = f"committed by term {term}, but a leader of term {later.term} began at {later.first} without it"
     return Fork(decided, reason)
 
 
@@ -395,7 +395,7 @@ def _stranger(mine: Log, theirs: Log) -> Fork | None:
         return None
     told = ", ".join(hex_id(member_id) for member_id in sorted(strange))
     return Fork(
-        theirs.commit, f"one knows of {told} by then, of which the other has never heard, though it is decided further"
+        theirs.commit, f"one log has {told} by then, but the other, with a commit index at least as high, does not"
     )
 
 

@@ -1,6 +1,6 @@
 """A member's log made from another's: the same entries under another member's id, and the dead removed at its end.
 
-What has to be changed in the bytes, and no more (found on etcd 3.3.25 to 3.7.1; the format is told in `wal.py`):
+What has to be changed in the bytes, and no more (found on etcd 3.3.25 to 3.7.1; the format is described in `wal.py`):
 
 - every metadata record, of which each segment has one, becomes {1 own member id, 2 cluster id};
 - each record's checksum goes on from the one before, so all that follow would change with it. A record that says nothing comes
@@ -9,7 +9,7 @@ What has to be changed in the bytes, and no more (found on etcd 3.3.25 to 3.7.1;
 - a torn tail ends the log, as it does for etcd;
 - at the end of the last segment one entry for each member that is removed: raftpb.Entry {1: 1 (a conf change), 2: the new
   term, 3: the next index, 4: raftpb.ConfChange {1 id 0, 2: 1 (remove), 3 member}}. It is what `--force-new-cluster` writes;
-- last one HardState {the new term, no vote, commit = the last index}. All of the log counts as decided, so every member has
+- last one HardState {the new term, no vote, commit = the last index}. All of the log counts as committed, so every member has
   applied it, the removals too, before any election. That is safe only where no member keeps a shorter log.
 
 The new term must be above every term that any member has ever known: nobody has voted in it, so having no vote is true.

@@ -74,7 +74,7 @@ def reader(file: IO[bytes]) -> Callable[[Ranges], list[bytes]]:
 
 
 def verify(file: IO[bytes], progress: Callable[[int], None] | None = None) -> Checksum:
-    """Hash a seekable file from its beginning and compare with its checksum; `progress` is told bytes done.
+    """Hash a seekable file from its beginning and compare with its checksum; `progress` receives each chunk's size.
 
     Without a checksum, `sha256` is that of the whole file.
     """

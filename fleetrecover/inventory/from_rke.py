@@ -228,7 +228,7 @@ def _login_notes(who: str, table: Table, what: str = "key") -> list[str]:
     found = []
     if get(table, "ssh_key"):
         found.append(
-            f"{who}: its ssh_key stands inline and is not copied: save it in a file of mode 0600 and name that as {what} = …"
+            f"{who}: its ssh_key is inline and is not copied: save it in a file of mode 0600 and name that as {what} = …"
         )
     path = text_of(get(table, "ssh_cert_path"))
     if path or get(table, "ssh_cert"):

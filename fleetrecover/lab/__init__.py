@@ -16,13 +16,13 @@
 
 A host (`LabHost`: name etcd1, host name node1, address, pid, directory) is a set of mount, network, PID, UTS and IPC
 namespaces. Its root is an overlay over the machine's own, so every file can be changed in it; /var/lib, /opt, /root,
-/etc/kubernetes and some more lie on a disk image of its own (`lab.host("etcd1").path("/var/lib/etcd")` is where they can
+/etc/kubernetes and some more are on a disk image of its own (`lab.host("etcd1").path("/var/lib/etcd")` is where they can
 be read from here, powered off or not). In it run an sshd, a dockerd with its containerd, and an etcd as RKE1 starts it.
 Users: root, `ops` (may `sudo -n`), `nosudo`; all with the lab's key.
 
     looking     exec, shell, etcdctl, ssh_argv, status
     breaking    power_off, cut, netem, kill_etcd, kill_all_at_once, remove_etcd, wipe, stop_dockerd, fill_disk
-    mending     power_on, mend, clear_netem, start_dockerd, unfill_disk, reset_etcd, wait_healthy
+    repairing   power_on, mend, clear_netem, start_dockerd, unfill_disk, reset_etcd, wait_healthy
 
 Layers: `fleet` (Lab) → `host` → `system`; pure: `layout`, `files`, `rke`; programs: `apt` → `packages` → `image`.
 """

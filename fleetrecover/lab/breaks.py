@@ -96,7 +96,7 @@ def newborn(lab: Lab, name: str) -> None:
     lab.power_on(name)
     try:
         begun = lab.host(name).path(f"{DATA}/member/wal")
-        wait_until(lambda: any(begun.glob("*.wal")), f"{name}'s etcd to begin anew", timeout=60)
+        wait_until(lambda: any(begun.glob("*.wal")), f"{name}'s etcd to bootstrap", timeout=60)
     finally:
         lab.mend(name)
 

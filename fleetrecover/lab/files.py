@@ -78,7 +78,7 @@ esac
 def boot_script(state: LabState, spec: HostSpec, sshd: str, last: str, root: Path) -> str:
     """The host's first process, as text for sh; `last` are the lines that run when all else is up, and never end.
 
-    `root`: the directory over which the host's own root lies.
+    `root`: the lower directory of the host's root overlay.
     """
     return BOOT.format(
         name=spec.name,

@@ -72,7 +72,7 @@ def linked_paths(ldd: str) -> list[str]:
 
 
 def _libraries(program: Path, libc: Path | None) -> dict[str, Path]:
-    """Where each library is to lie in the image → the file; from the newer libc's tree where there is one."""
+    """Map each library's path in the image to its file, preferring the newer libc's tree."""
     listing = run(["ldd", str(program)], check=False).stdout.decode()
     return {text.lstrip("/"): _replacement(libc, text) or Path(text) for text in linked_paths(listing)}
 

@@ -19,7 +19,7 @@ MAX_NODES = 7
 MARK = "FLEETRECOVER_LAB_HOST"
 NAME_PATTERN = re.compile(r"[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?")
 
-#: directories of a host that lie on its own disk and are bind-mounted; all else is an overlay over the machine's root.
+#: directories of a host that are on its own disk and are bind-mounted; all else is an overlay over the machine's root.
 #: /var/lib is one file system, so that etcd's data can be renamed to a sibling directory.
 BINDS = ("/var/lib", "/var/log", "/opt", "/root", "/home", "/tmp", "/etc/kubernetes")
 

@@ -96,7 +96,7 @@ PINNED = (
 
 @dataclass(frozen=True)
 class Programs:
-    """Where the unpacked programs of one etcd version lie; `libc`: a newer C library's tree, where one is needed."""
+    """The unpacked programs of one etcd version; `libc`: a newer C library's tree, where one is needed."""
 
     version: str
     files: tuple[Path, ...]

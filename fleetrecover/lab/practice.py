@@ -120,7 +120,7 @@ SCENES = (
     Scene("two disks were put back in the wrong order, and the others are gone", _exchanged),
     Scene("one member has lost the certificate of its authority, and the others but one are gone", _unknown),
     Scene("cron starts the etcd of a member that has lost its disk, and the others but one are gone", _managed),
-    Scene("one member began anew on an empty disk, and the others but one are gone", _begun_anew),
+    Scene("one member bootstrapped a new cluster on an empty disk, and the others but one are gone", _begun_anew),
 )
 
 

@@ -145,7 +145,7 @@ class Distribution(SystemdHost):
 
     @property
     def home(self) -> str:
-        """What `--data-dir` names; it lies where the lab's disks are lost."""
+        """The `--data-dir`, inside the directory that the lab wipes to simulate a lost disk."""
         return f"/var/lib/etcd/{self.own}"
 
     def make(self, lab: HostAccess, spec: HostSpec, version: str, *, start: bool = True) -> None:

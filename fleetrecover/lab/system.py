@@ -225,7 +225,7 @@ def _one_of_each_mount_namespace() -> list[int]:
 
 
 def loop_devices(directory: Path) -> list[str]:
-    """Loop devices whose backing file lies in `directory`."""
+    """Loop devices whose backing file is in `directory`."""
     listing = run(["losetup", "--list", "--noheadings", "--raw", "--output", "NAME,BACK-FILE"]).stdout.decode()
     return [
         line.split(" ", 1)[0] for line in listing.splitlines() if line.partition(" ")[2].startswith(f"{directory}/")

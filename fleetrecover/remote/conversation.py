@@ -207,10 +207,8 @@ class Conversation:
 
     def _dead(self, after: float) -> RemoteError:
         if self._done == 0 and not self._script_sent:
-            return Unreachable(
-                self.host, f"it gave no sign of life for {after:.0f} s; nothing was run", hint="run it again"
-            )
-        return unknown(self.host, self.commands, max(0, self._done - 1), f"no sign of life came for {after:.0f} s")
+            return Unreachable(self.host, f"no response for {after:.0f} s. Nothing was run", hint="run it again")
+        return unknown(self.host, self.commands, max(0, self._done - 1), f"no keepalive came for {after:.0f} s")
 
     def _endless(self, after: float) -> RemoteError:
         """Return the error for a node that keeps sending after the time limit."""

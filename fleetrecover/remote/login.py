@@ -1,9 +1,9 @@
 """Logging in: which keys are offered, and in which order, as ssh(1) does it (sshconnect2.c, pubkey_prepare).
 
 1. certificates (CertificateFile, and KEY-cert.pub beside each key);
-2. keys of the agent that are configured, also when only their public half lies here, or a file that cannot be read;
+2. keys of the agent that are configured, also when only their public half is here, or a file that cannot be read;
 3. the agent's other keys, unless IdentitiesOnly is set;
-4. configured keys whose private half lies in a file.
+4. configured keys whose private half is in a file.
 
 The order matters: a server hangs up after some six keys that it does not know.
 """
@@ -217,7 +217,7 @@ def _blob(key: AgentKey) -> bytes:
 
 
 def _read_key(path: Path) -> paramiko.PKey | str:
-    """Return the private key in a file, without a certificate that lies beside it; or why it cannot be used."""
+    """Return the private key in a file, without a certificate beside it; or why it cannot be used."""
     try:
         key = paramiko.PKey.from_path(path)
         key.public_blob = None

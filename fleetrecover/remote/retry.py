@@ -34,7 +34,7 @@ class Policy:
     clock: Callable[[], float] = time.monotonic
 
     def run(self, work: Callable[[], T], *, before_retry: Callable[[BaseException, float], None] | None = None) -> T:
-        """Call `work` until it succeeds or the policy ends; `before_retry` is told the exception and the wait."""
+        """Call `work` until it succeeds or the policy ends; `before_retry` receives the exception and the wait."""
 
         def tell(state: tenacity.RetryCallState) -> None:
             if before_retry is not None and state.outcome is not None:

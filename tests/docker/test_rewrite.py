@@ -180,7 +180,7 @@ def test_data_in_a_mount_or_a_volume_is_replaced_and_data_in_the_container_is_re
     read_only = replace(BASE, binds=("/srv/data:/data:ro,Z",), mounts=(Mount("tmpfs", "", "/t", read_only=True),))
     reset = quarantine(read_only, name="q", data_host_path="/copy", labels={})
     assert (reset.binds, reset.mounts) == (("/copy:/data/etcd:Z",), read_only.mounts)
-    with pytest.raises(Unsupported, match="another mount lies below /data/etcd"):
+    with pytest.raises(Unsupported, match="another mount is below /data/etcd"):
         quarantine(replace(BASE, binds=(*BASE.binds, "/n:/data/etcd/member")), name="q", data_host_path="/c", labels={})
 
 

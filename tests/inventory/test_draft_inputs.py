@@ -242,7 +242,7 @@ RKE: dict[str, tuple[str, dict[str, Any], str]] = {
     "an inline key of the bastion's": (
         "bastion_host: {address: j, ssh_key: geheim}\nnodes: [{address: a, role: [etcd]}]",
         {"ssh.gateway": "j:22"},
-        "j: its ssh_key stands inline",
+        "j: its ssh_key is inline",
     ),
     "another docker socket": ("nodes: [{address: a, role: [etcd], docker_socket: /run/d.sock}]", {}, "/run/d.sock"),
     "a prefix": ("prefix_path: /opt/rke\nnodes: [{address: a, role: [etcd]}]", {"etcd": None}, ""),

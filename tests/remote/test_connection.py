@@ -538,7 +538,7 @@ def test_a_server_that_freezes_is_noticed_long_before_the_commands_own_end(
         with pytest.raises(OutcomeUnknown) as caught:
             carrier.batch(fleet.hosts[0], [Command("long", f"touch {begun}; sleep 30", timeout=600)])
         thread.join()
-        assert "no sign of life came for 3 s while long" in caught.value.message
+        assert "no keepalive came for 3 s while long" in caught.value.message
         assert carrier.batch(fleet.hosts[0], [HELLO])[0].text == "hello\n"
 
 

@@ -110,7 +110,7 @@ def test_one_stream_alone_never_ends_it() -> None:
 
 def test_a_node_that_gives_no_sign_of_life_is_dead_long_before_the_commands_own_end() -> None:
     wire = FakeWire(mark(0), alive=False)
-    with pytest.raises(OutcomeUnknown, match="no sign of life") as caught:
+    with pytest.raises(OutcomeUnknown, match="no keepalive came") as caught:
         talk(wire, Command("long", "sleep 3600", timeout=3600, shown="a page\nof script"))
     assert "while long was running" in caught.value.message, "in one line"
     assert not isinstance(caught.value, TooMuch)

@@ -176,5 +176,5 @@ def _refused(host: str, config: str | None, said: str, code: int) -> Exception:
     kind = JumpLoop if any("jumphost loop" in line for line in lines) else InputError
     return kind(
         f"{host}: ssh(1) refuses its configuration: {shown}",
-        hint=f"`ssh {where}-G {host}` says the same; mend the line that is named",
+        hint=f"`ssh {where}-G {host}` reports the same error. Fix the line that it names",
     )
