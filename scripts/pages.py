@@ -27,7 +27,7 @@ from fleetrecover.cli.manpage import ManualEntry, all_entries  # noqa: E402
 from fleetrecover.cli.root import program  # noqa: E402
 from fleetrecover.diagnosis.finding import FindingType  # noqa: E402
 from fleetrecover.language.reader import chinese  # noqa: E402
-from fleetrecover.language.template import numbered, parse  # noqa: E402
+from fleetrecover.language.template import FIELD, numbered, parse  # noqa: E402
 from tests.language.extract import Text, of_expression  # noqa: E402
 
 PACKAGE = ROOT / "fleetrecover"
@@ -253,7 +253,7 @@ def findings() -> dict[str, Told]:
 def _template_of(text: str) -> list[Text]:
     """Return a template with named fields in the numbered form of all other texts."""
     return [
-        Text(numbered(each.template)[0], "", tuple(numbered(each.template)[1]))
+        Text(numbered(each.template)[0], "", tuple(name for name, _ in FIELD.findall(each.template)))
         for each in of_expression(ast.Constant(text, lineno=0), "")
     ]
 

@@ -11,7 +11,7 @@ from rich.cells import cell_len
 
 from fleetrecover.language import spoken
 
-NAMES = frozenset({"node", "host", "name", "run", "cluster", "snapshot", "file"})
+NAMES = frozenset({"NODE", "node", "host", "name", "run", "cluster", "snapshot", "file"})
 """The titles of the columns that hold names, which are never translated."""
 
 LEAST = 8

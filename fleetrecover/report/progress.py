@@ -46,6 +46,6 @@ class StageProgress:
         """Return the stage's line in the reader's language: its number and title, the hosts that succeeded, the time."""
         hosts = {step.node for step in self._stage.steps}
         title = visible(told(self._stage.title))
-        done = told(f"{len(hosts - self._failed)} of {len(hosts)}")
+        done = f"{len(hosts - self._failed)}/{len(hosts)}"
         seconds = time.monotonic() - self._started
         return f"{self._place}{title}{' ' * max(1, TITLE - cell_len(title))}{done} {seconds:6.1f} s"

@@ -38,14 +38,14 @@ def printed(lanes, fails=None, *, in_stage=True):
 
 def test_a_stage_is_one_numbered_line():
     [line] = printed([[step(host), step(host)] for host in HOSTS])
-    assert re.fullmatch(r"\[2/3\] Wait for a leader +3 of 3 +\d+\.\d s", line)
+    assert re.fullmatch(r"\[2/3\] Wait for a leader +3/3 +\d+\.\d s", line)
     assert len(line) <= 80
 
 
 def test_a_failure_is_shown_and_the_stage_counts_the_other_hosts():
     failure, line = printed([[step(host), step(host)] for host in HOSTS], fails="n2")
     assert failure.endswith("n2: wait for a leader: no space left")
-    assert " 2 of 3 " in line
+    assert " 2/3 " in line
 
 
 def test_a_step_outside_of_a_stage_has_its_own_line():
