@@ -21,7 +21,7 @@ def test_what_an_undo_took_out_is_ahead_by_what_was_written_after_the_reset() ->
     run = max(made.host("n1").kept)
     assert say(made, "undo", run=run).code == 0
     assert say(made, "recover").message == "recovered"
-    assert "is 3 revisions ahead of what serves" in say(made, "clean", run=run).message
+    assert "is 3 revisions ahead of the live cluster" in say(made, "clean", run=run).message
 
 
 def test_undo_is_not_suggested_for_what_an_undo_took_out() -> None:
