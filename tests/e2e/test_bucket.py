@@ -73,7 +73,8 @@ def test_list_check_and_prune_see_the_bucket_and_report_a_wrong_key(fleet, serve
     assert sorted(path.name for path in server.folder.iterdir()) == ["second.zip", "theirs.zip"]
     for host in lab.hosts:
         lab.shell(host.name, "rm /opt/rke/etcd-snapshots/*")
-    assert "snapshot" not in str(tool.run("check", "--json").document["findings"])
+    checks = {each["name"]: each for each in tool.run("check", "--json").document["checks"]}
+    assert (checks["snapshots"]["ok"], checks["snapshots"]["findings"]) == (True, [])
 
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "mistyped")
     failed = tool.run("snapshot", "save", "third", "--json")
