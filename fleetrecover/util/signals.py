@@ -84,10 +84,13 @@ def _sweep_one(name: str) -> None:
 
 
 def _made() -> str:
-    """Create and lock a new directory. Retry if another process swept it before it was locked."""
+    """Create and lock a new directory. Retry if another process or thread swept it before it was locked."""
     while True:
         name = tempfile.mkdtemp(prefix=PREFIX)
-        lock = os.open(name, os.O_RDONLY | os.O_DIRECTORY)
+        try:
+            lock = os.open(name, os.O_RDONLY | os.O_DIRECTORY)
+        except FileNotFoundError:
+            continue
         fcntl.flock(lock, fcntl.LOCK_EX)
         if os.fstat(lock).st_nlink and Path(name).exists():
             _in_use[name] = lock
