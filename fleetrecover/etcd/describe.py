@@ -45,6 +45,8 @@ def to_json(inspection: Inspection) -> dict[str, Any]:
             }
     if inspection.contradiction:
         out["contradiction"] = inspection.contradiction
+    if inspection.damage:
+        out["damage"] = inspection.damage
     return out
 
 
@@ -147,6 +149,9 @@ def describe(inspection: Inspection) -> str:
         lines += _snapshot_lines(inspection.snapshot)
     if inspection.contradiction:
         lines.append(f"  WRONG       {inspection.contradiction}")
+    reasons = [part.reason for part in (inspection.log, inspection.db) if isinstance(part, Broken)]
+    if inspection.damage and not any(reason in inspection.damage for reason in reasons):
+        lines.append(f"  DAMAGED     its {inspection.damage}")
     return "\n".join(lines)
 
 

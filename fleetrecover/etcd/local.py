@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from fleetrecover.errors import FormatError, InputError
-from fleetrecover.etcd import bbolt, snapshot, stores, wal
+from fleetrecover.etcd import bbolt, salvage, snapshot, stores, wal
 from fleetrecover.etcd import snap as snap_format
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.frames import CRC
@@ -22,6 +22,7 @@ from fleetrecover.etcd.snapshot import SnapshotFacts
 
 # A segment is 64 MB and ends with the record that fills it; a .snap holds the v2 store. Larger ones are not etcd's.
 MAX_SEGMENT = 1 << 30
+_RECEIVED = re.compile(r"([0-9a-f]{16})\.snap\.db")
 
 
 @dataclass(frozen=True)
@@ -39,6 +40,7 @@ class Inspection:
     snap: Snap | None = None
     snapshot: SnapshotFacts | None = None
     packed: str = ""
+    damage: str = ""  # as `diagnose` reports it; a directory is checked page by page, a single file only with `full`
 
     @property
     def contradiction(self) -> str:
@@ -59,7 +61,8 @@ class Inspection:
         """Whether everything that was inspected is intact."""
         checksum = self.snapshot.checksum if self.snapshot else None
         bad_checksum = checksum is not None and checksum.present and not checksum.sound
-        return not (isinstance(self.log, Broken) or isinstance(self.db, Broken) or bad_checksum or self.contradiction)
+        broken = isinstance(self.log, Broken) or isinstance(self.db, Broken)
+        return not (broken or bad_checksum or self.contradiction or self.damage)
 
 
 def inspect(path: Path, *, full: bool = False) -> Inspection:
@@ -78,7 +81,8 @@ def _inspect_directory(path: Path) -> Inspection:
     root = path / "member" if (path / "member").is_dir() else path
     if (root / "wal").is_dir() or (root / "snap").is_dir():
         log, db = _log(root / "wal", root / "snap"), _database(root / "snap" / "db")
-        return Inspection(path, "data directory", log=_named(log, db), db=db)
+        log = _named(log, db)
+        return Inspection(path, "data directory", log=log, db=db, damage=_damage(root, log, db))
     if any(wal.parse_name(each.name) for each in root.iterdir()):
         beside = root.parent / "snap"
         return Inspection(path, "WAL directory", log=_log(root, beside))
@@ -86,6 +90,26 @@ def _inspect_directory(path: Path) -> Inspection:
         f"{path} is no data directory of etcd: it has neither member/ nor WAL segments",
         hint="give the directory that etcd is started with as --data-dir",
     )
+
+
+def _damage(member: Path, log: Log | Broken, db: DbFacts | Broken | None) -> str:
+    """Check a `member` directory as the survey checks that of a member whose etcd does not respond."""
+    segments = {name: size for name, size in _sizes(member / "wal").items() if wal.parse_name(name)}
+    received = [int(match[1], 16) for name in _sizes(member / "snap") if (match := _RECEIVED.fullmatch(name))]
+    readable = log if isinstance(log, Log) else log.reason if segments else None
+    found = salvage.visible_damage(readable, db.reason if isinstance(db, Broken) else db, received)
+    if found or not isinstance(db, DbFacts):
+        return found
+    files = salvage.LogFiles(segments, {}, lambda name: _content(member / "wal" / name))
+    return _tree_damage(member / "snap" / "db", db, log if isinstance(log, Log) else None, files)
+
+
+def _tree_damage(path: Path, db: DbFacts, log: Log | None, files: salvage.LogFiles) -> str:
+    with path.open("rb", buffering=0) as file:
+        reason = salvage.database_damage(snapshot.reader(file), path.stat().st_size, log, files)
+        # a running etcd reuses pages while they are read
+        changed = bbolt.read_meta(snapshot.reader(file)).txid != db.txid
+    return f"database is damaged: {reason}" if reason and not changed else ""
 
 
 def _sizes(directory: Path) -> dict[str, int]:
@@ -153,4 +177,5 @@ def inspect_database(path: Path, plain: Path, full: bool, packed: str = "") -> I
     with plain.open("rb") as file:
         facts = snapshot.read_snapshot(file, source=path.name, full=full)
     kind = "snapshot" if facts.checksum.present else "database"
-    return Inspection(path, kind, db=facts.db, snapshot=facts, packed=packed)
+    damage = _tree_damage(plain, facts.db, None, salvage.LogFiles({}, {}, lambda _: b"")) if full else ""
+    return Inspection(path, kind, db=facts.db, snapshot=facts, packed=packed, damage=damage)

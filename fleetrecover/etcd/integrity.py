@@ -1,0 +1,327 @@
+"""Check every page of a bbolt database, and find other trees in a damaged file. The format is described in `bbolt.py`.
+
+bbolt has no checksums on its pages, and a stale page can be a valid smaller subtree, on which etcd starts without a warning.
+So the check goes beyond the structure: above the compaction no revision may be missing. `requests.compare` checks the last
+revision against the WAL. Changed bytes inside a value, and a stale leaf below the compaction, can pass both checks.
+
+Memory is one bit for each page, plus the state of the keys that the caller asks for.
+"""
+
+from __future__ import annotations
+
+import heapq
+import struct
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
+from contextlib import suppress
+from dataclasses import dataclass, field
+from itertools import pairwise
+
+from fleetrecover.errors import FormatError
+from fleetrecover.etcd import bbolt, protobuf
+from fleetrecover.etcd.bbolt import BRANCH, BUCKET_LEAF, LEAF, DbFacts, MetaPage, Ranges, ReadPages
+from fleetrecover.etcd.protobuf import BYTES, VARINT
+
+_HEADER = struct.Struct("<QHHI")
+_BRANCH = struct.Struct("<IIQ")
+_LEAF = struct.Struct("<IIII")
+_REVISION = struct.Struct(">QcQ")
+_NO_FREELIST = protobuf.MASK64
+ROOTS = 8
+"""How many of the root pages that a scan finds are tried, newest first. Older trees have been overwritten."""
+MAX_DROPPED = 256
+"""How many destroyed pages may be cut out of a tree."""
+
+
+@dataclass(frozen=True)
+class PagePatch:
+    """Bytes, in hexadecimal, that are written at `offset` into a copy of a database."""
+
+    offset: int
+    data: str
+
+
+@dataclass(frozen=True)
+class KeyVersion:
+    """One row of the bucket `key`. `value` is None for a deletion."""
+
+    key: bytes
+    revision: int
+    value: bytes | None = field(repr=False)
+    created: int = 0
+    version: int = 0
+
+
+@dataclass(frozen=True)
+class Tree:
+    """What a walk over a structurally valid tree found.
+
+    `missing` counts the revisions above the compaction that are absent or incomplete, from `first_missing` on. `last` is the
+    newest row and `last_put` the newest row that is no deletion. `keys` has the newest row of each key that was asked for.
+    `dropped` has the revision range of each destroyed page that `patches` cut out.
+    """
+
+    missing: int
+    first_missing: int
+    last: KeyVersion | None
+    last_put: KeyVersion | None
+    keys: Mapping[bytes, KeyVersion]
+    dropped: tuple[tuple[int, int], ...] = ()
+    patches: tuple[PagePatch, ...] = ()
+
+
+def patched(read: ReadPages, patches: Sequence[PagePatch]) -> ReadPages:
+    """Return a reader that sees the file as it will be once the patches are written."""
+    changes = [(patch.offset, bytes.fromhex(patch.data)) for patch in patches]
+
+    def apply(offset: int, data: bytes) -> bytes:
+        for at, new in changes:
+            first, end = max(at, offset), min(at + len(new), offset + len(data))
+            if first < end:
+                data = data[: first - offset] + new[first - at : end - at] + data[end - offset :]
+        return data
+
+    def read_patched(ranges: Ranges) -> list[bytes]:
+        return [apply(offset, data) for (offset, _), data in zip(ranges, read(ranges), strict=True)]
+
+    return read_patched if changes else read
+
+
+def walk(read: ReadPages, db: DbFacts, wanted: Set[bytes] = frozenset(), *, prune: bool = False) -> Tree:
+    """Read every page of the current transaction. Raises FormatError for the first page that breaks the structure.
+
+    With `prune`, destroyed pages of the bucket `key` are cut out of their branches instead.
+    """
+    meta = bbolt.read_meta(read)
+    walker, rows = _Walker(read, meta), _Rows(max(db.compact_revision, db.scheduled_compact_revision, 1), wanted)
+    buckets: list[_Element] = []
+    walker.bucket(meta.root, buckets.extend)
+    for flags, name, value in buckets:
+        if not flags & BUCKET_LEAF or len(value) < 16:
+            raise FormatError("the root page holds a key that is no bucket", source="db")
+        visit = rows.add if name == b"key" else lambda _: None
+        root = int.from_bytes(value[:8], "little")
+        if root:
+            walker.bucket(root, visit, prune=prune and name == b"key")
+        else:
+            visit(_leaf(value[16:], "an inline bucket"))
+    keys = {key: _version(row) for key, row in rows.keys.items()}
+    last, last_put = (_version(row) if row else None for row in (rows.last, rows.last_put))
+    return Tree(rows.missing, rows.first_missing, last, last_put, keys, tuple(walker.dropped), tuple(walker.patches))
+
+
+_Element = tuple[int, bytes, bytes]
+"""Flags, key and value of a leaf's element."""
+_Visit = Callable[[list[_Element]], None]
+
+
+def _leaf(page: bytes, name: str) -> list[_Element]:
+    count = int.from_bytes(page[10:12], "little")
+    if len(page) < 16 + 16 * count:
+        raise FormatError(f"{name} claims more elements than fit", source="db")
+    found = []
+    for at in range(16, 16 + 16 * count, 16):
+        flags, start, key_size, value_size = _LEAF.unpack_from(page, at)
+        middle = at + start + key_size
+        if middle + value_size > len(page):
+            raise FormatError(f"an element of {name} reaches past its end", source="db")
+        found.append((flags, page[at + start : middle], page[middle : middle + value_size]))
+    return found
+
+
+def _branch(page: bytes, name: str) -> list[tuple[bytes, int]]:
+    count = int.from_bytes(page[10:12], "little")
+    if not count or len(page) < 16 + 16 * count:
+        raise FormatError(f"{name} is a branch with {count} children", source="db")
+    elements = ((at, *_BRANCH.unpack_from(page, at)) for at in range(16, 16 + 16 * count, 16))
+    return [(page[at + start : at + start + size], child) for at, start, size, child in elements]
+
+
+class _CannotPrune(FormatError):
+    """Cutting out the destroyed pages would leave a tree that bbolt cannot work with."""
+
+
+class _Walker:
+    """Visits the leaves of each bucket in order, and checks that every page is where its branch says."""
+
+    def __init__(self, read: ReadPages, meta: MetaPage) -> None:
+        self.read, self.meta = read, meta
+        self.seen = bytearray(meta.high_water // 8 + 1)
+        self.dropped: list[tuple[int, int]] = []
+        self.patches: list[PagePatch] = []
+        self.leaf_depth, self.prune = 0, False
+
+    def bucket(self, root: int, visit: _Visit, *, prune: bool = False) -> None:
+        self.leaf_depth, self.prune = 0, prune
+        self.subtree(root, None, None, 1, visit)
+
+    def subtree(self, page_id: int, first: bytes | None, end: bytes | None, depth: int, visit: _Visit) -> bytes:
+        """Walk a page whose keys must begin with `first` and stay below `end`. Returns the first key that remains."""
+        page, name = self.load(page_id), f"page {page_id}"
+        is_leaf = page[8] & 0x1F == LEAF
+        elements, children = (_leaf(page, name), []) if is_leaf else ([], _branch(page, name))
+        keys = [key for _, key, _ in elements] or [key for key, _ in children]
+        # bbolt copies a page's first key into its branch whenever it writes the page, so a stale page rarely matches
+        if (first is not None and keys[:1] != [first]) or (end is not None and keys[-1] >= end):
+            raise FormatError(f"{name} holds other keys than its branch says", source="db")
+        if any(one >= other for one, other in pairwise(keys)):
+            raise FormatError(f"the keys of {name} are out of order", source="db")
+        if depth > bbolt.MAX_DEPTH or (self.leaf_depth and is_leaf != (depth == self.leaf_depth)):
+            raise FormatError(f"{name} is at the wrong depth of its tree", source="db")
+        self.claim(page_id, len(page) // self.meta.page_size)
+        if not is_leaf:
+            return self.branch(page_id, page, children, end, depth, visit)
+        visit(elements)
+        self.leaf_depth = depth
+        return keys[0] if keys else b""
+
+    def branch(
+        self, page_id: int, page: bytes, children: list[tuple[bytes, int]], end: bytes | None, depth: int, visit: _Visit
+    ) -> bytes:
+        kept = []
+        for (key, child), following in zip(children, [*(key for key, _ in children[1:]), end], strict=True):
+            try:
+                kept.append((self.subtree(child, key, following, depth + 1, visit), child))
+            except FormatError as error:
+                if not self.prune or isinstance(error, _CannotPrune):
+                    raise
+                self.dropped.append((int.from_bytes(key[:8], "big"), int.from_bytes((following or b"")[:8], "big")))
+        if kept != children:
+            content = _branch_page(page, kept)
+            # bbolt asserts that a branch has two children when it rebalances one
+            if len(kept) < 2 or len(content) > len(page) or len(self.dropped) > MAX_DROPPED:
+                raise _CannotPrune(f"too much is destroyed below page {page_id}", source="db")
+            self.patches.append(PagePatch(page_id * self.meta.page_size, content.hex()))
+        return kept[0][0]
+
+    def load(self, page_id: int) -> bytes:
+        size, name = self.meta.page_size, f"page {page_id}"
+        if not 2 <= page_id < self.meta.high_water:
+            raise FormatError(f"{name} is outside the file's {self.meta.high_water} pages", source="db")
+        [page] = self.read([(page_id * size, size)])
+        own, flags, _, overflow = _HEADER.unpack_from(page.ljust(16, b"\0"))
+        if own != page_id:
+            raise FormatError(f"{name} identifies itself as page {own}", source="db")
+        if flags & 0x1F not in (BRANCH, LEAF):
+            raise FormatError(f"{name} is neither a branch nor a leaf", source="db")
+        if page_id + overflow >= self.meta.high_water or overflow * size > bbolt.MAX_NODE:
+            raise FormatError(f"{name} claims {overflow} overflow pages", source="db")
+        if overflow:
+            page += self.read([((page_id + 1) * size, overflow * size)])[0]
+        if len(page) != (1 + overflow) * size:
+            raise FormatError(f"{name} is cut off by the end of the file", source="db")
+        return page
+
+    def claim(self, first: int, count: int) -> None:
+        for page_id in range(first, first + count):
+            if self.seen[page_id >> 3] >> (page_id & 7) & 1:
+                raise FormatError(f"page {page_id} is referenced twice", source="db")
+            self.seen[page_id >> 3] |= 1 << (page_id & 7)
+
+
+def _branch_page(old: bytes, children: Sequence[tuple[bytes, int]]) -> bytes:
+    page_id, flags, _, overflow = _HEADER.unpack_from(old)
+    elements, keys = b"", b""
+    for position, (key, child) in enumerate(children):
+        elements += _BRANCH.pack(16 * (len(children) - position) + len(keys), len(key), child)
+        keys += key
+    return _HEADER.pack(page_id, flags, len(children), overflow) + elements + keys
+
+
+class _Rows:
+    """Takes the rows of the bucket `key` in order. Above `floor`, etcd numbers revisions and their parts without gaps."""
+
+    def __init__(self, floor: int, wanted: Set[bytes]) -> None:
+        self.floor, self.wanted = floor, wanted
+        self.previous = (floor, -1)
+        self.missing = self.first_missing = 0
+        self.last: _Element | None = None
+        self.last_put: _Element | None = None
+        self.keys: dict[bytes, _Element] = {}
+
+    def add(self, rows: list[_Element]) -> None:
+        if any(len(key) not in (17, 18) or key[8:9] != b"_" for _, key, _ in rows):
+            raise FormatError("a key of the bucket `key` is not a revision", source="db")
+        for row in rows:
+            _, revision, value = self.last = row
+            main, _, sub = _REVISION.unpack_from(revision)
+            if main > self.floor:
+                self.count(main, sub)
+            if len(revision) == 17:
+                self.last_put = row
+            if self.wanted and value[:1] == b"\x0a":
+                size, start = protobuf.read_varint(value, 1, len(value), source="db")
+                if (key := value[start : start + size]) in self.wanted:
+                    self.keys[key] = row
+
+    def count(self, main: int, sub: int) -> None:
+        before, part = self.previous
+        self.previous = (main, sub)
+        absent = max(0, main - before - 1)
+        if lacking := absent + (sub != (part + 1 if main == before else 0)):
+            self.first_missing = self.first_missing or main - absent
+            self.missing += lacking
+
+
+def _version(row: _Element) -> KeyVersion:
+    """Parse mvccpb.KeyValue {1 key, 2 create revision, 3 mod revision, 4 version, 5 value, 6 lease}."""
+    _, revision, value = row
+    found = protobuf.message(value, {1: BYTES, 2: VARINT, 4: VARINT, 5: BYTES}, source="db")
+    content = protobuf.content(found, 5) if len(revision) == 17 else None
+    main = int.from_bytes(revision[:8], "big")
+    return KeyVersion(protobuf.content(found, 1), main, content, protobuf.number(found, 2), protobuf.number(found, 4))
+
+
+# --- other trees in the same file ---
+
+
+def previous_transaction(read: ReadPages) -> tuple[PagePatch, ...]:
+    """Return the patches that make the older meta page count; none unless both meta pages are intact."""
+    metas = _metas(read)
+    return _meta_patches(min(metas, key=lambda meta: meta.txid)) if len(metas) == 2 else ()
+
+
+def scanned_roots(read: ReadPages, size: int) -> list[tuple[PagePatch, ...]]:
+    """Scan a file of `size` bytes for root pages. Returns the patches that make each one count, newest first."""
+    page_size = _page_size(read)
+    pages = size // page_size
+
+    def roots() -> Iterator[tuple[int, int]]:
+        for page_id in range(2, pages):
+            [head] = read([(page_id * page_size, 20)])
+            own, flags, _, _ = _HEADER.unpack_from(head)
+            if (own, flags, head[16]) == (page_id, LEAF, BUCKET_LEAF):
+                with suppress(FormatError):  # a leftover whose pages were reused
+                    trial = patched(read, _meta_patches(MetaPage(page_size, page_id, pages, 2)))
+                    yield bbolt.read_facts(trial, attempts=1).consistent_index, page_id
+
+    return [_meta_patches(MetaPage(page_size, root, pages, 2)) for _, root in heapq.nlargest(ROOTS, roots())]
+
+
+def _metas(read: ReadPages) -> list[MetaPage]:
+    offsets, found = (0, *bbolt.PAGE_SIZES), []
+    for offset, data in zip(offsets, read([(offset, 80) for offset in offsets]), strict=True):
+        with suppress(FormatError):
+            meta = bbolt.parse_meta(data, source="db", offset=offset)
+            found += [meta] if offset in (0, meta.page_size) else []
+    return found
+
+
+def _page_size(read: ReadPages) -> int:
+    """Return the page size of a meta page, or else the one at which most of the first pages carry their own number."""
+
+    def matches(size: int) -> int:
+        heads = read([(page_id * size, 8) for page_id in range(2, 64)])
+        return sum(int.from_bytes(head, "little") == page_id for page_id, head in enumerate(heads, start=2))
+
+    return next((meta.page_size for meta in _metas(read)), None) or max(bbolt.PAGE_SIZES, key=matches)
+
+
+def _meta_patches(meta: MetaPage) -> tuple[PagePatch, ...]:
+    """Write both meta pages for one tree. They name no freelist, so bbolt rebuilds it from that tree."""
+    patches = []
+    for page_id in (0, 1):
+        numbers = (meta.page_size, 0, meta.root, 0, _NO_FREELIST, meta.high_water, meta.txid // 2 * 2 + page_id)
+        body = struct.pack("<IIIIQQQQQ", bbolt.MAGIC, bbolt.VERSION, *numbers)
+        page = _HEADER.pack(page_id, bbolt.META, 0, 0) + body + bbolt.fnv64a(body).to_bytes(8, "little")
+        patches.append(PagePatch(page_id * meta.page_size, page.hex()))
+    return tuple(patches)

@@ -1,0 +1,191 @@
+"""The client requests in the WAL, and whether a database holds the last ones that it claims to have applied.
+
+Formats (api/etcdserverpb/raft_internal.proto and rpc.proto, v3.5.16): InternalRaftRequest {4 put, 5 delete range, 6 txn,
+9 lease revoke, 10 alarm, 1011 auth disable}; PutRequest {1 key, 2 value, 3 lease, 5 ignore value, 6 ignore lease};
+DeleteRangeRequest {1 key, 2 range end}; TxnRequest {1 compare, 2 success, 3 failure}; RequestOp {1 range, 2 put, 3 delete
+range, 4 txn}; Compare {1 result, 2 target, 3 key, 4 version, 5 create revision, 6 mod revision, 64 range end}.
+
+The WAL holds requests, not their results. A request counts as missing only if it would certainly have changed the database.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from fleetrecover.errors import FormatError
+from fleetrecover.etcd import protobuf
+from fleetrecover.etcd.bbolt import DbFacts
+from fleetrecover.etcd.crc import crc32c
+from fleetrecover.etcd.entries import ENTRY_NORMAL, parse_entry
+from fleetrecover.etcd.frames import ENTRY, FRAME, Damage, parse_record, span_of
+from fleetrecover.etcd.integrity import KeyVersion, Tree
+from fleetrecover.etcd.log import Log
+from fleetrecover.etcd.protobuf import BYTES, VARINT
+
+WINDOW = 2000
+"""How many entries up to a database's consistent index are compared with it."""
+_MAX_NESTING = 16
+
+
+@dataclass(frozen=True)
+class _Operation:
+    """A put with the CRC of its value, or a deletion (`digest` None). `key` is None where any key may be deleted."""
+
+    key: bytes | None
+    digest: int | None
+    keeps_value: bool = False
+
+    def made(self, row: KeyVersion) -> bool:
+        if row.value is None:
+            return self.digest is None and self.key in (None, row.key)
+        return (
+            self.key == row.key and self.digest is not None and (self.keeps_value or self.digest == crc32c(row.value))
+        )
+
+    def changes(self, keys: Mapping[bytes, KeyVersion]) -> bool:
+        if self.key is None:
+            return False
+        row = keys.get(self.key)
+        return self.digest != (crc32c(row.value) if row is not None and row.value is not None else None)
+
+
+@dataclass
+class Request:
+    """One entry, as a transaction. Each of `conditions` is (key, target, expected number).
+
+    `predictable` is False where the request may fail or take a branch for reasons that the keys do not show. `barrier` marks
+    an entry before which writes may have been rejected (an alarm, authentication) or cut from the WAL (a forced reset).
+    """
+
+    index: int
+    conditions: list[tuple[bytes, int, int]] = field(default_factory=list)
+    success: list[_Operation] = field(default_factory=list)
+    failure: list[_Operation] = field(default_factory=list)
+    predictable: bool = True
+    barrier: bool = False
+
+    @property
+    def keys(self) -> set[bytes]:
+        """The keys whose state decides what the request does."""
+        written = {each.key for each in (*self.success, *self.failure) if each.key is not None}
+        return written | {key for key, _, _ in self.conditions}
+
+    def made(self, row: KeyVersion) -> bool:
+        """Return whether the request may have written that row."""
+        return any(each.made(row) for each in (*self.success, *self.failure))
+
+    def changes(self, keys: Mapping[bytes, KeyVersion]) -> bool:
+        """Return whether the request certainly changes a database with these keys."""
+        holds = all(_numbers(keys.get(key))[target] == expected for key, target, expected in self.conditions)
+        return self.predictable and any(each.changes(keys) for each in (self.success if holds else self.failure))
+
+
+def _numbers(row: KeyVersion | None) -> tuple[int, int, int]:
+    """Return version, create revision and mod revision, in the order of Compare's targets."""
+    return (0, 0, 0) if row is None or row.value is None else (row.version, row.created, row.revision)
+
+
+@dataclass(frozen=True)
+class EndCheck:
+    """`skipped` is the index of a write that the database lacks, or 0. `matched`: its newest put is in the WAL."""
+
+    skipped: int
+    matched: bool
+
+
+def compare(requests: Sequence[Request], db: DbFacts, tree: Tree) -> EndCheck:
+    """Compare a database with the requests up to its consistent index, newest first."""
+    matched = tree.last_put is not None and any(request.made(tree.last_put) for request in requests)
+    compacted = max(db.compact_revision, db.scheduled_compact_revision)
+    if db.auth_enabled or db.alarms or (tree.last.revision if tree.last else 1) <= compacted:
+        return EndCheck(0, matched)
+    # Every request after the one that made the last revision ran against the keys as they are now.
+    for request in requests:
+        if request.barrier or (tree.last is not None and request.made(tree.last)):
+            break
+        if request.changes(tree.keys):
+            return EndCheck(request.index, matched)
+    return EndCheck(0, matched)
+
+
+def requests_in(name: str, data: bytes, log: Log, upto: int) -> list[Request]:
+    """Return the requests of one segment of `log` from index `upto` backwards, as far as they are contiguous."""
+    places = {
+        index: (kind, start, end)
+        for kind, term, index, start, end in _entries(name, data)
+        if upto - WINDOW < index <= upto and log.entries.term_at(index) == term
+    }
+    found = []
+    while upto in places:
+        kind, start, end = places[upto]
+        found.append(_request(upto, data[start:end]) if kind == ENTRY_NORMAL else Request(upto, barrier=True))
+        upto -= 1
+    return found
+
+
+def _entries(name: str, data: bytes) -> Iterator[tuple[int, int, int, int, int]]:
+    """Yield the entries of a segment whose checksums were verified before. A torn tail ends them."""
+    offset = 0
+    while offset + 8 <= len(data) and (frame := FRAME.unpack_from(data, offset)[0]):
+        start, end, offset = span_of(frame, offset)
+        if offset > len(data):
+            return
+        try:
+            kind, _, at, size = parse_record(data, start, end, name)
+            if kind == ENTRY:
+                yield parse_entry(name, data, at, at + size)
+        except (Damage, FormatError):
+            return
+
+
+def _request(index: int, payload: bytes) -> Request:
+    request = Request(index)
+    if payload[:1] == b"\x08":  # a request to the v2 store
+        return request
+    try:
+        for part in protobuf.fields(payload):
+            if part.number in (4, 5):
+                request.success += _operations(request, part.number - 2, part.data, 0)
+            elif part.number == 6:
+                request.success, request.failure = _transaction(request, part.data, 0)
+            elif part.number == 9:
+                request.success.append(_Operation(None, None))
+            request.barrier |= part.number == 1011 or (part.number == 10 and bool(part.data))
+    except FormatError:
+        return Request(index, barrier=True)
+    return request
+
+
+def _transaction(request: Request, data: bytes, depth: int) -> tuple[list[_Operation], list[_Operation]]:
+    if depth > _MAX_NESTING:
+        raise FormatError("transactions are nested too deeply")
+    branches: dict[int, list[_Operation]] = {2: [], 3: []}
+    for part in protobuf.fields(data):
+        if part.number == 1:
+            found = protobuf.message(part.data, {3: BYTES, 64: BYTES} | dict.fromkeys((1, 2, 4, 5, 6), VARINT))
+            target = protobuf.number(found, 2)
+            if protobuf.number(found, 1) or target > 2 or protobuf.content(found, 64):
+                request.predictable = False
+            else:
+                request.conditions.append((protobuf.content(found, 3), target, protobuf.number(found, 4 + target)))
+        elif part.number in branches:
+            for operation in protobuf.fields(part.data):
+                branches[part.number] += _operations(request, operation.number, operation.data, depth)
+    return branches[2], branches[3]
+
+
+def _operations(request: Request, kind: int, data: bytes, depth: int) -> list[_Operation]:
+    """Parse one RequestOp, whose field number is `kind`."""
+    if kind == 4:
+        request.predictable = False
+        return [each for branch in _transaction(request, data, depth + 1) for each in branch]
+    found = {part.number: part for part in protobuf.fields(data)}
+    key = protobuf.content(found, 1)
+    if kind == 2:
+        request.predictable &= not any(protobuf.number(found, option) for option in (3, 5, 6))
+        return [_Operation(key, crc32c(protobuf.content(found, 2)), keeps_value=bool(protobuf.number(found, 5)))]
+    if kind == 3:
+        return [_Operation(None if protobuf.content(found, 2) else key, None)]
+    request.predictable &= not protobuf.number(found, 4)  # a read at a compacted revision fails the transaction
+    return []

@@ -1,0 +1,428 @@
+"""Check a member's files as a whole, and pair its WAL with the best database. See `pair.py` for the rule.
+
+Files are read through callables, so the same code serves a host's files and a local copy. One WAL segment is held at a time.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, replace
+
+from fleetrecover.errors import FormatError
+from fleetrecover.etcd import bbolt, integrity, wal
+from fleetrecover.etcd import snap as snap_format
+from fleetrecover.etcd.bbolt import DbFacts, ReadPages
+from fleetrecover.etcd.crc import crc32c
+from fleetrecover.etcd.frames import FRAME, SNAPSHOT, STATE, frame_record, parse_head, span_of
+from fleetrecover.etcd.integrity import Tree
+from fleetrecover.etcd.log import Log, compare_logs
+from fleetrecover.etcd.membership import ConfState, hex_id
+from fleetrecover.etcd.pair import Base, BaseKind, DataPair
+from fleetrecover.etcd.protobuf import write_varint
+from fleetrecover.etcd.requests import EndCheck, Request, compare, requests_in
+from fleetrecover.etcd.seed import MARGIN, hard_state
+from fleetrecover.util.text import counted
+
+PREALLOCATED = 64_000_000
+"""Bytes that etcd allocates for a WAL segment before it writes to it."""
+EMPTY_DATABASE = DbFacts(4096, 0, 0, 0, None, 1, -1, -1, None, (), frozenset(), "", "", (), False, ())
+
+
+@dataclass(frozen=True)
+class LogFiles:
+    """A member's WAL segments and `.snap` files, with their sizes in bytes. `read` returns the content of one, by name."""
+
+    segments: Mapping[str, int]
+    snaps: Mapping[str, int]
+    read: Callable[[str], bytes]
+
+
+@dataclass(frozen=True)
+class Database:
+    """A candidate base and the reader of its file, without its patches. `log` is that of the member it belongs to."""
+
+    base: Base
+    read: ReadPages
+    log: Log | None = None
+
+
+@dataclass(frozen=True)
+class CheckedDatabase:
+    """A database whose structure is intact. `damage` names the data that it lacks all the same."""
+
+    db: DbFacts
+    tree: Tree
+    comparison: EndCheck
+
+    @property
+    def damage(self) -> str:
+        """What is missing; empty if the database passed every check."""
+        if self.tree.missing:
+            first = self.tree.first_missing
+            return f"it lacks {counted(self.tree.missing, 'revision')} above the compaction, from revision {first} on"
+        if self.comparison.skipped:
+            return f"it lacks the write of WAL entry {self.comparison.skipped}, which it claims to have applied"
+        return ""
+
+
+def check_database(
+    read: ReadPages, size: int, log: Log | None, files: LogFiles, *, prune: bool = False
+) -> CheckedDatabase:
+    """Read every page of a database of `size` bytes and compare its end with `log`. Raises FormatError."""
+    db = bbolt.read_facts(read, size=size, attempts=1)
+    requests = _requests(log, files, db.consistent_index) if log is not None else []
+    tree = integrity.walk(read, db, {key for request in requests for key in request.keys}, prune=prune)
+    return CheckedDatabase(db, tree, compare(requests, db, tree))
+
+
+def database_damage(read: ReadPages, size: int, log: Log | None, files: LogFiles) -> str:
+    """Return what is wrong with a database; empty if it passes every check."""
+    try:
+        return check_database(read, size, log, files).damage
+    except FormatError as error:
+        if error.source in files.segments:
+            raise
+        return error.reason
+
+
+def visible_damage(log: Log | str | None, db: DbFacts | str | None, received: Collection[int] = ()) -> str:
+    """Return the damage that shows without reading every page; empty if there is none.
+
+    A string stands for a file that is unreadable for that reason, and None for one that is missing. `received` has the
+    indexes of the databases that a leader sent.
+    """
+    if isinstance(log, str):
+        return f"WAL is damaged: {log}"
+    if log is None:
+        written = isinstance(db, DbFacts) and db.revision > 1
+        return "wal/ is deleted or empty, and only the database remains" if written else ""
+    if isinstance(db, str):
+        return f"database is damaged: {db}"
+    if db is None:
+        return "database is missing" if log.snapshot.index else ""  # else etcd rebuilds it from entry 1
+    if db.consistent_index < log.snapshot.index and log.snapshot.index not in received:
+        return f"database is at entry {db.consistent_index}, behind its .snap file at {log.snapshot.index}"
+    return ""
+
+
+def _requests(log: Log, files: LogFiles, index: int) -> list[Request]:
+    """Return the requests up to `index`, newest first. An earlier segment is read only if the later one has no write."""
+    found: list[Request] = []
+    names = [name for name in log.segments if _first_index(name) <= index]
+    for name in reversed(names[-2:]):
+        found += requests_in(name, files.read(name), log, index - len(found))
+        if any(request.success for request in found):
+            break
+    return found
+
+
+def _first_index(segment: str) -> int:
+    return (wal.parse_name(segment) or (0, 0))[1]
+
+
+# --- the log ---
+
+
+@dataclass(frozen=True)
+class UnbrokenLog:
+    """The longest unbroken stretch at the end of a WAL, read without a `.snap`. `doubt` and `lossy` are as in `DataPair`."""
+
+    files: LogFiles
+    log: Log
+    doubt: str = ""
+    lossy: bool = False
+
+
+def unbroken_log(files: LogFiles) -> UnbrokenLog:
+    """Read the WAL from behind any damage in older segments, and cut it at damage in the last one. Raises FormatError."""
+    names = sorted(name for name in files.segments if wal.parse_name(name))
+    end: int | None = None
+    while True:
+        try:
+            log = wal.read_log(_contents(files, names, end), partial=True, last=names[-1] if names else "")
+            break
+        except FormatError as error:
+            if error.source not in names:
+                raise
+            position = names.index(error.source)
+            if position and not error.offset:  # the segment before it is missing or lost its end
+                names = names[position:]
+            elif error.source != names[-1]:
+                names = names[position + 1 :]
+            elif end is None and error.offset:
+                end = error.offset
+            else:
+                raise
+    name, last = names[-1], log.entries.last
+    if not log.tail.offset:
+        raise FormatError("the last segment is empty", source=name)
+    if end is not None and not _is_last_record(files.read(name), end):
+        return UnbrokenLog(files, log, f"the WAL is cut at damage after entry {last}; later entries are lost", True)
+    if end is not None:
+        return UnbrokenLog(files, log, f"the WAL's damaged last record, after entry {last}, may have been acknowledged")
+    if files.segments[name] < PREALLOCATED:
+        return UnbrokenLog(files, log, f"the WAL's last segment was truncated, so entries after {last} may be lost")
+    return UnbrokenLog(files, log)
+
+
+def _contents(files: LogFiles, names: list[str], end: int | None, behind: bytes = b"") -> Iterator[tuple[str, bytes]]:
+    for name in names:
+        yield name, files.read(name)[:end] + behind if name == names[-1] else files.read(name)
+
+
+def _is_last_record(data: bytes, offset: int) -> bool:
+    """Return whether only zeros follow the damaged record at `offset`, whose own length must agree with its frame."""
+    with suppress(FormatError):
+        start, end, after = span_of(FRAME.unpack_from(data, offset)[0], offset)
+        head = parse_head(data, start, end) if after <= len(data) else None
+        return head is not None and head[2] + head[3] == end and data.count(0, after) == len(data) - after
+    return False
+
+
+# --- the pair ---
+
+
+@dataclass(frozen=True)
+class Salvaged:
+    """A pair, and the log and the database as they read once it is assembled."""
+
+    pair: DataPair
+    log: Log
+    db: DbFacts
+
+
+def best_pair(
+    files: LogFiles, own: Database | None, others: Iterable[Database], rejected: Callable[[Base, str], None]
+) -> Salvaged | None:
+    """DataPair a member's WAL with the first base that fits; None if none does. Raises FormatError for an unreadable WAL.
+
+    `others` are the databases of other members and the snapshots; they are fetched only as far as needed. `rejected` is
+    told why each base that was tried does not fit.
+    """
+    unbroken, reached = unbroken_log(files), _facts(own)
+    last = unbroken.log.entries.last
+    if reached is not None and reached.consistent_index > last:
+        # An older base would fit this WAL, and silently lack what only the member's own database has.
+        raise FormatError(f"it ends at entry {last}, and the database has applied {reached.consistent_index}")
+    newest_snap = _newest_snap(files)
+    if newest_snap > last and not unbroken.lossy:
+        doubt = f"the WAL ends at entry {last}, before the .snap file at {newest_snap}; later entries are lost"
+        unbroken = replace(unbroken, doubt=doubt, lossy=True)
+    for database in _candidates(own, others):
+        try:
+            return _paired(unbroken, database, reached)
+        except FormatError as error:
+            rejected(database.base, error.reason)
+    return None
+
+
+def _newest_snap(files: LogFiles) -> int:
+    return max((parsed[1] for name in files.snaps if (parsed := snap_format.parse_name(name))), default=0)
+
+
+def _facts(own: Database | None) -> DbFacts | None:
+    """Return what the member's own database says of itself, even if other pages of it are damaged."""
+    with suppress(FormatError):
+        return bbolt.read_facts(own.read, attempts=1) if own is not None else None
+    return None
+
+
+_UNVERIFIED = (
+    "the database is an older tree of a damaged file, and its pages below the last compaction cannot be verified"
+)
+
+
+def _candidates(own: Database | None, others: Iterable[Database]) -> Iterator[Database]:
+    yield from [own] if own is not None else []
+    yield from others
+    yield Database(Base(BaseKind.EMPTY), lambda ranges: [b""] * len(ranges))
+    if own is None:
+        return
+    if patches := integrity.previous_transaction(own.read):
+        yield replace(own, base=replace(own.base, kind=BaseKind.PREVIOUS, patches=patches, doubt=_UNVERIFIED))
+    for patches in integrity.scanned_roots(own.read, own.base.size):
+        yield replace(own, base=replace(own.base, kind=BaseKind.SCANNED, patches=patches, doubt=_UNVERIFIED))
+    yield replace(own, base=replace(own.base, kind=BaseKind.DAMAGED))
+
+
+def _paired(unbroken: UnbrokenLog, database: Database, reached: DbFacts | None) -> Salvaged:
+    """Raises FormatError with the reason why this base does not fit."""
+    base, stretch, db = database.base, unbroken.log, EMPTY_DATABASE
+    if base.kind is not BaseKind.EMPTY:
+        base, db = _checked_base(unbroken, database)
+    elif stretch.entries.first != 1:
+        raise FormatError("the WAL does not begin at entry 1")
+    revision = reached.revision if reached is not None and base.kind is not BaseKind.DAMAGED else 0
+    if revision > db.revision + stretch.entries.last - db.consistent_index:
+        raise FormatError(f"the WAL has too few entries to bring it to revision {revision}")
+    lossy = unbroken.lossy or base.kind is BaseKind.DAMAGED
+    pair = DataPair(base, (), stretch.tail.offset, doubt=unbroken.doubt, revision=revision, lossy=lossy)
+    pair, log = _with_start(pair, unbroken, db)
+    current = base.kind is BaseKind.MEMBER or (
+        base.kind is BaseKind.OWN and _newest_snap(unbroken.files) <= db.consistent_index
+    )
+    if not current and _recovered_since(log, db) and (reached is None or _recovered_since(log, reached)):
+        # A recovery may raise the revision in the database alone. Without that, the replay would compare other revisions.
+        raise FormatError("it is older than an earlier recovery, which may have changed the database outside the WAL")
+    known = log.configuration_at_end
+    if strangers := {member.id for member in db.members} - known.voters - known.learners - known.removed:
+        raise FormatError(f"it has the member {hex_id(min(strangers))}, which the WAL does not know")
+    return Salvaged(pair, log, db)
+
+
+def _recovered_since(log: Log, db: DbFacts) -> bool:
+    """Return whether the WAL shows a reseed or a forced reset after the last entry that the database has applied."""
+    index = db.consistent_index
+    term = _term_at(log, index) or log.first_known.term
+    return log.hard_state.term - term >= MARGIN or any(each.forced and each.index > index for each in log.voter_changes)
+
+
+def _checked_base(unbroken: UnbrokenLog, database: Database) -> tuple[Base, DbFacts]:
+    base, log = database.base, unbroken.log
+    read = integrity.patched(database.read, base.patches)
+    index = bbolt.read_facts(read, size=base.size, attempts=1).consistent_index
+    if not log.entries.first - 1 <= index <= log.entries.last:
+        raise FormatError(f"it is at entry {index}, and the WAL has {log.entries.first} to {log.entries.last}")
+    checked = check_database(read, base.size, log, unbroken.files, prune=base.kind is BaseKind.DAMAGED)
+    if base.kind is BaseKind.DAMAGED:
+        if not checked.damage and not checked.tree.dropped:
+            raise FormatError("no page of it is destroyed")
+        read = integrity.patched(read, checked.tree.patches)
+        db = bbolt.read_facts(read, size=base.size, attempts=1)
+        return replace(base, patches=checked.tree.patches, doubt=_losses(checked)), db
+    if checked.damage:
+        raise FormatError(checked.damage)
+    if base.kind in (BaseKind.MEMBER, BaseKind.SNAPSHOT) and not _same_history(log, database.log, checked):
+        raise FormatError("it cannot be shown to be of this WAL's history")
+    return base, checked.db
+
+
+def _losses(checked: CheckedDatabase) -> str:
+    dropped = checked.tree.dropped
+    if not dropped:
+        return f"the database is incomplete: {checked.damage}"
+    spans = ", ".join(f"{first} to {last or 'the last'}" for first, last in dropped[:5])
+    more = f" and {len(dropped) - 5} more ranges" if len(dropped) > 5 else ""
+    gaps = f" ({checked.damage})" if checked.damage else ""
+    return (
+        f"the database loses {counted(len(dropped), 'destroyed page')} with changes of revisions {spans}{more}{gaps}; "
+        "the keys changed there are unknown, and will be missing, outdated or undeleted"
+    )
+
+
+def _same_history(log: Log, other: Log | None, checked: CheckedDatabase) -> bool:
+    """Return whether a database from elsewhere has applied the entries that `log` has up to its consistent index.
+
+    A restored cluster can have the ids of the one before it and count its entries from the start, so ids prove nothing.
+    """
+    index = checked.db.consistent_index
+    term = _term_at(log, index)
+    if checked.db.term and checked.db.term != term:
+        return False
+    if other is None:
+        return checked.comparison.matched
+    return compare_logs(log, other).fork is None and term is not None and other.term_at(index) == term
+
+
+def _term_at(log: Log, index: int) -> int | None:
+    recorded = (record.term for record in log.snapshot_records if record.index == index)
+    return log.entries.term_at(index) or next(recorded, None)
+
+
+def _with_start(pair: DataPair, unbroken: UnbrokenLog, db: DbFacts) -> tuple[DataPair, Log]:
+    """Choose where etcd starts its replay: the newest `.snap` that is old enough, else entry 1, else a `.snap` that is made."""
+    files, stretch = unbroken.files, unbroken.log
+    snaps = list(_readable_snaps(files))
+    for name in (*(snap.name for snap in snaps if snap.index <= db.consistent_index), ""):
+        with suppress(FormatError):  # the WAL has no record of it, or does not reach back to it
+            return _assembled(replace(pair, snap=name), unbroken)
+    if any(snap.foreign for snap in snaps):
+        raise FormatError("no .snap file is old enough, and a new one would lack the keys of the v2 store")
+    index, term = db.consistent_index, _term_at(stretch, db.consistent_index)
+    if term is None or not db.members:
+        raise FormatError(f"no .snap file is old enough, and none can be made at entry {index}")
+    state = _conf_state(db)
+    records = [(SNAPSHOT, _number(1, index) + _number(2, term) + _field(3, _encoded(state)))]
+    if stretch.commit < index:  # etcd ignores a snapshot above the commit, and what was applied is committed
+        records.append((STATE, hard_state(max(stretch.hard_state.term, term), index)))
+    appended, crc = b"", stretch.tail.crc
+    for kind, data in records:
+        crc = crc32c(data, crc)
+        appended += frame_record(kind, data, crc)
+    name, content = f"{term:016x}-{index:016x}.snap", _snap_file(db, state, term)
+    return _assembled(replace(pair, snap=name, made_snap=content.hex(), appended=appended.hex()), unbroken)
+
+
+def _readable_snaps(files: LogFiles) -> Iterator[snap_format.Snap]:
+    for name in sorted((name for name in files.snaps if snap_format.parse_name(name)), reverse=True):
+        with suppress(FormatError):
+            yield snap_format.read_snap(name, files.read(name))
+
+
+def _assembled(pair: DataPair, unbroken: UnbrokenLog) -> tuple[DataPair, Log]:
+    """Read the pair's files as they will be once they are assembled. Raises FormatError if etcd could not start from them."""
+    files = unbroken.files
+    sizes = {name: files.segments[name] for name in unbroken.log.segments}
+    names = list(wal.needed_files(sizes, {pair.snap: 0} if pair.snap else {}).segments)
+    snaps = [(pair.snap, bytes.fromhex(pair.made_snap) or files.read(pair.snap))] if pair.snap else []
+    log = wal.read_log(_contents(files, names, pair.end, bytes.fromhex(pair.appended)), snaps, last=names[-1])
+    if log.snap_name != pair.snap or log.last.index != unbroken.log.entries.last:
+        raise FormatError("the WAL does not continue from its .snap file", source=pair.snap)
+    return replace(pair, segments=tuple(names)), log
+
+
+# --- a .snap file made from the database's copy of the membership; the format is in snap.py ---
+
+
+def _conf_state(db: DbFacts) -> ConfState:
+    """Prefer raft's own record: in the bucket `members`, 3.5 leaves removed members and promoted learners unchanged."""
+    if db.conf_state is not None and db.conf_state.voters:
+        return db.conf_state
+    voters = tuple(member.id for member in db.members if not member.learner)
+    return ConfState(voters, tuple(member.id for member in db.members if member.learner))
+
+
+def _snap_file(db: DbFacts, state: ConfState, term: int) -> bytes:
+    members: dict[str, object] = {}
+    for member in db.members:
+        if member.id in (*state.voters, *state.learners):
+            raft = {"peerURLs": member.peer_urls} | ({"isLearner": True} if member.id in state.learners else {})
+            published = {"name": member.name, "clientURLs": member.client_urls}
+            members[hex_id(member.id)] = {"raftAttributes": json.dumps(raft), "attributes": json.dumps(published)}
+    cluster: dict[str, object] = {
+        "members": members,
+        "removed_members": dict.fromkeys(map(hex_id, sorted(db.removed)), ""),
+    }
+    if db.cluster_version:
+        cluster["version"] = db.cluster_version
+    store = {"Root": _v2_node("/", {"0": cluster, "1": {}}), "CurrentIndex": 1, "CurrentVersion": 2}
+    metadata = _field(1, _encoded(state)) + _number(2, db.consistent_index) + _number(3, term)
+    body = _field(1, json.dumps(store).encode()) + _field(2, metadata)
+    return _number(1, crc32c(body)) + _field(2, body)
+
+
+def _v2_node(path: str, content: object) -> dict[str, object]:
+    node: dict[str, object] = {
+        "Path": path,
+        "CreatedIndex": 1,
+        "ModifiedIndex": 1,
+        "ExpireTime": "0001-01-01T00:00:00Z",
+    }
+    if not isinstance(content, dict):
+        return node | {"Value": content, "Children": None}
+    children = {name: _v2_node(f"{path.rstrip('/')}/{name}", each) for name, each in content.items()}
+    return node | {"Value": "", "Children": children}
+
+
+def _encoded(state: ConfState) -> bytes:
+    return b"".join([*(_number(1, each) for each in state.voters), *(_number(2, each) for each in state.learners)])
+
+
+def _number(field: int, value: int) -> bytes:
+    return write_varint(field << 3) + write_varint(value)
+
+
+def _field(field: int, data: bytes) -> bytes:
+    return write_varint(field << 3 | 2) + write_varint(len(data)) + data
