@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from fleetrecover.errors import InputError
+from fleetrecover.lab import damage
 from fleetrecover.lab import host as hosts
 from fleetrecover.lab.layout import PODS
 from fleetrecover.lab.system import wait_until
@@ -101,6 +102,19 @@ def newborn(lab: Lab, name: str) -> None:
         lab.mend(name)
 
 
+def torn(tear: Callable[[Path], None]) -> Callable[[Lab, str], None]:
+    """Return the break in which a power cut damages the host's `member` directory in that way."""
+
+    def cut_power(lab: Lab, name: str) -> None:
+        lab.power_off(name)
+        try:
+            tear(lab.host(name).path(f"{DATA}/member"))
+        finally:
+            lab.power_on(name)
+
+    return cut_power
+
+
 def authority(lab: Lab, name: str) -> str:
     """Where the host's etcd has the certificate of its authority."""
     return AUTHORITY[next(spec.runtime for spec in lab.state.hosts if spec.name == name)]
@@ -143,6 +157,8 @@ BREAKAGES: dict[str, Callable[[Lab, str], None]] = {
     "newborn": newborn,
     "stale": stale,
     "swap": swap,
+    "tear-db": torn(damage.tear_database),
+    "tear-wal": torn(damage.tear_wal),
     "cert": cert,
     "cert-back": cert_back,
     "manager": manager,
