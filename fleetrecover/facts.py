@@ -17,6 +17,7 @@ from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import Log
+from fleetrecover.etcd.pair import DataPair
 from fleetrecover.model import Fleet, Host
 from fleetrecover.systemd.unit import UnitSpec
 
@@ -36,6 +37,8 @@ RESTORE = "restore"
 """The kind of a run that restores a snapshot. Other runs are named after their remedy."""
 FORBIDDEN, IN_CONTAINER = "forbidden", "in-container"
 """Problem kinds and finding codes: data that the login user may not read, and data that is not on a mounted volume."""
+AWAITS_QUORUM = "awaits-quorum"
+"""The kind of a `status_problem`: etcd was started without a quorum, and serves no client."""
 
 
 class Role(StrEnum):
@@ -556,6 +559,21 @@ class Supervisor:
 
 
 @dataclass(frozen=True)
+class DataCheck:
+    """What the full check of a member's files found. A member that passed it, or was not checked, has none.
+
+    `damage` completes "NODE's …", and `panic` is etcd's own last error. `rejected` says why each other database does not fit
+    its WAL. `last_resort` is what `--accept-damage` would lose. `failure` says why the files could not be read for the check.
+    """
+
+    damage: str = ""
+    panic: str = ""
+    rejected: tuple[str, ...] = ()
+    last_resort: str = ""
+    failure: str = ""
+
+
+@dataclass(frozen=True)
 class NodeFacts:
     """Everything that is known of one node."""
 
@@ -596,6 +614,13 @@ class NodeFacts:
     raw_inspect: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
     api_server: bool = False  # a kube-apiserver runs on the host, or has a manifest there
     etcd_user: str = ""  # whom etcd takes this node's etcdctl for; read only if authentication needs it
+    check: DataCheck | None = None
+    pair: DataPair | None = None  # where it is set, `log` and `db` are those of the pair and not of the files in place
+
+    @property
+    def damage(self) -> str:
+        """The damage that keeps etcd from starting on the files in place, or makes it serve less than it acknowledged."""
+        return self.check.damage if self.check is not None else ""
 
     @property
     def name(self) -> str:
@@ -698,6 +723,7 @@ class Survey:
     nodes: tuple[NodeFacts, ...]
     taken_at: str
     decided: Mapping[str, tuple[int, int]] = field(default_factory=dict)
+    same_content: frozenset[str] = frozenset()  # under the alarm CORRUPT: a quorum of hosts whose hashes are equal
 
     @cached_property
     def answers(self) -> dict[Hashable, Any]:

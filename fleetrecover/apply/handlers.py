@@ -23,6 +23,7 @@ RECOVER: Handlers = {
     s.StartNeighbours: start.start_dependents,
     s.RemoveMember: membership.remove_member,
     s.UpdateMember: membership.update_member,
+    s.DisarmAlarm: membership.disarm_alarm,
     s.AddMember: membership.add_member,
     s.Join: membership.start_joiner,
     s.Promote: membership.promote,

@@ -100,6 +100,17 @@ def update_member(driver: Driver, step: s.UpdateMember) -> str:
     return said
 
 
+def disarm_alarm(driver: Driver, step: s.DisarmAlarm) -> str:
+    """Disarm the alarms. The request may time out while the members elect a leader, so it is repeated."""
+    ctl = driver.ctl(step.node)
+
+    def disarmed() -> bool:
+        return driver.try_read(step.node, ctl.alarms()) == ()
+
+    retry_change(driver, MEMBER_ADD_POLICY, lambda: driver.act(step, ctl.disarm(), look=disarmed), disarmed)
+    return "CORRUPT"
+
+
 def add_member(driver: Driver, step: s.AddMember) -> str:
     """Add a member, unless its peer URL is already in the member list."""
     there = driver.member_at(step.leader, step.peer_urls)

@@ -44,6 +44,7 @@ def diagnose_file(origin: Path, wish: RecoverOptions) -> int:
     from fleetrecover.records.documents import diagnosis_document
     from fleetrecover.report.diagnosis import print_diagnosis
 
+    _refuse_salvage(wish)
     found, told = offline.concluded(offline.read(origin), wish)
     if settings.json:
         print_json(diagnosis_document(found, told.diagnosis))
@@ -60,4 +61,12 @@ def plan_file(origin: Path, wish: RecoverOptions) -> tuple[Survey, Diagnosis, Pl
         raise UsageError(
             "--work-dir must be checked on its node, but --from connects to no node", hint="leave one of them out"
         )
+    _refuse_salvage(wish)
     return offline.plan_of(offline.read(origin), wish, run=new_run(), started=now())
+
+
+def _refuse_salvage(wish: RecoverOptions) -> None:
+    if wish.base is not None or wish.accept_damage:
+        raise UsageError(
+            "--base and --accept-damage need the members' files, which a saved survey lacks", hint="leave --from out"
+        )

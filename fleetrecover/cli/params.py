@@ -72,6 +72,14 @@ KeepRevision = Annotated[
         help="Do not raise the revision when writes may be missing. Watchers then miss writes until you restart them.",
     ),
 ]
+BaseFile = Annotated[
+    Path | None,
+    typer.Option("--base", metavar="FILE", help="A snapshot on this machine, to replay a damaged member's WAL on."),
+]
+AcceptDamage = Annotated[
+    bool,
+    typer.Option("--accept-damage", help="If no intact copy exists, keep what can be read. The loss is shown first."),
+]
 From = Annotated[
     Path | None,
     typer.Option("--from", metavar="FILE", help="Use a file from `survey --save` instead of connecting to the nodes."),
@@ -87,6 +95,8 @@ def recover_options(
     *,
     writable_first: bool = False,
     keep_revision: bool = False,
+    base: Path | None = None,
+    accept_damage: bool = False,
 ) -> RecoverOptions:
     """Validate the options and return them as RecoverOptions. Raises UsageError."""
     from fleetrecover.cluster.options import RecoverOptions
@@ -102,5 +112,12 @@ def recover_options(
         raise UsageError(f"--writable-first applies to a reseed, but {other} selects a reset")
     names = frozenset(name.strip() for word in dead or () for name in word.split(",") if name.strip() or not word)
     return RecoverOptions(
-        names, survivor, work_dir, method=method, writable_first=writable_first, keep_revision=keep_revision
+        names,
+        survivor,
+        work_dir,
+        method=method,
+        writable_first=writable_first,
+        keep_revision=keep_revision,
+        base=None if base is None else str(base),
+        accept_damage=accept_damage,
     )

@@ -39,3 +39,5 @@ class RecoverOptions:
     method: str = AUTO
     writable_first: bool = False
     keep_revision: bool = False  # do not raise the revision, even if acknowledged writes may be missing
+    base: str | None = None  # a snapshot file on the bastion, to pair with a damaged member's WAL
+    accept_damage: bool = False  # use a pair even though data is known to be missing from it

@@ -14,6 +14,8 @@ from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import ClusterMember, addresses_of, host_of_url, own_id, port_of_url, quorum, voting
 from fleetrecover.facts import NodeFacts, Survey
 
+_LOOPBACK = frozenset({"localhost", "127.0.0.1", "::1"})
+
 
 @dataclass(frozen=True)
 class MisplacedMember:
@@ -58,8 +60,12 @@ def misplaced(
         named = {host_of_url(url) for url in member.peer_urls} - {""}
         wanted = wanted_urls(survey, node)
         others = [other.name for other in survey.nodes if other.name != node.name and named & addresses_of(other)]
+        # `etcdctl snapshot restore` without flags leaves http://localhost:2380, at which no other host can join the member.
+        local = (
+            len(survey.nodes) > 1 and bool(named) and named <= _LOOPBACK and not {*map(host_of_url, wanted)} & _LOOPBACK
+        )
         moved = bool(wanted) and (
-            node.name in sole or (not sure and not node.healthy and not {*wanted} & {*member.peer_urls})
+            local or node.name in sole or (not sure and not node.healthy and not {*wanted} & {*member.peer_urls})
         )
         elsewhere = not named & addresses_of(node) and (bool(others) or moved)
         if elsewhere or are_temporary_urls(member.peer_urls):

@@ -29,7 +29,7 @@ class DbFault(Enum):
 
 def _db_fault(node: NodeFacts) -> DbFault | None:
     # A database that is written while it is read may look damaged.
-    if node.up or node.log is None:
+    if (node.up and not node.damage) or node.log is None:
         return None
     start, problem, db = node.log.snapshot.index, node.db_problem, node.db
     if problem is not None and problem.kind == "corrupt":

@@ -59,6 +59,8 @@ WRONG_PASSWORD = "authentication failed, invalid user ID or password"
 
 LEADERLESS = 3
 """Exit code of `endpoint-status` if the member responds but has no leader."""
+NOT_ACCEPTING = 4
+"""Exit code of `endpoint-status` if the kernel shows that etcd listens for clients and has accepted none."""
 
 
 ALARMED = "Active Alarm(s)"
@@ -243,7 +245,7 @@ class Etcdctl:
         first = f"said=$({asked.script.strip()}) || exit 1\n"
         if not insist:
             soon = self._status_question(limits.LET_IN)
-            first = f"said=$({soon.script.strip()}) || {{\n  {_let_in(self.endpoint)} || exit 1\n  {first}}}\n"
+            first = f"said=$({soon.script.strip()}) || {{\n  {_let_in(self.endpoint)} || exit {NOT_ACCEPTING}\n  {first}}}\n"
         script = (
             f"{first}printf '%s\\n' \"$said\"\ncase $said in *'\"leader\":'[1-9]*) ;; *) exit {LEADERLESS} ;; esac\n"
         )
@@ -366,6 +368,12 @@ class Etcdctl:
         return Action(
             self.change("member-update", words, json=False),
             undo="member update with the previous URLs",
+        )
+
+    def disarm(self) -> Action:
+        """Disarm every alarm."""
+        return Action(
+            self.change("alarm-disarm", ["alarm", "disarm"], json=False), undo="etcd raises it again by itself"
         )
 
     def promote(self, member_id: int) -> Action:

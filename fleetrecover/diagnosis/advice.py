@@ -67,6 +67,8 @@ def _against(survey: Survey, node: NodeFacts, kind: str) -> str:
         compact = f"compact {node.status.revision}"
         line = by_etcdctl(survey, node, compact, f"{_LONG} defrag --cluster", "alarm disarm")
         return f"etcd rejects writes until you free space: `{line}`. If the alarm returns, raise --quota-backend-bytes"
+    if kind == "CORRUPT" and survey.same_content:
+        return "`fleetrecover recover` disarms it"
     if kind == "CORRUPT":
         disarm = by_etcdctl(survey, node, "alarm disarm")
         return f"`fleetrecover verify` shows which member differs and how to replace it; then `{disarm}`"

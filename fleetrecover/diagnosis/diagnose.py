@@ -22,7 +22,7 @@ from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.quorum_held import with_quorum
 from fleetrecover.diagnosis.quorum_lost import without_quorum
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
-from fleetrecover.diagnosis.rules import hosts, instances, runs, versions
+from fleetrecover.diagnosis.rules import damage, hosts, instances, runs, versions
 from fleetrecover.diagnosis.rules.histories import same_machine, two_clusters
 from fleetrecover.diagnosis.rules.instances import (
     auto_remove,
@@ -57,7 +57,8 @@ def _dead_arguments(wish: RecoverOptions) -> tuple[str, ...]:
 def _options(wish: RecoverOptions) -> str:
     """Return the options that a command needs to act on this diagnosis."""
     dead = "".join(f" --dead {quote(word)}" for word in _dead_arguments(wish))
-    return dead + (f" --survivor {quote(wish.survivor)}" if wish.survivor else "")
+    salvage = (f" --base {quote(wish.base)}" if wish.base else "") + (" --accept-damage" if wish.accept_damage else "")
+    return dead + salvage + (f" --survivor {quote(wish.survivor)}" if wish.survivor else "")
 
 
 def _declaring(finding: Finding, dead: tuple[str, ...]) -> Finding:
@@ -154,5 +155,5 @@ def _barriers(survey: Survey) -> Iterator[Finding]:
     return barriers(survey, find_open_run(survey))
 
 
-RULES: tuple[Rule, ...] = (*hosts.RULES, *runs.RULES, _barriers, *instances.RULES, *versions.RULES)
+RULES: tuple[Rule, ...] = (*damage.RULES, *hosts.RULES, *runs.RULES, _barriers, *instances.RULES, *versions.RULES)
 """Every rule that runs on each survey. Findings of equal severity are shown in this order."""

@@ -18,6 +18,7 @@ from fleetrecover.diagnosis.data_advice import left_by_runs, made_anew, restored
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, ranked
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
 from fleetrecover.diagnosis.rules.certificates import nobody_let_in, start_blocked_by_files
+from fleetrecover.diagnosis.rules.damage import explained_by_damage
 from fleetrecover.diagnosis.rules.histories import DIVERGED, two_histories
 from fleetrecover.diagnosis.rules.members import led_finding, misplaced_finding
 from fleetrecover.diagnosis.rules.reachability import (
@@ -107,6 +108,8 @@ def _with_nobody(
 ) -> Diagnosis:
     """Diagnose a cluster without an eligible survivor. `other` is the choice that would be made without `--survivor`."""
     cause = _nobody_finding(choice, other, _left_by_hand(survey, wish, choice))
+    if not choice.contradiction and not isinstance(other, Choice):
+        cause = explained_by_damage(survey, cause)
     inside = next((each for each in found if each.code == IN_CONTAINER), None)
     if inside is not None and not choice.contradiction:
         cause = inside

@@ -22,6 +22,7 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
 from fleetrecover.errors import Refused, Undetermined
 from fleetrecover.facts import Survey, WorkDir
+from fleetrecover.flows.salvage import examined
 from fleetrecover.flows.session import new_run, unless_held
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.conclusion import Conclusion, combine, left_out
@@ -102,7 +103,9 @@ def survey_for(
     In the returned options, `dead` holds only host names and member ids. Raises Refused if a host that was declared
     dead responds.
     """
-    return with_runs(settled_survey(fleet, transport, sleep, memory), wish)
+    memory = memory or ReadCache()
+    survey = settled_survey(fleet, transport, sleep, memory)
+    return with_runs(examined(survey, transport, effective(wish, survey), memory), wish)
 
 
 def with_runs(survey: Survey, wish: RecoverOptions) -> tuple[Survey, RecoverOptions]:

@@ -30,6 +30,7 @@ from fleetrecover.errors import CheckFailed, Degraded, FleetRecoverError, Held, 
 from fleetrecover.facts import RESEED, NodeFacts, Proof, Survey, settle
 from fleetrecover.flows.losses import losses_of_choice
 from fleetrecover.flows.observe import RecoverEnvironment, concluded, look
+from fleetrecover.flows.salvage import assemble
 from fleetrecover.flows.session import Flow, NothingToDo, Observation, RunHandle, carry_out, hold_nodes
 from fleetrecover.planning.agreement import check_agreement
 from fleetrecover.planning.conclusion import LEFT_OUT, Conclusion, Excluded, by_hand, conclude, excluded, fewer
@@ -39,7 +40,7 @@ from fleetrecover.planning.units import HOLD
 from fleetrecover.records.documents import diagnosis_document, plan_document, report_document
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.records.saved_plan import SavedPlan
-from fleetrecover.steps import FinishRun, Stage
+from fleetrecover.steps import AssemblePair, FinishRun, Stage
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kubernetes import query_control_plane
 from fleetrecover.survey.reader import ReadCache
@@ -253,7 +254,7 @@ class _Run:
             self.means.sleep,
             self.means.clock,
             self.outcomes,
-            handlers=RECOVER,
+            handlers={**RECOVER, AssemblePair: assemble},
         )
         applier.undoable = plan.undoable or plan.remedy is Remedy.START  # a start that fails leaves no quorum
         return applier

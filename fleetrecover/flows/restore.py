@@ -53,6 +53,7 @@ from fleetrecover.errors import (
 from fleetrecover.facts import NodeFacts, Proof, Survey
 from fleetrecover.flows.losses import losses_of_restore
 from fleetrecover.flows.new_hosts import DefinitionFinder, check_ready
+from fleetrecover.flows.salvage import more_than_a_restore, with_crash_loops
 from fleetrecover.flows.session import CHANGED, Flow, Observation, RunHandle, carry_out, new_run, unless_held
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning import restore as r
@@ -212,10 +213,12 @@ class _Looker:
     known: dict[str, RestoreTool] = field(default_factory=dict)
     finder: DefinitionFinder | None = None
     places: Mapping[str, tuple[str, str]] = field(default_factory=dict)
+    later_writes: tuple[str, ...] | None = None
 
     def look(self, run: str, token: str) -> tuple[Survey, RestorePlan]:
         survey = take_survey(self.means.fleet, self.means.transport, memory=ReadCache(places=self.places))
         refuse_without_rights(survey.nodes)
+        survey = with_crash_loops(survey, self.means.transport)
         with unless_held(self.means, survey):
             fresh = run or new_run(survey)
             situation = self.inputs(survey, fresh)
@@ -258,7 +261,12 @@ class _Looker:
         tools, givers = self.tools(survey, situation)
         situation = replace(situation, tools=tools, givers=givers)
         tool = f"fleetrecover {__version__}"
-        return r.make_restore_plan(survey, situation, run=run, token=token, started=now(), tool=tool)
+        plan = r.make_restore_plan(survey, situation, run=run, token=token, started=now(), tool=tool)
+        if self.later_writes is None and self.file is not None:
+            self.later_writes = more_than_a_restore(
+                survey, self.means.transport, self.file.path, situation.chosen.index
+            )
+        return replace(plan, notes=(*(self.later_writes or ()), *plan.notes))
 
     def check_rights(self, survey: Survey, situation: RestoreInputs) -> None:
         """Raise Refused if the snapshot has authentication enabled and we could not verify the restored cluster."""

@@ -144,6 +144,8 @@ def _step(step: s.Step) -> str:
             return f"{name} on {step.node} as {step.seed.node_id:x}, without {gone}"
         case s.BumpSeed() | s.BumpBooted() | s.Quarantine() if step.bump:
             return f"{name} on {step.node}, revision raised by {step.bump}"
+        case s.AssemblePair():
+            return f"{name} on {step.node} from {step.pair.base.label}"
         case s.AdoptSeed():
             return f"{name} on {step.node} as {step.member_id:x}"
         case s.RaiseCommit():

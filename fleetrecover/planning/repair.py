@@ -39,6 +39,7 @@ from fleetrecover.planning.join import (
 from fleetrecover.planning.plan import LeftOutReason
 from fleetrecover.planning.run_record import close_stale_runs, open_run
 from fleetrecover.steps import (
+    DisarmAlarm,
     GiveNameBack,
     Promote,
     RemoveLeftover,
@@ -74,6 +75,7 @@ def repair_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
         stage("names", "Restore container names", naming, [contact.name]),
         stage("prepare", f"Prepare {', '.join(work.preparing)}", list(work.preparing.values())),
         *(_removal_stage(ctx, step, contact) for step in work.removing),
+        _disarm_stage(ctx, contact, work),
         stage("place", "Update peer URLs", [moving], [contact.name]),
         *work.starting,
         *growing,
@@ -105,7 +107,7 @@ def _restore_name(ctx: PlanContext, node: NodeFacts) -> list[Step]:
 
 def _contact(ctx: PlanContext) -> NodeFacts:
     """Return the member that receives membership changes: the leader if it is known."""
-    healthy = ctx.survey.healthy
+    healthy = [node for node in ctx.survey.healthy if not node.damage]
     return next((node for node in healthy if node.status and node.status.leader), healthy[0])
 
 
@@ -128,7 +130,8 @@ def _dead_argument(ctx: PlanContext, member: ClusterMember) -> str:
 
 def _remove(ctx: PlanContext, member: ClusterMember, contact: NodeFacts, why: str) -> RemoveMember:
     """Return the removal of a member. Raises Refused for the leader, which is alive whatever was declared."""
-    if member.id in leading(ctx.survey):
+    # A damaged member is stopped before its removal, and a quorum with equal content remains to elect another leader.
+    if member.id in leading(ctx.survey) and not (member.host is not None and ctx.survey.node(member.host).damage):
         raise Refused(
             f"cannot remove {member.label} ({why}): member {hex_id(member.id)} is the leader of the live cluster",
             hint=(
@@ -144,6 +147,15 @@ def _removal_stage(ctx: PlanContext, step: RemoveMember, contact: NodeFacts) -> 
     return stage(
         f"remove-{step.member_name}", f"Remove {step.member_name}: {step.why}", [[step]], essential=[contact.name]
     )
+
+
+def _disarm_stage(ctx: PlanContext, contact: NodeFacts, work: _Work) -> Stage | None:
+    """Disarm the alarm CORRUPT if every member that remains was shown to have the same content."""
+    gone = {step.member_id for step in work.removing}
+    remaining = {member.host for member in ctx.members if member.id not in gone and member.name}
+    if not ctx.survey.same_content or not remaining <= ctx.survey.same_content:
+        return None
+    return stage("disarm", "Disarm the alarm CORRUPT", [[DisarmAlarm(*ctx.where(contact))]], [contact.name])
 
 
 def _correct_peer_urls(ctx: PlanContext, contact: NodeFacts, work: _Work) -> list[Step]:
@@ -200,7 +212,7 @@ def _plan_host(
     own = own_container(ctx.survey, node)
     if ctx.leave_out_if_absent(node):
         return False
-    if member is not None and node.healthy:
+    if member is not None and node.healthy and not node.damage:
         work.starting += _plan_healthy_host(ctx, node, member, contact, own)
         return False
     if member is not None and _is_following_learner(ctx, node, member):
@@ -208,7 +220,7 @@ def _plan_host(
         return False
     # A member may restart on its data only if it is its own and complete. Otherwise it could vote without entries that
     # it has acknowledged.
-    usable = member is not None and own_id(node) == member.id and node.has_member
+    usable = member is not None and own_id(node) == member.id and node.has_member and not node.damage
     usable = usable and node.name not in rebootstrapped(ctx.survey) and not Replica.of(node).lost_wal_entries
     usable = usable and not is_empty_but_diverged(ctx.survey, node)
     current = named_container(ctx.survey, node)
@@ -326,7 +338,7 @@ def _plan_replacement(
         if Replica.of(node).lost_wal_entries:
             why = "its WAL ends before its database's applied index"
         why = "it bootstrapped a new, empty cluster" if node.name in rebootstrapped(ctx.survey) else why
-        work.removing.append(_remove(ctx, member, contact, why))
+        work.removing.append(_remove(ctx, member, contact, f"its {node.damage}" if node.damage else why))
         work.of[member.id] = node.name
     if begun:
         work.growing.insert(work.begun(), (node, member))

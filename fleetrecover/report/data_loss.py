@@ -23,7 +23,12 @@ def data_loss(survey: Survey, diagnosis: Diagnosis) -> list[str]:
         return [f"none (provably complete, {CONDITION})"]
     result = "yes (you chose the survivor)" if chosen else "possible (best available, not proven complete)"
     window = loss_window(choice, survey, diagnosis.seats)
-    return [result, *chosen, *(_window(window, choice) if window else [f"Reason: {doubt}." for doubt in choice.doubts])]
+    doubts = [f"Reason: {doubt}." for doubt in choice.doubts if not doubt.endswith(choice.damage)]
+    return [result, *chosen, *_damage(choice), *(_window(window, choice) if window else doubts)]
+
+
+def _damage(choice: Choice) -> list[str]:
+    return [f"On {choice.survivor}, {loss}." for loss in choice.damage]
 
 
 def _window(window: LossWindow, choice: Choice) -> list[str]:
@@ -50,4 +55,7 @@ def after_recovery(choice: Choice | None) -> Sequence[str]:
     """Return the reminder for the end of a recovery that may have lost writes."""
     if choice is None or (choice.proof is ProofKind.COMPLETE and not choice.loses):
         return ()
-    return (f"Writes that never reached {choice.survivor} are missing, if there were any.",)
+    return (
+        *_damage(choice),
+        f"Writes that never reached {choice.survivor} are missing, if there were any.",
+    )

@@ -34,9 +34,10 @@ from fleetrecover.steps.data import (
     quarantine_removed,
 )
 from fleetrecover.steps.dependents import ROLLING, StartNeighbours, StartStopped, StopNeighbours
-from fleetrecover.steps.members import AddMember, Join, Promote, RemoveMember, UpdateMember
+from fleetrecover.steps.members import AddMember, DisarmAlarm, Join, Promote, RemoveMember, UpdateMember
 from fleetrecover.steps.reseed import AdoptSeed, BootSeed, ProveSeed, SeedData
 from fleetrecover.steps.runs import BeginUndo, CloseEarlier, FinishRun, MarkUndone, OpenRun, RemoveRun
+from fleetrecover.steps.salvage import AssemblePair
 from fleetrecover.steps.snapshots import (
     AdoptRestored,
     NoteRestore,
@@ -55,6 +56,7 @@ __all__ = [
     "Adopt",
     "AdoptRestored",
     "AdoptSeed",
+    "AssemblePair",
     "AwaitQuorum",
     "BeginUndo",
     "BootSeed",
@@ -63,6 +65,7 @@ __all__ = [
     "CheckFiles",
     "CloseEarlier",
     "CopyData",
+    "DisarmAlarm",
     "EnsureImage",
     "Explained",
     "Fence",

@@ -72,6 +72,24 @@ class UpdateMember(Step):
 
 
 @dataclass(frozen=True)
+class DisarmAlarm(Step):
+    """Disarm the alarm CORRUPT, once every remaining member has the same content hash."""
+
+    words: ClassVar[str] = "disarm the alarm"
+    tasks: ClassVar[tuple[str, ...]] = ("member-add",)
+    patience: ClassVar[float] = limits.MEMBER.total
+
+    def explain(self, rt: Runtime) -> Explained:
+        return Explained(
+            "disarm the alarm CORRUPT",
+            asked(rt, self.node, "alarm disarm"),
+            "every remaining member has the same content hash",
+            "no alarm is raised",
+            "etcd raises it again if members differ",
+        )
+
+
+@dataclass(frozen=True)
 class AddMember(Step):
     """Add the node as a member, as a learner on etcd 3.4 and later. The request goes to `leader`."""
 

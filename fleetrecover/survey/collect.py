@@ -23,7 +23,7 @@ from fleetrecover.cluster.members import peer_addresses
 from fleetrecover.cluster.run_data import adopted, evidence_backup
 from fleetrecover.commands import evidence, probes
 from fleetrecover.commands.base import Probe
-from fleetrecover.commands.etcdctl import Etcdctl
+from fleetrecover.commands.etcdctl import NOT_ACCEPTING, Etcdctl
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.snapshots import listing
 from fleetrecover.diagnosis.advice import what_to_add
@@ -32,6 +32,7 @@ from fleetrecover.etcd import stores, wal
 from fleetrecover.etcd.etcdctl import EndpointStatus, tells_alarms
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import (
+    AWAITS_QUORUM,
     FORBIDDEN,
     IN_CONTAINER,
     Container,
@@ -454,6 +455,8 @@ def _with_status(
     """Add the member's status to the facts, and the results of the `_live` probes if it has a leader."""
     said, problem = reader.attempt(asked, result)
     container = running_container(fleet, node)
+    if result.exit_code == NOT_ACCEPTING:
+        problem = Problem(AWAITS_QUORUM, "etcd accepts no client until it has joined a quorum")
     if said is None or container is None:
         return replace(node, status_problem=problem)
     ctl = runtime_of(fleet, node.host).ctl(container)

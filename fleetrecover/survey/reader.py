@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
@@ -114,6 +114,8 @@ class ReadCache:
 
     begun: Callable[[], Survey] | None = None
     along: tuple[Probe[Any], ...] = ()
+    responded: set[str] = field(default_factory=set)  # hosts whose etcd has responded in any survey so far
+    checked: dict[Hashable, str] = field(default_factory=dict)  # the result of each full check of a database
     _by_the_way: dict[str, dict[Command, Result]] = field(default_factory=dict)
     _steady: dict[str, tuple[dict[Command, Result], float]] = field(default_factory=dict)
     _given: dict[str, tuple[dict[Command, Result], float]] = field(default_factory=dict)

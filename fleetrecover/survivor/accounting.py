@@ -8,9 +8,13 @@ from fleetrecover.cluster.declared_dead import SSH_RESPONDED
 from fleetrecover.cluster.members import ClusterMember, host_of_url, members_of, quorum, voter_hosts, voting
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import rebootstrapped
-from fleetrecover.facts import Survey
+from fleetrecover.facts import AWAITS_QUORUM, NodeFacts, Survey
 from fleetrecover.survivor.candidates import rank
 from fleetrecover.survivor.evidence import candidates_of
+from fleetrecover.util.timestamps import seconds
+
+CRASHES_WITHIN = 60.0
+"""Seconds after its start within which etcd has read damaged files and crashed."""
 
 
 def unaccounted(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMember]) -> tuple[str, ...]:
@@ -92,6 +96,16 @@ def accountable(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMem
     return (*known, *(member for member in members_of(survey, best.log.configuration) if member.id not in ids))
 
 
+def crashes_on_its_data(survey: Survey, node: NodeFacts) -> bool:
+    """Return whether a running etcd is only between two crashes: its files are damaged, and it was started a moment ago.
+
+    One that has run for longer has read its files and survived, so it may be serving clients.
+    """
+    now = (seconds(survey.taken_at) or 0.0) + (node.clock_offset or 0.0)
+    starts = [seconds(container.started_at) for container in node.up]
+    return bool(node.damage) and all(start is not None and now - start < CRASHES_WITHIN for start in starts)
+
+
 def running_voters(survey: Survey, known: Sequence[ClusterMember]) -> tuple[str, ...]:
     """Return the hosts of voters whose etcd runs, unless it runs as another member or without data."""
     found = []
@@ -101,7 +115,7 @@ def running_voters(survey: Survey, known: Sequence[ClusterMember]) -> tuple[str,
         node = survey.node(member.host)
         other = node.log is not None and node.log.node_id != member.id
         wiped = node.data is not None and not node.data.has_member
-        if not (other or wiped) and node.up:
+        if not (other or wiped) and node.up and not crashes_on_its_data(survey, node):
             found.append(member.host)
     return tuple(found)
 
@@ -118,7 +132,9 @@ def unqueried_quorum(survey: Survey, known: Sequence[ClusterMember]) -> tuple[st
         if member.host is not None
         and (node := survey.node(member.host)).status is None
         and node.status_problem is not None
+        and node.status_problem.kind != AWAITS_QUORUM
         and node.log is not None
         and node.up
+        and not crashes_on_its_data(survey, node)
     ]
     return tuple(unqueried) if len(unqueried) >= quorum(len(voters)) else ()

@@ -47,6 +47,7 @@ class Candidate:
     usable: bool = True
     code: str = LOG_LOST
     revision: int | None = None
+    salvaged: bool = False  # its files are damaged, and its log is that of its pair
 
     @property
     def rank(self) -> tuple[int, int, int]:

@@ -101,6 +101,9 @@ class Choice:
     aside: tuple[Disqualified, ...] = ()
     may_miss: tuple[str, ...] = ()
     beyond: tuple[str, ...] = ()
+    damage: tuple[
+        str, ...
+    ] = ()  # what may be missing because the survivor's files are damaged; also part of `may_miss`
 
 
 @dataclass(frozen=True)
@@ -133,6 +136,7 @@ def choose_survivor(
     lost_data_hosts = {lapse.host for lapse in data_lost}
     evidence = [replace(each, honest=False) if each.host in lost_data_hosts else each for each in voting]
     eligible = [candidate for candidate in evidence if is_voter(candidate)]
+    eligible.sort(key=lambda each: (each.end, not each.salvaged), reverse=True)  # of equal logs, an intact member first
     # A log that has lost data or lacks a committed entry is the last resort. The sort is stable, so ranks are kept.
     eligible.sort(key=lambda each: (each.host in lost_data_hosts, lacks_entry(each.log, known.by, known.index)))
     best = next(iter(eligible), None)

@@ -30,7 +30,14 @@ def choose(
     choice = replace(choice, aside=(*choice.aside, *out))
     if isinstance(choice, NoChoice):
         return choice
-    return replace(choice, may_miss=may_miss(choice, survey, known))
+    choice = replace(choice, may_miss=may_miss(choice, survey, known))
+    pair = survey.node(choice.survivor).pair
+    # Other logs can prove that the survivor's WAL is complete, but not that its database is.
+    if pair is None or (choice.proof is ProofKind.COMPLETE and not pair.base.doubt):
+        return choice
+    doubts = (f"{choice.survivor}: {pair.base.doubt}", *choice.doubts) if pair.base.doubt else choice.doubts
+    missing = (*pair.doubts, *choice.may_miss)
+    return replace(choice, proof=ProofKind.BEST, doubts=doubts, may_miss=missing, damage=pair.doubts)
 
 
 def discount_earlier_runs(survey: Survey, choice: Choice | NoChoice) -> Choice | NoChoice:
@@ -112,8 +119,12 @@ def candidates_of(survey: Survey, wish: RecoverOptions) -> tuple[Candidate, ...]
             )
         if no_fsync:
             notes.append(f"{node.name} runs with --unsafe-no-fsync: writes that it acknowledged may not be on its disk")
-        honest, note = not (lost or no_fsync), "; ".join(notes)
-        found.append(Candidate(node.name, node.log, honest, note, usable=not lost, revision=replica.db_revision))
+        if node.pair is not None and node.pair.doubt:
+            notes.append(f"{node.name}: {node.pair.doubt}")
+        candidate = Candidate(
+            node.name, node.log, not notes, "; ".join(notes), usable=not lost, revision=replica.db_revision
+        )
+        found.append(replace(candidate, salvaged=node.pair is not None))
     return tuple(found)
 
 

@@ -35,7 +35,7 @@ def startable(
         found, log = own_container(survey, node), node.log
         if not node.accessible or found is None or found.forced or (files and files_missing(node)):
             continue
-        if not node.has_member or log is None or log.node_id != member.id:
+        if node.damage or not node.has_member or log is None or log.node_id != member.id:
             continue
         replica = Replica.on_disk(node)
         if replica.db_fault is None and not replica.applied_past_log:

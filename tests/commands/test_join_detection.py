@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover import limits
-from fleetrecover.commands.etcdctl import Etcdctl, _let_in
+from fleetrecover.commands.etcdctl import NOT_ACCEPTING, Etcdctl, _let_in
 from fleetrecover.runtime.containers import Containers
 from tests.commands.shells import program, run
 
@@ -47,9 +47,9 @@ def test_one_that_may_be_slow_is_asked_once_more_with_more_time(tmp_path: Path) 
     """Where nobody waits in the queue; one whose start is waited for is given its time at once."""
     tools = program(tmp_path / "bin", "docker", f'[ "$1" != exec ] || echo "$@" >>{tmp_path}/asked; exit 1')
 
-    def asked(*, insist: bool) -> list[float]:
+    def asked(*, insist: bool, code: int = 1) -> list[float]:
         (tmp_path / "asked").write_text("")
-        assert run(["sh"], ctl.status(insist=insist).command, tools).returncode == 1
+        assert run(["sh"], ctl.status(insist=insist).command, tools).returncode == code
         lines = (tmp_path / "asked").read_text().splitlines()
         return [float(line.partition("--command-timeout=")[2].partition("s")[0]) for line in lines]
 
@@ -60,6 +60,6 @@ def test_one_that_may_be_slow_is_asked_once_more_with_more_time(tmp_path: Path) 
         assert set(asked(insist=True)) == {limits.STATUS}
         server.listen()
         with socket.create_connection(server.getsockname()):
-            assert asked(insist=False) == [limits.LET_IN], "it has let nobody in since it started"
+            assert asked(insist=False, code=NOT_ACCEPTING) == [limits.LET_IN], "it has let nobody in since it started"
             with server.accept()[0], socket.create_connection(server.getsockname()):
                 assert asked(insist=False) == [limits.LET_IN, limits.STATUS], "it has let somebody in"

@@ -12,6 +12,8 @@ import typer
 
 from fleetrecover.cli.context import ask, environment, open_fleet, print_json, say, settings
 from fleetrecover.cli.params import (
+    AcceptDamage,
+    BaseFile,
     Dead,
     From,
     KeepRevision,
@@ -26,11 +28,13 @@ from fleetrecover.errors import UsageError
 from fleetrecover.util.text import counted
 
 if TYPE_CHECKING:
+    from fleetrecover.cluster.options import RecoverOptions
     from fleetrecover.diagnosis.result import Diagnosis
     from fleetrecover.facts import Survey
     from fleetrecover.flows.trial import Trial
     from fleetrecover.model import Transport
     from fleetrecover.planning.plan import Plan
+    from fleetrecover.records.saved_plan import SavedPlan
 
 app = typer.Typer()
 
@@ -80,6 +84,8 @@ def diagnose(
         ),
     ] = False,
     origin: From = None,
+    base: BaseFile = None,
+    accept_damage: AcceptDamage = False,
 ) -> None:
     """Show the verdict, the survivor and the possible data loss (read only). Exit code 0, 10, 11 or 12."""
     if origin is not None:
@@ -89,7 +95,7 @@ def diagnose(
             raise UsageError(
                 "--trial boots copies on the nodes, but --from connects to no node", hint="leave one of them out"
             )
-        raise typer.Exit(diagnose_file(origin, recover_options(dead, survivor)))
+        raise typer.Exit(diagnose_file(origin, recover_options(dead, survivor, base=base, accept_damage=accept_damage)))
     from fleetrecover.diagnosis.diagnose import diagnose as judge
     from fleetrecover.flows.observe import concluded, survey_for
     from fleetrecover.records.documents import diagnosis_document
@@ -97,7 +103,9 @@ def diagnose(
     from fleetrecover.snapshots.advice import advised
 
     with open_fleet() as (fleet, transport):
-        found, wish = survey_for(fleet, transport, recover_options(dead, survivor))
+        found, wish = survey_for(
+            fleet, transport, recover_options(dead, survivor, base=base, accept_damage=accept_damage)
+        )
         diagnosis = concluded(found, judge(found, wish), transport, wish).diagnosis
         diagnosis = advised(fleet, transport, found, diagnosis)
         trials = tried(found, diagnosis, transport) if trial else []
@@ -135,16 +143,23 @@ def plan(
     ] = None,
     origin: From = None,
     keep_revision: KeepRevision = False,
+    base: BaseFile = None,
+    accept_damage: AcceptDamage = False,
 ) -> None:
     """Show every step of the recovery with its exact commands (read only)."""
     from fleetrecover.flows.losses import losses_of_choice
     from fleetrecover.flows.observe import look
-    from fleetrecover.records.documents import losses_field, plan_document
-    from fleetrecover.records.saved_plan import plan_text
-    from fleetrecover.report.console import print_plan
-    from fleetrecover.util.files import write_private
 
-    wish = recover_options(dead, survivor, work_dir, method, writable_first=writable_first, keep_revision=keep_revision)
+    wish = recover_options(
+        dead,
+        survivor,
+        work_dir,
+        method,
+        writable_first=writable_first,
+        keep_revision=keep_revision,
+        base=base,
+        accept_damage=accept_damage,
+    )
     if origin is not None:
         from fleetrecover.cli.offline import plan_file
 
@@ -156,7 +171,16 @@ def plan(
                 made = replace(made, lost_objects=losses_of_choice(found, transport, diagnosis.choice, wish.survivor))
     if made is None:
         _print_empty_plan(found, diagnosis)
-        return
+    else:
+        _print_and_save(found, diagnosis, made, output)
+
+
+def _print_and_save(found: Survey, diagnosis: Diagnosis, made: Plan, output: Path | None) -> None:
+    from fleetrecover.records.documents import losses_field, plan_document
+    from fleetrecover.records.saved_plan import plan_text
+    from fleetrecover.report.console import print_plan
+    from fleetrecover.util.files import write_private
+
     document = plan_document(found, diagnosis, made)
     if output is not None:
         write_private(output, plan_text(document))
@@ -200,6 +224,8 @@ def recover(
     yes: Yes = None,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Print the plan and change nothing.")] = False,
     keep_revision: KeepRevision = False,
+    base: BaseFile = None,
+    accept_damage: AcceptDamage = False,
 ) -> None:
     """Recover the cluster. Run it again to resume."""
     if dry_run:
@@ -212,16 +238,35 @@ def recover(
             writable_first=writable_first,
             work_dir=work_dir,
             keep_revision=keep_revision,
+            base=base,
+            accept_damage=accept_damage,
         )
         return
-    agreed = None
-    if plan_file:
-        from fleetrecover.records.saved_plan import read_plan
-
-        agreed = read_plan(plan_file)
+    agreed = _saved_plan(plan_file) if plan_file else None
+    if agreed is not None:
         if method == "auto":
             method = agreed.method or method  # the method is part of the confirmed plan
         writable_first = writable_first or agreed.writable_first
+    wish = recover_options(
+        dead,
+        survivor,
+        work_dir,
+        method,
+        writable_first=writable_first,
+        keep_revision=keep_revision,
+        base=base,
+        accept_damage=accept_damage,
+    )
+    _recover(wish, agreed, yes)
+
+
+def _saved_plan(path: Path) -> SavedPlan:
+    from fleetrecover.records.saved_plan import read_plan
+
+    return read_plan(path)
+
+
+def _recover(wish: RecoverOptions, agreed: SavedPlan | None, yes: str | None) -> None:
     with open_fleet() as (fleet, transport):
         from fleetrecover.survey.collect import begin_survey
         from fleetrecover.survey.reader import ReadCache
@@ -229,9 +274,6 @@ def recover(
         memory = ReadCache()
         begin_survey(fleet, transport, memory)
         # These imports run while the nodes respond.
-        wish = recover_options(
-            dead, survivor, work_dir, method, writable_first=writable_first, keep_revision=keep_revision
-        )
         from fleetrecover.flows.recover import recover as run
         from fleetrecover.records.documents import report_document
         from fleetrecover.report.console import print_report

@@ -89,7 +89,7 @@ def _reachable_findings(survey: Survey, node: NodeFacts) -> list[Finding]:
     elif own_container(survey, node) is None:
         advice = no_container(survey, node, needed=node.log is not None or not any(each.log for each in survey.nodes))
         found.append(NO_INSTANCE.on(node.name, noun=noun_for(survey, node), advice=advice))
-    if node.log_problem is not None and node.log_problem.kind == "corrupt":
+    if node.log_problem is not None and node.log_problem.kind == "corrupt" and not node.damage:
         found.append(WAL_CORRUPT.on(node.name, problem=node.log_problem.message))
     found += [
         UNTRACKED_INSTANCE.on(node.name, instance=called(survey, node, each)) for each in node.containers if each.unseen

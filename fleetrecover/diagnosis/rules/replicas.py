@@ -331,7 +331,7 @@ def choice_findings(survey: Survey, choice: Choice | NoChoice) -> list[Finding]:
     """Report the WALs that the choice of a survivor has disqualified, and the writes that may be lost."""
     found = [_aside_finding(survey, aside) for aside in choice.aside]
     if isinstance(choice, Choice):
-        found += [POSSIBLE_LOSS.on(None, problem=text) for text in choice.may_miss]
+        found += [POSSIBLE_LOSS.on(None, problem=text) for text in choice.may_miss if text not in choice.damage]
         found += _may_have_skipped(survey, choice.survivor)
     return found
 

@@ -56,6 +56,7 @@ from fleetrecover.planning.methods.reseed_preflight import (
     seed_size,
     specify_reseed,
 )
+from fleetrecover.planning.methods.salvage import assemble_stage
 from fleetrecover.planning.ownership import data_owner
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.run_record import close_stale_runs, discard_name, open_run
@@ -133,6 +134,7 @@ def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
         _fence_stage(ctx, ()),
         _prepare_stage(ctx, reseed.hosts),
         stage("keep", "Back up data directories", [_back_up(ctx, node) for node in aside], reseed.hosts),
+        assemble_stage(ctx),
         bumping,
         stage("seed", f"Copy and test {ctx.survivor_node.name}'s data", seeding, hosts),
         stage(FIRST, f"Install data on {ctx.survivor_node.name}", first, [ctx.survivor_node.name]),
@@ -311,6 +313,8 @@ def _seed_lane(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec, ended: 
     itself = len(reseed.heirs) == 1
     boot, db = _boot(ctx, reseed, itself=itself), ctx.survivor_node.db
     where, revision = ctx.where(ctx.survivor_node), db.revision if db is not None else 0
+    if (pair := ctx.survivor_node.pair) is not None:
+        revision = max(revision, pair.revision)
     ask = ProveSeed(
         *where, boot.container, reseed.log.node_id, revision, reseed.term, reseed.last, itself, ended, ctx.bump
     )

@@ -30,6 +30,7 @@ from fleetrecover.cluster.placement import misplaced
 from fleetrecover.cluster.replica import Replica, rebootstrapped
 from fleetrecover.cluster.supervisors import units_of
 from fleetrecover.cluster.versions import version_of
+from fleetrecover.commands import salvage
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.etcd.log import Log, compare_logs
 from fleetrecover.etcd.membership import hex_id
@@ -128,7 +129,9 @@ def specify_reseed(
     )
     kept = {target.member.id for target in targets}
     removed = tuple(member for member in members if member.id not in kept)
-    found = ReseedSpec(survivor, log, new_term(survey), targets, removed)
+    found = ReseedSpec(
+        survivor, log, new_term(survey), targets, removed, "original" if source.pair is None else salvage.PART
+    )
     refused = (
         *_fleet(survey, found),
         *_data(survey, source, log),
@@ -389,6 +392,7 @@ def _space(survey: Survey, node: NodeFacts, survivor: NodeFacts, more_copies: in
     """
     assert node.data is not None
     copies = more_copies + (2 if node is survivor or server_of(survey, node) else 1)
+    copies += node is survivor and survivor.pair is not None  # the assembled pair
     wanted = seed_size(survivor) * copies + WAL_SEGMENT
     run_dirs = [run_dir for run_dir in node.open_keeps() if run_dir.pin is not None and run_dir.pin.method == RESEED]
     # Data from an earlier attempt is either reused or deleted, so its space counts as free.

@@ -18,6 +18,7 @@ from fleetrecover.planning.methods.reseed_preflight import (
     specify_reseed,
     wal_bytes_used,
 )
+from fleetrecover.planning.methods.salvage import salvage_method
 from fleetrecover.planning.plan import Method
 
 
@@ -25,6 +26,8 @@ def choose_method(ctx: PlanContext, *, survivor_is_fixed: bool) -> Method:
     """Return the method for recovering from `ctx.survivor`. Notes the time estimates if they may affect the choice."""
     survivor = ctx.survivor_node
     reseed = specify_reseed(ctx.survey, ctx.options, survivor.name, ctx.bump)
+    if survivor.damage:
+        return salvage_method(ctx, reseed)
     estimates = TimeEstimates(
         size=survivor.db.size if survivor.db is not None else 0,
         hosts=len(reseed.heirs) if isinstance(reseed, ReseedSpec) else 1,

@@ -1,0 +1,109 @@
+"""Findings about members whose files are damaged, and about what can be salvaged from them."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import replace
+
+from fleetrecover.cluster.members import live_seats, quorum, voting
+from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
+from fleetrecover.diagnosis.suggestions import Rerun, suggest
+from fleetrecover.diagnosis.verification import Hashes
+from fleetrecover.facts import DataCheck, NodeFacts, Survey
+
+DATA_DAMAGED = FindingType("data-damaged", Severity.ERROR, "{node}'s {damage}", needs_repair=True)
+DATA_DAMAGED_WITH_PANIC = DATA_DAMAGED.variant("{node}'s {damage} (etcd: {panic})")
+BASE_REJECTED = FindingType("base-rejected", Severity.INFO, "{node} cannot be rebuilt from {reason}")
+DATA_UNCHECKED = FindingType(
+    "data-unchecked",
+    Severity.WARNING,
+    "{node}'s files could not be checked for damage: {failure}",
+    "the check needs room for a copy of the database in TMPDIR on this machine",
+    degrades=False,
+)
+ALARM_EXPLAINED = FindingType(
+    "alarm-explained",
+    Severity.WARNING,
+    "the alarm CORRUPT is raised, and {hosts} have the same content",
+    "`{recover}` disarms it once no other member is left",
+    needs_repair=True,
+)
+
+ACCEPT_DAMAGE = Rerun(("recover", "--accept-damage"))
+WITH_BASE = Rerun(("recover", "--base", "FILE"))
+
+
+def damage_finding(survey: Survey, node: NodeFacts) -> Finding:
+    """Return the finding that names a member's damage, with etcd's own error and the way to save its data."""
+    assert node.check is not None
+    declared = DATA_DAMAGED_WITH_PANIC if node.check.panic else DATA_DAMAGED
+    return declared.on(node.name, damage=node.damage, panic=node.check.panic, advice=_advice(survey, node))
+
+
+def _advice(survey: Survey, node: NodeFacts) -> str:
+    assert node.check is not None
+    if survey.healthy:
+        return suggest("`{recover}` replaces this member")
+    if node.pair is not None:
+        return suggest("its data can be rebuilt from {base} and its WAL", base=node.pair.base.label)
+    if node.check.last_resort:
+        template = "`{accept}` keeps what can be read: {loss}. A snapshot may save more: `{base}`"
+        return suggest(template, accept=ACCEPT_DAMAGE, loss=node.check.last_resort, base=WITH_BASE)
+    if node.log is not None:
+        return suggest(
+            "its WAL is intact, and a snapshot that it reaches back to saves every write: `{base}`", base=WITH_BASE
+        )
+    return ""
+
+
+def explained_by_damage(survey: Survey, no_survivor: Finding) -> Finding:
+    """Return the reason why no member can survive: a member's damage if there is any, with the advice of both findings."""
+    damaged = [node for node in survey.nodes if node.damage and node.pair is None]
+    if not damaged:
+        return no_survivor
+    found = damage_finding(survey, max(damaged, key=lambda node: bool(node.check and node.check.last_resort)))
+    advice = (
+        suggest("{first}; {then}", first=found.advice, then=no_survivor.advice) if found.advice else no_survivor.advice
+    )
+    return replace(found, advice=advice)
+
+
+def with_outliers(survey: Survey, hashes: Hashes) -> Survey:
+    """Mark each member whose content differs from that of a quorum of the voters. Without such a quorum, nobody is marked."""
+    voters = voting(live_seats(survey, survey.healthy))
+    votes = Counter(found for member in voters if (found := hashes.found.get(member.host or "")) is not None)
+    agreed = next((found for found, count in votes.items() if count >= quorum(len(voters))), None)
+    if agreed is None:
+        return survey
+    same = [name for name, found in hashes.found.items() if found == agreed]
+
+    def marked(node: NodeFacts) -> NodeFacts:
+        found = hashes.found.get(node.name)
+        # hashes are comparable only after the same compaction
+        if found is not None and found != agreed and found[1] == agreed[1]:
+            differs = f"hash {found[0]} at revision {hashes.revision}, not {agreed[0]}"
+        elif node.name in hashes.behind:
+            differs = f"it lacks revision {hashes.revision}"
+        else:
+            return node
+        return replace(node, check=DataCheck(f"content differs from that of {', '.join(same)}: {differs}"))
+
+    return replace(survey, nodes=tuple(map(marked, survey.nodes)), same_content=frozenset(same))
+
+
+def damaged_members(survey: Survey) -> Iterator[Finding]:
+    """Yield what the full check of each member's files found."""
+    if survey.same_content:
+        yield ALARM_EXPLAINED.on(None, hosts=", ".join(sorted(survey.same_content)))
+    for node in survey.nodes:
+        if node.check is None:
+            continue
+        if node.damage:
+            yield damage_finding(survey, node)
+        yield from (BASE_REJECTED.on(node.name, reason=reason) for reason in node.check.rejected)
+        if node.check.failure:
+            yield DATA_UNCHECKED.on(node.name, failure=node.check.failure)
+
+
+RULES: tuple[Rule, ...] = (damaged_members,)

@@ -1,0 +1,344 @@
+"""Check the data of members whose etcd does not respond, find a pair for each damaged one, and assemble the survivor's.
+
+A database is downloaded to a private scratch directory and read from there page by page, so memory does not grow with it.
+The files of a member whose etcd responds are never read, so the survey of a healthy cluster costs nothing more.
+"""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Callable, Generator, Iterator
+from contextlib import ExitStack, closing, contextmanager
+from dataclasses import dataclass, field, replace
+from itertools import chain
+from pathlib import Path
+
+from fleetrecover import bounds
+from fleetrecover.apply.driver import Driver, scrubbed
+from fleetrecover.apply.instances import FATAL, STACK_LINES
+from fleetrecover.cluster.instances import own_container
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.run_data import adopted
+from fleetrecover.cluster.runs import find_open_run
+from fleetrecover.commands import probes, seed, snapshots
+from fleetrecover.commands import salvage as commands
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.rules.damage import with_outliers
+from fleetrecover.errors import CommandFailed, FleetRecoverError, FormatError, InputError, Refused, RemoteError
+from fleetrecover.etcd import snapshot
+from fleetrecover.etcd.pair import Base, BaseKind
+from fleetrecover.etcd.salvage import Database, LogFiles, best_pair, database_damage, visible_damage
+from fleetrecover.facts import DataCheck, NodeFacts, Problem, Survey
+from fleetrecover.model import Host, Transport
+from fleetrecover.remote import look_at
+from fleetrecover.runtime import runtime_of
+from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, SnapshotState
+from fleetrecover.snapshots.transfer import fetch, look_inside, sha256_of
+from fleetrecover.steps import AssemblePair
+from fleetrecover.survey.reader import METAS, NodeReader, ReadCache
+from fleetrecover.survey.verify import take_hashes
+from fleetrecover.util.signals import scratch
+
+SNAPSHOTS = 4
+"""How many of the newest snapshots on the hosts are tried as a base."""
+_ATTEMPTS = 3
+
+
+def examined(survey: Survey, transport: Transport, wish: RecoverOptions, memory: ReadCache) -> Survey:
+    """Return the survey with damage marked, and with a pair for each damaged member that has one.
+
+    A member that responded earlier in this process was stopped by the fence. It is checked only if it would be the survivor.
+    """
+    if wish.base is not None and not Path(wish.base).is_file():
+        raise InputError(f"--base {wish.base}: there is no such file on this machine", hint="name a snapshot file")
+    memory.responded.update(node.name for node in survey.nodes if node.status is not None)
+    run = find_open_run(survey)
+    if run is not None and any(adopted(node, run.run) for node in survey.nodes):
+        return survey  # the data in place was checked and proven before it was put there
+    silent = {node.name for node in survey.nodes if _is_silent(node)}
+    due = {name for name in silent if name not in memory.responded or _visible_damage(survey.node(name))}
+    while True:
+        survey = _each(survey, due, lambda seen, node: _checked(seen, node, transport, memory))
+        if survey.healthy:
+            return _compared(survey, transport)  # a damaged member is replaced through the quorum
+        damaged = {name for name in due if survey.node(name).damage}
+        survey = _each(survey, damaged, lambda seen, node: _paired(seen, node, transport, wish))
+        silent -= due
+        choice = diagnose(survey, wish).choice if silent else None
+        if choice is None or choice.survivor not in silent:
+            return survey
+        due = {choice.survivor}
+
+
+def with_crash_loops(survey: Survey, transport: Transport) -> Survey:
+    """Mark the damage of members that run without responding, so that a restore may stop them. All other facts stay."""
+
+    def marked(seen: Survey, node: NodeFacts) -> NodeFacts:
+        return replace(node, check=_checked(seen, node, transport, ReadCache()).check)
+
+    return _each(survey, {node.name for node in survey.nodes if node.up and _is_silent(node)}, marked)
+
+
+def more_than_a_restore(survey: Survey, transport: Transport, path: Path, index: int) -> tuple[str, ...]:
+    """Return a note if a damaged member's WAL can be replayed past the snapshot at `path`, which ends at entry `index`."""
+    if survey.healthy or find_open_run(survey) is not None:
+        return ()
+    for node in examined(survey, transport, RecoverOptions(base=str(path)), ReadCache()).nodes:
+        if node.pair is not None and node.log is not None and (node.log.last_write or 0) > index:
+            return (
+                f"{node.name}'s WAL has later writes, which this restore discards; `fleetrecover recover` keeps them "
+                "(add --base FILE if the snapshot is not on a host)",
+            )
+    return ()
+
+
+def _is_silent(node: NodeFacts) -> bool:
+    """Return whether a node has files that can be checked, and no etcd that responds."""
+    has_files = node.log is not None or node.db is not None or _is_corrupt(node.log_problem)
+    return node.accessible and node.status is None and bool(node.log_path) and has_files
+
+
+def _is_corrupt(problem: Problem | None) -> bool:
+    return problem is not None and problem.kind == "corrupt"
+
+
+def _each(survey: Survey, names: set[str], work: Callable[[Survey, NodeFacts], NodeFacts]) -> Survey:
+    """Replace the facts of these nodes, all at once. A node whose files cannot be read keeps its facts, and says so."""
+
+    def attempt(host: Host) -> NodeFacts:
+        try:
+            return work(survey, survey.node(host.name))
+        except (Refused, OSError) as error:
+            raise RemoteError(host.name, str(error)) from error
+
+    found = look_at([node.host for node in survey.nodes if node.name in names], attempt) if names else {}
+
+    def row(node: NodeFacts) -> NodeFacts:
+        result = found.get(node.name, node)
+        if isinstance(result, NodeFacts):
+            return result
+        return replace(node, check=replace(node.check or DataCheck(), failure=result.reason))
+
+    return replace(survey, nodes=tuple(map(row, survey.nodes))) if found else survey
+
+
+# --- a member's files ---
+
+
+@contextmanager
+def _reading(host: Host) -> Iterator[None]:
+    """Keep a failure to fetch a file from being taken for damage in it, which is a FormatError too."""
+    try:
+        yield
+    except FormatError as error:
+        raise RemoteError(host.name, error.reason) from error
+
+
+@dataclass
+class _MemberFiles:
+    """The files of one member, each fetched at most once into `directory`. `opened` closes the databases."""
+
+    node: NodeFacts
+    transport: Transport
+    directory: Path
+    opened: ExitStack
+    listed: dict[str, probes.WalFile] = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.reader = NodeReader(self.node.host, self.transport)
+        with _reading(self.node.host):
+            files = self.reader.read(probes.member_files(self.node.log_path or "", self.node.log_wal or ""))
+        self.listed = {posixpath.basename(file.path): file for file in files}
+
+    @property
+    def log_files(self) -> LogFiles:
+        def sizes(suffix: str) -> dict[str, int]:
+            return {name: file.size for name, file in self.listed.items() if name.endswith(suffix)}
+
+        return LogFiles(sizes(".wal"), sizes(".snap"), self.content)
+
+    def content(self, name: str) -> bytes:
+        copy = self.directory / name
+        if not copy.exists():
+            with _reading(self.node.host):
+                copy.write_bytes(self.reader.read(probes.wal_file(self.listed[name].path)))
+        return copy.read_bytes()
+
+    def database(self, kind: BaseKind) -> Database | None:
+        """Download the database; None if there is none. Raises RemoteError if etcd keeps writing to it."""
+        if "db" not in self.listed:
+            return None
+        host, path, copy = self.node.host, self.listed["db"].path, self.directory / "db"
+        for _ in range(_ATTEMPTS):
+            with _reading(host):
+                fetch(host, self.transport, path, self.listed["db"].size + 32 * bounds.MIB, "", copy)
+                [metas] = self.reader.read(probes.ranges(path, [METAS]))
+            file = self.opened.enter_context(copy.open("rb"))
+            # bbolt writes a meta page last, and until then leaves the pages of the current transaction alone
+            if file.read(METAS[1]) == metas:
+                base = Base(kind, host.name, size=copy.stat().st_size, sha256=sha256_of(copy))
+                return Database(base, snapshot.reader(file), self.node.log)
+        raise RemoteError(host.name, "etcd keeps writing to its database")
+
+
+@contextmanager
+def _files_of(node: NodeFacts, transport: Transport) -> Iterator[_MemberFiles]:
+    with scratch() as directory, ExitStack() as opened:
+        yield _MemberFiles(node, transport, directory, opened)
+
+
+# --- the check ---
+
+
+def _visible_damage(node: NodeFacts) -> str:
+    def reason(problem: Problem | None) -> str | None:
+        if problem is None or not _is_corrupt(problem):
+            return None
+        return problem.message.removeprefix("its database: ").removeprefix("its log: ")
+
+    if node.log is None and node.log_problem is not None and node.log_problem.kind not in ("corrupt", "missing"):
+        return ""  # nobody could read it, which is reported elsewhere
+    return visible_damage(node.log or reason(node.log_problem), node.db or reason(node.db_problem), node.received)
+
+
+def _checked(survey: Survey, node: NodeFacts, transport: Transport, memory: ReadCache) -> NodeFacts:
+    if node.db is not None and not node.db.stable:
+        return node  # its etcd is at work, and only failed to respond
+    damage = _visible_damage(node)
+    if node.db is not None and (reason := _tree_damage(node, transport, memory)):
+        damage = "; its ".join(filter(None, (damage, f"database is damaged: {reason}")))
+        node = replace(node, db=None, db_problem=Problem("corrupt", reason))
+    return replace(node, check=DataCheck(damage, _last_words(survey, node, transport))) if damage else node
+
+
+def _tree_damage(node: NodeFacts, transport: Transport, memory: ReadCache) -> str:
+    key = (node.name, node.db, node.log.last if node.log is not None else None)
+    if key not in memory.checked:
+        with _files_of(node, transport) as files:
+            own = files.database(BaseKind.OWN)
+            found = database_damage(own.read, own.base.size, node.log, files.log_files) if own is not None else ""
+        memory.checked[key] = found
+    return memory.checked[key]
+
+
+def _last_words(survey: Survey, node: NodeFacts, transport: Transport) -> str:
+    """Return the last panic or fatal error in the log of the node's etcd; empty if there is none."""
+    own = own_container(survey, node)
+    if own is None:
+        return ""
+    reader, probe = NodeReader(node.host, transport), runtime_of(survey.fleet, node.host).logs(own.name, STACK_LINES)
+    text, _ = reader.attempt(probe, reader.batch([probe])[0])
+    lines = [line for line in scrubbed(survey, text or "").splitlines() if FATAL.search(line)]
+    if not lines:
+        return ""
+    parts = re.findall(r'"(?:msg|error)":"([^"]*)"', lines[-1])
+    return (": ".join(parts) or FATAL.split(lines[-1])[-1]).strip()[:200]
+
+
+def _compared(survey: Survey, transport: Transport) -> Survey:
+    """Under the alarm CORRUPT, hash every member's content and mark those that differ from a quorum."""
+    if not any(alarm.startswith("CORRUPT") for node in survey.healthy for alarm in node.alarms or ()):
+        return survey
+    hashes = take_hashes(survey, transport)
+    return survey if hashes is None else with_outliers(survey, hashes)
+
+
+# --- the pair ---
+
+
+def _paired(survey: Survey, node: NodeFacts, transport: Transport, wish: RecoverOptions) -> NodeFacts:
+    """Return a damaged member's facts. With a pair, its log and database are those of the pair."""
+    assert node.check is not None
+    reasons: dict[str, str] = {}
+
+    def rejected(base: Base, reason: str) -> None:
+        if base.kind in (BaseKind.MEMBER, BaseKind.SNAPSHOT):
+            reasons[base.label] = reason
+
+    with _files_of(node, transport) as files, closing(_bases(survey, node, transport, wish, rejected)) as others:
+        try:
+            found = best_pair(files.log_files, files.database(BaseKind.OWN), others, rejected)
+        except FormatError as error:
+            found, reasons["its WAL"] = None, error.reason
+    check = replace(node.check, rejected=tuple(f"{label}: {reason}" for label, reason in reasons.items()))
+    if found is None:
+        return replace(node, check=check)
+    if found.pair.lossy and not wish.accept_damage:
+        return replace(node, check=replace(check, last_resort="; ".join(found.pair.doubts)))
+    return replace(
+        node, check=check, pair=found.pair, log=found.log, log_problem=None, db=found.db, db_problem=None, received=()
+    )
+
+
+def _bases(
+    survey: Survey, node: NodeFacts, transport: Transport, wish: RecoverOptions, rejected: Callable[[Base, str], None]
+) -> Generator[Database, None, None]:
+    """Yield the databases from elsewhere, one at a time: the file of `--base`, other members', then the hosts' snapshots."""
+    members = [each for each in survey.nodes if each is not node and each.accessible and each.db and not each.pair]
+    members.sort(key=lambda each: each.db.consistent_index if each.db else 0, reverse=True)
+    named = [Base(BaseKind.SNAPSHOT, path=wish.base)] if wish.base is not None else []
+    for base in chain(named, (Base(BaseKind.MEMBER, each.name) for each in members), _snapshots(survey, transport)):
+        try:
+            with _opened(survey, transport, base) as database:
+                yield from [database] if database is not None else []
+        except FleetRecoverError as error:
+            rejected(base, error.message)
+
+
+def _snapshots(survey: Survey, transport: Transport) -> Iterator[Base]:
+    found: dict[tuple[str, int], tuple[float, Base]] = {}
+    for node in (each for each in survey.nodes if each.accessible):
+        reader, probe = NodeReader(node.host, transport), snapshots.listing(survey.fleet.etcd.snapshots)
+        directory, _ = reader.attempt(probe, reader.batch([probe])[0])
+        for file in directory.files if directory is not None else ():
+            if file.readable and file.name not in NOT_SNAPSHOTS:
+                found.setdefault((file.name, file.size), (file.mtime, Base(BaseKind.SNAPSHOT, node.name, file.path)))
+    yield from (base for _, base in sorted(found.values(), key=lambda each: each[0], reverse=True)[:SNAPSHOTS])
+
+
+@contextmanager
+def _opened(survey: Survey, transport: Transport, base: Base) -> Iterator[Database | None]:
+    if base.kind is BaseKind.MEMBER:
+        with _files_of(survey.node(base.host), transport) as files:
+            yield files.database(BaseKind.MEMBER)
+    else:
+        with _unpacked(survey, transport, base) as (measured, path), path.open("rb") as file:
+            yield Database(measured, snapshot.reader(file))
+
+
+@contextmanager
+def _unpacked(survey: Survey, transport: Transport, base: Base) -> Iterator[tuple[Base, Path]]:
+    """Fetch and unpack a snapshot. Yields the base with the size and hash of its database, and the unpacked file."""
+    with scratch() as directory:
+        packed, plain = Path(base.path), directory / "db"
+        if base.host:
+            host, packed = survey.node(base.host).host, directory / "packed"
+            fetch(
+                host, transport, base.path, NodeReader(host, transport).read(snapshots.file_size(base.path)), "", packed
+            )
+        content = look_inside(packed, posixpath.basename(base.path), plain, count_keys=False)
+        if content.state is SnapshotState.DAMAGED:
+            raise FormatError(content.reason)
+        size = content.size - (snapshot.TRAILER if snapshot.has_trailer(content.size) else 0)
+        yield replace(base, size=size, sha256=content.identity), plain
+
+
+def assemble(driver: Driver, step: AssemblePair) -> str:
+    """Run `AssemblePair`. It is handled here because a snapshot is unpacked on the bastion, above the layer of `apply`."""
+    base = step.pair.base
+    receive = commands.receive_base(step.paths, base.size)
+    driver.act(step, commands.begin(step.paths, step.need))
+    if base.kind is BaseKind.SNAPSHOT:
+        try:
+            with _unpacked(driver.survey, driver.transport, base) as (_, path):
+                driver.push(step, receive, lambda: path.open("rb"))
+        except (FormatError, OSError) as error:
+            raise CommandFailed(step.node, f"cannot read {base.label}: {error}", exit_code=0) from error
+    elif base.host == step.node:
+        driver.act(step, commands.copy_base(step.paths, posixpath.join(step.source, seed.DATABASE), base.size))
+    elif base.host:
+        read = seed.send(step.source, [(seed.DATABASE, 0, base.size)])
+        driver.relay(step, base.host, read, receive, f"database from {base.host} to {step.node}", again=True)
+    driver.act(step, commands.assemble(step.paths, step.pair, step.need))
+    return base.label

@@ -1,0 +1,50 @@
+"""Plan a recovery from a damaged survivor: its pair is assembled on its host, and the reseed reads that copy."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from fleetrecover.cluster.options import AUTO
+from fleetrecover.errors import Refused
+from fleetrecover.etcd.pair import BaseKind
+from fleetrecover.facts import RESEED
+from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.methods.reseed_preflight import Refusal, ReseedSpec, join_reasons, seed_size
+from fleetrecover.planning.plan import Method
+from fleetrecover.steps import AssemblePair, Stage, stage
+
+
+def salvage_method(ctx: PlanContext, reseed: ReseedSpec | Sequence[Refusal]) -> Method:
+    """Return the method for a damaged survivor. Raises Refused unless its pair can be reseeded: a reset copies the damage."""
+    survivor, run = ctx.survivor_node, ctx.open_run
+    damaged, pinned = f"{survivor.name}'s {survivor.damage}", run is not None and run.pinned
+    undo = "`fleetrecover undo`, then `fleetrecover recover`"
+    if survivor.pair is None:
+        raise Refused(
+            f"{damaged}; nothing was changed", hint=f"repeat the run's --base or --accept-damage; otherwise {undo}"
+        )
+    if run is not None and pinned and run.method != RESEED:
+        raise Refused(f"{damaged}, and run {run.run} would reset it as it is; nothing was changed", hint=undo)
+    if ctx.options.method not in (AUTO, RESEED) or ctx.options.work_dir is not None:
+        raise Refused(
+            f"{damaged}, and only a reseed can rebuild it; nothing was changed",
+            hint="run `fleetrecover recover` without --method and --work-dir",
+        )
+    if not isinstance(reseed, ReseedSpec):
+        raise Refused(
+            f"{damaged}, and the reseed that would rebuild it is not possible: {join_reasons(reseed)}; nothing was changed",
+            hint="fix that and run the same command again, or see `fleetrecover snapshot list`",
+        )
+    return Method(RESEED, f"{survivor.name}'s data is rebuilt from {survivor.pair.base.label} and its WAL")
+
+
+def assemble_stage(ctx: PlanContext) -> Stage | None:
+    """Return the stage that assembles the survivor's pair, after every member's data is backed up; None without a pair."""
+    survivor = ctx.survivor_node
+    if survivor.pair is None:
+        return None
+    base = survivor.pair.base
+    holder = ctx.survey.node(base.host) if base.kind is BaseKind.MEMBER else survivor
+    step = AssemblePair(*ctx.where(survivor), survivor.pair, ctx.paths(holder).at("original"), seed_size(survivor))
+    title = f"Rebuild {survivor.name}'s data from {base.label} and its WAL"
+    return stage("salvage", title, [[step]], [survivor.name])

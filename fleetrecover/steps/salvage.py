@@ -1,0 +1,42 @@
+"""The step that assembles a damaged survivor's data from a pair, as the source of a reseed."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import ClassVar
+
+from fleetrecover.commands import salvage
+from fleetrecover.commands.shell import quote
+from fleetrecover.etcd.pair import DataPair
+from fleetrecover.runtime import Runtime
+from fleetrecover.steps.base import Explained, Step
+
+
+@dataclass(frozen=True)
+class AssemblePair(Step):
+    """Assemble `salvaged/` from the pair's base and the WAL in `original/`.
+
+    `source` is the run's `original/` on the host of the base, where that is a member's database. `need` is in bytes.
+    """
+
+    words: ClassVar[str] = "assemble a database and the WAL"
+    moves: ClassVar[bool] = True
+
+    pair: DataPair
+    source: str
+    need: int
+
+    def explain(self, rt: Runtime) -> Explained:
+        base = self.pair.base
+        commands = (
+            salvage.begin(self.paths, self.need).command.display,
+            f"copy {base.label} to {self.paths.at(salvage.SCRATCH)}/member/snap/db",
+            salvage.assemble(self.paths, self.pair, self.need).command.display,
+        )
+        return Explained(
+            f"assemble a copy from {base.label} and its WAL",
+            commands,
+            f"{self.need / 1e6:,.0f} MB and a margin are free",
+            "the database has the SHA-256 of the file that was checked",
+            f"rm -rf {quote(self.paths.at(salvage.PART))} (only a copy)",
+        )

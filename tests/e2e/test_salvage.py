@@ -1,0 +1,108 @@
+"""Damaged files on real hosts: named, salvaged on copies, resumed after a kill, and undone."""
+
+import pytest
+
+from benchmarks.faulty import Point
+from fleetrecover.lab.breaks import BREAKAGES
+from fleetrecover.lab.damage import tear_database, tear_wal
+from tests.e2e.faults import killed
+from tests.e2e.outages import assert_whole
+from tests.e2e.tool import tree_hash
+
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
+
+MEMBER = "/var/lib/etcd/member"
+
+
+def damage_of(tool):
+    return {
+        each["node"] for each in tool.run("diagnose", "--json").document["findings"] if each["code"] == "data-damaged"
+    }
+
+
+def assembled(report):
+    return [step["detail"] for step in report["steps"] if step["step"] == "AssemblePair"]
+
+
+@pytest.mark.parametrize(
+    "runtime", ["docker", *(pytest.param(each, marks=pytest.mark.slow) for each in ("systemd", "static-pod"))]
+)
+def test_the_only_member_has_a_torn_database(fleet, runtime):
+    lab, tool = fleet(1, "3.5.16", runtime=runtime)
+    acknowledged = lab.client().fill("/torn/", 300)
+    BREAKAGES["tear-db"](lab, "etcd1")
+    assert damage_of(tool) == {"etcd1"}
+    database = lab.host("etcd1").path(f"{MEMBER}/snap/db").read_bytes()
+    killed(lab, Point("AssemblePair", "etcd1", "salvage-assemble"), "recover")
+    done = tool.recover(lab.name).document
+    assert (done["outcome"], assembled(done)) == ("recovered", ["an empty database"])
+    assert_whole(lab, tool, acknowledged)
+    original = f"/var/lib/etcd.fleetrecover/{done['run']}/original/member"
+    assert lab.host("etcd1").path(f"{original}/snap/db").read_bytes() == database
+    kept = tree_hash(lab, "etcd1", original)
+    undone = tool.run("undo", done["run"], "--yes", lab.name, "--accept-loss", "unknown")
+    assert tree_hash(lab, "etcd1", MEMBER) == kept, undone.err
+
+
+@pytest.mark.slow
+def test_one_member_has_the_wal_and_another_the_database(fleet):
+    lab, tool = fleet(3, "3.4.23")
+    acknowledged = lab.client().fill("/early/", 300)
+    lab.power_off("etcd2")
+    lab.wait_healthy(["etcd1", "etcd3"])
+    acknowledged |= lab.client().fill("/late/", 300, host="etcd1")
+    lab.power_off("etcd1", "etcd3")
+    tear_database(lab.host("etcd1").path(MEMBER))
+    lab.wipe("etcd3")
+    tear_wal(lab.host("etcd2").path(MEMBER))
+    lab.power_on("etcd1", "etcd2", "etcd3")
+    assert damage_of(tool) == {"etcd1", "etcd2"}
+    done = tool.recover(lab.name).document
+    assert (done["survivor"]["name"], assembled(done)) == ("etcd1", ["the database of etcd2"])
+    assert_whole(lab, tool, acknowledged)
+    assert tool.run("clean", done["run"], "--yes", lab.name).code == 0
+
+
+@pytest.mark.slow
+def test_a_damaged_member_beside_a_quorum_is_replaced_by_the_first_run(fleet):
+    lab, tool = fleet(3, "3.4.23")
+    acknowledged = lab.client().fill("/torn/", 300)
+    BREAKAGES["tear-wal"](lab, "etcd3")
+    lab.wait_healthy(["etcd1", "etcd2"])
+    assert damage_of(tool) == {"etcd3"}
+    done = tool.run("recover", "--json", "--yes", lab.name)
+    assert (done.code, done.document["remedy"]) == (0, "repair"), done.err
+    assert_whole(lab, tool, acknowledged)
+
+
+@pytest.mark.slow
+def test_a_restore_says_when_recover_keeps_more(fleet):
+    lab, tool = fleet(1, "3.5.16")
+    acknowledged = lab.client().fill("/early/", 100)
+    assert tool.run("snapshot", "save", "nightly").code == 0
+    acknowledged |= lab.client().fill("/late/", 100)
+    BREAKAGES["tear-db"](lab, "etcd1")
+    unconfirmed = tool.run("snapshot", "restore", "nightly")
+    assert "etcd1's WAL has later writes" in " ".join((unconfirmed.out + unconfirmed.err).split())
+    [base] = assembled(tool.recover(lab.name).document)
+    assert base.startswith("the snapshot etcd1:")
+    assert_whole(lab, tool, acknowledged)
+
+
+@pytest.mark.slow
+def test_hosts_join_a_member_whose_peer_url_is_localhost(fleet):
+    """That is what `etcdctl snapshot restore` without flags leaves."""
+    lab, tool = fleet(3, "3.4.23")
+    acknowledged = lab.client().fill("/restored/", 100)
+    lab.shell("etcd1", "docker exec etcd etcdctl snapshot save /var/lib/rancher/etcd/saved.db")
+    lab.shell(
+        "etcd1",
+        "docker exec etcd etcdctl snapshot restore /var/lib/rancher/etcd/saved.db --data-dir=/var/lib/rancher/etcd/new",
+    )
+    for name in ("etcd2", "etcd3"):
+        lab.shell(name, "docker stop etcd && rm -rf /var/lib/etcd/member")
+    lab.shell("etcd1", "cd /var/lib/etcd && docker stop etcd && rm -r member && mv new/member . && docker start etcd")
+    lab.wait_healthy(["etcd1"])
+    assert "localhost" in lab.etcdctl("etcd1", "member", "list").stdout
+    assert tool.recover(lab.name).document["outcome"] == "recovered"
+    assert_whole(lab, tool, acknowledged)

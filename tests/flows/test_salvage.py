@@ -1,0 +1,392 @@
+"""Damaged data directories of real etcd: what the check finds, which pair is chosen, and what etcd serves from it.
+
+The product's own probes and scripts run in this machine's shell. etcd runs on loopback.
+"""
+
+import os
+import random
+import shutil
+import signal
+import tracemalloc
+from collections import Counter
+from dataclasses import dataclass, replace
+from functools import cache
+
+import pytest
+
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.commands import probes
+from fleetrecover.commands.paths import RunPaths
+from fleetrecover.errors import CommandFailed, InputError
+from fleetrecover.etcd import local, snapshot
+from fleetrecover.etcd.pair import BaseKind
+from fleetrecover.etcd.salvage import LogFiles, database_damage
+from fleetrecover.etcd.seed import MARGIN, Seed
+from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.flows.salvage import assemble, examined
+from fleetrecover.lab.damage import tear_database, tear_wal
+from fleetrecover.model import Fleet, Host
+from fleetrecover.steps import AssemblePair
+from fleetrecover.survey.collect import _read_evidence
+from fleetrecover.survey.reader import NodeReader, ReadCache
+from tests.etcd import binaries, damage
+from tests.etcd.cluster import Cluster
+from tests.etcd.reseeding import read, seed_from
+from tests.fakes.local import LocalTransport
+
+pytestmark = pytest.mark.long
+USUAL = "3.5.16"
+
+
+@pytest.fixture(scope="module")
+def pasts(tmp_path_factory):
+    @cache
+    def past_of(version=USUAL, aged=True, tag="a"):
+        return damage.live(version, tmp_path_factory.mktemp("past"), aged=aged, tag=tag)
+
+    return past_of
+
+
+@dataclass
+class Shell:
+    """Stands in for the driver: it runs each action here, without a lock on the host."""
+
+    survey: Survey
+    transport: LocalTransport
+
+    def act(self, step, action, sent=b""):
+        result = self.transport.run(self.survey.node(step.node).host, action.command, sent)
+        if not result.ok:
+            raise CommandFailed(step.node, result.error_text, exit_code=result.exit_code)
+
+    def push(self, step, action, open_it):
+        with open_it() as content:
+            self.act(step, action, content.read())
+
+    def relay(self, step, source, command, action, *_, **__):
+        self.act(step, action, self.transport.run(self.survey.node(source).host, command, b"").stdout)
+
+
+class Hosts:
+    """Stopped members whose data lies where a run has moved it, in DIRECTORY/HOST/run/original."""
+
+    def __init__(self, directory):
+        self.directory, self.members, self.transport = directory, {}, LocalTransport()
+        self.snapshots = directory / "snapshots"
+        self.snapshots.mkdir(parents=True)
+
+    def paths(self, name):
+        return RunPaths(str(self.directory / name), "run")
+
+    def add(self, past, *faults, name="n1"):
+        self.members[name] = damage.copy_of(past, self.directory / name / "run/original")
+        for fault in faults:
+            fault(self.members[name], past)
+        return self.members[name]
+
+    def examine(self, **options):
+        fleet = Fleet("test", tuple(Host(name, "127.0.0.1") for name in self.members))
+        fleet = replace(fleet, etcd=replace(fleet.etcd, snapshots=str(self.snapshots)))
+        nodes = []
+        for host in fleet.hosts:
+            reader, member = NodeReader(host, self.transport), str(self.members[host.name])
+            files = reader.read(probes.member_files(member))
+            nodes.append(_read_evidence(reader, NodeFacts(host, True, cli_version="1"), member, files, ReadCache()))
+        self.survey = examined(Survey(fleet, tuple(nodes), ""), self.transport, RecoverOptions(**options), ReadCache())
+        node = self.survey.node("n1")
+        assert node.check is None or not node.check.failure
+        return node
+
+    def source(self, node):
+        """Return the directory that a reseed would read."""
+        if node.pair is None:
+            return self.members["n1"].parent
+        origin = self.paths(node.pair.base.host or "n1").at("original")
+        assemble(Shell(self.survey, self.transport), AssemblePair("n1", self.paths("n1"), "", node.pair, origin, 0))
+        assert read(self.directory / "n1/run/salvaged") == node.log
+        return self.directory / "n1/run/salvaged"
+
+    def served(self, node, version):
+        """Return what etcd serves from the reseeded data, once it has also taken a write and a restart."""
+        with Cluster(version, self.directory / "booted", flags=damage.FLAGS) as cluster:
+            seed = Seed.of(node.log, node.log.node_id, node.log.hard_state.term + MARGIN)
+            seed_from(self.source(node), cluster.nodes[0].data, seed)
+            cluster.start_all()
+            client = damage.Client(cluster)
+            state = client.state()
+            client.write(0, 1, "after")
+            cluster.stop(cluster.nodes[0])
+        assert local.inspect(cluster.nodes[0].data).db.revision == state[0] + 1
+        return state
+
+
+@pytest.fixture
+def hosts(tmp_path):
+    yield Hosts(tmp_path / "hosts")
+    shutil.rmtree(tmp_path / "hosts")
+
+
+def torn_root(member, _past):
+    tear_database(member)
+
+
+def torn_record(member, _past):
+    tear_wal(member)
+
+
+def ends_inside_a_record(member, _past):
+    end = read(member).tail.offset
+    tear_wal(member)
+    os.truncate(damage.last_segment(member), end + 300)
+
+
+@dataclass(frozen=True)
+class Row:
+    """A kind of damage whose every write can be saved. `base` is None where etcd repairs it by itself."""
+
+    faults: tuple
+    says: str
+    base: BaseKind | None
+    certain: bool = True
+    aged: bool = True
+    backup: bool = False
+
+
+ROWS = {
+    "last commit torn": Row((damage.last_commit_torn,), "database is damaged", BaseKind.PREVIOUS, certain=False),
+    "behind the snap": Row((damage.behind_snap,), "behind its .snap", BaseKind.OWN),
+    "database deleted": Row((damage.database_deleted,), "database is missing", BaseKind.EMPTY, aged=False),
+    "metas zeroed, a backup": Row((damage.metas_zeroed,), "not a meta page", BaseKind.SNAPSHOT, backup=True),
+    "metas zeroed": Row((damage.metas_zeroed,), "not a meta page", BaseKind.SCANNED, certain=False),
+    "database emptied": Row((damage.database_emptied,), "too short", BaseKind.EMPTY, aged=False),
+    "root page torn": Row((torn_root,), "database is damaged", BaseKind.PREVIOUS, certain=False),
+    "old leaf zeroed, a backup": Row((damage.old_leaf_zeroed,), "as page 0", BaseKind.SNAPSHOT, backup=True),
+    "valid tree with a gap": Row((damage.middle_leaf_short,), "above the compaction", BaseKind.SNAPSHOT, backup=True),
+    "valid tree, last write lost": Row((damage.last_leaf_short,), "lacks the write", BaseKind.SNAPSHOT, backup=True),
+    "last record torn": Row((damage.slightly_behind, torn_record), "WAL is damaged", BaseKind.OWN, certain=False),
+    "every snap empty": Row((damage.slightly_behind, damage.snaps_emptied), "WAL is damaged", BaseKind.OWN),
+    "no snap, a backup": Row((damage.snaps_emptied, damage.database_deleted), "WAL", BaseKind.SNAPSHOT, backup=True),
+    "ends inside a record": Row((ends_inside_a_record,), "", None),
+    "newest snap empty": Row((damage.newest_snap_emptied,), "", None),
+    "undamaged": Row((), "", None),
+}
+CASES = [
+    *(pytest.param(USUAL, name) for name in ROWS),
+    *(pytest.param("3.4.23", name, marks=pytest.mark.slow) for name in ROWS),
+    *(
+        pytest.param(version, name, marks=pytest.mark.slow)
+        for version in ("3.2.21", "3.6.14")
+        for name in (*list(ROWS)[:5], "no snap, a backup")
+    ),
+]
+
+
+@pytest.mark.parametrize(("version", "name"), CASES)
+def test_every_write_is_saved(pasts, hosts, version, name):
+    row = ROWS[name]
+    past = pasts(version, row.aged)
+    hosts.add(past, *row.faults)
+    if row.backup:
+        shutil.copy(past.backup, hosts.snapshots)
+    node = hosts.examine()
+    assert row.says in node.damage and bool(row.says) == bool(node.damage)
+    assert (node.pair and node.pair.base.kind) == row.base
+    assert (node.pair is None or not node.pair.doubts) is row.certain
+    assert hosts.served(node, version) == past.state
+
+
+BOTH = [USUAL, pytest.param("3.4.23", marks=pytest.mark.slow)]
+
+
+@pytest.mark.parametrize("version", BOTH)
+def test_a_destroyed_leaf_is_cut_out_only_on_request(pasts, hosts, version):
+    past = pasts(version)
+    hosts.add(past, damage.old_leaf_zeroed)
+    refused = hosts.examine()
+    assert (refused.pair, refused.db) == (None, None)
+    assert "1 destroyed page" in refused.check.last_resort
+    node = hosts.examine(accept_damage=True)
+    assert node.pair.doubts == (refused.check.last_resort,)
+    revision, keys = hosts.served(node, version)
+    assert revision == past.state[0]
+    assert keys.items() <= past.state[1].items()
+    assert 0 < len(past.state[1]) - len(keys) <= 6
+
+
+@pytest.mark.parametrize("version", BOTH)
+@pytest.mark.parametrize(
+    ("fault", "says"), [(damage.wrong_bytes_in_wal, "WAL is damaged"), (damage.wal_deleted, "wal/ is deleted")]
+)
+def test_a_database_beyond_its_wal_is_left_to_be_restored(pasts, hosts, version, fault, says):
+    """A backup would fit the WAL up to the damage, and lose what the database has beyond it."""
+    past = pasts(version)
+    hosts.add(past, fault)
+    shutil.copy(past.backup, hosts.snapshots)
+    node = hosts.examine(accept_damage=True)
+    assert says in node.damage
+    assert (node.pair, node.db.revision) == (None, past.state[0])
+
+
+def test_a_wal_is_cut_before_later_entries_only_on_request(pasts, hosts):
+    hosts.add(pasts(), damage.slightly_behind, damage.wrong_bytes_in_wal)
+    refused = hosts.examine()
+    assert refused.pair is None and "later entries are lost" in refused.check.last_resort
+    assert hosts.served(hosts.examine(accept_damage=True), USUAL)[0] == pasts().state[0] - 10
+
+
+def test_nothing_is_made_of_a_purged_wal_alone(pasts, hosts):
+    hosts.add(pasts(), damage.database_deleted)
+    node = hosts.examine(accept_damage=True)
+    assert (node.damage, node.pair, node.check.last_resort) == ("database is missing", None, "")
+
+
+def test_the_database_of_another_member_is_replayed_with_the_longer_wal(pasts, hosts):
+    hosts.add(pasts(), damage.old_leaf_zeroed)
+    hosts.add(pasts(), damage.behind_snap, damage.wal_deleted, name="n2")
+    node = hosts.examine()
+    assert (node.pair.base.label, node.pair.doubts) == ("the database of n2", ())
+    assert hosts.served(node, USUAL) == pasts().state
+
+
+def test_a_packed_file_on_the_bastion_can_be_the_base(pasts, hosts):
+    hosts.add(pasts(), damage.database_deleted)
+    packed = shutil.make_archive(hosts.directory / "nightly", "zip", pasts().backup.parent, "backup.db")
+    assert hosts.served(hosts.examine(base=packed), USUAL) == pasts().state
+    with pytest.raises(InputError, match="no such file"):
+        hosts.examine(base=f"{packed}.gone")
+
+
+def test_a_snapshot_of_another_history_is_never_paired(pasts, hosts):
+    """It is at an index and a term that the WAL has."""
+    hosts.add(pasts(), damage.database_deleted)
+    node = hosts.examine(base=str(pasts(tag="b").backup), accept_damage=True)
+    assert node.pair is None
+    assert [reason.rpartition(": ")[2].split(" of ")[0] for reason in node.check.rejected] == ["it lacks the write"]
+
+
+def test_a_snapshot_from_before_a_recovery_is_not_replayed_across_it(pasts, hosts):
+    """The recovery may have raised the revision in the database, which the WAL does not show."""
+    member, log = hosts.add(pasts()), read(pasts().data)
+    whole = replace(log, segments=(log.tail.segment,))
+    seed_from(pasts().data, member.parent, Seed.of(log, log.node_id, log.hard_state.term + MARGIN), whole)
+    damage.database_deleted(member, None)
+    node = hosts.examine(base=str(pasts().backup))
+    assert node.pair is None and "older than an earlier recovery" in node.check.rejected[0]
+
+
+def test_a_base_that_changed_since_its_check_is_not_assembled(pasts, hosts):
+    member = hosts.add(pasts(), damage.behind_snap)
+    node = hosts.examine()
+    damage.old_leaf_zeroed(member, None)
+    with pytest.raises(CommandFailed, match="not the one that was checked"):
+        hosts.source(node)
+    assert not (hosts.directory / "n1/run/salvaged").exists()
+
+
+def test_the_check_holds_far_less_than_the_database(pasts):
+    path = pasts().commits[-1]
+    with path.open("rb") as file:
+        tracemalloc.start()
+        found = database_damage(snapshot.reader(file), path.stat().st_size, None, LogFiles({}, {}, bytes))
+        _, peak = tracemalloc.get_traced_memory()
+        tracemalloc.stop()
+    assert found == "" and peak < path.stat().st_size / 10
+
+
+def busy_client(client, rng):
+    """Send one request of any kind. Some are rejected, and some transactions take their failure branch."""
+    key, value = damage.b64(f"/k/{rng.randrange(40):05}"), damage.b64("v" * rng.choice((0, 30, 900, 9000)))
+    put, delete = {"request_put": {"key": key, "value": value}}, {"request_delete_range": {"key": key}}
+    absent = {"key": key, "target": rng.choice(("MOD", "CREATE", "VERSION"))}
+    revision = client.state()[0]
+    path, body = rng.choice(
+        [
+            ("kv/put", put["request_put"]),
+            ("kv/put", {**put["request_put"], "lease": rng.randint(1, 3)}),
+            ("kv/txn", {"compare": [absent], "success": [put]}),
+            ("kv/txn", {"compare": [absent], "failure": [delete]}),
+            ("kv/txn", {"success": [put, {"request_range": {"key": key, "revision": 2}}]}),
+            ("kv/deleterange", {"key": key, "range_end": damage.b64(rng.choice(("", "/k/00010")))}),
+            ("lease/grant", {"ID": rng.randint(1, 3), "TTL": 600}),
+            ("kv/lease/revoke", {"ID": rng.randint(1, 3)}),
+            ("kv/compaction", {"revision": max(1, revision - rng.choice((0, 5, 50)))}),
+            ("maintenance/defragment", {}),
+        ][: 10 if rng.random() < 0.2 else 8]
+    )
+    client.ask(path, body, check=False)
+
+
+@pytest.mark.parametrize("version", binaries.ALL)
+def test_an_undamaged_member_is_never_called_damaged(version, tmp_path):
+    rng = random.Random(version)
+    with Cluster(version, tmp_path, flags=damage.FLAGS) as cluster:
+        for _ in range(12):
+            cluster.start_all()
+            for _ in range(rng.randint(1, 120)):
+                busy_client(damage.Client(cluster), rng)
+            cluster.stop(cluster.nodes[0], rng.choice((signal.SIGKILL, signal.SIGTERM)))
+            assert local.inspect(cluster.nodes[0].data).damage == ""
+        assert local.inspect(cluster.nodes[0].data).db.revision > 100
+
+
+@pytest.mark.parametrize("name", ROWS)
+def test_inspect_finds_the_same_damage(pasts, hosts, name):
+    row = ROWS[name]
+    found = local.inspect(hosts.add(pasts(USUAL, row.aged), *row.faults))
+    assert row.says in found.damage and found.sound is (not row.says)
+
+
+# --- random damage ---
+
+
+def damage_at_random(member, past, rng):
+    """Damage the database's pages or one file, and sometimes a .snap file as well. Returns whether the WAL is intact."""
+    database = member / "snap/db"
+    kind = rng.choice(("zeroed", "stale", "stale", "file", "file"))
+    if kind == "zeroed":
+        for page in rng.sample(range(damage.facts_of(database).size // damage.PAGE), rng.randint(1, 3)):
+            damage.overwrite(database, page * damage.PAGE, bytes(damage.PAGE))
+    elif kind == "stale":
+        back, share, now = rng.randint(1, 20), rng.choice((0.2, 0.5, 0.9)), database.read_bytes()
+        states = [path.read_bytes() for path in past.commits[-1 - back : -1]]
+        for at in range(2 * damage.PAGE, len(states[-1]), damage.PAGE):
+            old = rng.choice(states)[at : at + damage.PAGE].ljust(damage.PAGE, b"\0")
+            if old != now[at : at + damage.PAGE] and rng.random() < share:
+                damage.overwrite(database, at, old)
+    victims = [rng.choice((database, damage.last_segment(member)))] if kind == "file" else []
+    victims += [each for each in sorted((member / "snap").glob("*.snap")) if rng.random() < 0.25]
+    for path in victims:
+        used, how = len(path.read_bytes().rstrip(b"\0")), rng.choice(("cut", "cut", "emptied", "deleted"))
+        path.unlink() if how == "deleted" else os.truncate(path, rng.randrange(used) if how == "cut" else 0)
+    return not any(path.suffix == ".wal" for path in victims)
+
+
+def outcome_of(pasts, directory, seed):
+    rng = random.Random(seed)
+    aged = rng.random() < 0.75
+    past, hosts = pasts(USUAL, aged), Hosts(directory)
+    intact_wal, backup = damage_at_random(hosts.add(past), past, rng), rng.random() < 0.4
+    if backup:
+        shutil.copy(past.backup, hosts.snapshots)
+    all_there = intact_wal and (backup or not aged)
+    node = hosts.examine(accept_damage=rng.random() < 0.5)
+    ahead = node.log is not None and node.db is not None and node.db.consistent_index > node.log.last.index
+    if (node.damage and node.pair is None) or node.log is None or ahead:
+        assert not all_there, f"seed {seed} is refused, though a base and the WAL hold every write"
+        return "refused"
+    if node.pair is None and node.db is None:  # etcd rebuilds it from entry 1, as after a plain start
+        (hosts.members["n1"] / "snap/db").touch()
+    if hosts.served(node, USUAL) == past.state:
+        return "complete"
+    assert not all_there and node.pair is not None and node.pair.doubts, f"seed {seed} is silently short"
+    return "declared incomplete"
+
+
+@pytest.mark.parametrize("seeds", [range(20), pytest.param(range(20, 320), marks=pytest.mark.slow)], ids=["20", "300"])
+def test_random_damage_is_never_silently_short(pasts, tmp_path, seeds, record_property):
+    outcomes = Counter()
+    for seed in seeds:
+        outcomes[outcome_of(pasts, tmp_path / "case", seed)] += 1
+        shutil.rmtree(tmp_path / "case")
+    record_property("outcomes", dict(outcomes))
+    assert outcomes["complete"] and outcomes["refused"]
