@@ -164,8 +164,8 @@ def differences(before: Basis, after: Basis) -> tuple[str, ...]:
     steps = [[value for (_, what), value in side.items() if what.startswith("step ")] for side in (before, after)]
     gone = [str(step) for step in steps[0] if step not in steps[1]]
     come = [str(step) for step in steps[1] if step not in steps[0]]
-    found += [f"no more to be done: {', '.join(gone)}"] if gone else []
-    found += [f"to be done besides: {', '.join(come)}"] if come else []
+    found += [f"steps no longer needed: {', '.join(gone)}"] if gone else []
+    found += [f"additional steps: {', '.join(come)}"] if come else []
     if not found and steps[0] != steps[1]:
         found.append("the steps are in another order")
     return tuple(found)

@@ -145,7 +145,7 @@ def test_learner_or_voter_and_the_work_directory_are_in_it() -> None:
     seen, plan = reset()
     add = next(step for step in plan.steps if isinstance(step, AddMember))
     other = altered(plan, add, replace(add, learner=False))
-    assert "to be done besides: AddMember of n2 as a voter" in differences(basis(seen, plan), basis(seen, other))[-1]
+    assert "additional steps: AddMember of n2 as a voter" in differences(basis(seen, plan), basis(seen, other))[-1]
     keep = next(step for step in plan.steps if isinstance(step, KeepData))
     places = [
         fingerprint(seen, altered(plan, keep, KeepElsewhere(keep.node, keep.paths, keep.data, work, 1)))
@@ -199,7 +199,7 @@ def test_nothing_is_told_but_what_differs() -> None:
 
 def test_steps_that_have_gone_and_steps_that_have_come() -> None:
     before, after = ({("", "step   1"): "Fence on n1", ("", "step   2"): f"Join on {name}"} for name in ("n2", "n3"))
-    assert differences(before, after) == ("no more to be done: Join on n2", "to be done besides: Join on n3")
+    assert differences(before, after) == ("steps no longer needed: Join on n2", "additional steps: Join on n3")
 
 
 @pytest.mark.parametrize(

@@ -118,7 +118,7 @@ def test_a_node_that_takes_its_time_is_named_with_the_limits() -> None:
     ]
     told.lines.clear()
     patient.upload(HOST, Command("load", "", timeout=60), io.BytesIO(b"x"))
-    assert "what is sent there (load), at most 60 s" in told.lines[0]
+    assert "the upload (load), at most 60 s" in told.lines[0]
 
 
 def test_one_that_never_answers_has_its_end_told_too() -> None:
