@@ -33,7 +33,7 @@ SAME = Hashes(30, {"n1": (7, 0), "n2": (7, 0), "n3": (7, 0)})
 
 def whole() -> Survey:
     fleet = FakeFleet.broken(3)
-    finish(fleet, RecoverOptions())
+    finish(fleet, RecoverOptions(keep_revision=True))
     return fleet.survey()
 
 

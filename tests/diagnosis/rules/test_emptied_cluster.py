@@ -28,7 +28,7 @@ def at(survey: Survey, revision: int, writes: int | None = None) -> Survey:
 
 def proven(survey: Survey) -> int:
     """The revision with which the last run ended."""
-    return next(keep.proof.revision for node in survey.nodes for keep in node.keeps if keep.proof is not None)
+    return next(keep.proof.served for node in survey.nodes for keep in node.keeps if keep.proof is not None)
 
 
 def test_less_than_the_last_run_has_left() -> None:
