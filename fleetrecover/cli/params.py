@@ -73,8 +73,10 @@ KeepRevision = Annotated[
     ),
 ]
 BaseFile = Annotated[
-    Path | None,
-    typer.Option("--base", metavar="FILE", help="A snapshot on this machine, to replay a damaged member's WAL on."),
+    str | None,
+    typer.Option(
+        "--base", metavar="FILE", help="A local snapshot or s3://BUCKET/KEY, to replay a damaged member's WAL on."
+    ),
 ]
 AcceptDamage = Annotated[
     bool,
@@ -95,7 +97,7 @@ def recover_options(
     *,
     writable_first: bool = False,
     keep_revision: bool = False,
-    base: Path | None = None,
+    base: str | None = None,
     accept_damage: bool = False,
 ) -> RecoverOptions:
     """Validate the options and return them as RecoverOptions. Raises UsageError."""
@@ -118,6 +120,6 @@ def recover_options(
         method=method,
         writable_first=writable_first,
         keep_revision=keep_revision,
-        base=None if base is None else str(base),
+        base=base,
         accept_damage=accept_damage,
     )

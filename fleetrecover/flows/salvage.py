@@ -33,7 +33,8 @@ from fleetrecover.facts import DataCheck, NodeFacts, Problem, Survey
 from fleetrecover.model import Host, Transport
 from fleetrecover.remote import look_at
 from fleetrecover.runtime import runtime_of
-from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, SnapshotState
+from fleetrecover.snapshots.bucket import object_at
+from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, S3, SnapshotState
 from fleetrecover.snapshots.transfer import fetch, look_inside, sha256_of
 from fleetrecover.steps import AssemblePair
 from fleetrecover.survey.reader import METAS, NodeReader, ReadCache
@@ -50,7 +51,7 @@ def examined(survey: Survey, transport: Transport, wish: RecoverOptions, memory:
 
     A member that responded earlier in this process was stopped by the fence. It is checked only if it would be the survivor.
     """
-    if wish.base is not None and not Path(wish.base).is_file():
+    if wish.base is not None and not wish.base.startswith(S3) and not Path(wish.base).is_file():
         raise InputError(f"--base {wish.base}: there is no such file on this machine", hint="name a snapshot file")
     memory.responded.update(node.name for node in survey.nodes if node.status is not None)
     run = find_open_run(survey)
@@ -317,6 +318,9 @@ def _unpacked(survey: Survey, transport: Transport, base: Base) -> Iterator[tupl
             fetch(
                 host, transport, base.path, NodeReader(host, transport).read(snapshots.file_size(base.path)), "", packed
             )
+        elif base.path.startswith(S3):
+            store, file = object_at(survey.fleet, transport, base.path)
+            packed = store.fetch(file, directory / "packed")
         content = look_inside(packed, posixpath.basename(base.path), plain, count_keys=False)
         if content.state is SnapshotState.DAMAGED:
             raise FormatError(content.reason)
@@ -333,7 +337,7 @@ def assemble(driver: Driver, step: AssemblePair) -> str:
         try:
             with _unpacked(driver.survey, driver.transport, base) as (_, path):
                 driver.push(step, receive, lambda: path.open("rb"))
-        except (FormatError, OSError) as error:
+        except (InputError, OSError) as error:
             raise CommandFailed(step.node, f"cannot read {base.label}: {error}", exit_code=0) from error
     elif base.host == step.node:
         driver.act(step, commands.copy_base(step.paths, posixpath.join(step.source, seed.DATABASE), base.size))

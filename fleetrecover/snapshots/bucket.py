@@ -267,10 +267,17 @@ def upload_metadata(cluster: str, content: Content) -> dict[str, str]:
     }
 
 
-def obtain_url(fleet: Fleet, transport: Transport, url: str, directory: Path, progress: Progress = silent) -> Obtained:
-    """Prepare `s3://BUCKET/KEY` for a restore, through the inventory's endpoint if it has one. Raises InputError, Refused."""
+def object_at(
+    fleet: Fleet, transport: Transport, url: str, progress: Progress = silent
+) -> tuple[BucketStore, SnapshotCopy]:
+    """Return the store and the file for `s3://BUCKET/KEY`, with the inventory's endpoint if it has one. Raises InputError."""
     bucket, _, key = url.removeprefix(S3).partition("/")
     if not bucket or not posixpath.basename(key):
         raise InputError(f"{url} does not name an object", hint="write it as s3://BUCKET/KEY")
     store = BucketStore(replace(fleet.s3 or S3Settings(bucket), bucket=bucket), progress, transport)
-    return obtain_copy(store, SnapshotCopy(None, url, posixpath.basename(key), 0, 0, SnapshotState.NOT_READ), directory)
+    return store, SnapshotCopy(None, url, posixpath.basename(key), 0, 0, SnapshotState.NOT_READ)
+
+
+def obtain_url(fleet: Fleet, transport: Transport, url: str, directory: Path, progress: Progress = silent) -> Obtained:
+    """Prepare `s3://BUCKET/KEY` for a restore. Raises InputError, Refused."""
+    return obtain_copy(*object_at(fleet, transport, url, progress), directory)

@@ -33,6 +33,7 @@ from tests.etcd import binaries, damage
 from tests.etcd.cluster import Cluster
 from tests.etcd.reseeding import read, seed_from
 from tests.fakes.local import LocalTransport
+from tests.snapshots.s3 import serving
 
 pytestmark = pytest.mark.long
 USUAL = "3.5.16"
@@ -254,6 +255,14 @@ def test_a_packed_file_on_the_bastion_can_be_the_base(pasts, hosts):
     assert hosts.served(hosts.examine(base=packed), USUAL) == pasts().state
     with pytest.raises(InputError, match="no such file"):
         hosts.examine(base=f"{packed}.gone")
+
+
+def test_the_base_can_be_an_object_in_a_bucket(pasts, hosts, tmp_path, monkeypatch):
+    hosts.add(pasts(), damage.database_deleted)
+    with serving(tmp_path, monkeypatch) as server:
+        shutil.copy(pasts().backup, server.folder / "nightly")
+        assert hosts.served(hosts.examine(base="s3://backups/prod/nightly"), USUAL) == pasts().state
+        assert "no such object" in hosts.examine(base="s3://backups/prod/gone").check.rejected[0]
 
 
 def test_a_snapshot_of_another_history_is_never_paired(pasts, hosts):
