@@ -52,7 +52,7 @@ SHADOWED = "shadowed by corresponding command-line flag"
 LOGIN = "_etcd_login"
 """The shell variable that holds `USER:PASSWORD`. The transport defines it (remote/etcd_login.py), and it is not exported."""
 
-DENIED = ("permission denied", "user name is empty", "user not found")
+DENIED = ("permission denied", "user name is empty", "user not found", "user name not found")
 """etcd's errors for a client without the required role, without any identity, or with an unknown CN."""
 
 WRONG_PASSWORD = "authentication failed, invalid user ID or password"
@@ -253,7 +253,7 @@ class Etcdctl:
         return Probe(insisting(command) if insist else command, lambda r: answers.parse_endpoint_status(r.text)[0])
 
     def _status_question(self, timeout: float) -> Command:
-        """Ask without logging in, which would need quorum. Log in only if etcd demands it, as it does from 3.6."""
+        """Ask without logging in, which would need quorum. Log in only if etcd demands it, as recent versions do."""
         plain, as_user = (
             ctl.question("endpoint-status", ["endpoint", "status"], timeout=timeout)
             for ctl in (replace(self, anonymous=True), self)
@@ -261,7 +261,8 @@ class Etcdctl:
         if not self.logs_in:
             return plain
         script = (
-            f"{{ denied=$({{ {plain.script}}} 2>&1 >&7); }} 7>&1 && exit 0\n"
+            # A denied etcdctl still prints an empty list, which must not precede the real answer.
+            f"""{{ denied=$({{ out=$({plain.script}) && printf '%s\\n' "$out" >&7; }} 2>&1); }} 7>&1 && exit 0\n"""
             f"case $denied in ({'|'.join(f'*{quote(text)}*' for text in DENIED)}) {as_user.script};;\n"
             """(*) printf '%s\\n' "$denied" >&2; exit 1 ;; esac\n"""
         )

@@ -109,7 +109,8 @@ def test_the_password_arrives_in_the_environment_and_is_in_no_result(tmp_path):
     ("first", "logins", "code"),
     [
         (f"echo '{STATUS}'; exit", [""], 0),
-        ("echo 'etcdserver: user name is empty' >&2; exit 1", ["", f"root:{PASSWORD}"], 0),
+        ("echo []; echo 'etcdserver: user name is empty' >&2; exit 1", ["", f"root:{PASSWORD}"], 0),
+        ("echo []; echo 'etcdserver: user name not found' >&2; exit 1", ["", f"root:{PASSWORD}"], 0),
         ("echo 'connection refused' >&2; exit 1", ["", ""], 1),
     ],
 )
