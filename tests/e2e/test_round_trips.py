@@ -22,7 +22,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(1200)]
 
 MOST = 30
 """Of a reseed. What is asked again until it is so counts once: how often that is, is etcd's affair."""
-FOR_THE_BUMP = 25
+FOR_THE_BUMP = 16
 """Additional round trips of a revision bump: two more boots, and the database's pages read level by level."""
 
 
