@@ -26,8 +26,9 @@ from fleetrecover.cli.group import EXAMPLES  # noqa: E402
 from fleetrecover.cli.manpage import ManualEntry, all_entries  # noqa: E402
 from fleetrecover.cli.root import program  # noqa: E402
 from fleetrecover.diagnosis.finding import FindingType  # noqa: E402
+from fleetrecover.language.message import FIELD  # noqa: E402
 from fleetrecover.language.reader import chinese  # noqa: E402
-from fleetrecover.language.template import FIELD, numbered, parse  # noqa: E402
+from fleetrecover.language.template import numbered, parse  # noqa: E402
 from tests.language.extract import Text, of_expression  # noqa: E402
 
 PACKAGE = ROOT / "fleetrecover"

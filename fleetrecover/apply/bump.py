@@ -113,7 +113,7 @@ def raise_revision(driver: Driver, step: s.Step, part: str, bump: int) -> int:
     return before.revision
 
 
-def read_content(driver: Driver, step: s.Step, container: str) -> commands.Content:
+def read_content(driver: Driver, step: s.Step, container: str) -> commands.KeyDigest:
     """Wait until an isolated etcd serves a linearizable read, by which it has applied its log, and hash its keys."""
     ctl = isolated_ctl(driver, step.node, container)
     wait(

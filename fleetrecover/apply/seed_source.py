@@ -14,7 +14,7 @@ from fleetrecover import steps as s
 from fleetrecover.commands import probes
 from fleetrecover.commands import seed as commands
 from fleetrecover.commands.base import Action, Probe
-from fleetrecover.commands.bump import Content
+from fleetrecover.commands.bump import KeyDigest
 from fleetrecover.errors import CommandFailed
 from fleetrecover.etcd.etcdctl import EndpointStatus
 from fleetrecover.etcd.log import Log
@@ -115,7 +115,7 @@ class Bumped:
 
     revision: int
     bump: int
-    content: Content
+    content: KeyDigest
 
     @property
     def served(self) -> int:

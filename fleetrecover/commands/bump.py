@@ -44,7 +44,7 @@ done; echo complete; }} 3>&1 | awk -F, '
 
 
 @dataclass(frozen=True)
-class Content:
+class KeyDigest:
     """The number of keys without a lease, and the SHA-256 of their names, values, versions and revisions."""
 
     keys: int
@@ -54,7 +54,7 @@ class Content:
         return f"{self.keys:,} keys with SHA-256 {self.sha256[:12]}"
 
 
-def content(ctl: Etcdctl, page: int = KEYS_PER_PAGE) -> Probe[Content]:
+def content(ctl: Etcdctl, page: int = KEYS_PER_PAGE) -> Probe[KeyDigest]:
     """Return a probe that hashes the current keys on the node. Unlike `hashkv`, the result is the same after a bump.
 
     Keys with a lease are left out, because leases expire in a booted copy.
@@ -63,11 +63,11 @@ def content(ctl: Etcdctl, page: int = KEYS_PER_PAGE) -> Probe[Content]:
     script = f'{SHA}get() {{ {get} "$@"; }}\nlimit={page}\n{_CONTENT}'
     shown = f"{get} --limit={page} KEY | sha256sum  # all pages\n"
 
-    def parse(result: Result) -> Content:
+    def parse(result: Result) -> KeyDigest:
         keys, digest = (re.search(line, result.text, re.MULTILINE) for line in (r"^keys (\d+)$", r"^[0-9a-f]{64}$"))
         if keys is None or digest is None:
             raise FormatError(f"the keys could not be read: {result.error_text.strip()[-300:]}", source=ctl.container)
-        return Content(int(keys[1]), digest[0])
+        return KeyDigest(int(keys[1]), digest[0])
 
     return Probe(Command("bump-content", script, timeout=limits.HASH_KEYS, shown=shown), parse)
 

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.cluster.bumps import BUMP
-from fleetrecover.commands.bump import Content, content, patch_database
+from fleetrecover.commands.bump import KeyDigest, content, patch_database
 from fleetrecover.commands.etcdctl import KEYS_PER_PAGE, Etcdctl
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import join
@@ -44,7 +44,7 @@ class Local:
         return "exec " + join(self.exec(name, environment, words))
 
 
-def keys_of(cluster: Cluster, node: Node, page: int = KEYS_PER_PAGE, shell: Sequence[str] = ("sh",)) -> Content:
+def keys_of(cluster: Cluster, node: Node, page: int = KEYS_PER_PAGE, shell: Sequence[str] = ("sh",)) -> KeyDigest:
     probe = content(Etcdctl(Local(cluster.version), "etcd", node.client), page)
     done = subprocess.run([*shell, "-c", probe.command.script], capture_output=True, check=False)
     return probe.parse(Result(probe.command, done.returncode, done.stdout, done.stderr))

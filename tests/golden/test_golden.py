@@ -63,8 +63,7 @@ def test_a_command_on_a_terminal(name: str) -> None:
             width = int(head.split("# ")[1].split()[0])
             # what is answered to a question is not seen, so the next line stands behind it
             lines = [
-                line.split("to continue: ")[-1]
-                for line in ESCAPES.sub("", seen.replace("␛", "\x1b")).splitlines()
+                line.split("to continue: ")[-1] for line in ESCAPES.sub("", seen.replace("␛", "\x1b")).splitlines()
             ]
             assert not [line for line in lines if cell_len(line) > width and len(line.split()) > 1], (
                 "the terminal breaks a word"

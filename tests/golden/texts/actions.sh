@@ -26,7 +26,7 @@ owner=$(stat -L -c %u:%g /d)
 chmod "$(stat -L -c %a /d)" /d.keep/r1/partial
 chcon --reference=/d /d.keep/r1/partial 2>/dev/null || true
 sync -f /d.keep/r1 2>/dev/null || sync
-undo: rm -rf /d.keep/r1/partial (a copy of ours), ends with the connection
+undo: rm -rf /d.keep/r1/partial (a temporary copy), ends with the connection
 
 === keep_elsewhere
 keep-elsewhere: at most 7200.0 s, 8388608 bytes, exit codes 0
@@ -86,7 +86,7 @@ chmod "$(stat -L -c %a /d)" /d.keep/r1/partial
 chcon --reference=/d /d.keep/r1/partial 2>/dev/null || true
 mv /d/member /d.keep/r1/partial/member
 sync -f /d.keep/r1 2>/dev/null || sync
-undo: it is copied back from /w/r1/original and compared
+undo: copy the data back from /w/r1/original and verify it
 
 === move_aside
 keep-data: at most 60.0 s, 8388608 bytes, exit codes 0
@@ -225,11 +225,11 @@ undo: -
 
 === reunite
 reunite: at most 60.0 s, 8388608 bytes, exit codes 0
-shown: see that the WAL lies with its data
+shown: check that the WAL is in place
 set -eu
 umask 077
 :
-undo: they belong together
+undo: nothing to undo
 
 === remove_run
 remove-run: at most 1800.0 s, 8388608 bytes, exit codes 0
@@ -249,7 +249,7 @@ for link in /d.keep/r1/original /d.keep/r1/original-elsewhere; do
 done
 find /d.keep/r1 -mindepth 1 -maxdepth 1 ! -name run.json ! -name finished ! -name undone -exec rm -rf -- {} +
 rm -rf -- /d.keep/r1
-undo: it cannot be taken back
+undo: cannot be undone
 
 === ensure_data_dir
 data-dir: at most 60.0 s, 8388608 bytes, exit codes 0
@@ -260,7 +260,7 @@ owner=1000:1000
 [ "$(stat -L -c %u:%g /d | sort -u)" = "$owner" ] || { chown "$owner" /d && [ "$(stat -L -c %u:%g /d | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d >&2; exit 1; }
 chmod 0700 /d
 [ -e /d/member ] || { [ -e /d.keep/r1/original ] || [ -L /d.keep/r1/original ] || : > /d.keep/r1/no-data; }
-undo: an empty directory stays
+undo: an empty directory remains
 
 === append_to_wal
 raise-commit: at most 60.0 s, 8388608 bytes, exit codes 0
@@ -333,7 +333,7 @@ owner=$(stat -L -c %u:%g /d)
 chmod "$(stat -L -c %a /d)" /d.keep/r1/partial
 chcon --reference=/d /d.keep/r1/partial 2>/dev/null || true
 sync -f /d.keep/r1 2>/dev/null || sync
-undo: rm -rf /d.keep/r1/partial (a copy of ours), ends with the connection
+undo: rm -rf /d.keep/r1/partial (a temporary copy), ends with the connection
 
 === keep_elsewhere wal apart
 keep-elsewhere: at most 7200.0 s, 8388608 bytes, exit codes 0
@@ -450,7 +450,7 @@ fi
 mv /d/member /d.keep/r1/partial/member
 if [ -d /d.keep/r1/partial/wal ]; then rm -rf -- /d.keep/r1/partial/member/wal; mv /d.keep/r1/partial/wal /d.keep/r1/partial/member/wal; sync -f /d.keep/r1 2>/dev/null || sync; fi
 sync -f /d.keep/r1 2>/dev/null || sync
-undo: it is copied back from /w/r1/original and compared
+undo: copy the data back from /w/r1/original and verify it
 
 === move_aside wal apart
 keep-data: at most 60.0 s, 8388608 bytes, exit codes 0
@@ -671,10 +671,10 @@ undo: -
 
 === reunite wal apart
 reunite: at most 60.0 s, 8388608 bytes, exit codes 0
-shown: see that the WAL lies with its data
+shown: check that the WAL is in place
 set -eu
 # the first 37 lines are those of move_aside wal apart
-undo: they belong together
+undo: nothing to undo
 
 === remove_run wal apart
 remove-run: at most 1800.0 s, 8388608 bytes, exit codes 0
@@ -694,7 +694,7 @@ for link in /d.keep/r1/original /d.keep/r1/original-elsewhere; do
 done
 find /d.keep/r1 -mindepth 1 -maxdepth 1 ! -name run.json ! -name finished ! -name undone -exec rm -rf -- {} +
 rm -rf -- /d.keep/r1
-undo: it cannot be taken back
+undo: cannot be undone
 
 === ensure_data_dir wal apart
 data-dir: at most 60.0 s, 8388608 bytes, exit codes 0
@@ -714,7 +714,7 @@ if [ ! -d /fast/wal ]; then
   chmod "$(stat -L -c %a "$like")" /fast/wal
   chcon --reference="$like" /fast/wal 2>/dev/null || true
 fi
-undo: an empty directory stays
+undo: an empty directory remains
 
 === append_to_wal wal apart
 raise-commit: at most 60.0 s, 8388608 bytes, exit codes 0
@@ -908,7 +908,7 @@ owner=$(stat -L -c %u:%g /d)
 chmod "$(stat -L -c %a /d)" /d.keep/r1/partial
 chcon --reference=/d /d.keep/r1/partial 2>/dev/null || true
 sync -f /d.keep/r1 2>/dev/null || sync
-undo: rm -rf /d.keep/r1/partial (a copy of ours), ends with the connection
+undo: rm -rf /d.keep/r1/partial (a temporary copy), ends with the connection
 
 === enough
 free=$(df -Pk /d.keep | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }')
@@ -920,7 +920,7 @@ data-dir: at most 60.0 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 [ -d /d ] || { (umask 022; mkdir -p /); mkdir /d; }
-undo: an empty directory stays
+undo: an empty directory remains
 
 === mark
 mark-finished: at most 60.0 s, 8388608 bytes, exit codes 0
@@ -979,7 +979,7 @@ head -c 65536 /dev/zero > /d.keep/r1/reflink-1
 cp --reflink=always /d.keep/r1/reflink-1 /d.keep/r1/reflink-2 2>/dev/null && code=0 || code=73
 rm -f /d.keep/r1/reflink-1 /d.keep/r1/reflink-2
 exit $code
-undo: nothing stays
+undo: no files remain
 
 === release_hold
 release-hold: at most 60.0 s, 8388608 bytes, exit codes 0
@@ -1084,7 +1084,7 @@ umask 077
 if [ -e "$t" ] || [ -L "$t" ]; then rm -f "$t"; fi
 { printf '«{"revision": 30}
 »'; } >"$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /d.keep/r1/proof.json && trap - EXIT && { sync /d.keep/r1 2>/dev/null || sync; })
-undo: nothing to take back
+undo: nothing to undo
 
 === guarded
 mark-finished: at most 60.0 s, 8388608 bytes, exit codes 0

@@ -8,7 +8,7 @@ docker inspect --type container c1 c2 > /d.keep/r1/containers.json.new
 if [ -e /d/member ]; then rm -f /d.keep/r1/no-data; else : > /d.keep/r1/no-data; fi
 mv /d.keep/r1/containers.json.new /d.keep/r1/containers.json
 sync -f /d.keep/r1 2>/dev/null || sync
-undo: nothing to take back
+undo: nothing to undo
 
 === record_containers wal apart
 record-containers: at most 60.0 s, 8388608 bytes, exit codes 0
@@ -20,7 +20,7 @@ docker inspect --type container c1 c2 > /d.keep/r1/containers.json.new
 if { [ -e /d/member ] || [ -n "$(ls -A /fast/wal 2>/dev/null)" ]; }; then rm -f /d.keep/r1/no-data; else : > /d.keep/r1/no-data; fi
 mv /d.keep/r1/containers.json.new /d.keep/r1/containers.json
 sync -f /d.keep/r1 2>/dev/null || sync
-undo: nothing to take back
+undo: nothing to undo
 
 === fence
 fence: at most 90.0 s, 8388608 bytes, exit codes 0
@@ -56,7 +56,7 @@ theirs() { grep -lsE "/(docker-|libpod-)?$id(\.scope)?(/|\$)" /proc/[0-9]*/cgrou
 [ "$1 $2" = "0 exited" ] || docker stop -t 30 c1 >/dev/null
 unseen docker c1 || :
 [ "${3#/}" = etcd.kept ] || docker rename c1 etcd.kept
-undo: docker rename etcd.kept etcd, its restart policy put back, started if it ran
+undo: docker rename etcd.kept etcd, restore its restart policy, and start it if it was running
 
 === fence paused
 fence: at most 90.0 s, 8388608 bytes, exit codes 0
@@ -94,7 +94,7 @@ theirs() { grep -lsE "/(docker-|libpod-)?$id(\.scope)?(/|\$)" /proc/[0-9]*/cgrou
 [ "$1 $2" = "0 exited" ] || docker stop -t 30 c1 >/dev/null
 unseen docker c1 || :
 [ "${3#/}" = etcd.kept ] || docker rename c1 etcd.kept
-undo: docker rename etcd.kept etcd, its restart policy put back, started if it ran
+undo: docker rename etcd.kept etcd, restore its restart policy, and start it if it was running
 
 === give_name_back
 give-name-back: at most 60.0 s, 8388608 bytes, exit codes 0
@@ -199,7 +199,7 @@ echo '[]' > /d.keep/r1/containers.json.new
 if [ -e /d/member ]; then rm -f /d.keep/r1/no-data; else : > /d.keep/r1/no-data; fi
 mv /d.keep/r1/containers.json.new /d.keep/r1/containers.json
 sync -f /d.keep/r1 2>/dev/null || sync
-undo: nothing to take back
+undo: nothing to undo
 
 === remove_container
 remove-container: at most 90.0 s, 8388608 bytes, exit codes 0
@@ -235,7 +235,7 @@ theirs() { grep -lsE "/(docker-|libpod-)?$id(\.scope)?(/|\$)" /proc/[0-9]*/cgrou
 docker stop -t 30 "$its" >/dev/null
 unseen docker "$its" || :
 docker rm "$its" >/dev/null
-undo: it was ours, and is made again when needed
+undo: the run created this container and can create it again
 
 === remove_kept_container
 remove-kept-container: at most 60.0 s, 8388608 bytes, exit codes 0
@@ -245,7 +245,7 @@ docker inspect --type container c1 >/dev/null 2>&1 || exit 0
 said=$(docker inspect --type container -f '{{.Name}} {{.State.Running}}' c1)
 [ "${said#/}" = 'etcd.kept false' ] || exit 71
 docker rm c1 >/dev/null
-undo: it cannot be taken back
+undo: cannot be undone
 
 === restart_container
 restart: at most 90.0 s, 8388608 bytes, exit codes 0
@@ -362,7 +362,7 @@ unseen() {
 }
 theirs() { grep -lsE "/(docker-|libpod-)?$id(\.scope)?(/|\$)" /proc/[0-9]*/cgroup | tr -dc '0-9\n'; }
 if [ "$4" = true ]; then docker restart -t 30 c1 >/dev/null; else { docker start c1 >/dev/null || { unseen docker c1 && docker start c1 >/dev/null; }; }; fi
-undo: it is stopped and set aside again
+undo: stop and rename the container again
 
 === stop_container
 stop: at most 90.0 s, 8388608 bytes, exit codes 0

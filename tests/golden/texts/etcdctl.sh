@@ -28,7 +28,7 @@ if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdct
   exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=0.3s --command-timeout=0.3s endpoint status -w json
 fi
 exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=0.3s --command-timeout=0.3s endpoint status -w json) || {
-  { ! grep -qi ':094B [0-9A-F]*:0000 0A [0-9A-F]*:0*[1-9A-F]' /proc/net/tcp /proc/net/tcp6 2>/dev/null || grep -qiE ':094B [0-9A-F]*:[0-9A-F]* 01 ([^ ]+ +){5}[1-9]' /proc/net/tcp /proc/net/tcp6 2>/dev/null; } || exit 1
+  { ! grep -qi ':094B [0-9A-F]*:0000 0A [0-9A-F]*:0*[1-9A-F]' /proc/net/tcp /proc/net/tcp6 2>/dev/null || grep -qiE ':094B [0-9A-F]*:[0-9A-F]* 01 ([^ ]+ +){5}[1-9]' /proc/net/tcp /proc/net/tcp6 2>/dev/null; } || exit 4
   said=$(p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null) || :
 p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
@@ -96,7 +96,7 @@ if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdct
   exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=0.3s --command-timeout=0.3s endpoint status -w json
 fi
 exec podman exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 -e ETCDCTL_CACERT= -e ETCDCTL_CERT= -e ETCDCTL_KEY= etcd-1 etcdctl --dial-timeout=0.3s --command-timeout=0.3s endpoint status -w json) || {
-  { ! grep -qi ':094B [0-9A-F]*:0000 0A [0-9A-F]*:0*[1-9A-F]' /proc/net/tcp /proc/net/tcp6 2>/dev/null || grep -qiE ':094B [0-9A-F]*:[0-9A-F]* 01 ([^ ]+ +){5}[1-9]' /proc/net/tcp /proc/net/tcp6 2>/dev/null; } || exit 1
+  { ! grep -qi ':094B [0-9A-F]*:0000 0A [0-9A-F]*:0*[1-9A-F]' /proc/net/tcp /proc/net/tcp6 2>/dev/null || grep -qiE ':094B [0-9A-F]*:[0-9A-F]* 01 ([^ ]+ +){5}[1-9]' /proc/net/tcp /proc/net/tcp6 2>/dev/null; } || exit 4
   said=$(p=$(podman inspect --type container --format '{{.State.Pid}}' etcd-1 2>/dev/null) || :
 p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
@@ -144,7 +144,7 @@ if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdct
   exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=0.3s --command-timeout=0.3s endpoint status -w json
 fi
 exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=0.3s --command-timeout=0.3s endpoint status -w json) || {
-  { ! grep -qi ':094B [0-9A-F]*:0000 0A [0-9A-F]*:0*[1-9A-F]' /proc/net/tcp /proc/net/tcp6 2>/dev/null || grep -qiE ':094B [0-9A-F]*:[0-9A-F]* 01 ([^ ]+ +){5}[1-9]' /proc/net/tcp /proc/net/tcp6 2>/dev/null; } || exit 1
+  { ! grep -qi ':094B [0-9A-F]*:0000 0A [0-9A-F]*:0*[1-9A-F]' /proc/net/tcp /proc/net/tcp6 2>/dev/null || grep -qiE ':094B [0-9A-F]*:[0-9A-F]* 01 ([^ ]+ +){5}[1-9]' /proc/net/tcp /proc/net/tcp6 2>/dev/null; } || exit 4
   said=$(p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null) || :
 p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
@@ -379,7 +379,7 @@ sleep 0.2 2>/dev/null || sleep 1
 done
 printf '%s\n' "$said" >&2
 exit "$code"
-undo: it is added anew, as a new member
+undo: add it again, as a new member
 
 === Etcdctl.update
 member-update: at most 22.0 s, 8388608 bytes, exit codes 0
@@ -399,7 +399,7 @@ sleep 0.2 2>/dev/null || sleep 1
 done
 printf '%s\n' "$said" >&2
 exit "$code"
-undo: member update with the URLs of before
+undo: member update with the previous URLs
 
 === Etcdctl.promote
 member-promote: at most 22.0 s, 8388608 bytes, exit codes 0

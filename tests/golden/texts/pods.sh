@@ -296,7 +296,7 @@ set -eu
 t="$m"/etcd.yaml
 if [ "$f" != "$t" ]; then [ ! -e "$t" ] || exit 68; mv "$f" "$t"; sync; fi
 start_pod
-undo: its manifest is set aside again
+undo: move the manifest out of the kubelet's directory again
 
 === place stopped
 put-container-back: at most 120.0 s, 8388608 bytes, exit codes 0
@@ -308,7 +308,7 @@ find_it 1f
 t="$m"/etcd.yaml
 if [ "$f" != "$t" ]; then [ ! -e "$t" ] || exit 68; mv "$f" "$t"; sync; fi
 pods | while read -r _ pid; do end "$pid"; done
-undo: its manifest is set aside again
+undo: move the manifest out of the kubelet's directory again
 
 === quiet
 d=$(stat -L -c %d:%i /d 2>/dev/null) || d=none
@@ -345,7 +345,7 @@ state() { if [ -n "$running" ]; then echo running; elif kubelet; then echo resta
 if [ -e /d/member ]; then rm -f /d.keep/r1/no-data; else : >/d.keep/r1/no-data; fi
 mv /d.keep/r1/containers.json.new /d.keep/r1/containers.json
 sync -f /d.keep/r1 2>/dev/null || sync
-undo: nothing to take back
+undo: nothing to undo
 
 === remove
 remove-container: at most 120.0 s, 8388608 bytes, exit codes 0
@@ -359,7 +359,7 @@ for f in "$m"/etcd-quarantine-r1.yaml "$a"/etcd-quarantine-r1.yaml; do
     drop etcd-quarantine-r1; rm -f "$f" "$a"/etcd-quarantine-r1.log
   fi
 done
-undo: it was ours, and is made again when needed
+undo: the run created this container and can create it again
 
 === remove_kept
 remove-kept-container: at most 90.0 s, 8388608 bytes, exit codes 0
@@ -368,7 +368,7 @@ set -eu
 find_it 1f 2>/dev/null || exit 0
 [ "$f" = "$a"/etcd.fleetrecover-r1.yaml ] || exit 71
 rm -f "$f"
-undo: it cannot be taken back
+undo: cannot be undone
 
 === remove_trials
 trial-remove: at most 300.0 s, 8388608 bytes, exit codes 0
@@ -380,7 +380,7 @@ for f in "$a"/*.yaml; do
   fi
 done
 rm -rf -- /d.keep/trial-*
-undo: they were copies of ours
+undo: only temporary copies are removed
 
 === restart
 restart: at most 120.0 s, 8388608 bytes, exit codes 0

@@ -7,7 +7,7 @@ free=$(df -Pk /d.keep/r1 | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[
 case $free in ""|*[!0-9]*) free=unknown ;; esac
 if [ "$free" = unknown ] || [ "$free" -lt 1028 ]; then echo "1028 KiB needed, $free KiB free in" /d.keep/r1 >&2; exit 69; fi
 mkdir -p /d.keep/r1/partial/member/snap /d.keep/r1/partial/member/wal
-undo: rm -rf /d.keep/r1/partial (a copy of ours), ends with the connection
+undo: rm -rf /d.keep/r1/partial (a temporary copy), ends with the connection
 
 === copy_database
 seed-database: at most 120.45 s, 8388608 bytes, exit codes 0
@@ -83,7 +83,7 @@ seed-remove: at most 600.0 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 rm -rf -- /d.keep/r1/work
-undo: it was a copy of ours, ends with the connection
+undo: only a temporary copy is removed, ends with the connection
 
 === begin wal apart
 seed-begin: at most 600.0 s, 8388608 bytes, exit codes 0
@@ -94,7 +94,7 @@ free=$(df -Pk /d.keep/r1 | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[
 case $free in ""|*[!0-9]*) free=unknown ;; esac
 if [ "$free" = unknown ] || [ "$free" -lt 1028 ]; then echo "1028 KiB needed, $free KiB free in" /d.keep/r1 >&2; exit 69; fi
 mkdir -p /d.keep/r1/partial/member/snap /d.keep/r1/partial/member/wal
-undo: rm -rf /d.keep/r1/partial (a copy of ours), ends with the connection
+undo: rm -rf /d.keep/r1/partial (a temporary copy), ends with the connection
 
 === copy_database wal apart
 seed-database: at most 120.45 s, 8388608 bytes, exit codes 0
@@ -142,7 +142,7 @@ seed-remove: at most 600.0 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 rm -rf -- /d.keep/r1/work
-undo: it was a copy of ours, ends with the connection
+undo: only a temporary copy is removed, ends with the connection
 
 === copy_database small
 seed-database: at most 120.00000075 s, 8388608 bytes, exit codes 0

@@ -94,7 +94,7 @@ sync -f /var/lib/fleetrecover/services 2>/dev/null || sync
 mkdir -p "$v"
 lend "$i"
 begin "${i%%+*}"
-undo: it is stopped, and what was written for it removed
+undo: stop the service and remove its files
 
 === launch one that stays
 run etcd: at most 120.0 s, 8388608 bytes, exit codes 0
@@ -115,7 +115,7 @@ if ! there etcd.service; then
 fi
 lend "$i"
 begin "${i%%+*}"
-undo: it is stopped, and what was written for it removed
+undo: stop the service and remove its files
 
 === listing
 services: at most 40.0 s, 8388608 bytes, exit codes 0
@@ -276,7 +276,7 @@ done; echo ']'; } >/d.keep/r1/containers.json.new
 if [ -e /d/member ]; then rm -f /d.keep/r1/no-data; else : >/d.keep/r1/no-data; fi
 mv /d.keep/r1/containers.json.new /d.keep/r1/containers.json
 sync -f /d.keep/r1 2>/dev/null || sync
-undo: nothing to take back
+undo: nothing to undo
 
 === remove
 remove-container: at most 90.0 s, 8388608 bytes, exit codes 0
@@ -289,7 +289,7 @@ i=$(named etcd-q)
 [ -n "$i" ] || exit 0
 [ "$(cat "$r/$i/run" 2>/dev/null)" = r1 ] || exit 68
 drop "$i"
-undo: it was ours, and is made again when needed
+undo: the run created this service and can create it again
 
 === remove_kept
 remove-kept-container: at most 90.0 s, 8388608 bytes, exit codes 0
@@ -314,7 +314,7 @@ for d in "$r"/*+*; do
   case $(cat "$d/run" 2>/dev/null) in trial-*) drop "${d##*/}" ;; esac
 done
 rm -rf -- /d.keep/trial-*
-undo: they were copies of ours
+undo: only temporary copies are removed
 
 === rename
 give-name-back: at most 90.0 s, 8388608 bytes, exit codes 0
@@ -347,7 +347,7 @@ i=etcd.service+1f
 call "$i" etcd
 if [ "$(now "${i%%+*}")" != "$i" ]; then lend "$i"; fi
 runs "$i" || begin "${i%%+*}"
-undo: it is stopped and set aside again
+undo: stop and fence the service again
 
 === start_own held
 put-container-back: at most 90.0 s, 8388608 bytes, exit codes 0
@@ -360,7 +360,7 @@ i=etcd.service+1f
 call "$i" etcd
 if [ "$(now "${i%%+*}")" != "$i" ]; then lend "$i"; fi
 if [ "$(policy "$i")" != no ]; then hold "${i%%+*}"; reload; fi
-undo: it is stopped and set aside again
+undo: stop and fence the service again
 
 === state
 service-state: at most 30.0 s, 8388608 bytes, exit codes 0

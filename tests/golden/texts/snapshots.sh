@@ -462,13 +462,13 @@ prune: at most 60.0 s, 8388608 bytes, exit codes 0
 set -eu
 rm -f -- /a
 rm -f -- '/b c'
-undo: they are gone for good
+undo: cannot be undone
 
 === prune_files none
 prune: at most 60.0 s, 8388608 bytes, exit codes 0
 set -eu
 :
-undo: they are gone for good
+undo: cannot be undone
 
 === receive
 snapshot-receive: at most 241.048576 s, 8388608 bytes, exit codes 0
@@ -494,14 +494,14 @@ undo: rm /f
 remove-file: at most 60.0 s, 8388608 bytes, exit codes 0
 set -eu
 rm -f -- /f /f.part
-undo: it was ours
+undo: only a file created by fleetrecover is removed
 
 === remove_part
 remove-part: at most 300.0 s, 8388608 bytes, exit codes 0
 set -eu
 rm -rf -- /d.keep/r1/restored
 rm -rf -- /d.keep/r1/trial
-undo: made again
+undo: restore it from the snapshot again
 
 === remove_schedule
 remove-schedule: at most 60.0 s, 8388608 bytes, exit codes 0

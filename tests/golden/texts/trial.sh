@@ -57,5 +57,5 @@ for c in $(docker ps -aq --no-trunc --filter label=fleetrecover.role=quarantine)
   esac
 done
 rm -rf -- /d.keep/trial-*
-undo: they were copies of ours
+undo: only temporary copies are removed
 

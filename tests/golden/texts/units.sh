@@ -91,7 +91,7 @@ while said=$(docker inspect --type container -f '{{.Id}}' etcd 2>/dev/null); do
   n=$((n + 1)); [ "$n" -le 20 ] || exit 79
   sleep 1
 done
-undo: systemctl start etcd.service, where it ran, when it is given back
+undo: systemctl start etcd.service when the unit is released, if it was running
 
 === stop_unit 1
 stop-unit: at most 130.0 s, 8388608 bytes, exit codes 0
@@ -112,7 +112,7 @@ while said=$(docker inspect --type container -f '{{.Id}}' etcd 2>/dev/null); do
   n=$((n + 1)); [ "$n" -le 20 ] || exit 79
   sleep 1
 done
-undo: systemctl start etcd.service, where it ran, when it is given back
+undo: systemctl start etcd.service when the unit is released, if it was running
 
 === stop_unit 3
 stop-unit: at most 210.0 s, 8388608 bytes, exit codes 0
@@ -143,5 +143,5 @@ while said=$(docker inspect --type container -f '{{.Id}}' etcd 2>/dev/null); do
   n=$((n + 1)); [ "$n" -le 20 ] || exit 79
   sleep 1
 done
-undo: systemctl start etcd.service, where it ran, when it is given back
+undo: systemctl start etcd.service when the unit is released, if it was running
 
