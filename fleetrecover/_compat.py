@@ -374,7 +374,7 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "decide.rights": {"diagnosis.advice": "ROOT engine_advice lacking refuse refuse_without_rights to_add what_to_add"},
     "decide.room": {"_legacy.planners": "Room", "planning.space": "JOIN_MARGIN SPACE_MARGIN"},
-    "decide.run_names": {"cluster.run_ids": "ENOUGH=MIN_SUFFIX LAST NEAREST match_run nearest"},
+    "decide.run_names": {"util.run_names": "ENOUGH=MIN_SUFFIX LAST NEAREST match_run nearest"},
     "decide.same_machine": {"diagnosis.rules.histories": "Sign same_machine"},
     "decide.seen": {
         "cluster.histories": "Seen=SeenRevision best_at_rest=highest_stopped_revision given_up=discarded_by_run",

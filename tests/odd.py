@@ -125,7 +125,7 @@ def _sample(name: str, hint: Any) -> Any:
         return known[name] if name in known and inner is not str else ["/a", "b c"]
     if origin is types.UnionType:
         return _sample(name, typing.get_args(hint)[0])
-    simple = {str: "/a b", int: 96, float: 3.0, bool: True}
+    simple = {str: "/a b", int: 96, float: 3.0, bool: True, bytes: b"/a"}
     return simple[hint] if hint in simple else known[name]
 
 

@@ -76,7 +76,7 @@ class Driver:
     outcomes: list[StepResult] = field(default_factory=list)
     moments: dict[str, float] = field(default_factory=dict)
     heritage: SeedSource = field(default_factory=SeedSource)
-    clients: dict[str, Etcdctl] = field(default_factory=dict)
+    _ctl: dict[str, Etcdctl] = field(default_factory=dict)
     isolated: dict[tuple[str, str], Etcdctl] = field(default_factory=dict, init=False)  # by node and instance
     _lock: threading.Lock = field(default_factory=threading.Lock)
     handlers: Handlers = field(default_factory=dict, kw_only=True)
@@ -176,6 +176,11 @@ class Driver:
         raise FleetRecoverError(f"{step.node}: this step has no handler: {step.words}")
 
     # --- services for handlers ---
+
+    @property
+    def clients(self) -> dict[str, Etcdctl]:
+        """How to reach each etcd that this run has started under another definition, by node."""
+        return self._ctl
 
     def rt(self, node: str) -> Runtime:
         """Return the runtime of that node."""

@@ -10,9 +10,9 @@ from typing import cast
 
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.run_data import pins_survivor
-from fleetrecover.cluster.run_ids import LAST, match_run
 from fleetrecover.errors import Undetermined
 from fleetrecover.facts import RESET, RESTORE, NodeFacts, RunDir, RunManifest, Survey
+from fleetrecover.util.run_names import LAST, match_run
 
 
 class RunState(Enum):

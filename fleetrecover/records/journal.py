@@ -15,11 +15,11 @@ from threading import Lock
 from typing import Any
 
 from fleetrecover import bounds
-from fleetrecover.cluster.run_ids import match_run
 from fleetrecover.errors import InputError
 from fleetrecover.util.clock import now
 from fleetrecover.util.documents import OverLimit, parse_json
 from fleetrecover.util.files import read_bytes
+from fleetrecover.util.run_names import match_run
 from fleetrecover.util.text import dumps
 
 

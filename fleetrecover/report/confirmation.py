@@ -8,7 +8,6 @@ from rich.console import Console
 
 from fleetrecover.cluster.bumps import without_bumps
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.run_ids import short_id
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.facts import RESEED, Survey
 from fleetrecover.planning.plan import Plan
@@ -19,6 +18,7 @@ from fleetrecover.report.overview import COLOURS, print_labelled
 from fleetrecover.report.revision import revision_summary
 from fleetrecover.report.tables import prose
 from fleetrecover.steps import AdoptSeed, Fence, StopNeighbours, StopUnit
+from fleetrecover.util.run_names import short_id
 from fleetrecover.util.text import counted
 
 NAMED = 3

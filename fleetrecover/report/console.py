@@ -12,7 +12,6 @@ from rich.markup import escape
 from fleetrecover._compat import keep_old_names
 from fleetrecover.cluster.instances import called, own_container, own_name
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.run_ids import short_id
 from fleetrecover.cluster.supervisors import supervised_elsewhere
 from fleetrecover.diagnosis.advice import lacking, what_to_add
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
@@ -38,6 +37,7 @@ from fleetrecover.report.waits import Waits
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import Stage, Step
 from fleetrecover.steps.labels import headline, limit_of, limit_text, name_of
+from fleetrecover.util.run_names import short_id
 from fleetrecover.util.text import counted
 
 _COLUMNS = (

@@ -114,8 +114,8 @@ class ReadCache:
 
     begun: Callable[[], Survey] | None = None
     along: tuple[Probe[Any], ...] = ()
-    responded: set[str] = field(default_factory=set)  # hosts whose etcd has responded in any survey so far
-    checked: dict[Hashable, str] = field(default_factory=dict)  # the result of each full check of a database
+    responded: set[str] = field(default_factory=set, kw_only=True)  # hosts whose etcd has responded so far
+    checked: dict[Hashable, str] = field(default_factory=dict, kw_only=True)  # results of full database checks
     _by_the_way: dict[str, dict[Command, Result]] = field(default_factory=dict)
     _steady: dict[str, tuple[dict[Command, Result], float]] = field(default_factory=dict)
     _given: dict[str, tuple[dict[Command, Result], float]] = field(default_factory=dict)

@@ -59,7 +59,7 @@ def test_help_is_never_cut_off(tmp_path: Path, words: tuple[str, ...]) -> None:
     assert "Commands:" in told and "..." not in told.partition("Commands:")[2]
     if words[:1] != ("snapshot",) and words[:1] != ("lab",):
         assert "-V, --version" in told and "$NO_COLOR" in told
-        assert "is nothing left over that will hurt" in told
+        assert "has no harmful leftovers" in told
     assert done.returncode == (0 if words else 2)
     assert not told.startswith("fleetrecover: Usage")
 

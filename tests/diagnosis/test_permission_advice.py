@@ -177,7 +177,7 @@ def test_the_survey_says_that_data_may_not_be_read_and_what_to_add() -> None:
     print_survey(out, survey(replace(row(1, forbidden="/var/lib/etcd", has_member=False), log_problem=problem)))
     said = out.export_text()
     assert "none" not in said
-    for part in ("may not be read, ", OP, "op ALL=(root) NOPASSWD: ALL", "on etcd1"):
+    for part in ("no permission, ", OP, "op ALL=(root) NOPASSWD: ALL", "on etcd1"):
         assert part in said
     out = Console(record=True, width=200)
     print_survey(out, survey(node(1)))

@@ -168,7 +168,7 @@ def test_a_file_that_is_too_new_is_refused_by_name() -> None:
         ),
         (lambda d: d["saved"]["survey"]["nodes"].pop(), "saved.survey.nodes: expected one node for each host"),
         (lambda d: d.update(kind="x"), "s.json: not a saved survey: kind is not"),
-        (lambda d: d.update(schema=True), "s.json: schema: 'True' is none"),
+        (lambda d: d.update(schema=True), "s.json: schema: 'True' is not a valid version"),
     ],
 )
 def test_a_wrong_file_is_refused_by_place(change: Any, told: str) -> None:

@@ -6,10 +6,10 @@ from collections.abc import Mapping
 
 import pytest
 
-from fleetrecover.cluster.run_ids import LAST
 from fleetrecover.flows import observe
 from fleetrecover.model import Fleet
 from fleetrecover.model import Host as Address
+from fleetrecover.util.run_names import LAST
 from tests.fakes.nodes import address
 from tests.worlds import hosts as hosts_of
 from tests.worlds import world as world_of

@@ -109,7 +109,7 @@ def test_where_its_unit_has_given_up_it_is_the_unit_that_is_to_be_started() -> N
     seen = lost(QUADLET).survey()
     one = replace(seen.nodes[0], containers=())
     said = no_container(replace(seen, nodes=(one, *seen.nodes[1:])), one)
-    assert said == 'the unit etcd.service makes it: `ssh 10.0.0.1 "systemctl start etcd.service"`'
+    assert said == 'the unit etcd.service creates it: `ssh 10.0.0.1 "systemctl start etcd.service"`'
 
 
 @pytest.mark.long

@@ -56,7 +56,7 @@ def test_every_step_knows_of_it() -> None:
     assert (binds["/wal/etcd"], binds["/var/lib/rancher/etcd"]) == (f"{booted}/member/wal", booted)
     for kind, said in (
         (s.KeepData, f"mv {WAL} {WAL}.fleetrecover/{RUN}/original"),
-        (s.Join, f"WAL directory {WAL}, empty"),
+        (s.Join, f"empty WAL directory {WAL}"),
     ):
         step = next(each for each in plan.steps if isinstance(each, kind))
         assert any(said in command for command in step.explain(Containers()).commands), kind

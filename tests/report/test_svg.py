@@ -190,7 +190,9 @@ def test_what_is_not_proven_is_not_called_nothing() -> None:
         "may_miss": ["etcd2 may have had more writes"],
     }
     found = told([begin(diagnosis=LOST | {"survivor": doubtful})])
-    assert "not proven complete: writes that only etcd2 held; etcd2 may hold more" in found["what may be lost"]
+    assert (
+        "not proven complete: writes that only etcd2 held; etcd2 may have had more writes" in found["what may be lost"]
+    )
     assert "does not show it writable" in found["downtime"]
     overridden = CHOICE | {"loses": "entries 5 to 9"}
     assert "entries 5 to 9" in told([begin(diagnosis=LOST | {"survivor": overridden})])["what may be lost"]

@@ -8,7 +8,6 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.run_ids import LAST, match_run
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Verdict
@@ -21,6 +20,7 @@ from fleetrecover.report.tables import wrapped
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.steps import AwaitQuorum
 from fleetrecover.survivor.choice import Choice, ProofKind
+from fleetrecover.util.run_names import LAST, match_run
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.restore import broken as restoring
 from tests.report.test_console import Screen
@@ -39,7 +39,7 @@ def test_the_next_command_has_what_was_said_already() -> None:
     assert "`fleetrecover recover --survivor n2` will recover the cluster from n2" in next_of(
         shorter, RecoverOptions(survivor="n2")
     )
-    assert "`fleetrecover recover` starts" in next_of(shorter, RecoverOptions())
+    assert "`fleetrecover recover` will start" in next_of(shorter, RecoverOptions())
 
 
 def test_those_who_are_dead_already_stay_so_in_the_hint() -> None:

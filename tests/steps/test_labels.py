@@ -8,7 +8,6 @@ import pytest
 
 from fleetrecover import limits
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.run_ids import LAST, MIN_SUFFIX, match_run, nearest
 from fleetrecover.cluster.runs import closed_runs, find_run
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import InputError, Undetermined
@@ -20,6 +19,7 @@ from fleetrecover.planning.planner import make_plan
 from fleetrecover.remote.retry import MEMBER_ADD_POLICY, PROMOTE_POLICY
 from fleetrecover.steps import ActionStep, EnsureImage, MarkUndone, OwnAffair, SendSnapshot, Step
 from fleetrecover.steps.labels import kinds, limit_of, name_of
+from fleetrecover.util.run_names import LAST, MIN_SUFFIX, match_run, nearest
 from fleetrecover.util.text import counted
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.surveys import node, survey
@@ -121,7 +121,10 @@ def test_an_unknown_run_lists_the_five_nearest() -> None:
 
 @pytest.mark.parametrize(
     ("wanted", "runs", "told"),
-    [("33ab", [], "run 33ab is not known: there is no run"), ("r2026", RUNS, "run r2026 is ambiguous: 7 runs")],
+    [
+        ("33ab", [], "run 33ab is not known: there is no run"),
+        ("r2026", RUNS, "run r2026 is ambiguous: it matches 7 runs"),
+    ],
 )
 def test_why_no_run_is_meant(wanted: str, runs: list[str], told: str) -> None:
     with pytest.raises(InputError, match=told):

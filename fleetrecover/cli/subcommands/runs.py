@@ -42,9 +42,9 @@ def undo(
     accept_loss: AcceptLoss = None,
 ) -> None:
     """Roll back a run: restore containers, restart policies and data. Run it again to resume."""
-    from fleetrecover.cluster.run_ids import LAST
     from fleetrecover.flows.undo import undo as work
     from fleetrecover.report.tables import prose
+    from fleetrecover.util.run_names import LAST
 
     wanted = _one(run, LAST if last else None, "--last")
     accepted = _accepted(accept_loss)
@@ -136,13 +136,13 @@ def report(
     last: Annotated[bool, typer.Option("--last", help="The latest run on this bastion.")] = False,
 ) -> None:
     """Show what a run did, from this bastion's journal. Connects to no node."""
-    from fleetrecover.cluster.run_ids import LAST
     from fleetrecover.records.journal import find_run, read_events
     from fleetrecover.report import markdown as ticket
     from fleetrecover.report import timeline
     from fleetrecover.report.console import print_story
     from fleetrecover.report.html import render
     from fleetrecover.util.files import write_private
+    from fleetrecover.util.run_names import LAST
 
     journal = find_run(_one(run, LAST if last else None, "--last"))
     told = timeline.tell(journal.stem, journal.parent.name, read_events(journal))

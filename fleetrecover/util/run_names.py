@@ -1,0 +1,67 @@
+"""Find the run that an abbreviated id means, and abbreviate one."""
+
+from __future__ import annotations
+
+import difflib
+from collections.abc import Collection
+
+from fleetrecover.errors import InputError
+
+
+def short_id(run: str) -> str:
+    """Return the end of a run's id, which every command accepts in its place.
+
+    >>> short_id("r20260102T120000Z-ab12")
+    'ab12'
+    """
+    end = run.rpartition("-")[2]
+    return end if len(end) >= MIN_SUFFIX else run
+
+
+LAST = "--last"
+"""Stands for the latest eligible run."""
+MIN_SUFFIX = 4
+"""The minimum length of a suffix that names a run."""
+NEAREST = 5
+
+
+def match_run(wanted: str, runs: Collection[str], *, where: str) -> str:
+    """Return the id in `runs` that `wanted` names: exactly, else as a prefix, else as a suffix of at least four
+    characters.
+
+    Raises InputError if none or several match. `where` says in that error where the runs were found.
+    """
+    known = sorted(runs)
+    if not known and wanted == LAST:
+        raise InputError(
+            f"there is no run {where} that --last could mean",
+            hint="`fleetrecover runs` lists the runs that this bastion has seen",
+        )
+    if not known:
+        raise InputError(f"run {wanted} is not known: there is no run {where}", hint="`fleetrecover runs` lists them")
+    if wanted == LAST:
+        return known[-1]
+    found = [run for run in known if run == wanted]
+    found = found or [run for run in known if run.startswith(wanted)]
+    if len(wanted) >= MIN_SUFFIX:
+        found = found or [run for run in known if run.endswith(wanted)]
+    if len(found) == 1:
+        return found[0]
+    if found:
+        shown = ", ".join(found[-NEAREST:])
+        raise InputError(
+            f"run {wanted} is ambiguous: it matches {len(found)} runs {where}", hint=f"among them: {shown}"
+        )
+    near = ", ".join(nearest(wanted, known))
+    raise InputError(
+        f"run {wanted} is not known {where}", hint=f"closest matches: {near}; `fleetrecover runs` lists them all"
+    )
+
+
+def nearest(wanted: str, runs: Collection[str]) -> tuple[str, ...]:
+    """Return the five most similar run ids, best first. The later run wins a tie."""
+
+    def alike(run: str) -> float:
+        return max(difflib.SequenceMatcher(None, wanted, part).ratio() for part in (run, run[-len(wanted) :] or run))
+
+    return tuple(sorted(sorted(runs, reverse=True), key=alike, reverse=True)[:NEAREST])
