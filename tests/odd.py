@@ -13,10 +13,12 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
 from fleetrecover.commands import (
+    bump,
     containers,
     distributions,
     etcdctl,
     evidence,
+    kubernetes,
     login_shell,
     pods,
     probes,
@@ -114,6 +116,8 @@ def _sample(name: str, hint: Any) -> Any:
         "paths": RunPaths("/d.fleetrecover", "r1", "/w al/wal"),
     }
     origin = typing.get_origin(hint)
+    if hint is etcdctl.Etcdctl:
+        return etcdctl.Etcdctl(Containers(), "etcd", "http://127.0.0.1:2379")
     if hint is SchedulePaths:
         return SchedulePaths("/opt/rke/etcd-snapshots")
     if origin in (Sequence, tuple, list):
@@ -155,6 +159,8 @@ def every_probe() -> Iterator[tuple[str, Probe[Any]]]:
         pods,
         seed,
         distributions,
+        kubernetes,
+        bump,
     ):
         for name, function in inspect.getmembers(module, inspect.isfunction):
             gives = typing.get_type_hints(function).get("return")

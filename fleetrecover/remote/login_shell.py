@@ -1,4 +1,4 @@
-"""Choose each host's shell: sudo's if the inventory says so, or else the login user's or root's through Docker.
+"""Choose each host's shell: sudo's if the inventory says so, or else the login user's or root's through the container runtime.
 
 A login that is not root and has no sudo is checked once per host for root access through the container runtime.
 """
