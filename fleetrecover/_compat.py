@@ -155,25 +155,31 @@ MOVED: dict[str, dict[str, str]] = {
     "decide": {},
     "decide.absent": {"diagnosis.advice": "model_for no_container"},
     "decide.accounted": {
-        "diagnosis.rules.reachability": "mute_finding",
+        "diagnosis.rules.reachability": "mute_finding=unresponsive_finding",
         "survivor.accounting": "accountable running=running_voters unaccounted unasked=unqueried_quorum",
     },
     "decide.agreement": {"planning.agreement": "check_agreement"},
     "decide.alarms": {"diagnosis.advice": "alarm_advice"},
     "decide.aside": {"planning.units": "aside_targets"},
     "decide.away": {
-        "diagnosis.rules.reachability": "Again away_finding cause keeps_others_out missed outside silent_survivor"
+        "diagnosis.rules.reachability": (
+            "Again away_finding=unaccounted_finding cause keeps_others_out=disconnected_voter_advice "
+            "missed=unreachable_member_finding outside=unreachable_host_finding "
+            "silent_survivor=unreachable_survivor_finding"
+        )
     },
     "decide.barriers": {
         "_legacy.findings": "AUTH AUTO_REMOVE HALF_UNDONE OTHER_NAME",
         "diagnosis.diagnose": "barriers",
         "diagnosis.finding": "forbidding",
         "diagnosis.rules.instances": "auto_remove",
-        "diagnosis.rules.runs": "RunNamed half_undone",
+        "diagnosis.rules.runs": "RunNamed half_undone=interrupted_undo_finding",
     },
     "decide.basis": {"planning.fingerprint": "Basis basis differences fingerprint"},
     "decide.by_hand": {
-        "diagnosis.advice": "by_etcdctl on_host on_hosts put_back set_aside to_give_url to_restore to_stop"
+        "diagnosis.advice": (
+            "by_etcdctl on_host on_hosts put_back=undo_first_advice set_aside to_give_url to_restore to_stop"
+        )
     },
     "decide.candidates": {
         "cluster.logs": "blank=has_no_writes newborn=is_bootstrap_only writes_beyond=has_extra_writes",
@@ -185,20 +191,25 @@ MOVED: dict[str, dict[str, str]] = {
     "decide.certificates": {
         "cluster.certificates": "files_missing read_certificate",
         "diagnosis.rules.certificates": (
-            "EXPIRED RENEW file_findings nobody_let_in start_blocked_by_files validity=validity_findings"
+            "EXPIRED RENEW file_findings nobody_let_in=expired_quorum_finding start_blocked_by_files "
+            "validity=validity_findings"
         ),
     },
     "decide.chosen": {
         "diagnosis.rules.replicas": "SKIPPING choice_findings",
         "survivor.evidence": "beside_a_reset=discount_earlier_runs choose",
     },
-    "decide.conclusion": {"planning.conclusion": "CONTENT Conclusion absent by_hand combine conclude fewer what_next"},
+    "decide.conclusion": {
+        "planning.conclusion": (
+            "CONTENT Conclusion absent=non_voters by_hand combine conclude fewer=reduced_cluster_advice what_next"
+        )
+    },
     "decide.dead": {
         "cluster.declared_dead": (
             "ANSWERED=SSH_RESPONDED answers=ssh_responds living_dead=dead_but_responding resolved "
             "word_for=dead_argument_for"
         ),
-        "diagnosis.rules.reachability": "check_wish entries refuse_living_dead",
+        "diagnosis.rules.reachability": "check_wish=validate_options entries refuse_living_dead",
     },
     "decide.diagnosis": {
         "cluster.histories": "MOVING=FOLLOWER_SLACK",
@@ -209,7 +220,7 @@ MOVED: dict[str, dict[str, str]] = {
         "diagnosis.diagnose": "cluster_ids diagnose",
         "diagnosis.finding": "Finding Severity ranked",
         "diagnosis.result": "Diagnosis Verdict",
-        "diagnosis.rules.reachability": "check_wish",
+        "diagnosis.rules.reachability": "check_wish=validate_options",
         "survivor.accounting": "unaccounted unasked=unqueried_quorum",
         "survivor.evidence": "candidates_of may_be_electing",
         "survivor.startable": "startable",
@@ -226,7 +237,7 @@ MOVED: dict[str, dict[str, str]] = {
             "decided=combined_commit electorates last_certain"
         ),
     },
-    "decide.emptied": {"diagnosis.rules.histories": "EMPTY LESS emptied"},
+    "decide.emptied": {"diagnosis.rules.histories": "EMPTY LESS emptied=wiped_cluster_finding"},
     "decide.evidence": {"survivor.evidence": "candidates_of known_seats=known_members may_be_electing"},
     "decide.excluded": {"planning.conclusion": "Excluded excluded"},
     "decide.explain": {},
@@ -240,7 +251,7 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "decide.kept": {
         "cluster.lineage": "Ahead=BackupLead ahead_of_serving is_original kept_parts=backups_of",
-        "diagnosis.data_advice": "left_by_runs",
+        "diagnosis.data_advice": "left_by_runs=backup_advice",
         "planning.clean": "Loss=AcceptedLoss check_kept",
     },
     "decide.last_look": {"survey.verify": "reads_all"},
@@ -248,7 +259,7 @@ MOVED: dict[str, dict[str, str]] = {
         "cluster.leaders": (
             "DEFAULT_ELECTION LONGEST_ELECTION election_timeout followers has_just_gone=leader_just_stopped leading"
         ),
-        "diagnosis.rules.members": "led_finding other_quorum",
+        "diagnosis.rules.members": "led_finding=leader_finding other_quorum",
     },
     "decide.leftovers": {"cluster.instances": "TRIAL leftovers"},
     "decide.loss": {
@@ -367,12 +378,17 @@ MOVED: dict[str, dict[str, str]] = {
         "cluster.returned": "Returned=ReturnedMember armed=may_start old_quorum returned_members split=split_brain"
     },
     "decide.richer": {
-        "diagnosis.data_advice": "restored",
+        "diagnosis.data_advice": "restored=restore_database_advice",
         "diagnosis.rules.replicas": (
             "CODE=MORE_DATA best_database beyond_choice=ahead_of_survivor_finding beyond_pinned=ahead_of_run_finding"
         ),
     },
-    "decide.rights": {"diagnosis.advice": "ROOT engine_advice lacking refuse refuse_without_rights to_add what_to_add"},
+    "decide.rights": {
+        "diagnosis.advice": (
+            "ROOT engine_advice lacking=missing_permission refuse refuse_without_rights "
+            "to_add=permission_advice_for what_to_add=permission_advice"
+        )
+    },
     "decide.room": {"_legacy.planners": "Room", "planning.space": "JOIN_MARGIN SPACE_MARGIN"},
     "decide.run_names": {"util.run_names": "ENOUGH=MIN_SUFFIX LAST NEAREST match_run nearest"},
     "decide.same_machine": {"diagnosis.rules.histories": "Sign same_machine"},
@@ -391,8 +407,10 @@ MOVED: dict[str, dict[str, str]] = {
         ),
         "cluster.replica": "begun_anew=rebootstrapped",
         "cluster.run_data": "lies_aside=read_from_backup",
-        "diagnosis.data_advice": "go_on_from move_away way_out",
-        "diagnosis.rules.histories": "beyond_finding histories_told=describe_histories two_clusters two_histories",
+        "diagnosis.data_advice": "go_on_from=continue_from_advice move_away way_out=conflict_advice",
+        "diagnosis.rules.histories": (
+            "beyond_finding=ahead_of_cluster_finding histories_told=describe_histories two_clusters two_histories"
+        ),
     },
     "decide.site": {"_legacy.planners": "Site"},
     "decide.situation": {
@@ -415,7 +433,7 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "decide.surroundings": {
         "diagnosis.rules.certificates": "SOON",
-        "diagnosis.rules.hosts": "CLOCK_ERROR CLOCK_WARNING SPACE_MARGIN surroundings",
+        "diagnosis.rules.hosts": "CLOCK_ERROR CLOCK_WARNING SPACE_MARGIN surroundings=host_findings",
         "etcd.bbolt": "ALARMS",
     },
     "decide.survivor": {
@@ -449,18 +467,18 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "decide.unlogged": {
         "_legacy.replicas": "behind_its_database unlogged",
-        "diagnosis.data_advice": "KEEP everybody_from_it",
+        "diagnosis.data_advice": "KEEP everybody_from_it=save_and_restore_advice",
         "diagnosis.rules.replicas": "applies_nothing=restarted_wal_finding unlogged_finding",
     },
     "decide.unread": {
         "cluster.replica": "without_database",
-        "diagnosis.data_advice": "made_anew",
+        "diagnosis.data_advice": "made_anew=rebuild_database_advice",
         "diagnosis.rules.replicas": "CODE LOOKED_AT unread_finding",
     },
     "decide.untouchable": {
         "diagnosis.rules.instances": (
             "OTHER_RUNTIME UNWRITABLE WAL_APART WHICH WRAPPED forbidden node_kinds=unmanageable_findings "
-            "unclear_finding"
+            "unclear_finding=ambiguous_instance_findings"
         ),
         "planning.guards": "refusal=blocking_finding",
     },
@@ -476,7 +494,7 @@ MOVED: dict[str, dict[str, str]] = {
         "cluster.versions": (
             "GATES GATES_SINCE OLDEST data_version image_version survivor_version unknown_flags wrong_tags"
         ),
-        "diagnosis.rules.versions": "begun_from version_barriers",
+        "diagnosis.rules.versions": "begun_from=recheck_for_survivor version_barriers",
     },
     "decide.words": {
         "cluster.options": "AUTO Remedy Wish=RecoverOptions",

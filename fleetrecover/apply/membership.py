@@ -18,7 +18,7 @@ from fleetrecover.commands import actions, probes
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.etcdctl import REFUSED, UNHEALTHY, Etcdctl
 from fleetrecover.diagnosis.advice import to_give_url
-from fleetrecover.diagnosis.rules.reachability import keeps_others_out
+from fleetrecover.diagnosis.rules.reachability import disconnected_voter_advice
 from fleetrecover.errors import CommandFailed, FormatError, RemoteError
 from fleetrecover.etcd.etcdctl import parse_member_add
 from fleetrecover.etcd.membership import Member, hex_id
@@ -127,7 +127,7 @@ def add_member(driver: Driver, step: s.AddMember) -> str:
         )
     except CommandFailed as error:
         if UNHEALTHY in f"{error.stderr} {error}":
-            error.hint = keeps_others_out(driver.survey, driver.known_members(step.leader)) or error.hint
+            error.hint = disconnected_voter_advice(driver.survey, driver.known_members(step.leader)) or error.hint
         raise
     try:
         added: Member | None = parse_member_add(said).member

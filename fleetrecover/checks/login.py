@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, Observed, told
-from fleetrecover.diagnosis.advice import lacking, to_add
+from fleetrecover.diagnosis.advice import missing_permission, permission_advice_for
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, codes_of
 from fleetrecover.diagnosis.rules.instances import DATA_UNWRITABLE
 
@@ -27,9 +27,9 @@ def find(observed: Observed) -> Iterator[Finding]:
     yield from found
     known = {each.node for each in found}
     for node in observed.survey.nodes:
-        problem = lacking(node.data) if node.reachable else ""
+        problem = missing_permission(node.data) if node.reachable else ""
         if problem and node.name not in known:
-            yield LACKS_PERMISSION.on(node.name, problem=problem, advice=to_add(node))
+            yield LACKS_PERMISSION.on(node.name, problem=problem, advice=permission_advice_for(node))
     for node in observed.survey.nodes:
         if node.through:
             yield ROOT_THROUGH_RUNTIME.on(node.name, cli=node.through)

@@ -132,7 +132,7 @@ def to_restore(survey: Survey, node: NodeFacts, *options: str, where: str = "") 
 
     `where` is the directory that contains `member`, if that is not the data directory.
     """
-    first = "" if where else put_back(node)
+    first = "" if where else undo_first_advice(node)
     path = f"{where or (node.data.real if node.data is not None else DEFAULT_DATA)}/member/snap/db"
     own = own_container(survey, node)
     other = runtime_of(survey.fleet, node.host).restored_by_hand(own.spec if own is not None else None, path)
@@ -140,7 +140,7 @@ def to_restore(survey: Survey, node: NodeFacts, *options: str, where: str = "") 
     return first + (other or suggest("`{restore}`", restore=restore))
 
 
-def put_back(node: NodeFacts) -> str:
+def undo_first_advice(node: NodeFacts) -> str:
     """Return the undo that must come first if an open run has moved the node's data to its backup, or ""."""
     keep = evidence_backup(node)
     return f"`fleetrecover undo {keep.run}` restores its backup; then " if keep is not None else ""
@@ -162,7 +162,7 @@ def set_aside(data: DataDir | None, suffix: str) -> str:
 ROOT = "(uid 0)"
 
 
-def what_to_add(who: str, name: str = "", engine: str = "") -> str:
+def permission_advice(who: str, name: str = "", engine: str = "") -> str:
     """Return the advice that gives a login the permissions it needs. `who` is as in "op (uid 1000)".
 
     `name` is the node. `engine` says why the login could not become root through the container runtime, if that was
@@ -178,13 +178,15 @@ def what_to_add(who: str, name: str = "", engine: str = "") -> str:
     return f"{add}; {engine}" if engine else add
 
 
-def to_add(node: NodeFacts) -> str:
+def permission_advice_for(node: NodeFacts) -> str:
     """Return the advice that gives a node's login the permissions it needs."""
     data = node.data
-    return what_to_add(data.who, node.name, data.no_engine) if data is not None else what_to_add("", node.name)
+    return (
+        permission_advice(data.who, node.name, data.no_engine) if data is not None else permission_advice("", node.name)
+    )
 
 
-def lacking(data: DataDir | None, *, write: bool = True) -> str:
+def missing_permission(data: DataDir | None, *, write: bool = True) -> str:
     """Return what a non-root login may not do with a node's data or backups, or "" if it may do everything."""
     if data is None or not data.who or data.who.endswith(ROOT):
         return ""
@@ -206,7 +208,7 @@ def refuse_without_rights(
     told = {
         node.name: (node.data.who, why, node.data.no_engine)
         for node in nodes
-        if node.reachable and node.data is not None and (why := lacking(node.data, write=write))
+        if node.reachable and node.data is not None and (why := missing_permission(node.data, write=write))
     }
     refuse(told, undone)
 
@@ -219,7 +221,7 @@ def refuse(told: Mapping[str, tuple[str, str, str]], undone: str = "nothing was 
     if told:
         who, _, engine = next(iter(told.values()))
         message = "; ".join(f"{name}: {why}" for name, (_, why, _) in told.items())
-        raise Refused(f"{message}; {undone}", hint=what_to_add(who, ", ".join(told), engine))
+        raise Refused(f"{message}; {undone}", hint=permission_advice(who, ", ".join(told), engine))
 
 
 def engine_advice(survey: Survey, node: NodeFacts) -> str:

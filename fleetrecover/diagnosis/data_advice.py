@@ -14,14 +14,14 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.run_data import adopted, pins_survivor, run_using_data
 from fleetrecover.cluster.runs import ActiveRun, later_runs, run_of, runs_of
 from fleetrecover.commands.shell import join
-from fleetrecover.diagnosis.advice import no_container, on_host, on_hosts, put_back, set_aside, to_restore
+from fleetrecover.diagnosis.advice import no_container, on_host, on_hosts, set_aside, to_restore, undo_first_advice
 from fleetrecover.diagnosis.suggestions import Rerun, recover_from, suggest
 from fleetrecover.facts import RESEED, NodeFacts, Survey
 from fleetrecover.language.message import joined
 from fleetrecover.runtime import runtime_of
 
 
-def left_by_runs(survey: Survey, wanted: Collection[str] | None = None) -> str:
+def backup_advice(survey: Survey, wanted: Collection[str] | None = None) -> str:
     """Return the advice that brings back the backup of the latest closed run, among `wanted` if given, or ""."""
     closed = {run.id for run in runs_of(survey) if run.closed_anywhere}
     for run in sorted(closed if wanted is None else closed & {*wanted}, reverse=True):
@@ -103,7 +103,7 @@ def _put_in_place(survey: Survey, node: NodeFacts, run: str) -> str:
     return f"`{on_host(survey.fleet, node.host, line)}`"
 
 
-def restored(survey: Survey, node: NodeFacts) -> str:
+def restore_database_advice(survey: Survey, node: NodeFacts) -> str:
     """Return the advice that restores a node's database as a snapshot, since the node cannot be the survivor."""
     return suggest(
         "{node}'s data can only be restored from its database: {restore}",
@@ -112,7 +112,7 @@ def restored(survey: Survey, node: NodeFacts) -> str:
     )
 
 
-def go_on_serving(survey: Survey, serving: History, sides: Sequence[History]) -> str:
+def keep_or_switch_advice(survey: Survey, serving: History, sides: Sequence[History]) -> str:
     """Return the choice between keeping the available cluster with `--survivor`, and moving its data away."""
     first = min(node.name for node in serving.nodes if node.healthy)
     keeps = suggest("to recover from {names}: `{recover}`", names=serving.names, recover=recover_from(first))
@@ -127,17 +127,17 @@ def go_on_serving(survey: Survey, serving: History, sides: Sequence[History]) ->
     )
 
 
-def way_out(survey: Survey, sides: Sequence[History]) -> str:
+def conflict_advice(survey: Survey, sides: Sequence[History]) -> str:
     """Return the advice for conflicting histories. An empty side is only stopped; data is renamed, never deleted."""
     full = [side for side in sides if not side.empty]
     empty = [side for side in sides if side.empty]
     if len(full) == 1:
         what = _each(survey, empty, "")
         return suggest("stop the empty side: {stop}; {then}", stop=what, then=_then(survey, full[0]))
-    return go_on_from(survey, sides, sides)
+    return continue_from_advice(survey, sides, sides)
 
 
-def go_on_from(survey: Survey, sides: Sequence[History], able: Sequence[History]) -> str:
+def continue_from_advice(survey: Survey, sides: Sequence[History], able: Sequence[History]) -> str:
     """Return the steps to continue from each side in `able`, the one that is ahead first. The other sides are moved away."""
     keeps = [keep for side in sides for node in side.nodes if (keep := run_using_data(node)) is not None]
     survivors = {
@@ -240,7 +240,7 @@ KEEP = "everything"
 """The suggested name of the snapshot."""
 
 
-def everybody_from_it(*, serves: bool) -> str:
+def save_and_restore_advice(*, serves: bool) -> str:
     """Return the advice that saves a snapshot from the member with the newest data and restores it on all."""
     restore = Rerun(("snapshot", "restore", KEEP))
     return suggest(
@@ -250,7 +250,7 @@ def everybody_from_it(*, serves: bool) -> str:
     )
 
 
-def made_anew(survey: Survey, node: NodeFacts) -> str:
+def rebuild_database_advice(survey: Survey, node: NodeFacts) -> str:
     """Return the advice that lets etcd rebuild a damaged database from a WAL that starts at index 1, or ""."""
     problem, log = node.db_problem, node.log
     if log is None or log.snapshot.index or problem is None or problem.kind != "corrupt" or node.data is None:
@@ -261,6 +261,6 @@ def made_anew(survey: Survey, node: NodeFacts) -> str:
         "{node}'s WAL is complete, so etcd rebuilds the database once you move the damaged one away: "
         "{undo}`{move}`, then `{recover}`",
         node=node.name,
-        undo=put_back(node),
+        undo=undo_first_advice(node),
         move=move,
     )

@@ -24,14 +24,9 @@ from fleetrecover.diagnosis.quorum_lost import without_quorum
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
 from fleetrecover.diagnosis.rules import damage, hosts, instances, runs, versions
 from fleetrecover.diagnosis.rules.histories import same_machine, two_clusters
-from fleetrecover.diagnosis.rules.instances import (
-    auto_remove,
-    forbidden,
-    node_findings,
-    unclear_finding,
-)
+from fleetrecover.diagnosis.rules.instances import ambiguous_instance_findings, auto_remove, forbidden, node_findings
 from fleetrecover.diagnosis.rules.members import authentication
-from fleetrecover.diagnosis.rules.runs import RunNamed, half_undone, restore_open
+from fleetrecover.diagnosis.rules.runs import RunNamed, interrupted_undo_finding, restore_open
 from fleetrecover.diagnosis.rules.versions import version_barriers
 from fleetrecover.diagnosis.suggestions import with_dead
 from fleetrecover.facts import Survey
@@ -73,7 +68,7 @@ def _judge(survey: Survey, wish: RecoverOptions) -> Diagnosis:
     if twice:
         return blocked(twice[0], (), None, [*found, *twice], run)
     # In the middle of an undo, the data in place is partly old and partly new.
-    half = half_undone(survey)
+    half = interrupted_undo_finding(survey)
     if half is not None and not survey.healthy:
         return replace(blocked(half, (), None, found, run), verdict=Verdict.QUORUM_LOST)
     # A WAL that we could not look at must not be mistaken for a lost one.
@@ -96,7 +91,7 @@ def _not_seen(survey: Survey, wish: RecoverOptions) -> Finding | None:
     if survey.healthy:
         return None
     there = [node for node in survey.nodes if node.reachable and node.name not in wish.dead]
-    found = [each for node in there for each in (*forbidden(survey, node), *unclear_finding(survey, node))]
+    found = [each for node in there for each in (*forbidden(survey, node), *ambiguous_instance_findings(survey, node))]
     return next(iter(found), None)
 
 

@@ -14,9 +14,9 @@ from fleetrecover.cluster.runs import ActiveRun, can_undo
 from fleetrecover.diagnosis.advice import to_stop
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, ranked, type_of
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
-from fleetrecover.diagnosis.rules.histories import beyond_finding, emptied
+from fleetrecover.diagnosis.rules.histories import ahead_of_cluster_finding, wiped_cluster_finding
 from fleetrecover.diagnosis.rules.members import SPLIT_BRAIN, membership_findings, other_quorum, returned_findings
-from fleetrecover.diagnosis.rules.reachability import NO_SURVIVOR, check_wish
+from fleetrecover.diagnosis.rules.reachability import NO_SURVIVOR, validate_options
 from fleetrecover.diagnosis.rules.replicas import restarted_wal_finding, unlogged_finding
 from fleetrecover.diagnosis.rules.runs import BACKUPS_REMAIN, restore_open, run_finding
 from fleetrecover.facts import NodeFacts, Survey
@@ -31,7 +31,7 @@ def with_quorum(
 ) -> Diagnosis:
     """Diagnose an available cluster. `live` are the healthy nodes, `found` the findings so far, and `run` the open run."""
     known = live_seats(survey, live)
-    check_wish(survey, wish, known)
+    validate_options(survey, wish, known)
     # A repair would wipe a node that may belong to a second live cluster.
     beside = other_quorum(survey, known)
     if beside is not None:
@@ -40,8 +40,8 @@ def with_quorum(
     # A repair would replace a disk that has more than the cluster. In a split brain there is no one cluster to compare with.
     better = ahead_of_cluster(survey, discarded_by_run(survey, run)) if not sides else ()
     if better:
-        return blocked(beyond_finding(survey, better, wish.survivor), known, None, found, run)
-    less = emptied(survey, live)
+        return blocked(ahead_of_cluster_finding(survey, better, wish.survivor), known, None, found, run)
+    less = wiped_cluster_finding(survey, live)
     if less is not None:
         # Do not advise deleting backups that may hold the missing data.
         found = [less, *(finding for finding in found if finding.code != BACKUPS_REMAIN.code)]

@@ -14,19 +14,24 @@ from fleetrecover.cluster.placement import can_elect, misplaced
 from fleetrecover.cluster.replica import By, Replica, have_diverged, rebootstrapped
 from fleetrecover.cluster.run_data import adopted
 from fleetrecover.cluster.runs import ActiveRun
-from fleetrecover.diagnosis.data_advice import left_by_runs, made_anew, restored, without_survivor
+from fleetrecover.diagnosis.data_advice import (
+    backup_advice,
+    rebuild_database_advice,
+    restore_database_advice,
+    without_survivor,
+)
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, ranked
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
-from fleetrecover.diagnosis.rules.certificates import nobody_let_in, start_blocked_by_files
+from fleetrecover.diagnosis.rules.certificates import expired_quorum_finding, start_blocked_by_files
 from fleetrecover.diagnosis.rules.damage import explained_by_damage
 from fleetrecover.diagnosis.rules.histories import DIVERGED, two_histories
-from fleetrecover.diagnosis.rules.members import led_finding, misplaced_finding
+from fleetrecover.diagnosis.rules.members import leader_finding, misplaced_finding
 from fleetrecover.diagnosis.rules.reachability import (
     NO_SURVIVOR,
-    away_finding,
-    check_wish,
-    mute_finding,
-    silent_survivor,
+    unaccounted_finding,
+    unreachable_survivor_finding,
+    unresponsive_finding,
+    validate_options,
 )
 from fleetrecover.diagnosis.rules.replicas import (
     ahead_of_run_finding,
@@ -37,7 +42,7 @@ from fleetrecover.diagnosis.rules.replicas import (
     unread_finding,
 )
 from fleetrecover.diagnosis.rules.runs import restore_open, run_finding
-from fleetrecover.diagnosis.rules.versions import begun_from
+from fleetrecover.diagnosis.rules.versions import recheck_for_survivor
 from fleetrecover.diagnosis.suggestions import suggest
 from fleetrecover.facts import IN_CONTAINER, RESEED, NodeFacts, Survey
 from fleetrecover.language.message import joined
@@ -55,16 +60,16 @@ def without_quorum(survey: Survey, wish: RecoverOptions, found: list[Finding], r
     anew = rebootstrapped(survey)
     candidates = tuple(candidate for candidate in candidates if candidate.host not in anew)
     known = known_members(survey, candidates)
-    check_wish(survey, wish, accountable(survey, wish, known))
+    validate_options(survey, wish, accountable(survey, wish, known))
     if run is not None:
         able = run.survivor not in wish.dead and any(node.log is not None for node in survey.nodes)
         found.append(run_finding(run, able=able))
     # A member that reports a leader has a quorum behind it: a reset would create a second cluster.
-    led = led_finding(survey, known)
+    led = leader_finding(survey, known)
     if led is not None:
         return blocked(led, known, None, found, run)
     # With expired certificates the recovered cluster could not form a quorum either.
-    late = nobody_let_in(survey)
+    late = expired_quorum_finding(survey)
     if late is not None:
         shut_out = blocked(late, known, None, found, run)
         return shut_out if any(node.up for node in survey.nodes) else replace(shut_out, verdict=Verdict.QUORUM_LOST)
@@ -84,13 +89,17 @@ def without_quorum(survey: Survey, wish: RecoverOptions, found: list[Finding], r
     found += [misplaced_finding(survey, one) for one in misplaced(survey, known)]
     if away:  # an unreachable voter may be serving on the other side of a partition
         return blocked(
-            away_finding(survey, away, accountable(survey, wish, known), dead=wish.dead), known, chosen, found, run
+            unaccounted_finding(survey, away, accountable(survey, wish, known), dead=wish.dead),
+            known,
+            chosen,
+            found,
+            run,
         )
     apart = _histories_finding(survey, choice, mute)
     if apart is not None:  # only the operator may choose between diverged logs
         return blocked(apart, known, chosen, found, run)
     if mute:  # running members that could not be queried may be a working quorum
-        return blocked(mute_finding(survey, mute), known, chosen, found, run)
+        return blocked(unresponsive_finding(survey, mute), known, chosen, found, run)
     if isinstance(choice, NoChoice):
         other = choose(survey, replace(wish, survivor=None), candidates, known, anew) if wish.survivor else None
         return _with_nobody(survey, wish, known, choice, other, found, run)
@@ -115,7 +124,7 @@ def _with_nobody(
         cause = inside
     named = survey.node(wish.survivor) if wish.survivor is not None else None
     if named is not None and not named.accessible:
-        return blocked(silent_survivor(survey, named, cause.advice), known, None, found, run)
+        return blocked(unreachable_survivor_finding(survey, named, cause.advice), known, None, found, run)
     nobody = blocked(cause, known, None, found, run)
     return nobody if choice.contradiction else replace(nobody, verdict=Verdict.QUORUM_LOST)
 
@@ -164,7 +173,7 @@ def _with_choice(
         if unread is not None:
             return blocked(unread, known, choice, found, run)
         reseeds = RESEED in (wish.method, run.method if run is not None else "")
-        found = begun_from(survey, choice.survivor, wish.dead, found, joins=not reseeds)
+        found = recheck_for_survivor(survey, choice.survivor, wish.dead, found, joins=not reseeds)
     return Diagnosis(
         Verdict.QUORUM_LOST, remedy, known, ranked(found), choice=choice, open_run=run, why=why, startable=ready
     )
@@ -188,11 +197,13 @@ def _kept_by_another(node: NodeFacts) -> Finding | None:
 
 def _left_by_hand(survey: Survey, wish: RecoverOptions, choice: NoChoice) -> str:
     """Return the advice for salvaging data without a survivor: from a complete WAL, else from the newest database."""
-    whole = next((told for aside in choice.aside if (told := made_anew(survey, survey.node(aside.host)))), "")
+    whole = next(
+        (told for aside in choice.aside if (told := rebuild_database_advice(survey, survey.node(aside.host)))), ""
+    )
     left = best_database(survey, wish)
     if whole or left is None:
-        return whole or left_by_runs(survey)
-    return suggest("{restore}; writes that are only in its WAL are lost", restore=restored(survey, left))
+        return whole or backup_advice(survey)
+    return suggest("{restore}; writes that are only in its WAL are lost", restore=restore_database_advice(survey, left))
 
 
 def _nobody_finding(choice: NoChoice, other: Choice | NoChoice | None, by_hand: str) -> Finding:
@@ -313,7 +324,7 @@ def _blocked_by_voters(
     so = f"there is no quorum without {names}, added as a voter after {run.survivor} was reset"
     if run.method == RESEED:
         so = f"there is no quorum without {names}, reseeded from {run.survivor} as a voter"
-    cause = away_finding(survey, labels, away, so)
+    cause = unaccounted_finding(survey, labels, away, so)
     kept = f"{cause.advice}; writes since the {run.method} are preserved"
     return blocked(replace(cause, node=None, advice=kept), known, choice, found, run)
 

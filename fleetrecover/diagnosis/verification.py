@@ -19,10 +19,10 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.placement import misplaced
 from fleetrecover.cluster.returned import may_start, split_brain
 from fleetrecover.cluster.supervisors import recreated_by_unit
-from fleetrecover.diagnosis.advice import alarm_advice, lacking, on_host, on_hosts
-from fleetrecover.diagnosis.data_advice import everybody_from_it, move_away
+from fleetrecover.diagnosis.advice import alarm_advice, missing_permission, on_host, on_hosts
+from fleetrecover.diagnosis.data_advice import move_away, save_and_restore_advice
 from fleetrecover.diagnosis.result import Diagnosis
-from fleetrecover.diagnosis.rules.reachability import missed
+from fleetrecover.diagnosis.rules.reachability import unreachable_member_finding
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Container, Proof, Role, Survey
 from fleetrecover.runtime import runtime_of
@@ -122,7 +122,9 @@ def _revision(survey: Survey) -> int:
 def _unreadable_backups(survey: Survey) -> list[CheckResult]:
     """Report data and backups that the login may not read. That is not a fault of the cluster, so it does not fail."""
     told = [
-        f"{node.name}: {why}" for node in survey.nodes if node.reachable and (why := lacking(node.data, write=False))
+        f"{node.name}: {why}"
+        for node in survey.nodes
+        if node.reachable and (why := missing_permission(node.data, write=False))
     ]
     return [CheckResult("kept by runs", True, f"not checked: {'; '.join(told)}", unknown=True)] if told else []
 
@@ -131,7 +133,11 @@ def _members(survey: Survey, expected: Expectation) -> CheckResult:
     known = live_seats(survey, survey.healthy)
     voters = {seat.host for seat in known if not seat.learner and seat.name}
     missing = [name for name in expected.hosts if name not in voters]
-    elsewhere = [s for s in known if s.host is None and expected.dead is not None and missed(survey, s, expected.dead)]
+    elsewhere = [
+        s
+        for s in known
+        if s.host is None and expected.dead is not None and unreachable_member_finding(survey, s, expected.dead)
+    ]
     odd = [s.label for s in known if s.learner or not s.name or (s.host is None and s not in elsewhere)]
     odd += [str(seat.host) for seat in known if seat.host in expected.left_out]
     if not known:
@@ -195,7 +201,7 @@ def _hash(survey: Survey, hashes: Hashes | None) -> CheckResult:
         others = [name for name in hashes.found if name not in hashes.behind]
         verb, has = ("lacks" if len(hashes.behind) == 1 else "lack"), ("has" if len(others) == 1 else "have")
         lacking = f"{', '.join(hashes.behind)} {verb} revision {hashes.revision}, which {', '.join(others)} {has}"
-        cure = everybody_from_it(serves=True)
+        cure = save_and_restore_advice(serves=True)
         return CheckResult("same content", False, f"{lacking}, and replication will not deliver it", cure)
     if hashes is None or equal is None:
         missing = ", ".join(name for name, value in (hashes.found if hashes else {}).items() if value is None)
@@ -218,7 +224,7 @@ def _hash_mismatch_advice(survey: Survey, hashes: Hashes) -> str:
     """Return the advice for members whose content differs: replace the odd one, or restore all if no majority agrees."""
     [(most, count), *_] = Counter(hashes.found.values()).most_common(1)
     if 2 * count <= len(hashes.found):
-        return everybody_from_it(serves=True)
+        return save_and_restore_advice(serves=True)
     node = survey.node(next(name for name, value in hashes.found.items() if value != most))
     line = on_host(survey.fleet, node.host, move_away(survey, node, "differs"))
     return f"`{line}`, then `fleetrecover recover` adds {node.name} as a new member"

@@ -33,7 +33,15 @@ from fleetrecover.flows.observe import RecoverEnvironment, concluded, look
 from fleetrecover.flows.salvage import assemble
 from fleetrecover.flows.session import Flow, NothingToDo, Observation, RunHandle, carry_out, hold_nodes
 from fleetrecover.planning.agreement import check_agreement
-from fleetrecover.planning.conclusion import LEFT_OUT, Conclusion, Excluded, by_hand, conclude, excluded, fewer
+from fleetrecover.planning.conclusion import (
+    LEFT_OUT,
+    Conclusion,
+    Excluded,
+    by_hand,
+    conclude,
+    excluded,
+    reduced_cluster_advice,
+)
 from fleetrecover.planning.fingerprint import basis, differences, fingerprint, first_fingerprint
 from fleetrecover.planning.plan import Plan, RevisionAction, RevisionChange
 from fleetrecover.planning.units import HOLD
@@ -475,7 +483,7 @@ def once_more(seen: Survey, members: Sequence[ClusterMember], dead: frozenset[st
 def rest_to_do(told: Conclusion) -> str:
     """Describe what is left to do after a successful recovery, with the next command."""
     if told.missing:
-        return fewer(told.missing, len(told.judgement.members) + len(told.missing))
+        return reduced_cluster_advice(told.missing, len(told.judgement.members) + len(told.missing))
     return f"{told.diagnosis.why}. {told.next}"
 
 

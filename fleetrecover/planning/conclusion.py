@@ -69,12 +69,12 @@ def combine(
         )
     elif diagnosis.verdict is not Verdict.HEALTHY and not bad:
         checks += (CheckResult("nothing found", False, diagnosis.why),)
-    missing = absent(survey)
+    missing = non_voters(survey)
     told = what_next(diagnosis, missing, len(survey.nodes))
     return Conclusion(diagnosis, replace(judgement, checks=checks), missing, told)
 
 
-def absent(survey: Survey) -> tuple[str, ...]:
+def non_voters(survey: Survey) -> tuple[str, ...]:
     """Return the inventory's hosts that are not voters of the available cluster, or () if there is no such cluster."""
     known = live_seats(survey, survey.healthy)
     voters = {seat.host for seat in known if not seat.learner and seat.name}
@@ -107,7 +107,7 @@ def what_next(diagnosis: Diagnosis, missing: tuple[str, ...], hosts: int) -> str
         waits = [found for found in diagnosis.findings if found.waits]
         return f"The cluster is available, but needs your action: {'; '.join(dict.fromkeys(found.advice for found in waits))}."
     if missing:
-        return fewer(missing, hosts)
+        return reduced_cluster_advice(missing, hosts)
     return _SEE_FINDINGS
 
 
@@ -139,10 +139,10 @@ def by_hand(found: Conclusion) -> str:
     return "; ".join(filter(None, advice)) or found.next
 
 
-def fewer(missing: tuple[str, ...], hosts: int) -> str:
+def reduced_cluster_advice(missing: tuple[str, ...], hosts: int) -> str:
     """Return the sentence for a cluster that is available on fewer members than the inventory has hosts.
 
-    >>> fewer(("etcd2", "etcd3"), 3)
+    >>> reduced_cluster_advice(("etcd2", "etcd3"), 3)
     'The cluster is available on only one member. When etcd2, etcd3 are back (empty disks are fine), run `fleetrecover recover`.'
     """
     count = hosts - len(missing)

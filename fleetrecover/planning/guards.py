@@ -7,14 +7,14 @@ from collections.abc import Iterator, Sequence
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.supervisors import supervised_elsewhere
-from fleetrecover.diagnosis.advice import to_add
+from fleetrecover.diagnosis.advice import permission_advice_for
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.rules.instances import (
     DATA_UNWRITABLE,
+    ambiguous_instance_findings,
     forbidden,
     in_container,
     other_runtime,
-    unclear_finding,
     wrapped,
 )
 from fleetrecover.diagnosis.rules.supervisors import manager_finding, unit_findings
@@ -61,7 +61,7 @@ def _reasons(survey: Survey, node: NodeFacts, free: frozenset[str]) -> Iterator[
         if manager.starter is None or manager.starter.name in free:
             yield manager_finding(survey, node, container, manager)
     yield from (each for each in unit_findings(survey, node) if each.severity is Severity.ERROR)
-    yield from unclear_finding(survey, node)
+    yield from ambiguous_instance_findings(survey, node)
     yield from forbidden(survey, node)
     yield from in_container(survey, node)
     yield from wrapped(survey, node)
@@ -74,4 +74,4 @@ def _unwritable(node: NodeFacts) -> Iterator[Finding]:
 
 
 def _as_root(node: NodeFacts) -> str:
-    return f"{to_add(node)}. If root is denied too, the filesystem is mounted read-only"
+    return f"{permission_advice_for(node)}. If root is denied too, the filesystem is mounted read-only"

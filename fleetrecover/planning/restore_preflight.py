@@ -7,9 +7,9 @@ from shlex import quote
 from fleetrecover.cluster.histories import ahead_of_cluster
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.versions import is_supported
-from fleetrecover.diagnosis.rules.histories import beyond_finding
-from fleetrecover.diagnosis.rules.members import led_finding
-from fleetrecover.diagnosis.rules.reachability import away_finding, mute_finding
+from fleetrecover.diagnosis.rules.histories import ahead_of_cluster_finding
+from fleetrecover.diagnosis.rules.members import leader_finding
+from fleetrecover.diagnosis.rules.reachability import unaccounted_finding, unresponsive_finding
 from fleetrecover.diagnosis.rules.versions import BY_HAND, SUPPORTED
 from fleetrecover.errors import Refused, Undetermined
 from fleetrecover.facts import Survey
@@ -30,7 +30,7 @@ def check_accounted(survey: Survey, situation: RestoreInputs) -> None:
         verb = "is" if len(missing) == 1 else "are"
         so = f"{', '.join(missing)} {verb} neither reachable nor declared dead, and may keep serving the old data"
         again = f"snapshot restore {quote(situation.chosen.name)}"
-        found = away_finding(survey, missing, situation.seats, so, dead=situation.dead, command=again)
+        found = unaccounted_finding(survey, missing, situation.seats, so, dead=situation.dead, command=again)
         raise Undetermined(f"{found.message}; nothing was changed", hint=found.advice)
     if situation.replace_living:
         return
@@ -38,7 +38,7 @@ def check_accounted(survey: Survey, situation: RestoreInputs) -> None:
     better = ahead_of_cluster(survey)
     if better:
         raise Refused(
-            f"{beyond_finding(survey, better).message}; nothing was changed",
+            f"{ahead_of_cluster_finding(survey, better).message}; nothing was changed",
             hint=(
                 "`fleetrecover diagnose` shows how to recover from that data; to restore the snapshot anyway: "
                 "--replace-living"
@@ -51,7 +51,7 @@ def check_accounted(survey: Survey, situation: RestoreInputs) -> None:
             hint="to restore anyway: --replace-living",
         )
     unresponsive = unqueried_quorum(survey, situation.seats)
-    may_serve = mute_finding(survey, unresponsive) if unresponsive else led_finding(survey, situation.seats)
+    may_serve = unresponsive_finding(survey, unresponsive) if unresponsive else leader_finding(survey, situation.seats)
     if may_serve is not None:
         raise Undetermined(
             f"{may_serve.message}; nothing was changed",

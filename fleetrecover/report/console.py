@@ -13,14 +13,14 @@ from fleetrecover._compat import keep_old_names
 from fleetrecover.cluster.instances import called, own_container, own_name
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.supervisors import supervised_elsewhere
-from fleetrecover.diagnosis.advice import lacking, what_to_add
+from fleetrecover.diagnosis.advice import missing_permission, permission_advice
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.supervisors import unit_findings
 from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.facts import Certificate, NodeFacts, Survey
 from fleetrecover.language import Translated
 from fleetrecover.model import Fleet
-from fleetrecover.planning.conclusion import Conclusion, absent, what_next
+from fleetrecover.planning.conclusion import Conclusion, non_voters, what_next
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.report.advice import advice_for, without_recover
@@ -62,10 +62,10 @@ def print_survey(out: Console, survey: Survey, *, full: bool = True, narrow: boo
     print_table(out, [replace(each, droppable=True) for each in columns] if narrow else columns, rows)
     lacks: dict[tuple[str, str], list[str]] = {}
     for node in survey.nodes:
-        if full and node.data is not None and lacking(node.data):
+        if full and node.data is not None and missing_permission(node.data):
             lacks.setdefault((node.data.who, node.data.no_engine), []).append(node.name)
     for (who, engine), names in lacks.items():
-        prose(out, f"→ {what_to_add(who, ', '.join(names), engine)}")
+        prose(out, f"→ {permission_advice(who, ', '.join(names), engine)}")
 
 
 _UNREAD = {"missing": "none", "forbidden": "no permission", "in-container": "in the container"}
@@ -179,7 +179,7 @@ def print_nothing_to_do(out: Console, survey: Survey, diagnosis: Diagnosis) -> N
     """Print why there is no plan, and what is left for the operator if the cluster is not healthy."""
     prose(out, f"Nothing to do: {diagnosis.why}.", then="  ")
     if diagnosis.verdict is not Verdict.HEALTHY:
-        prose(out, what_next(diagnosis, absent(survey), len(survey.nodes)), then="  ")
+        prose(out, what_next(diagnosis, non_voters(survey), len(survey.nodes)), then="  ")
 
 
 def print_stage_title(out: Console, part: Stage) -> None:

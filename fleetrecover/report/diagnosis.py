@@ -13,7 +13,7 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.facts import Survey
-from fleetrecover.planning.conclusion import absent, what_next
+from fleetrecover.planning.conclusion import non_voters, what_next
 from fleetrecover.planning.plan import Plan
 from fleetrecover.report.confirmation import print_summary
 from fleetrecover.report.console import print_plan, print_survey
@@ -59,7 +59,7 @@ def print_diagnosis(
 
 def _next(survey: Survey, diagnosis: Diagnosis, findings: Sequence[Finding]) -> str:
     """Return the next command, without repeating advice that a finding has given."""
-    text = what_next(diagnosis, absent(survey), len(survey.nodes))
+    text = what_next(diagnosis, non_voters(survey), len(survey.nodes))
     shown = {finding.advice for finding in [*findings, *_cause(diagnosis)] if finding.advice}
     return next((text.replace(f" → {act}", " (see above)") for act in shown if f" → {act}" in text), text)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from fleetrecover.commands import snapshots as commands
-from fleetrecover.diagnosis.advice import ROOT, refuse, what_to_add
+from fleetrecover.diagnosis.advice import ROOT, permission_advice, refuse
 from fleetrecover.errors import RemoteError
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import look_at
@@ -14,7 +14,7 @@ def may_not_read(directory: commands.SnapshotDirectory) -> str:
     """Return the message for a directory that the login user may not read; empty if it is readable."""
     if not directory.forbidden:
         return ""
-    add = what_to_add(directory.who, engine=directory.no_engine)
+    add = permission_advice(directory.who, engine=directory.no_engine)
     return f"the login user {directory.who} may not read {directory.forbidden}: {add}"
 
 

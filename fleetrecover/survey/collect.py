@@ -26,7 +26,7 @@ from fleetrecover.commands.base import Probe
 from fleetrecover.commands.etcdctl import NOT_ACCEPTING, Etcdctl
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.snapshots import listing
-from fleetrecover.diagnosis.advice import what_to_add
+from fleetrecover.diagnosis.advice import permission_advice
 from fleetrecover.errors import OddAnswer, RemoteError, TooMuch
 from fleetrecover.etcd import stores, wal
 from fleetrecover.etcd.etcdctl import EndpointStatus, tells_alarms
@@ -421,7 +421,7 @@ def _not_allowed(node: NodeFacts, data: DataDir) -> NodeFacts:
     problem = Problem(
         FORBIDDEN,
         f"the login user {data.who} is not root and may not read {data.forbidden}, so the state of the data is unknown",
-        what_to_add(data.who, node.name, data.no_engine),
+        permission_advice(data.who, node.name, data.no_engine),
     )
     return replace(node, log_problem=problem, db_problem=problem)
 

@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives.serialization import Encoding
 
 from fleetrecover.cluster.certificates import files_missing, read_certificate
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
-from fleetrecover.diagnosis.rules.certificates import file_findings, nobody_let_in, validity_findings
+from fleetrecover.diagnosis.rules.certificates import expired_quorum_finding, file_findings, validity_findings
 from fleetrecover.facts import Certificate, FileFault
 from tests.diagnosis.builders import off
 from tests.fakes.surveys import TAKEN, node, survey
@@ -103,5 +103,5 @@ def test_certificates_block_where_too_few_at_hand_are_accepted(
 ) -> None:
     held = [read(pem(ends=NOW - DAY))] * late + [read(pem())] * good
     there = [node(number, certificates=(each,)) for number, each in enumerate(held, 1)]
-    found = nobody_let_in(survey(*there, *(off(8 + number) for number in range(silent))))
+    found = expired_quorum_finding(survey(*there, *(off(8 + number) for number in range(silent))))
     assert (found.node if found else None) == told

@@ -11,7 +11,7 @@ from fleetrecover.cluster.leaders import leader_just_stopped
 from fleetrecover.cluster.members import ClusterMember, members_of
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.rules.reachability import check_wish, refuse_living_dead
+from fleetrecover.diagnosis.rules.reachability import refuse_living_dead, validate_options
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import LiveMember, NodeFacts, Problem, RunDir, RunManifest
@@ -262,7 +262,7 @@ def test_a_member_is_not_called_by_the_name_of_a_host_that_it_is_not_on() -> Non
 )
 def test_wishes_that_cannot_be_meant(wish: RecoverOptions, said: str) -> None:
     with pytest.raises(InputError, match=said):
-        check_wish(
+        validate_options(
             survey(node(1)), wish, [ClusterMember(1, "etcd1", (), False, "etcd1"), ClusterMember(9, "", (), True, None)]
         )
 

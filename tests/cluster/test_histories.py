@@ -24,9 +24,9 @@ from fleetrecover.cluster.replica import (
     have_diverged,
     rebootstrapped,
 )
-from fleetrecover.diagnosis.data_advice import move_away, way_out
+from fleetrecover.diagnosis.data_advice import conflict_advice, move_away
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.rules.histories import beyond_finding, two_clusters, two_histories
+from fleetrecover.diagnosis.rules.histories import ahead_of_cluster_finding, two_clusters, two_histories
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import NodeFacts, Proof, Restored, RunDir, RunManifest
 from tests.fakes.logs import log
@@ -383,7 +383,7 @@ def moved(there: NodeFacts, keep: RunDir) -> NodeFacts:
 
 def way_from(*nodes: NodeFacts, beside: tuple[NodeFacts, ...] = ()) -> str:
     """What to type where each of the nodes is a side."""
-    return way_out(survey(*nodes, *beside), [History((each,)) for each in nodes])
+    return conflict_advice(survey(*nodes, *beside), [History((each,)) for each in nodes])
 
 
 def test_what_a_run_keeps_does_not_move_on_with_what_serves_on_its_host() -> None:
@@ -405,17 +405,19 @@ def test_who_was_away_at_a_reset_is_held_against_what_that_went_on_from() -> Non
 
 def test_it_is_said_who_serves_and_where_the_better_data_lies() -> None:
     better, aside = node(3, written(3, 40)), moved(node(4, written(4, 40)), kept("", "repair"))
-    assert beyond_finding(survey(serves(1), better), [better]).message.startswith(
+    assert ahead_of_cluster_finding(survey(serves(1), better), [better]).message.startswith(
         "the cluster on etcd1 is available, but lacks committed writes that are in etcd3's data"
     )
-    told = beyond_finding(survey(serves(1), serves(2), better, aside), [better, aside]).message
+    told = ahead_of_cluster_finding(survey(serves(1), serves(2), better, aside), [better, aside]).message
     assert told.startswith("the cluster on etcd1, etcd2 is available, but ") and "a run's backup of" in told
 
 
 @pytest.mark.parametrize(("survivor", "behind"), [(None, False), ("etcd3", False), ("etcd1", True)])
 def test_only_a_survivor_that_is_behind_is_to_be_left_out(survivor: str | None, behind: bool) -> None:
     better = node(3, written(3, 40), containers=DOWN)
-    assert ("leave --survivor out" in beyond_finding(survey(serves(1), better), [better], survivor).advice) is behind
+    assert (
+        "leave --survivor out" in ahead_of_cluster_finding(survey(serves(1), better), [better], survivor).advice
+    ) is behind
 
 
 @pytest.mark.parametrize(("made", "told"), [(9, "; no side is ahead"), (7, "; ahead: etcd3")])
@@ -469,7 +471,7 @@ def test_an_empty_side_is_only_stopped_and_a_run_undone_that_goes_on_from_it(sur
 def test_one_voters_log_is_enough_for_a_side_to_need_no_restore(writes: int) -> None:
     other = node(3, log(3, [(1, 3), (3, 5)], writes=writes))
     seen = survey(node(1, db=database(9)), node(2, written(2, 9)), other)
-    told = way_out(seen, [History(seen.nodes[:2]), History((other,))])
+    told = conflict_advice(seen, [History(seen.nodes[:2]), History((other,))])
     assert "then `fleetrecover recover`" in told and "restore" not in told
 
 
@@ -477,7 +479,7 @@ def test_one_voters_log_is_enough_for_a_side_to_need_no_restore(writes: int) -> 
 def test_an_open_reset_is_undone_whatever_a_host_before_its_survivor_keeps(older: RunDir) -> None:
     first = moved(node(1, written(1, 9)), replace(older, run="r0"))
     chief, other = moved(node(2, written(2, 9)), kept("etcd2")), node(3, written(3, 20, term=3))
-    told = way_out(survey(first, chief, other), [History((first, chief)), History((other,))])
+    told = conflict_advice(survey(first, chief, other), [History((first, chief)), History((other,))])
     assert f"to recover from etcd3 (ahead): `fleetrecover undo {RUN}`" in told
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from fleetrecover.cluster.lineage import BackupLead, ahead_of_serving
 from fleetrecover.cluster.run_data import adopted, backup_is_evidence
-from fleetrecover.diagnosis.data_advice import left_by_runs
+from fleetrecover.diagnosis.data_advice import backup_advice
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import KeptData, NodeFacts, RunDir
 from tests.cluster.test_fork_points import AT, FIRST, NEW, SECOND, kept
@@ -254,22 +254,22 @@ def holds(number: int, *keeps: RunDir, **more: Any) -> NodeFacts:
 
 def test_the_youngest_run_that_keeps_data_is_named_first() -> None:
     seen = survey(holds(1, kept(FIRST), kept(SECOND)), holds(2, kept(SECOND)))
-    assert left_by_runs(seen).startswith(f"`fleetrecover undo {SECOND}` restores the backup of etcd1, etcd2;")
+    assert backup_advice(seen).startswith(f"`fleetrecover undo {SECOND}` restores the backup of etcd1, etcd2;")
 
 
 def test_what_came_after_it_on_the_same_hosts_is_undone_before() -> None:
     older = {FIRST}
     told = f"`fleetrecover undo {FIRST}` restores the backup of etcd1;"
     seen = survey(holds(1, kept(FIRST), kept(SECOND)), holds(2, kept(SECOND)))
-    assert left_by_runs(seen, older).startswith(f"`fleetrecover undo {SECOND}`, then {told}")
+    assert backup_advice(seen, older).startswith(f"`fleetrecover undo {SECOND}`, then {told}")
     third = survey(holds(1, kept(FIRST), kept(SECOND), kept("r20260103T000000Z-cccc")))
-    assert left_by_runs(third, older).startswith(
+    assert backup_advice(third, older).startswith(
         f"`fleetrecover undo r20260103T000000Z-cccc`, then `fleetrecover undo {SECOND}`, then"
     )
     for other in (holds(1, kept(FIRST), kept(SECOND, undone=True)), holds(1, kept(FIRST))):
-        assert left_by_runs(survey(other, holds(2, kept(SECOND))), older).startswith(told)
+        assert backup_advice(survey(other, holds(2, kept(SECOND))), older).startswith(told)
     both = survey(holds(1, kept(FIRST)), holds(2, replace(kept(FIRST), original=False)))
-    assert left_by_runs(both, older).startswith(told), "the other one had none"
+    assert backup_advice(both, older).startswith(told), "the other one had none"
 
 
 @pytest.mark.parametrize(
@@ -282,16 +282,16 @@ def test_what_came_after_it_on_the_same_hosts_is_undone_before() -> None:
     ],
 )
 def test_where_nothing_is_left_nothing_is_said(there: NodeFacts) -> None:
-    assert left_by_runs(survey(there, holds(2))) == ""
+    assert backup_advice(survey(there, holds(2))) == ""
 
 
 def test_data_that_had_been_put_in_place_is_restored_the_newest_first() -> None:
     part = replace(kept(FIRST), original=False, work=True)
-    assert "is stored in work on etcd1: `fleetrecover snapshot restore etcd1:/k/" in left_by_runs(
+    assert "is stored in work on etcd1: `fleetrecover snapshot restore etcd1:/k/" in backup_advice(
         survey(holds(1, part))
     )
     out = replace(part, withdrawn=("withdrawn", "withdrawn-2"))
-    assert "is stored in withdrawn-2 on etcd1" in left_by_runs(
+    assert "is stored in withdrawn-2 on etcd1" in backup_advice(
         survey(holds(1, replace(part, work=False)), holds(1, out))
     )
 

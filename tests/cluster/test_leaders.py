@@ -8,7 +8,7 @@ import pytest
 
 from fleetrecover.cluster.leaders import leader_just_stopped
 from fleetrecover.cluster.members import members_of
-from fleetrecover.diagnosis.rules.members import led_finding, other_quorum
+from fleetrecover.diagnosis.rules.members import leader_finding, other_quorum
 from tests.fakes.logs import configuration, log
 from tests.fakes.surveys import node, status, survey
 
@@ -28,5 +28,5 @@ def test_only_who_is_known_to_be_no_member_tells_of_another_quorum(voters: tuple
 
 def test_why_no_read_came_back_is_told_by_the_first_who_says_it() -> None:
     denied = replace(status(2, leader=1), problem="permission denied")
-    found = led_finding(survey(node(1, status=status(1, leader=1)), node(2, status=denied)), ())
+    found = leader_finding(survey(node(1, status=status(1, leader=1)), node(2, status=denied)), ())
     assert found is not None and found.message.endswith("no linearizable read succeeded: permission denied")

@@ -11,8 +11,8 @@ from fleetrecover.cluster.logs import has_extra_writes
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.rules.histories import beyond_finding
-from fleetrecover.diagnosis.rules.reachability import away_finding
+from fleetrecover.diagnosis.rules.histories import ahead_of_cluster_finding
+from fleetrecover.diagnosis.rules.reachability import unaccounted_finding
 from fleetrecover.diagnosis.rules.replicas import unread_finding
 from fleetrecover.diagnosis.verification import Expectation, judge
 from fleetrecover.etcd.log import Log
@@ -56,7 +56,7 @@ def test_what_the_first_mute_one_said_is_told() -> None:
 
 def test_a_member_on_no_host_is_looked_for_though_nobody_answers() -> None:
     """The network of this machine has nothing to do with it."""
-    told = away_finding(survey(off(1)), ["etcd9"], ())
+    told = unaccounted_finding(survey(off(1)), ["etcd9"], ())
     assert "check this machine first" not in told.advice
 
 
@@ -77,7 +77,7 @@ def test_nobody_waits_to_see_a_dead_hosts_disk() -> None:
 @pytest.mark.parametrize(("survivor", "said"), [("etcd1", True), ("etcd3", False), (None, False)])
 def test_a_survivor_on_the_side_that_is_behind_is_to_be_left_out(survivor: str | None, said: bool) -> None:
     better = node(3, log(3, [(2, 90)]), db=database(80, applied=90), containers=DOWN)
-    advice = beyond_finding(survey(serves(1), serves(2), better), [better], survivor).advice
+    advice = ahead_of_cluster_finding(survey(serves(1), serves(2), better), [better], survivor).advice
     assert ("leave --survivor out: etcd1 is behind" in advice) is said
 
 

@@ -11,7 +11,7 @@ from fleetrecover.cluster.instances import called, noun_for
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.advice import engine_advice
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.rules.instances import unclear_finding
+from fleetrecover.diagnosis.rules.instances import ambiguous_instance_findings
 from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RUN_LABEL, NodeFacts, RunDir, Survey
@@ -76,7 +76,7 @@ def test_the_inventory_has_another_key_for_a_unit(runtime: str, key: str) -> Non
     ]
     assert f"[etcd] {key} in the inventory (now 'etcd')" in none.advice
     several = run_by(runtime, stopped(replace(OTHER, name="one"), replace(OTHER, id="c", name="two", data_path="/d")))
-    [which] = unclear_finding(several, several.nodes[0])
+    [which] = ambiguous_instance_findings(several, several.nodes[0])
     assert which.advice.startswith(f'choose one: set {key} = "NAME"')
     assert f"has no {NOUNS[runtime]} etcd, and each" in which.message
 

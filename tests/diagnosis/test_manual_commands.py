@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.diagnosis.advice import on_host, put_back, set_aside, to_restore
+from fleetrecover.diagnosis.advice import on_host, set_aside, to_restore, undo_first_advice
 from fleetrecover.facts import DataDir, RunDir, RunManifest
 from fleetrecover.model import Fleet, Host, SshSettings
 from fleetrecover.runtime import containers, static_pod, systemd
@@ -60,7 +60,7 @@ def test_of_two_runs_that_have_set_data_aside_the_younger_is_undone_first() -> N
     keeps = tuple(
         RunDir(run, f"/k/{run}", RunManifest(run, "prod", "etcd1", "", "reset"), original=True) for run in ("r1", "r2")
     )
-    assert put_back(node(1, keeps=keeps)).startswith("`fleetrecover undo r2`")
+    assert undo_first_advice(node(1, keeps=keeps)).startswith("`fleetrecover undo r2`")
 
 
 def test_paths_with_a_space_stay_one_word() -> None:

@@ -16,9 +16,9 @@ from fleetrecover.cluster.certificates import read_certificate
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.commands.probes import parse_listing
-from fleetrecover.diagnosis.advice import engine_advice, lacking, refuse_without_rights, what_to_add
+from fleetrecover.diagnosis.advice import engine_advice, missing_permission, permission_advice, refuse_without_rights
 from fleetrecover.diagnosis.finding import Severity
-from fleetrecover.diagnosis.rules.hosts import surroundings
+from fleetrecover.diagnosis.rules.hosts import host_findings
 from fleetrecover.diagnosis.verification import Expectation, judge
 from fleetrecover.errors import Refused
 from fleetrecover.facts import DataDir, NodeFacts, Problem, Supervisor, SupervisorKind
@@ -64,7 +64,7 @@ def test_it_is_refused_by_name_with_what_to_add(case: str) -> None:
     assert told.hint is not None
     for part in ('user = "root"', "sudo = true", "op ALL=(root) NOPASSWD: ALL", "on etcd2, etcd3"):
         assert part in told.hint
-    assert what_to_add(OP, engine="the engine gives no root").endswith("; the engine gives no root")
+    assert permission_advice(OP, engine="the engine gives no root").endswith("; the engine gives no root")
 
 
 @pytest.mark.parametrize("case", LACKING)
@@ -77,13 +77,13 @@ def test_root_is_told_otherwise(case: str) -> None:
 
 
 def test_who_only_reads_need_not_write() -> None:
-    assert lacking(data(unwritable="/var/lib/"), write=False) == ""
-    assert lacking(data(forbidden="/d"), write=False) != ""
+    assert missing_permission(data(unwritable="/var/lib/"), write=False) == ""
+    assert missing_permission(data(forbidden="/d"), write=False) != ""
     refuse_without_rights([row(1, unwritable="/var/lib/")], write=False)
 
 
 def test_without_a_name_it_says_user() -> None:
-    assert "USER ALL=(root)" in what_to_add("")
+    assert "USER ALL=(root)" in permission_advice("")
 
 
 def test_verify_says_what_it_has_not_looked_at() -> None:
@@ -163,7 +163,7 @@ def test_a_certificate_that_may_not_be_read_is_not_a_bad_one() -> None:
     found = read_certificate(CertificateBytes(files, b"", b"", None, ("hidden", "hidden", "hidden")), NOW)
     assert found.hidden and not found.faults
     one = replace(row(1), certificates=(found,))
-    [told] = [each for each in surroundings(survey(one)) if each.code.startswith("certificate")]
+    [told] = [each for each in host_findings(survey(one)) if each.code.startswith("certificate")]
     assert (told.code, told.severity) == ("certificate-hidden", Severity.INFO)
     assert "op ALL=(root) NOPASSWD: ALL" in told.advice
     missing = read_certificate(CertificateBytes(files, b"", b"", None, ("missing", "there", "there")), NOW)
@@ -185,7 +185,7 @@ def test_the_survey_says_that_data_may_not_be_read_and_what_to_add() -> None:
 
 
 def test_a_login_that_is_not_known_is_not_blamed() -> None:
-    assert lacking(replace(data(forbidden="/var/lib/etcd"), who="")) == ""
+    assert missing_permission(replace(data(forbidden="/var/lib/etcd"), who="")) == ""
 
 
 @pytest.mark.parametrize("active", [True, False])

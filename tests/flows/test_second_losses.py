@@ -8,7 +8,7 @@ import pytest
 
 from fleetrecover.cluster.interrupted import close_stale
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.diagnosis.data_advice import made_anew
+from fleetrecover.diagnosis.data_advice import rebuild_database_advice
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.etcd.log import Log
@@ -72,7 +72,7 @@ def test_nor_is_a_damaged_database_moved_where_it_does_not_lie() -> None:
     torn = Problem("corrupt", "page 3")
     left = node(2, log(2, [(2, 90)]), containers=DOWN, db_problem=torn, keeps=(kept(RUN, "", "repair", original=True),))
     there = set_aside(left)
-    told = made_anew(survey(there), there)
+    told = rebuild_database_advice(survey(there), there)
     assert told.index(f"`fleetrecover undo {RUN}`") < told.index("mv /var/lib/etcd/member/snap/db ")
 
 

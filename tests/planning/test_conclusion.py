@@ -19,7 +19,15 @@ from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role, Survey
 from fleetrecover.flows import observe
 from fleetrecover.flows import recover as flow
 from fleetrecover.flows.observe import RecoverEnvironment, concluded
-from fleetrecover.planning.conclusion import Conclusion, absent, by_hand, combine, conclude, fewer, what_next
+from fleetrecover.planning.conclusion import (
+    Conclusion,
+    by_hand,
+    combine,
+    conclude,
+    non_voters,
+    reduced_cluster_advice,
+    what_next,
+)
 from tests.cluster.test_placement import swapped
 from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet
@@ -185,7 +193,7 @@ def test_what_is_missing_and_what_to_type() -> None:
     assert told.next == (
         "The cluster is available on only 2 of 3 members. When n3 is back (an empty disk is fine), run `fleetrecover recover`."
     )
-    assert fewer(("etcd2", "etcd3"), 3).startswith(
+    assert reduced_cluster_advice(("etcd2", "etcd3"), 3).startswith(
         "The cluster is available on only one member. When etcd2, etcd3 are back"
     )
 
@@ -194,7 +202,7 @@ def test_a_learner_and_one_that_has_not_started_are_missing_yet() -> None:
     voter, learner, added = surveys.members(1, 2, 3)
     listed = (voter, replace(learner, is_learner=True), replace(added, name=""))
     first = surveys.node(1, status=surveys.status(1, healthy=True, leader=1), members=listed)
-    assert absent(surveys.survey(first, surveys.node(2), surveys.node(3))) == ("etcd2", "etcd3")
+    assert non_voters(surveys.survey(first, surveys.node(2), surveys.node(3))) == ("etcd2", "etcd3")
 
 
 @pytest.mark.parametrize(

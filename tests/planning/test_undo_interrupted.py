@@ -12,7 +12,7 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.run_data import adopted
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.rules.runs import half_undone
+from fleetrecover.diagnosis.rules.runs import interrupted_undo_finding
 from fleetrecover.facts import RunManifest
 from fleetrecover.planning import undo as u
 from fleetrecover.planning.planner import make_plan
@@ -90,9 +90,9 @@ def test_recover_or_undo_after_every_interruption_of_every_undo(nodes: int, wipe
 
 def test_an_undo_that_has_begun_is_told_and_who_ends_it() -> None:
     fleet = recovered()
-    assert half_undone(fleet.survey()) is None
+    assert interrupted_undo_finding(fleet.survey()) is None
     fleet.do([step for step in u.make_undo(fleet.survey(), RUN).stages[0].steps if isinstance(step, BeginUndo)][:1])
-    finding = half_undone(fleet.survey())
+    finding = interrupted_undo_finding(fleet.survey())
     assert finding is not None
     assert (finding.node, f"fleetrecover undo {RUN}" in finding.advice) == ("n1", True)
     # nothing was stopped yet, so it serves: the run is open again, and recover closes it

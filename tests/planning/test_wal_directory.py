@@ -12,7 +12,7 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.run_data import moves
 from fleetrecover.diagnosis.advice import set_aside
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.rules.hosts import surroundings
+from fleetrecover.diagnosis.rules.hosts import host_findings
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.bbolt import DbFacts
@@ -145,9 +145,9 @@ def test_a_new_member_needs_room_on_both() -> None:
 
 
 def test_a_full_filesystem_of_the_log_is_told() -> None:
-    told = [found for found in surroundings(lost(wal_free=SPACE_MARGIN - 1)) if found.code == "space"]
+    told = [found for found in host_findings(lost(wal_free=SPACE_MARGIN - 1)) if found.code == "space"]
     assert [found.node for found in told] == ["n1"] and WAL in told[0].message
-    assert not any(found.code == "space" for found in surroundings(lost(wal_free=SPACE_MARGIN)))
+    assert not any(found.code == "space" for found in host_findings(lost(wal_free=SPACE_MARGIN)))
 
 
 def test_parted_data_is_still_to_be_moved_by_an_undo() -> None:

@@ -13,7 +13,7 @@ from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.errors import InputError
 from fleetrecover.facts import RunDir, RunManifest, Survey
-from fleetrecover.planning.conclusion import absent, what_next
+from fleetrecover.planning.conclusion import non_voters, what_next
 from fleetrecover.report.console import print_nothing_to_do
 from fleetrecover.report.diagnosis import choice_lines, print_diagnosis, print_finding
 from fleetrecover.report.tables import wrapped
@@ -27,7 +27,7 @@ from tests.report.test_console import Screen
 
 
 def next_of(survey: Survey, wish: RecoverOptions) -> str:
-    return what_next(diagnose(survey, wish), absent(survey), len(survey.nodes))
+    return what_next(diagnose(survey, wish), non_voters(survey), len(survey.nodes))
 
 
 def test_the_next_command_has_what_was_said_already() -> None:

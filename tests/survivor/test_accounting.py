@@ -9,7 +9,7 @@ import pytest
 
 from fleetrecover.cluster.members import members_of, voter_hosts
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.diagnosis.rules.reachability import mute_finding
+from fleetrecover.diagnosis.rules.reachability import unresponsive_finding
 from fleetrecover.facts import NodeFacts, Problem
 from fleetrecover.model import Host
 from fleetrecover.survivor import accounting
@@ -87,7 +87,7 @@ def test_who_runs_as_the_member_that_it_is() -> None:
 
 def test_why_an_etcd_could_not_be_asked_is_told_of_the_first() -> None:
     nodes = [node(n, log(n, [(2, 20)]), status_problem=Problem("command", f"no answer of {n}")) for n in (1, 2)]
-    found = mute_finding(survey(*nodes), ("etcd1", "etcd2"))
+    found = unresponsive_finding(survey(*nodes), ("etcd1", "etcd2"))
     assert found.node == "etcd1" and found.message.endswith("etcd1, etcd2 but could not be queried: no answer of 1")
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.members import addresses_of, quorum
 from fleetrecover.commands.shell import quote
-from fleetrecover.diagnosis.advice import to_add
+from fleetrecover.diagnosis.advice import permission_advice_for
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import OnHost, suggest
 from fleetrecover.facts import Certificate, FileFault, NodeFacts, Survey
@@ -95,7 +95,7 @@ def validity_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
             yield CA_EXPIRED.on(node.name, certificate=where, time=found.ca_ended)
 
 
-def nobody_let_in(survey: Survey) -> Finding | None:
+def expired_quorum_finding(survey: Survey) -> Finding | None:
     """Return a certificate error if too few reachable hosts have valid certificates to form a quorum."""
     there = [node for node in survey.nodes if node.accessible]
     late = [finding for node in there for finding in validity_findings(survey, node)]
@@ -140,7 +140,7 @@ def certificate_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     for found in node.certificates:
         where = f"{node.name}: certificate {found.path}"
         if found.hidden:
-            yield HIDDEN.on(node.name, certificate=where, problem=found.problem, advice=to_add(node))
+            yield HIDDEN.on(node.name, certificate=where, problem=found.problem, advice=permission_advice_for(node))
             continue
         if found.problem and any(fault.path == found.path for fault in found.faults):
             continue  # `file_findings` has reported it

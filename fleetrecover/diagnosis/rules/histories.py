@@ -17,7 +17,13 @@ from fleetrecover.cluster.replica import (
 from fleetrecover.cluster.run_data import read_from_backup
 from fleetrecover.cluster.runs import last_recovery
 from fleetrecover.diagnosis.advice import on_hosts, set_aside
-from fleetrecover.diagnosis.data_advice import from_database, go_on_from, go_on_serving, move_away, way_out
+from fleetrecover.diagnosis.data_advice import (
+    conflict_advice,
+    continue_from_advice,
+    from_database,
+    keep_or_switch_advice,
+    move_away,
+)
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import suggest
 from fleetrecover.etcd.membership import hex_id
@@ -43,7 +49,7 @@ CLUSTER_EMPTY = FindingType(
 )
 
 
-def emptied(survey: Survey, live: Sequence[NodeFacts]) -> Finding | None:
+def wiped_cluster_finding(survey: Survey, live: Sequence[NodeFacts]) -> Finding | None:
     """Return a finding if the available cluster is empty, or at a lower revision than the last run left it.
 
     The revision only falls when data is lost or an older snapshot is restored.
@@ -101,7 +107,7 @@ def _compared(survey: Survey, one: NodeFacts, other: NodeFacts) -> Finding | Non
         # Even an empty side has to be moved away, because both claim to be the same member.
         able = [side for side in sides if not side.empty] or sides
         return SAME_MEMBER.on(
-            other.name, problem=describe_histories(sides, message), advice=go_on_from(survey, sides, able)
+            other.name, problem=describe_histories(sides, message), advice=continue_from_advice(survey, sides, able)
         )
     check = suggest(SAME_MACHINE.advice, names=names)
     advice = suggest("{check}; if they are two machines, {move}", check=check, move=_copy_away(survey, one, other))
@@ -133,7 +139,7 @@ def _copy_away(survey: Survey, one: NodeFacts, other: NodeFacts) -> str:
     ahead = _ahead(one, other)
     if ahead is not None:
         sides = by_cluster(survey, ((one.name,), (other.name,)))
-        return go_on_from(survey, sides, sides)
+        return continue_from_advice(survey, sides, sides)
     return (
         "decide which host is the real member. On the other, stop etcd and move the copy away: "
         f"`{set_aside(other.data, 'copy')}`"
@@ -210,7 +216,7 @@ CLUSTER_BEHIND_DISK = FindingType(
 )
 
 
-def beyond_finding(survey: Survey, better: Sequence[NodeFacts], survivor: str | None = None) -> Finding:
+def ahead_of_cluster_finding(survey: Survey, better: Sequence[NodeFacts], survivor: str | None = None) -> Finding:
     """Return the finding for stopped nodes that have committed data which the available cluster lacks.
 
     `survivor` is the value of `--survivor`. If it is on the side that is behind, the advice says to drop it.
@@ -218,7 +224,7 @@ def beyond_finding(survey: Survey, better: Sequence[NodeFacts], survivor: str | 
     live = History(serving_nodes(survey))
     other = History(tuple(better))
     where = f"a run's backup of {other.names}" if any(map(read_from_backup, better)) else f"{other.names}'s data"
-    advice, best = way_out(survey, (live, other)), best_history((live, other))
+    advice, best = conflict_advice(survey, (live, other)), best_history((live, other))
     # A side without a WAL is restored, which takes no --survivor. The option may still be needed for the other side.
     able = best.nodes if best is not None and from_database(survey, best) is None else ()
     if able and survivor not in {None, *(node.name for node in able)}:
@@ -237,7 +243,7 @@ DIVERGED = FindingType("contradiction", Severity.ERROR, "{problem}")
 
 def two_histories(survey: Survey, sides: Sequence[History], reason: str = "") -> Finding:
     """Return the finding for diverged histories, between which only the operator may choose."""
-    return DIVERGED.on(None, problem=describe_histories(sides, reason), advice=way_out(survey, sides))
+    return DIVERGED.on(None, problem=describe_histories(sides, reason), advice=conflict_advice(survey, sides))
 
 
 def describe_histories(sides: Sequence[History], reason: str = "") -> str:
@@ -260,9 +266,9 @@ def two_clusters(survey: Survey, sides: Sequence[History]) -> Finding:
     restored = any(side.cluster == each.cluster for each in restore_records(survey) for side in sides)
     serving = [side for side in sides if side.serves]
     if len(serving) == 1 and not any(side.empty for side in sides):
-        advice = go_on_serving(survey, serving[0], sides)
+        advice = keep_or_switch_advice(survey, serving[0], sides)
     else:
-        advice = way_out(survey, sides)
+        advice = conflict_advice(survey, sides)
     advice += "; remove any node that belongs to neither from the inventory"
     return SEVERAL_CLUSTERS.on(
         None, count=len(sides), sides=_describe_sides(sides, cluster=True, level=restored), advice=advice

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.rules.certificates import certificate_findings
-from fleetrecover.diagnosis.rules.instances import crash_findings, policy_findings, stray_container_findings
+from fleetrecover.diagnosis.rules.instances import crash_findings, restart_policy_findings, stray_container_findings
 from fleetrecover.diagnosis.rules.runs import backup_findings
 from fleetrecover.facts import NodeFacts, Survey
 
@@ -18,7 +18,7 @@ DEFAULT_QUOTA = 2 * 1024**3
 QUOTA_WARNING = 0.9
 
 
-def surroundings(survey: Survey) -> Iterator[Finding]:
+def host_findings(survey: Survey) -> Iterator[Finding]:
     """Apply `NODE_RULES` to each reachable node, then report the backups that closed runs have left."""
     for node in survey.nodes:
         if node.reachable:
@@ -151,9 +151,9 @@ NODE_RULES = (
     _quota,
     _ports,
     stray_container_findings,
-    policy_findings,
+    restart_policy_findings,
     crash_findings,
 )
 """The rules for one reachable node, in the order of their findings."""
 
-RULES: tuple[Rule, ...] = (surroundings,)
+RULES: tuple[Rule, ...] = (host_findings,)

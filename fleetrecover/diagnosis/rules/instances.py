@@ -224,7 +224,7 @@ def unmanageable_findings(survey: Survey) -> list[Finding]:
                 *in_container(survey, node),
                 *wrapped(survey, node),
             ]
-            found += [*unclear_finding(survey, node), *_wal_apart(survey, node)]
+            found += [*ambiguous_instance_findings(survey, node), *_wal_apart(survey, node)]
     return found
 
 
@@ -359,7 +359,7 @@ AMBIGUOUS_INSTANCE = FindingType(
 )
 
 
-def unclear_finding(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def ambiguous_instance_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report that several containers could be the node's etcd."""
     several = ambiguous_instances(survey.fleet, node)
     if several:
@@ -458,7 +458,7 @@ NO_RESTART_POLICY = FindingType(
 )
 
 
-def policy_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def restart_policy_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report a running etcd that would not come back after a reboot."""
     own = named_container(survey, node)
     if own is None or own.role is not None or not own.running or own.restart_policy not in ("no", ""):

@@ -20,8 +20,8 @@ from fleetrecover.diagnosis.rules.reachability import (
     MEMBER_UNHEALTHY,
     MEMBER_UNSTARTED,
     REPAIR_ADVICE,
-    missed,
-    outside,
+    unreachable_host_finding,
+    unreachable_member_finding,
 )
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import NodeFacts, Survey
@@ -90,7 +90,7 @@ LEADER_WITHOUT_READS = FindingType(
 )
 
 
-def led_finding(survey: Survey, known: Sequence[ClusterMember]) -> Finding | None:
+def leader_finding(survey: Survey, known: Sequence[ClusterMember]) -> Finding | None:
     """Return a finding if a member reports a leader although no linearizable read succeeded."""
     nodes = followers(survey)
     if not nodes:
@@ -156,7 +156,7 @@ def membership_findings(
     member_hosts = {seat.host for seat in known}
     nowhere = displaced(survey, known, wish.dead)
     for seat in known:
-        unreachable = missed(survey, seat, wish.dead)
+        unreachable = unreachable_member_finding(survey, seat, wish.dead)
         if seat in nowhere:
             found.append(MEMBER_DISPLACED.on(None, member=seat.called, urls=", ".join(seat.peer_urls)))
         elif unreachable is not None:
@@ -172,7 +172,7 @@ def membership_findings(
     found += [misplaced_finding(survey, one) for one in misplaced(survey, known)]
     for node in survey.nodes if known else ():
         if node.name not in member_hosts and node.name not in wish.dead:
-            found.append(HOST_NOT_MEMBER.on(node.name) if node.accessible else outside(survey, node))
+            found.append(HOST_NOT_MEMBER.on(node.name) if node.accessible else unreachable_host_finding(survey, node))
     return found + _alarm_findings(survey, known)
 
 

@@ -27,7 +27,7 @@ UNACCOUNTED = FindingType("unaccounted", Severity.ERROR, "{problem}")
 """A voter may still be running where we cannot see it. Its text is assembled from the causes."""
 
 
-def away_finding(
+def unaccounted_finding(
     survey: Survey,
     labels: Sequence[str],
     known: Sequence[ClusterMember],
@@ -101,7 +101,7 @@ UNSTARTED_AND_UNREACHABLE = MEMBER_UNSTARTED.variant(
 )
 
 
-def missed(survey: Survey, seat: ClusterMember, dead: frozenset[str]) -> Finding | None:
+def unreachable_member_finding(survey: Survey, seat: ClusterMember, dead: frozenset[str]) -> Finding | None:
     """Return a finding if a member of the available cluster is unreachable and has not been declared dead."""
     if seat.among(dead):
         return None
@@ -122,7 +122,7 @@ def missed(survey: Survey, seat: ClusterMember, dead: frozenset[str]) -> Finding
     return MEMBER_UNREACHABLE.on(node.name, member=seat.called, cause=cause(survey, node), advice=advice)
 
 
-def keeps_others_out(survey: Survey, listed: Sequence[Member]) -> str:
+def disconnected_voter_advice(survey: Survey, listed: Sequence[Member]) -> str:
     """Return the advice for etcd refusing a new member while a voter is disconnected, or "" if all are reachable."""
     found = locate_members(survey, tuple(listed), frozenset(member.id for member in listed if member.learner))
     away = [seat for seat in voting(found) if seat.host is None or not survey.node(seat.host).accessible]
@@ -147,7 +147,7 @@ NON_MEMBER_UNREACHABLE = HOST_NOT_MEMBER.variant(
 )
 
 
-def outside(survey: Survey, node: NodeFacts) -> Finding:
+def unreachable_host_finding(survey: Survey, node: NodeFacts) -> Finding:
     """Return the finding for an unreachable host that is not a member of the available cluster."""
     fix = _restore_access(survey, node) if ssh_responds(node) else f"bring {node.name} back (an empty disk is fine)"
     return NON_MEMBER_UNREACHABLE.on(node.name, cause=cause(survey, node), fix=fix)
@@ -160,7 +160,7 @@ SURVIVOR_UNREACHABLE = NO_SURVIVOR.variant(
 )
 
 
-def silent_survivor(survey: Survey, node: NodeFacts, otherwise: str) -> Finding:
+def unreachable_survivor_finding(survey: Survey, node: NodeFacts, otherwise: str) -> Finding:
     """Return the finding for a `--survivor` that cannot be reached. `otherwise` is the alternative to bringing it back."""
     fix = (
         _restore_access(survey, node)
@@ -278,7 +278,7 @@ STATUS_UNKNOWN = FindingType(
 )
 
 
-def mute_finding(survey: Survey, mute: Sequence[str]) -> Finding:
+def unresponsive_finding(survey: Survey, mute: Sequence[str]) -> Finding:
     """Return the finding for hosts whose etcd runs and could form a quorum, but could not be queried."""
     first = survey.node(mute[0])
     return STATUS_UNKNOWN.on(
@@ -290,7 +290,7 @@ def mute_finding(survey: Survey, mute: Sequence[str]) -> Finding:
     )
 
 
-def check_wish(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMember]) -> None:
+def validate_options(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMember]) -> None:
     """Raise InputError if `--dead` or `--survivor` names an unknown host or member.
 
     If no member is known, every name is accepted for `--dead`.

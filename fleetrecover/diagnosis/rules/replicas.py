@@ -23,7 +23,12 @@ from fleetrecover.cluster.replica import (
 from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.cluster.versions import version_of
 from fleetrecover.diagnosis.advice import no_container
-from fleetrecover.diagnosis.data_advice import everybody_from_it, left_by_runs, made_anew, restored
+from fleetrecover.diagnosis.data_advice import (
+    backup_advice,
+    rebuild_database_advice,
+    restore_database_advice,
+    save_and_restore_advice,
+)
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, type_of
 from fleetrecover.diagnosis.suggestions import recover_from, suggest
 from fleetrecover.etcd.seed import MARGIN
@@ -68,7 +73,7 @@ def _kept_by_a_run(survey: Survey, source: NodeFacts) -> Finding | None:
     if source.log is None or revision is None or not History((source,)).exact:
         return None  # its WAL may hold more revisions than its database shows
     further = {p.run: p.revision for p in fork_points(survey, source.log.cluster_id) if p.revision > revision}
-    there = left_by_runs(survey, further)
+    there = backup_advice(survey, further)
     if not there:
         return None
     run = max(further, key=lambda run: further[run])
@@ -101,7 +106,7 @@ def _restore_or_give_up(survey: Survey, best: NodeFacts, source: NodeFacts) -> s
         noun, create = noun_for(survey, source), no_container(survey, source)
         first = suggest("{node} has no etcd {noun}: {create}; then ", node=source.name, noun=noun, create=create)
     problem = without_database(best)
-    if problem and (rebuild := made_anew(survey, best)):
+    if problem and (rebuild := rebuild_database_advice(survey, best)):
         return suggest(
             "{rebuild}; to recover without it: {first}`{recover}`", rebuild=rebuild, first=first, recover=recover
         )
@@ -120,7 +125,7 @@ def _restore_or_give_up(survey: Survey, best: NodeFacts, source: NodeFacts) -> s
         return suggest("{first}`{recover}` recovers without it", first=so + first, recover=recover)
     return suggest(
         "{restore}; to discard that data: {first}`{recover}`",
-        restore=restored(survey, best),
+        restore=restore_database_advice(survey, best),
         first=first,
         recover=recover,
     )
@@ -207,7 +212,7 @@ def unlogged_finding(nodes: Iterable[NodeFacts]) -> Finding | None:
     if node is None:
         return None
     start = "" if node.status is not None else f"start {node.name}'s etcd, then "
-    advice = start + everybody_from_it(serves=node.healthy)
+    advice = start + save_and_restore_advice(serves=node.healthy)
     return UNLOGGED_WRITES.on(
         node.name, revisions=counted(Replica.of(node).unlogged_revisions, "revision"), advice=advice
     )
@@ -231,7 +236,7 @@ def restarted_wal_finding(live: Iterable[NodeFacts]) -> Finding | None:
     for node in live:
         replica = Replica.of(node)
         if replica.skips_writes:
-            advice = everybody_from_it(serves=True)
+            advice = save_and_restore_advice(serves=True)
             return WAL_RESTARTED.on(node.name, last=replica.last, applied=replica.applied, advice=advice)
     return None
 
@@ -357,7 +362,9 @@ def _may_have_skipped(survey: Survey, survivor: str) -> list[Finding]:
 def _aside_finding(survey: Survey, aside: Disqualified) -> Finding:
     declared, advice = type_of(aside.code), None
     if declared is NO_DATABASE:
-        advice = made_anew(survey, survey.node(aside.host)) or None
+        advice = rebuild_database_advice(survey, survey.node(aside.host)) or None
     elif declared is WAL_LOST_DATA:
-        advice = suggest("as a last resort: {restore}", restore=restored(survey, survey.node(aside.host)))
+        advice = suggest(
+            "as a last resort: {restore}", restore=restore_database_advice(survey, survey.node(aside.host))
+        )
     return declared.on(aside.host, problem=aside.reason, advice=advice)

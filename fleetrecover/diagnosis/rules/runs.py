@@ -34,7 +34,7 @@ UNDO_INTERRUPTED = FindingType(
 )
 
 
-def half_undone(survey: Survey) -> Finding | None:
+def interrupted_undo_finding(survey: Survey) -> Finding | None:
     """Return a finding if an undo was interrupted. Only that undo knows which data is where."""
     begun = {run.id: run.undoing_on[-1] for run in runs_of(survey) if run.state is RunState.UNDOING}
     if not begun:

@@ -36,7 +36,7 @@ from fleetrecover.cluster.versions import (
     wrong_tags,
 )
 from fleetrecover.diagnosis.advice import by_etcdctl
-from fleetrecover.diagnosis.data_advice import everybody_from_it
+from fleetrecover.diagnosis.data_advice import save_and_restore_advice
 from fleetrecover.diagnosis.finding import (
     Finding,
     FindingType,
@@ -207,11 +207,11 @@ def _cure(kind: _Kind, version: tuple[int, ...], survey: Survey, members: Iterab
         return f"`{by_etcdctl(survey, by, *given)}`"
     if version >= READS:
         if kind.code != GHOST:
-            return everybody_from_it(serves=True)
+            return save_and_restore_advice(serves=True)
         named = " or ".join(hex_id(member.id) for member in members)
         return (
             f"do not remove {named} (etcdctl member remove): that would crash every etcd. Instead run "
-            f"{everybody_from_it(serves=True)}, without the stale member"
+            f"{save_and_restore_advice(serves=True)}, without the stale member"
         )
     if version >= CURES:
         return "restart etcd one member at a time, then check again with `fleetrecover verify`"
@@ -280,7 +280,7 @@ def _likely_version(survey: Survey, node: NodeFacts, written: tuple[int, ...]) -
     return version_text(data) if data == written > (3, 0) else ""
 
 
-def begun_from(
+def recheck_for_survivor(
     survey: Survey, survivor: str, dead: Collection[str], found: Iterable[Finding], *, joins: bool
 ) -> list[Finding]:
     """Return the findings with the images checked against the survivor's data, since the new cluster starts from that.

@@ -18,7 +18,7 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.diagnosis.rules.hosts import surroundings
+from fleetrecover.diagnosis.rules.hosts import host_findings
 from fleetrecover.facts import Certificate, Problem, Survey
 from tests.fakes import surveys
 from tests.worlds.typed import (
@@ -92,7 +92,7 @@ def test_a_ca_that_has_expired_is_seen() -> None:
     cert, ca = issue("kube-etcd", key.public_key(), 3000), issue("kube-ca", authority.public_key(), -1)
     read = read_certificate(CertificateBytes(files, cert, ca, None), now)
     seen = surveys.survey(surveys.node(1, certificates=(read,)))
-    assert [found.code for found in surroundings(seen) if found.code.startswith("certificate")]
+    assert [found.code for found in host_findings(seen) if found.code.startswith("certificate")]
 
 
 def test_certificates_that_are_not_valid_yet_are_no_reason_to_renew_them() -> None:

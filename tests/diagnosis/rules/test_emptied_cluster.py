@@ -8,7 +8,7 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.diagnosis.rules.histories import emptied
+from fleetrecover.diagnosis.rules.histories import wiped_cluster_finding
 from fleetrecover.facts import NodeFacts, Proof, RunDir, RunManifest, Survey
 from fleetrecover.planning.conclusion import conclude
 from tests.fakes import surveys
@@ -66,7 +66,7 @@ def told(revisions: list[int], *keeps: RunDir) -> str:
         surveys.node(n, status=replace(surveys.status(n, healthy=True), revision=revision), keeps=keeps)
         for n, revision in enumerate(revisions, 1)
     ]
-    found = emptied(surveys.survey(*live), live)
+    found = wiped_cluster_finding(surveys.survey(*live), live)
     return found.message.partition(":")[0] if found else ""
 
 

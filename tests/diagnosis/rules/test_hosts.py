@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.diagnosis.rules.hosts import SPACE_MARGIN, surroundings
+from fleetrecover.diagnosis.rules.hosts import SPACE_MARGIN, host_findings
 from fleetrecover.docker.argv import from_argv
 from fleetrecover.etcd.bbolt import Alarm
 from fleetrecover.etcd.config import EtcdConfig
@@ -32,7 +32,7 @@ DAY = 86400
 
 def told(seen: NodeFacts, *others: NodeFacts) -> list[tuple[str, str]]:
     """The codes and the words of what is found."""
-    return [(found.code, f"{found.message}; {found.advice}") for found in surroundings(survey(seen, *others))]
+    return [(found.code, f"{found.message}; {found.advice}") for found in host_findings(survey(seen, *others))]
 
 
 def only(found: list[tuple[str, str]], code: str | None, says: str = "") -> None:

@@ -12,7 +12,7 @@ from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.diagnose import barriers, diagnose
 from fleetrecover.diagnosis.finding import Severity, forbidding
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.rules.runs import half_undone
+from fleetrecover.diagnosis.rules.runs import interrupted_undo_finding
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import Refused
 from fleetrecover.facts import ROLE_LABEL, RunDir, Supervisor, Survey
@@ -156,7 +156,7 @@ def test_authentication_needs_a_user_with_the_root_role(user, certificates, prob
 def test_of_two_undos_that_have_not_ended_the_younger_is_told_with_its_hosts() -> None:
     """What it has put back is what the older one is to put back from."""
     older, younger = RunDir("r1", "/k/r1", None, undoing=True), RunDir("r2", "/k/r2", None, undoing=True)
-    found = half_undone(
+    found = interrupted_undo_finding(
         survey(node(1, keeps=(older, replace(younger, undoing=False))), node(2, keeps=(younger,)), node(3))
     )
     assert found is not None and found.node == "etcd2"

@@ -14,11 +14,11 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.rules.reachability import (
     Again,
-    away_finding,
-    keeps_others_out,
-    missed,
-    outside,
-    silent_survivor,
+    disconnected_voter_advice,
+    unaccounted_finding,
+    unreachable_host_finding,
+    unreachable_member_finding,
+    unreachable_survivor_finding,
 )
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import NodeFacts, Problem, Survey
@@ -110,19 +110,19 @@ def test_what_to_do_about_voters_that_are_away(
     nodes: list[NodeFacts], away: list[str], voters: tuple[int, ...], dead: list[str], advice: str
 ) -> None:
     there = survey(*nodes)
-    assert away_finding(there, away, seats(there, *voters), dead=frozenset(dead)).advice == advice
+    assert unaccounted_finding(there, away, seats(there, *voters), dead=frozenset(dead)).advice == advice
 
 
 def test_who_is_away_and_why() -> None:
     there = survey(FIRST, off(2), off(3))
-    two = away_finding(there, ["etcd2", "etcd3"], seats(there, 1, 2, 3), command="undo r1")
+    two = unaccounted_finding(there, ["etcd2", "etcd3"], seats(there, 1, 2, 3), command="undo r1")
     assert (two.node, two.message) == (
         None,
         "etcd2, etcd3 are unreachable and not declared dead, and may still be running behind a network partition "
         "(etcd2: no route to it; etcd3: no route to it)",
     )
     assert two.advice.endswith("`fleetrecover undo r1 --dead etcd2 --dead etcd3`")
-    one = away_finding(there, ["etcd9"], seats(there, 1, 9))
+    one = unaccounted_finding(there, ["etcd9"], seats(there, 1, 9))
     assert (one.node, one.message) == (
         "etcd9",
         "etcd9 is on no host of the inventory and not declared dead, and may still be running elsewhere",
@@ -157,12 +157,12 @@ def test_a_member_of_what_serves_that_is_out_of_our_reach(
 ) -> None:
     there = survey(*nodes)
     [seat] = (replace(seat, **more) for seat in seats(there, 1, 2, 9) if seat.id == who)
-    found = missed(there, seat, frozenset())
+    found = unreachable_member_finding(there, seat, frozenset())
     assert (("", "") if found is None else (found.code, found.advice)) == (code, advice)
     assert found is None or found.waits
-    assert missed(there, seat, frozenset({f"etcd{who}"})) is None
+    assert unreachable_member_finding(there, seat, frozenset({f"etcd{who}"})) is None
     if who == 9:
-        quiet = missed(there, seat, frozenset({"etcd2"}))
+        quiet = unreachable_member_finding(there, seat, frozenset({"etcd2"}))
         assert quiet is not None and quiet.advice.startswith("add its host")
 
 
@@ -181,7 +181,7 @@ def listed(number: int, *, learner: bool = False) -> Member:
     ],
 )
 def test_whose_absence_keeps_others_out(members: Sequence[Member], names: list[str]) -> None:
-    told = keeps_others_out(survey(FIRST, off(2), off(3)), members)
+    told = disconnected_voter_advice(survey(FIRST, off(2), off(3)), members)
     who, verb = " and ".join(names), "is" if len(names) == 1 else "are"
     assert told == (
         f"etcd accepts no new member until every voter is connected, and {who} {verb} unreachable: bring {who} back; "
@@ -198,15 +198,15 @@ def test_a_host_that_is_to_come_in_or_was_named_and_is_silent() -> None:
         return found.code, found.advice, found.waits
 
     brings = "then `fleetrecover recover` adds it"
-    assert told(outside(there, off(3))) == (
+    assert told(unreachable_host_finding(there, off(3))) == (
         "host-not-member",
         f"bring etcd3 back (an empty disk is fine), {brings}",
         True,
     )
-    assert told(outside(there, CLOSED)) == ("host-not-member", f"{LET_IN}, {brings}", True)
+    assert told(unreachable_host_finding(there, CLOSED)) == ("host-not-member", f"{LET_IN}, {brings}", True)
     again = "bring etcd3 back, then run the same command again; or X"
-    assert told(silent_survivor(there, off(3), "X")) == ("no-survivor", again, False)
-    assert told(silent_survivor(there, CLOSED, "X")) == ("no-survivor", f"{LET_IN}; or X", False)
+    assert told(unreachable_survivor_finding(there, off(3), "X")) == ("no-survivor", again, False)
+    assert told(unreachable_survivor_finding(there, CLOSED, "X")) == ("no-survivor", f"{LET_IN}; or X", False)
 
 
 @pytest.mark.parametrize(
@@ -222,19 +222,19 @@ def test_where_a_members_data_is_to_be_looked_for_first(
     others: list[NodeFacts], away: list[str], dead: list[str], begins: str
 ) -> None:
     there = survey(FIRST, *others)
-    assert away_finding(there, away, seats(there, 1, 3, 9), dead=frozenset(dead)).advice.startswith(begins)
+    assert unaccounted_finding(there, away, seats(there, 1, 3, 9), dead=frozenset(dead)).advice.startswith(begins)
 
 
 def test_a_disk_is_not_given_up_as_unreadable_while_its_hosts_engine_is_down() -> None:
     there = survey(FIRST, replace(UNREADABLE, cli_version=None))
-    advice = away_finding(there, ["etcd9"], seats(there, 1, 9)).advice
+    advice = unaccounted_finding(there, ["etcd9"], seats(there, 1, 9)).advice
     assert "it may have the data of etcd9" in advice and "is unreadable" not in advice
 
 
 def test_a_member_that_has_the_name_of_a_living_one_is_declared_dead_by_its_id() -> None:
     both = named(log(1, [(2, 20)], voters=(1, 9)), "default", 1, 9)
     there = survey(node(1, both))
-    assert away_finding(there, ["default"], members_of(there, both.configuration)).advice.endswith("--dead 9`")
+    assert unaccounted_finding(there, ["default"], members_of(there, both.configuration)).advice.endswith("--dead 9`")
 
 
 @pytest.mark.parametrize(

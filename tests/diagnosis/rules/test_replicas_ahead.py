@@ -10,7 +10,7 @@ from fleetrecover.cluster.histories import histories
 from fleetrecover.cluster.logs import has_extra_writes
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import find_open_run
-from fleetrecover.diagnosis.data_advice import restored
+from fleetrecover.diagnosis.data_advice import restore_database_advice
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.diagnosis.rules.histories import same_machine, two_histories
@@ -135,7 +135,7 @@ def test_a_database_is_restored_from_where_the_node_has_it(data: str | None, pla
     there = node(1)
     assert there.data is not None
     there = replace(there, data=None if data is None else replace(there.data, real=data))
-    assert f"`fleetrecover snapshot restore {place}/member/snap/db" in restored(survey(there), there)
+    assert f"`fleetrecover snapshot restore {place}/member/snap/db" in restore_database_advice(survey(there), there)
 
 
 def test_who_names_the_survivor_gives_the_rest_up_and_is_believed() -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.replica import without_database
-from fleetrecover.diagnosis.data_advice import made_anew
+from fleetrecover.diagnosis.data_advice import rebuild_database_advice
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.diagnosis.rules.replicas import CODE, unread_finding
@@ -112,4 +112,4 @@ def test_why_no_etcd_starts_with_a_database(there: NodeFacts, why: str) -> None:
 
 def test_a_database_that_is_not_there_is_not_to_be_moved_away() -> None:
     bare = replace(whole(1), db_problem=GONE)
-    assert made_anew(survey(bare), bare) == ""
+    assert rebuild_database_advice(survey(bare), bare) == ""

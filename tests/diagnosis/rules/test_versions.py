@@ -10,7 +10,7 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.versions import image_version, unknown_flags, wrong_tags
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding
-from fleetrecover.diagnosis.rules.versions import begun_from, version_barriers
+from fleetrecover.diagnosis.rules.versions import recheck_for_survivor, version_barriers
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import V2Left
@@ -264,7 +264,7 @@ def test_who_cannot_be_stopped_joins_nobody() -> None:
     found = lost({1: "etcd:v3.6.14", 2: "etcd:v3.5.16"}, of_version("3.5.0"))
     mute = replace(found, nodes=(found.nodes[0], replace(found.nodes[1], cli_version=None)))
     for seen, codes in ((found, ["joiner-version"]), (mute, [])):
-        assert [each.code for each in begun_from(seen, "etcd1", (), (), joins=True)] == codes
+        assert [each.code for each in recheck_for_survivor(seen, "etcd1", (), (), joins=True)] == codes
 
 
 def test_who_is_reseeded_joins_nobody() -> None:
@@ -348,14 +348,16 @@ def test_data_of_the_oldest_version_is_judged_like_any() -> None:
 
 def test_the_dead_need_not_read_the_survivors_data() -> None:
     seen = lost({1: "etcd:v3.6.14", 2: "etcd:v3.5.16", 3: "etcd:v3.5.16"}, of_version("3.6.0"))
-    assert [each.node for each in begun_from(seen, "etcd1", {"etcd3"}, version_barriers(seen), joins=True)] == ["etcd2"]
+    assert [
+        each.node for each in recheck_for_survivor(seen, "etcd1", {"etcd3"}, version_barriers(seen), joins=True)
+    ] == ["etcd2"]
 
 
 def test_where_the_survivor_tells_no_version_what_other_disks_tell_stands() -> None:
     own = log(1, [(2, 20)])
     chief = node(1, replace(own, configuration_at_end=replace(own.configuration_at_end, cluster_version="")))
     seen = survey(chief, node(2, db=of_version("3.6.0"), containers=()))
-    found = begun_from(seen, "etcd1", (), version_barriers(seen), joins=True)
+    found = recheck_for_survivor(seen, "etcd1", (), version_barriers(seen), joins=True)
     assert [(each.node, each.code) for each in found] == [("etcd1", "image-version")]
 
 
@@ -363,7 +365,7 @@ def test_where_the_survivor_tells_no_version_what_other_disks_tell_stands() -> N
 def test_the_tag_counts_where_a_running_etcd_tells_no_version(said: str, refused: list[str]) -> None:
     chief, other = lost({1: "etcd:v3.6.14", 2: "etcd:v3.5.16"}, of_version("3.5.0")).nodes
     seen = survey(chief, replace(other, status=replace(status(2), version=said)))
-    assert [each.code for each in begun_from(seen, "etcd1", (), (), joins=True)] == refused
+    assert [each.code for each in recheck_for_survivor(seen, "etcd1", (), (), joins=True)] == refused
 
 
 @pytest.mark.parametrize(
