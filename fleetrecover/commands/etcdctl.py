@@ -184,7 +184,8 @@ class Etcdctl:
     @property
     def logs_in(self) -> bool:
         """Whether etcdctl gets the operator's user and password. A login needs quorum."""
-        return not self.anonymous and self.via.has_login
+        # An executor that was written for an earlier release has no `has_login`.
+        return not self.anonymous and getattr(self.via, "has_login", False)
 
     @property
     def _grace(self) -> float:

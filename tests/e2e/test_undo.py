@@ -53,7 +53,7 @@ def test_undo_after_a_whole_recovery(fleet: Fleet) -> None:
     ran = tool.recover(lab.name, "--method", "reset")
     steps = [(step["step"], step["detail"]) for step in ran.document["steps"]]
     assert ("StopNeighbours", ROLLING) in steps
-    assert ("StartNeighbours", f"{ROLLING} run") in steps
+    assert ("StartNeighbours", f"{ROLLING} running") in steps
     assert lab.shell(SURVIVOR, STARTED) != since, "RKE's snapshots were stopped, and taken up again"
     for number in range(5):
         lab.client().put(f"/later/{number}", "x")

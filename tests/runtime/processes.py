@@ -77,6 +77,7 @@ class Processes(ContainerDefinitions):
     name: str = "process"
     cli: str = "ps"
     hand: Any = ByHand()
+    has_login: bool = False
 
     def __getattr__(self, verb: str) -> Any:
         raise Unsupported(f"plain processes know no {verb}")
