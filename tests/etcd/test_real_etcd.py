@@ -303,4 +303,4 @@ def test_the_reset_of_a_member_that_was_emptied_and_never_had_a_leader(version: 
         cluster.stop(node)
     choice = choose_survivor([Candidate("etcd1", read(tmp_path / "forced"))], {})
     assert isinstance(choice, Choice) and choice.proof is ProofKind.BEST
-    assert "expelled 2 voters" in " ".join(choice.doubts)
+    assert "removed 2 voters" in " ".join(choice.doubts)

@@ -243,13 +243,13 @@ def test_known_hosts_that_cannot_be_read(sshd: Sshd, tmp_path: Path) -> None:
 def test_known_hosts_is_read_once_for_all_hosts(sshd: Sshd, monkeypatch: pytest.MonkeyPatch) -> None:
     fleet = sshd.fleet(names=("a", "b", "c"))
     reads: list[Path] = []
-    original = Path.read_bytes
+    original = Path.open
 
-    def counting(path: Path) -> bytes:
+    def counting(path: Path, *how, **named):
         reads.append(path)
-        return original(path)
+        return original(path, *how, **named)
 
-    monkeypatch.setattr(Path, "read_bytes", counting)
+    monkeypatch.setattr(Path, "open", counting)
     with transport(fleet) as carrier:
         fan_out(fleet.hosts, lambda host: carrier.batch(host, [HELLO]))
     assert reads.count(fleet.ssh.known_hosts) == 1  # type: ignore[arg-type]
