@@ -101,8 +101,10 @@ def _catalogue_row(row: SnapshotRow) -> TableRow:
 
 
 def file_document(file: SnapshotCopy) -> dict[str, Any]:
-    """Return a snapshot file as JSON."""
-    return {"node": file.node, "path": file.path, "name": file.name, "size": file.size}
+    """Return a snapshot file as JSON. For an object in a bucket, `node` is `s3://BUCKET`: the schema promises a string."""
+    in_bucket = file.node is None and file.path.startswith("s3://")
+    node = "/".join(file.path.split("/")[:3]) if in_bucket else file.node
+    return {"node": node, "path": file.path, "name": file.name, "size": file.size}
 
 
 def row_document(row: SnapshotRow) -> dict[str, Any]:

@@ -243,13 +243,14 @@ def test_known_hosts_that_cannot_be_read(sshd: Sshd, tmp_path: Path) -> None:
 def test_known_hosts_is_read_once_for_all_hosts(sshd: Sshd, monkeypatch: pytest.MonkeyPatch) -> None:
     fleet = sshd.fleet(names=("a", "b", "c"))
     reads: list[Path] = []
-    original = Path.open
+    original = Path.read_bytes
 
-    def counting(path: Path, *how, **named):
+    def counting(path: Path) -> bytes:
         reads.append(path)
-        return original(path, *how, **named)
+        return original(path)
 
-    monkeypatch.setattr(Path, "open", counting)
+    monkeypatch.setattr(Path, "read_bytes", counting)
+    monkeypatch.setattr("fleetrecover.remote.known_hosts.read_bytes", lambda path, _limit: counting(path))
     with transport(fleet) as carrier:
         fan_out(fleet.hosts, lambda host: carrier.batch(host, [HELLO]))
     assert reads.count(fleet.ssh.known_hosts) == 1  # type: ignore[arg-type]
