@@ -19,6 +19,7 @@ def checked(tool: Tool, *words: str) -> tuple[int, dict[str, Any], list[str]]:
     return ran.code, ran.document, bad
 
 
+@pytest.mark.slow
 def test_a_healthy_day_a_policy_that_was_taken_and_a_host_that_is_away(fleet: Fleet) -> None:
     lab, tool = fleet(3, "3.4.23")
     code, _, bad = checked(tool)

@@ -39,6 +39,7 @@ def expired_certificate() -> bytes:
     return builder.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
 
 
+@pytest.mark.slow
 def test_certificates_routes_space_and_policies(fleet: Fleet) -> None:
     """A running cluster: etcd has its certificate in memory and its connections open, and would not come back."""
     lab, tool = fleet(3, "3.4.23")

@@ -46,6 +46,7 @@ def objects(document):
     return {(g["effect"], g["kind"], g["namespace"]): g["names"] for g in groups if g["kind"] != "keys"}
 
 
+@pytest.mark.slow
 def test_a_restore_and_its_undo_name_the_objects_and_support_drops_them(fleet, tmp_path):
     lab, tool = fleet(3, "3.5.16")
     write_before(lab)

@@ -127,6 +127,7 @@ def test_the_jump_host_drops_in_the_middle(fleet: Fleet, tmp_path: Path) -> None
         assert lab.client().verify(written, host.name).whole
 
 
+@pytest.mark.slow
 def test_hosts_that_say_nothing_and_a_sudo_that_hangs(fleet: Fleet, tmp_path: Path) -> None:
     """One accepts TCP and is silent, on another sudo never returns: rows that say what was waited for, and how long."""
     lab, tool = fleet(3)

@@ -66,6 +66,7 @@ def refused_and_obeyed(lab: Lab, tool: Tool, keys: dict[str, str]) -> None:
     assert tool.run("verify").code == 0
 
 
+@pytest.mark.slow
 def test_an_empty_quorum_is_not_repaired_over_the_only_data(fleet: Fleet) -> None:
     """It is said which side is empty and which is ahead; nothing is done; what the hint says brings every key back."""
     lab, tool = fleet(3, "3.4.23")

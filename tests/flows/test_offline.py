@@ -312,7 +312,7 @@ def test_a_healthy_one_without_hashes_is_not_called_whole() -> None:
 def test_a_survey_of_the_first_format_gets_the_plan_of_the_release_that_saved_it() -> None:
     """Two of its hosts have no container: that release reset the cluster, and today's reseeds it."""
     first = offline.read(Path(__file__).parents[1] / "compat/stored/8c61c399/survey.json")
-    current = offline.parse(offline.text_of(replace(first, version=offline.SCHEMA)).encode(), "s.json")
+    current = offline.read(Path(__file__).parent / "saved/survey-format-2.json")
 
     def plan(saved: SavedSurvey, **options: Any) -> Any:
         return offline.plan_of(saved, RecoverOptions(**options), run=RUN, started=STARTED)[2]
