@@ -33,7 +33,7 @@ class Interruption:
         if not self.pressed:
             self.pressed = True
             self.steps = self.waits.steps()
-            held = "interrupted; unlocking the nodes takes a few seconds (press Ctrl-C again to exit now)\n"
+            held = "interrupted; unlocking the nodes (press Ctrl-C again to exit now)\n"
             cleared = self.waits.view.leave() if self.waits.view is not None else ""
             # Use neither the console nor a lock, because a signal handler can interrupt any code.
             os.write(2, (f"{cleared}\n" + (held if self.waits.run else "")).encode())

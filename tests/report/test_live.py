@@ -227,7 +227,7 @@ with listening(waits) as heard:
     assert told.screens[-1].splitlines()[:3] == [
         "begun",
         "",
-        "interrupted; unlocking the nodes takes a few seconds (press Ctrl-C again to exit now)",
+        "interrupted; unlocking the nodes (press Ctrl-C again to exit now)",
     ]
     assert told.screens[-1].count("etcd2") == 0
 
