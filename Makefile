@@ -31,7 +31,7 @@ test: lab-tools browser  ## check, the longer unit tests and the main scenarios 
 	@$(MAKE) --no-print-directory lint types
 	@$(BIN)/pytest -m "not slow" -n $(JOBS) --dist worksteal --no-loadscope-reorder --durations=15
 
-check: $(READY)  ## lint, types and unit tests: a minute
+check: $(READY)  ## lint, types and the fast tests
 	@$(MAKE) --no-print-directory --output-sync -j2 lint types unit
 
 lint: $(READY)
