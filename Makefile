@@ -27,7 +27,7 @@ browser:  ## install what shows a report as a person sees it; where apt has none
 	  || DEBIAN_FRONTEND=noninteractive apt-get install -qq --yes --no-install-recommends chromium chromium-driver >/dev/null \
 	  || echo "no chromium here: the tests of a report in a real browser are skipped" >&2
 
-test: lab-tools browser  ## check, the longer unit tests and the main scenarios on real hosts: at most 20 minutes
+test: lab-tools browser  ## check, the longer unit tests and the main scenarios on real hosts: about 20 minutes
 	@$(MAKE) --no-print-directory lint types
 	@$(BIN)/pytest -m "not slow" -n $(JOBS) --dist worksteal --no-loadscope-reorder --durations=15
 
