@@ -22,7 +22,7 @@ Users: root, `ops` (may `sudo -n`), `nosudo`; all with the lab's key.
 
     looking     exec, shell, etcdctl, ssh_argv, status
     breaking    power_off, cut, netem, kill_etcd, kill_all_at_once, remove_etcd, wipe, stop_dockerd, fill_disk
-    repairing   power_on, mend, clear_netem, start_dockerd, unfill_disk, reset_etcd, wait_healthy
+    repairing   power_on, reconnect, clear_netem, start_dockerd, unfill_disk, reset_etcd, wait_healthy
 
 Layers: `fleet` (Lab) → `host` → `system`; pure: `layout`, `files`, `rke`; programs: `apt` → `packages` → `image`.
 """

@@ -29,14 +29,16 @@ class Breakable(Hosts):
             self._each(lambda spec: host.boot(self._state, spec), names)
 
     def cut(self, name: str) -> None:
-        """Pull the host's cable. It stays pulled over a power cut."""
+        """Disconnect the host from the network. It stays disconnected across a reboot."""
         with self._lock():
             self._cable(self._spec(name), "down")
 
-    def mend(self, name: str) -> None:
-        """Plug the cable in again."""
+    def reconnect(self, name: str) -> None:
+        """Reconnect a host that `cut` has disconnected."""
         with self._lock():
             self._cable(self._spec(name), "up")
+
+    mend = reconnect  # the released name
 
     def _cable(self, spec: HostSpec, position: str) -> None:
         mark = self._state.host_directory(spec) / "cut"
@@ -122,7 +124,7 @@ def _shape(argv: Sequence[str]) -> None:
     said = done.stderr.decode("utf-8", "replace").strip()
     if b"qdisc kind is unknown" in done.stderr:
         raise Refused(
-            "this machine's kernel has no netem", hint="a kernel with the module sch_netem, or `cut` and `mend`"
+            "this machine's kernel has no netem", hint="load the module sch_netem, or use `cut` and `reconnect`"
         )
     if done.returncode != 0:
         raise InputError(f"tc does not take that: {said}", hint="such as: delay 80ms 20ms loss 5%")

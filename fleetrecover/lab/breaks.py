@@ -89,7 +89,7 @@ def stale(lab: Lab, name: str) -> None:
     lab.power_on(name)
 
 
-def newborn(lab: Lab, name: str) -> None:
+def rebootstrap(lab: Lab, name: str) -> None:
     """Wipe the host and let it bootstrap while isolated, then reconnect it. Its log has only the initial members."""
     lab.power_off(name)
     lab.wipe(name)
@@ -99,7 +99,10 @@ def newborn(lab: Lab, name: str) -> None:
         begun = lab.host(name).path(f"{DATA}/member/wal")
         wait_until(lambda: any(begun.glob("*.wal")), f"{name}'s etcd to bootstrap", timeout=60)
     finally:
-        lab.mend(name)
+        lab.reconnect(name)
+
+
+newborn = rebootstrap  # the released name
 
 
 def torn(tear: Callable[[Path], None]) -> Callable[[Lab, str], None]:
@@ -150,11 +153,11 @@ BREAKAGES: dict[str, Callable[[Lab, str], None]] = {
     "power-off": lambda lab, host: lab.power_off(host),
     "power-on": lambda lab, host: lab.power_on(host),
     "cut": lambda lab, host: lab.cut(host),
-    "mend": lambda lab, host: lab.mend(host),
+    "reconnect": lambda lab, host: lab.reconnect(host),
     "kill": lambda lab, host: lab.kill_etcd(host),
     "remove": lambda lab, host: lab.remove_etcd(host),
     "wipe": lambda lab, host: lab.wipe(host),
-    "newborn": newborn,
+    "rebootstrap": rebootstrap,
     "stale": stale,
     "swap": swap,
     "tear-db": torn(damage.tear_database),
@@ -169,3 +172,9 @@ BREAKAGES: dict[str, Callable[[Lab, str], None]] = {
     "unfill-disk": lambda lab, host: lab.unfill_disk(host),
 }
 """The faults by command-line name. Each persistent fault has a counterpart that clears it."""
+
+ALIASES = {"mend": "reconnect", "newborn": "rebootstrap"}
+"""Released names that `lab break` accepts but does not list."""
+BREAKAGES.update({alias: BREAKAGES[name] for alias, name in ALIASES.items()})
+FAULTS = tuple(name for name in BREAKAGES if name not in ALIASES)
+"""The names that the help and the manual list."""

@@ -21,7 +21,7 @@ from pathlib import Path
 from fleetrecover import limits
 from fleetrecover.errors import CheckFailed, Refused, UsageError
 from fleetrecover.lab import Lab
-from fleetrecover.lab.breaks import cert, exchange, manager, newborn, older, put_back
+from fleetrecover.lab.breaks import cert, exchange, manager, older, put_back, rebootstrap
 from fleetrecover.lab.client import Client, EtcdFailed, WriteAudit
 from fleetrecover.lab.drill import leader_of
 
@@ -100,9 +100,9 @@ def _managed(lab: Lab, cast: Cast) -> None:
     lab.wipe(cast.first)
 
 
-def _begun_anew(lab: Lab, cast: Cast) -> None:
+def _rebootstrapped(lab: Lab, cast: Cast) -> None:
     _gone(lab, *cast.rest)
-    newborn(lab, cast.first)
+    rebootstrap(lab, cast.first)
 
 
 @dataclass(frozen=True)
@@ -120,7 +120,7 @@ SCENES = (
     Scene("two disks were put back in the wrong order, and the others are gone", _exchanged),
     Scene("one member has lost the certificate of its authority, and the others but one are gone", _unknown),
     Scene("cron starts the etcd of a member that has lost its disk, and the others but one are gone", _managed),
-    Scene("one member bootstrapped a new cluster on an empty disk, and the others but one are gone", _begun_anew),
+    Scene("one member bootstrapped a new cluster on an empty disk, and the others but one are gone", _rebootstrapped),
 )
 
 

@@ -73,7 +73,7 @@ def test_1_one_wiped_and_ones_network_cut(fleet: Fleet) -> None:
         assert part.code == 10, part.err
         assert "etcd3" in part.out + part.err
     finally:
-        lab.mend("etcd3")
+        lab.reconnect("etcd3")
     assert_brought_back(lab, tool, keys)
 
 
@@ -109,7 +109,7 @@ def test_4_wiped_and_cut_but_mended_first(fleet: Fleet) -> None:
     lab, tool = fleet()
     keys = written(lab)
     wiped_and_cut(lab)
-    lab.mend("etcd3")
+    lab.reconnect("etcd3")
     assert_brought_back(lab, tool, keys)
 
 

@@ -41,7 +41,7 @@ def lose_all_but_a_lagging_member(lab, watcher):
     workload.deploy(lab, "late")
     wait_until(lambda: "late" in watcher.names, "the watcher to see the late config map", workload.PATIENCE)
     lose_disks(lab, "etcd1", "etcd2")
-    lab.mend("etcd3")
+    lab.reconnect("etcd3")
 
 
 def statuses(document):

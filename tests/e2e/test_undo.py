@@ -84,7 +84,7 @@ def test_undo_starts_what_ran_and_says_who_is_away(fleet: Fleet) -> None:
     assert "running" in lab.shell(
         SURVIVOR, "docker inspect -f '{{.State.Status}} {{.HostConfig.RestartPolicy.Name}}' etcd"
     )
-    lab.mend("etcd3")
+    lab.reconnect("etcd3")
     second = tool.run("undo", run, "--yes", lab.name)
     assert second.code == 0, second.err
     assert "etcd" not in lab.shell("etcd3", "docker ps -a --format '{{.Names}}'")

@@ -38,7 +38,7 @@ def one_world(fleet: Fleet, seed: str, hosts: int = 3, runtime: str = "docker") 
     finally:
         for name in world.away:
             if world.away[name] == "cut":
-                lab.mend(name)
+                lab.reconnect(name)
         lab.power_on(*(name for name, kind in world.away.items() if kind in ("off", "gone")))
     told = "\n".join(
         [f"seed {seed}, {hosts} hosts with {runtime}: {world.drawn}", *world.log, f"end: {night.end}", *night.wrongs]

@@ -17,7 +17,7 @@ from typer.testing import CliRunner
 from fleetrecover.cli import root
 from fleetrecover.cli.subcommands.lab import app
 from fleetrecover.lab import practice
-from fleetrecover.lab.breaks import BREAKAGES
+from fleetrecover.lab.breaks import BREAKAGES, FAULTS
 from fleetrecover.lab.client import EtcdFailed, WriteAudit
 from fleetrecover.lab.practice import SCENES, Score, Watch, drawn, practise, prepare, typed_in
 
@@ -174,4 +174,11 @@ def test_what_makes_no_sense_is_refused(words: list[str], monkeypatch: pytest.Mo
 @pytest.mark.parametrize("page", ["lab.md", "lab.zh.md"])
 def test_the_page_tells_of_every_break(page: str) -> None:
     text = (Path(__file__).parents[2] / "docs" / page).read_text(encoding="utf-8")
-    assert set(BREAKAGES) <= set(re.findall(r"`([a-z-]+)`", text))
+    assert set(FAULTS) <= set(re.findall(r"`([a-z-]+)`", text))
+
+
+@pytest.mark.parametrize(("released", "name"), [("mend", "reconnect"), ("newborn", "rebootstrap")])
+def test_the_released_name_of_a_fault_works_but_is_not_listed(released: str, name: str) -> None:
+    assert BREAKAGES[released] is BREAKAGES[name]
+    assert name in FAULTS
+    assert released not in FAULTS

@@ -107,7 +107,7 @@ class TestBreaking:
         lab.power_off("etcd1")
         lab.power_on("etcd1")
         assert lab.status().hosts[0].cable == "cut"
-        lab.mend("etcd1")
+        lab.reconnect("etcd1")
         lab.wait_healthy()
 
     def test_docker_restarts_a_killed_etcd(self, lab: Lab) -> None:
@@ -152,7 +152,7 @@ class TestBreaking:
         marks = {name: lab.host(name).path(f"/var/lib/etcd/{name}") for name in ("etcd1", "etcd2", "etcd3")}
         for mark in marks.values():
             mark.touch()
-        done("etcd3", "newborn")
+        done("etcd3", "rebootstrap")
         assert not marks["etcd3"].exists()
         assert list(lab.host("etcd3").path("/var/lib/etcd/member/wal").glob("*.wal"))
         done("etcd1", "swap")

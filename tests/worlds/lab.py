@@ -221,7 +221,7 @@ class LabWorld:
         if kind == "off":
             self.lab.power_on(name)
         elif kind == "cut":
-            self.lab.mend(name)
+            self.lab.reconnect(name)
         else:
             self.lab.start_dockerd(name)
         del self.away[name]

@@ -17,7 +17,7 @@ import fleetrecover.lab as rehearsal
 from fleetrecover.cli.group import CommandGroup
 from fleetrecover.cli.params import KubernetesVersion
 from fleetrecover.errors import UsageError
-from fleetrecover.lab.breaks import BREAKAGES
+from fleetrecover.lab.breaks import BREAKAGES, FAULTS
 from fleetrecover.lab.layout import MAX_NODES
 from fleetrecover.lab.packages import DEFAULT_VERSION, version_of
 from fleetrecover.language import told
@@ -141,11 +141,11 @@ def ssh(
 @app.command(name="break")
 def break_(
     host: Annotated[str, typer.Argument(help="etcd1, etcd2, …")],
-    what: Annotated[str, typer.Argument(help=f"One of: {', '.join(BREAKAGES)}.")],
+    what: Annotated[str, typer.Argument(help=f"One of: {', '.join(FAULTS)}.")],
     name: Name = "lab",
 ) -> None:
     """Break a host, or undo that."""
     if what not in BREAKAGES:
-        raise UsageError(f"unknown failure {what!r}", hint=f"one of: {', '.join(BREAKAGES)}")
+        raise UsageError(f"unknown failure {what!r}", hint=f"one of: {', '.join(FAULTS)}")
     BREAKAGES[what](rehearsal.Lab.load(name, progress=_tell), host)
     _tell(f"{host}: {what} done")
