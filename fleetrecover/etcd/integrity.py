@@ -1,10 +1,11 @@
 """Check every page of a bbolt database, and find other trees in a damaged file. The format is described in `bbolt.py`.
 
 bbolt has no checksums on its pages, and a stale page can be a valid smaller subtree, on which etcd starts without a warning.
-So the check goes beyond the structure: above the compaction no revision may be missing. `requests.compare` checks the last
-revision against the WAL. Changed bytes inside a value, and a stale leaf below the compaction, can pass both checks.
+So the check goes beyond the structure: above the compaction no revision may be missing. `requests.skipped_write` checks the
+last revision against the WAL. Changed bytes inside a value, and a stale leaf below the compaction, can pass both checks.
 
 Memory is one bit for each page, plus the state of the keys that the caller asks for.
+`commands.salvage.intact_rows` applies the same rules on a host, so a new rule belongs in both.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ import heapq
 import struct
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import pairwise
 
 from fleetrecover.errors import FormatError
@@ -92,7 +93,7 @@ def walk(read: ReadPages, db: DbFacts, wanted: Set[bytes] = frozenset(), *, prun
     With `prune`, destroyed pages of the bucket `key` are cut out of their branches instead.
     """
     meta = bbolt.read_meta(read)
-    walker, rows = _Walker(read, meta), _Rows(max(db.compact_revision, db.scheduled_compact_revision, 1), wanted)
+    walker, rows = _Walker(read, meta), _Rows(gapless_above(db), wanted)
     buckets: list[_Element] = []
     walker.bucket(meta.root, buckets.extend)
     for flags, name, value in buckets:
@@ -104,9 +105,19 @@ def walk(read: ReadPages, db: DbFacts, wanted: Set[bytes] = frozenset(), *, prun
             walker.bucket(root, visit, prune=prune and name == b"key")
         else:
             visit(_leaf(value[16:], "an inline bucket"))
-    keys = {key: _version(row) for key, row in rows.keys.items()}
-    last, last_put = (_version(row) if row else None for row in (rows.last, rows.last_put))
-    return Tree(rows.missing, rows.first_missing, last, last_put, keys, tuple(walker.dropped), tuple(walker.patches))
+    return replace(rows.tree(), dropped=tuple(walker.dropped), patches=tuple(walker.patches))
+
+
+def gapless_above(db: DbFacts) -> int:
+    """Return the revision above which no compaction has removed anything."""
+    return max(db.compact_revision, db.scheduled_compact_revision, 1)
+
+
+def intact_tree(found: Sequence[tuple[bytes, bytes]], wanted: Set[bytes]) -> Tree:
+    """Return what `walk` finds in a tree that lacks nothing, from the rows that it would keep. Raises FormatError."""
+    rows = _Rows(protobuf.MASK64, wanted)
+    rows.add([(0, revision, value) for revision, value in sorted(found)])
+    return rows.tree()
 
 
 _Element = tuple[int, bytes, bytes]
@@ -252,6 +263,11 @@ class _Rows:
                 size, start = protobuf.read_varint(value, 1, len(value), source="db")
                 if (key := value[start : start + size]) in self.wanted:
                     self.keys[key] = row
+
+    def tree(self) -> Tree:
+        last, last_put = (_version(row) if row else None for row in (self.last, self.last_put))
+        keys = {key: _version(row) for key, row in self.keys.items()}
+        return Tree(self.missing, self.first_missing, last, last_put, keys)
 
     def count(self, main: int, sub: int) -> None:
         before, part = self.previous

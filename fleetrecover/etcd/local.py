@@ -100,11 +100,16 @@ def _damage(member: Path, log: Log | Broken, db: DbFacts | Broken | None) -> str
     found = salvage.visible_damage(readable, db.reason if isinstance(db, Broken) else db, received)
     if found or not isinstance(db, DbFacts):
         return found
-    files = salvage.LogFiles(segments, {}, lambda name: _content(member / "wal" / name))
-    return _tree_damage(member / "snap" / "db", db, log if isinstance(log, Log) else None, files)
+    return _tree_damage(member / "snap" / "db", db, log if isinstance(log, Log) else None, member / "wal")
 
 
-def _tree_damage(path: Path, db: DbFacts, log: Log | None, files: salvage.LogFiles) -> str:
+def _tree_damage(path: Path, db: DbFacts, log: Log | None = None, wal_directory: Path = Path()) -> str:
+    def part(name: str, offset: int, size: int) -> bytes:
+        with (wal_directory / name).open("rb") as segment:
+            return snapshot.reader(segment)([(offset, size)])[0]
+
+    sizes = _sizes(wal_directory) if log is not None else {}
+    files = salvage.LogFiles(sizes, {}, lambda name: _content(wal_directory / name), part)
     with path.open("rb", buffering=0) as file:
         reason = salvage.database_damage(snapshot.reader(file), path.stat().st_size, log, files)
         # a running etcd reuses pages while they are read
@@ -177,5 +182,5 @@ def inspect_database(path: Path, plain: Path, full: bool, packed: str = "") -> I
     with plain.open("rb") as file:
         facts = snapshot.read_snapshot(file, source=path.name, full=full)
     kind = "snapshot" if facts.checksum.present else "database"
-    damage = _tree_damage(plain, facts.db, None, salvage.LogFiles({}, {}, lambda _: b"")) if full else ""
+    damage = _tree_damage(plain, facts.db) if full else ""
     return Inspection(path, kind, db=facts.db, snapshot=facts, packed=packed, damage=damage)

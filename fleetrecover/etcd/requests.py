@@ -10,21 +10,21 @@ The WAL holds requests, not their results. A request counts as missing only if i
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Set
+from contextlib import suppress
 from dataclasses import dataclass, field
+from itertools import takewhile
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.crc import crc32c
 from fleetrecover.etcd.entries import ENTRY_NORMAL, parse_entry
-from fleetrecover.etcd.frames import ENTRY, FRAME, Damage, parse_record, span_of
+from fleetrecover.etcd.frames import ENTRY, FRAME, parse_head, span_of
 from fleetrecover.etcd.integrity import KeyVersion, Tree
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.protobuf import BYTES, VARINT
 
-WINDOW = 2000
-"""How many entries up to a database's consistent index are compared with it."""
 _MAX_NESTING = 16
 
 
@@ -86,57 +86,53 @@ def _numbers(row: KeyVersion | None) -> tuple[int, int, int]:
     return (0, 0, 0) if row is None or row.value is None else (row.version, row.created, row.revision)
 
 
-@dataclass(frozen=True)
-class EndCheck:
-    """`skipped` is the index of a write that the database lacks, or 0. `matched`: its newest put is in the WAL."""
+def skipped_write(
+    requests: Iterable[Request], db: DbFacts, tree: Tree, rows_of: Callable[[Set[bytes]], Mapping[bytes, KeyVersion]]
+) -> int:
+    """Return the index of a write that the database lacks, or 0. `requests` go back from its consistent index.
 
-    skipped: int
-    matched: bool
-
-
-def compare(requests: Sequence[Request], db: DbFacts, tree: Tree) -> EndCheck:
-    """Compare a database with the requests up to its consistent index, newest first."""
-    matched = tree.last_put is not None and any(request.made(tree.last_put) for request in requests)
-    compacted = max(db.compact_revision, db.scheduled_compact_revision)
-    if db.auth_enabled or db.alarms or (tree.last.revision if tree.last else 1) <= compacted:
-        return EndCheck(0, matched)
+    `rows_of` returns the newest row of each key. That takes another walk, which is needed only if requests follow the one
+    that made the last revision.
+    """
+    last, compacted = tree.last, max(db.compact_revision, db.scheduled_compact_revision)
+    if db.auth_enabled or db.alarms or (last.revision if last else 1) <= compacted:
+        return 0
     # Every request after the one that made the last revision ran against the keys as they are now.
-    for request in requests:
-        if request.barrier or (tree.last is not None and request.made(tree.last)):
-            break
-        if request.changes(tree.keys):
-            return EndCheck(request.index, matched)
-    return EndCheck(0, matched)
+    later = list(takewhile(lambda request: not request.barrier and not (last and request.made(last)), requests))
+    wanted = {key for request in later for key in request.keys}
+    rows = rows_of(wanted) if wanted else {}
+    return next((request.index for request in later if request.changes(rows)), 0)
 
 
-def requests_in(name: str, data: bytes, log: Log, upto: int) -> list[Request]:
-    """Return the requests of one segment of `log` from index `upto` backwards, as far as they are contiguous."""
+def requests_in(name: str, data: bytes, log: Log, upto: int) -> Iterator[Request]:
+    """Yield the requests in part of a segment of `log` from index `upto` backwards, as far as they are contiguous."""
+    view = memoryview(data)
     places = {
         index: (kind, start, end)
         for kind, term, index, start, end in _entries(name, data)
-        if upto - WINDOW < index <= upto and log.entries.term_at(index) == term
+        if index <= upto
+        and log.entries.term_at(index) == term
+        and log.digest_at(index) == crc32c(view[start:end], kind)
     }
-    found = []
     while upto in places:
         kind, start, end = places[upto]
-        found.append(_request(upto, data[start:end]) if kind == ENTRY_NORMAL else Request(upto, barrier=True))
+        yield _request(upto, data[start:end]) if kind == ENTRY_NORMAL else Request(upto, barrier=True)
         upto -= 1
-    return found
 
 
 def _entries(name: str, data: bytes) -> Iterator[tuple[int, int, int, int, int]]:
-    """Yield the entries of a segment whose checksums were verified before. A torn tail ends them."""
+    """Yield whatever has the form of an entry, without verifying it. `data` may begin inside a record, at a multiple of 8."""
     offset = 0
-    while offset + 8 <= len(data) and (frame := FRAME.unpack_from(data, offset)[0]):
-        start, end, offset = span_of(frame, offset)
-        if offset > len(data):
-            return
-        try:
-            kind, _, at, size = parse_record(data, start, end, name)
-            if kind == ENTRY:
-                yield parse_entry(name, data, at, at + size)
-        except (Damage, FormatError):
-            return
+    while offset + 8 <= len(data):
+        start, end, after = span_of(FRAME.unpack_from(data, offset)[0], offset)
+        offset += 8
+        if after > len(data) or after % 8:
+            continue
+        with suppress(FormatError):
+            head = parse_head(data, start, end)
+            if head is not None and head[2] + head[3] == end:
+                offset = after
+                yield from [parse_entry(name, data, head[2], end)] if head[0] == ENTRY else []
 
 
 def _request(index: int, payload: bytes) -> Request:

@@ -6,9 +6,11 @@ Files are read through callables, so the same code serves a host's files and a l
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Set
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
+from itertools import islice
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, integrity, wal
@@ -21,22 +23,28 @@ from fleetrecover.etcd.log import Log, compare_logs
 from fleetrecover.etcd.membership import ConfState, hex_id
 from fleetrecover.etcd.pair import Base, BaseKind, DataPair
 from fleetrecover.etcd.protobuf import write_varint
-from fleetrecover.etcd.requests import EndCheck, Request, compare, requests_in
+from fleetrecover.etcd.requests import Request, requests_in, skipped_write
 from fleetrecover.etcd.seed import MARGIN, hard_state
 from fleetrecover.util.text import counted
 
 PREALLOCATED = 64_000_000
 """Bytes that etcd allocates for a WAL segment before it writes to it."""
+WINDOW = 2000
+"""How many entries up to a database's consistent index are compared with it."""
 EMPTY_DATABASE = DbFacts(4096, 0, 0, 0, None, 1, -1, -1, None, (), frozenset(), "", "", (), False, ())
 
 
 @dataclass(frozen=True)
 class LogFiles:
-    """A member's WAL segments and `.snap` files, with their sizes in bytes. `read` returns the content of one, by name."""
+    """A member's WAL segments and `.snap` files, with their sizes in bytes.
+
+    `read` returns the content of one, by name. `part` returns some of it, by name, offset and size.
+    """
 
     segments: Mapping[str, int]
     snaps: Mapping[str, int]
     read: Callable[[str], bytes]
+    part: Callable[[str, int, int], bytes]
 
 
 @dataclass(frozen=True)
@@ -54,7 +62,7 @@ class CheckedDatabase:
 
     db: DbFacts
     tree: Tree
-    comparison: EndCheck
+    skipped: int  # the index of a write that it lacks, or 0
 
     @property
     def damage(self) -> str:
@@ -62,8 +70,8 @@ class CheckedDatabase:
         if self.tree.missing:
             first = self.tree.first_missing
             return f"it lacks {counted(self.tree.missing, 'revision')} above the compaction, from revision {first} on"
-        if self.comparison.skipped:
-            return f"it lacks the write of WAL entry {self.comparison.skipped}, which it claims to have applied"
+        if self.skipped:
+            return f"it lacks the write of WAL entry {self.skipped}, which it claims to have applied"
         return ""
 
 
@@ -72,9 +80,13 @@ def check_database(
 ) -> CheckedDatabase:
     """Read every page of a database of `size` bytes and compare its end with `log`. Raises FormatError."""
     db = bbolt.read_facts(read, size=size, attempts=1)
-    requests = _requests(log, files, db.consistent_index) if log is not None else []
-    tree = integrity.walk(read, db, {key for request in requests for key in request.keys}, prune=prune)
-    return CheckedDatabase(db, tree, compare(requests, db, tree))
+    return check_tree(db, partial(integrity.walk, read, db, prune=prune), log, files)
+
+
+def check_tree(db: DbFacts, walk: Callable[[Set[bytes]], Tree], log: Log | None, files: LogFiles) -> CheckedDatabase:
+    """Compare the end of a database with `log`. `walk` reads its tree, given the keys whose newest rows are wanted."""
+    tree, requests = walk(frozenset()), _requests(log, files, db.consistent_index) if log is not None else ()
+    return CheckedDatabase(db, tree, skipped_write(requests, db, tree, lambda keys: walk(keys).keys))
 
 
 def database_damage(read: ReadPages, size: int, log: Log | None, files: LogFiles) -> str:
@@ -82,8 +94,6 @@ def database_damage(read: ReadPages, size: int, log: Log | None, files: LogFiles
     try:
         return check_database(read, size, log, files).damage
     except FormatError as error:
-        if error.source in files.segments:
-            raise
         return error.reason
 
 
@@ -107,15 +117,18 @@ def visible_damage(log: Log | str | None, db: DbFacts | str | None, received: Co
     return ""
 
 
-def _requests(log: Log, files: LogFiles, index: int) -> list[Request]:
-    """Return the requests up to `index`, newest first. An earlier segment is read only if the later one has no write."""
-    found: list[Request] = []
-    names = [name for name in log.segments if _first_index(name) <= index]
-    for name in reversed(names[-2:]):
-        found += requests_in(name, files.read(name), log, index - len(found))
-        if any(request.success for request in found):
-            break
-    return found
+def _requests(log: Log, files: LogFiles, index: int, count: int = WINDOW) -> Iterator[Request]:
+    """Yield up to `count` requests from `index` backwards. Each segment is read from its end, only as far as needed."""
+    lowest = max(index - count + 1, log.entries.first)
+    for name in reversed([name for name in log.segments if _first_index(name) <= index <= log.entries.last]):
+        end = log.tail.offset if name == log.tail.segment else files.segments[name]
+        data, start = b"", end
+        while start and index >= lowest:
+            start, known = max(0, start - max(1 << 16, 3 * (end - start))) & ~7, start
+            data = files.part(name, start, known - start) + data
+            for request in islice(requests_in(name, data, log, index), index - lowest + 1):
+                index = request.index - 1
+                yield request
 
 
 def _first_index(segment: str) -> int:
@@ -196,7 +209,7 @@ class Salvaged:
 def best_pair(
     files: LogFiles, own: Database | None, others: Iterable[Database], rejected: Callable[[Base, str], None]
 ) -> Salvaged | None:
-    """DataPair a member's WAL with the first base that fits; None if none does. Raises FormatError for an unreadable WAL.
+    """Pair a member's WAL with the first base that fits; None if none does. Raises FormatError for an unreadable WAL.
 
     `others` are the databases of other members and the snapshots; they are fetched only as far as needed. `rejected` is
     told why each base that was tried does not fit.
@@ -294,7 +307,7 @@ def _checked_base(unbroken: UnbrokenLog, database: Database) -> tuple[Base, DbFa
         return replace(base, patches=checked.tree.patches, doubt=_losses(checked)), db
     if checked.damage:
         raise FormatError(checked.damage)
-    if base.kind in (BaseKind.MEMBER, BaseKind.SNAPSHOT) and not _same_history(log, database.log, checked):
+    if base.kind in (BaseKind.MEMBER, BaseKind.SNAPSHOT) and not _same_history(unbroken, database.log, checked):
         raise FormatError("it cannot be shown to be of this WAL's history")
     return base, checked.db
 
@@ -312,17 +325,17 @@ def _losses(checked: CheckedDatabase) -> str:
     )
 
 
-def _same_history(log: Log, other: Log | None, checked: CheckedDatabase) -> bool:
+def _same_history(unbroken: UnbrokenLog, other: Log | None, checked: CheckedDatabase) -> bool:
     """Return whether a database from elsewhere has applied the entries that `log` has up to its consistent index.
 
     A restored cluster can have the ids of the one before it and count its entries from the start, so ids prove nothing.
     """
-    index = checked.db.consistent_index
+    log, index, put = unbroken.log, checked.db.consistent_index, checked.tree.last_put
     term = _term_at(log, index)
     if checked.db.term and checked.db.term != term:
         return False
     if other is None:
-        return checked.comparison.matched
+        return put is not None and any(request.made(put) for request in _requests(log, unbroken.files, index))
     return compare_logs(log, other).fork is None and term is not None and other.term_at(index) == term
 
 

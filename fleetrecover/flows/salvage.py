@@ -1,6 +1,7 @@
 """Check the data of members whose etcd does not respond, find a pair for each damaged one, and assemble the survivor's.
 
-A database is downloaded to a private scratch directory and read from there page by page, so memory does not grow with it.
+A database is checked on its host. One that does not pass there is downloaded to a private scratch directory and read page by
+page, so memory does not grow with it.
 The files of a member whose etcd responds are never read, so the survey of a healthy cluster costs nothing more.
 """
 
@@ -8,7 +9,7 @@ from __future__ import annotations
 
 import posixpath
 import re
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Generator, Iterator, Set
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field, replace
 from itertools import chain
@@ -26,9 +27,9 @@ from fleetrecover.commands import salvage as commands
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.damage import with_outliers
 from fleetrecover.errors import CommandFailed, FleetRecoverError, FormatError, InputError, Refused, RemoteError
-from fleetrecover.etcd import snapshot
+from fleetrecover.etcd import bbolt, integrity, snapshot
 from fleetrecover.etcd.pair import Base, BaseKind
-from fleetrecover.etcd.salvage import Database, LogFiles, best_pair, database_damage, visible_damage
+from fleetrecover.etcd.salvage import Database, LogFiles, best_pair, check_tree, database_damage, visible_damage
 from fleetrecover.facts import DataCheck, NodeFacts, Problem, Survey
 from fleetrecover.model import Host, Transport
 from fleetrecover.remote import look_at
@@ -37,7 +38,7 @@ from fleetrecover.snapshots.bucket import object_at
 from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, S3, SnapshotState
 from fleetrecover.snapshots.transfer import fetch, look_inside, sha256_of
 from fleetrecover.steps import AssemblePair
-from fleetrecover.survey.reader import METAS, NodeReader, ReadCache
+from fleetrecover.survey.reader import METAS, NodeReader, ReadCache, read_remote_db, remote_pages
 from fleetrecover.survey.verify import take_hashes
 from fleetrecover.util.signals import scratch
 
@@ -157,7 +158,7 @@ class _MemberFiles:
         def sizes(suffix: str) -> dict[str, int]:
             return {name: file.size for name, file in self.listed.items() if name.endswith(suffix)}
 
-        return LogFiles(sizes(".wal"), sizes(".snap"), self.content)
+        return LogFiles(sizes(".wal"), sizes(".snap"), self.content, self.part)
 
     def content(self, name: str) -> bytes:
         copy = self.directory / name
@@ -165,6 +166,34 @@ class _MemberFiles:
             with _reading(self.node.host):
                 copy.write_bytes(self.reader.read(probes.wal_file(self.listed[name].path)))
         return copy.read_bytes()
+
+    def part(self, name: str, offset: int, size: int) -> bytes:
+        if (self.directory / name).exists():
+            with (self.directory / name).open("rb") as file:
+                return snapshot.reader(file)([(offset, size)])[0]
+        with _reading(self.node.host):
+            return self.reader.read(commands.file_part(self.listed[name].path, offset, size))
+
+    def passes_on_host(self) -> bool:
+        """Return whether the host itself finds the database intact, which sends a few rows instead of the file."""
+        if "db" not in self.listed:
+            return False
+        file, db = self.listed["db"], self.node.db
+
+        def walk(wanted: Set[bytes]) -> integrity.Tree:
+            assert db is not None
+            rows = self.reader.read(commands.intact_rows(file.path, meta, integrity.gapless_above(db), wanted))
+            if rows is None:
+                raise FormatError("it did not pass on its host")
+            return integrity.intact_tree(rows, wanted)
+
+        try:
+            meta = bbolt.read_meta(remote_pages(self.reader, file.path))
+            if db is None or db.txid != meta.txid:  # an etcd that is crash-looping commits at each start
+                db = read_remote_db(self.reader, file)
+            return db.txid == meta.txid and not check_tree(db, walk, self.node.log, self.log_files).damage
+        except FormatError:
+            return False
 
     def database(self, kind: BaseKind) -> Database | None:
         """Download the database; None if there is none. Raises RemoteError if etcd keeps writing to it."""
@@ -214,10 +243,13 @@ def _checked(survey: Survey, node: NodeFacts, transport: Transport, memory: Read
 
 
 def _tree_damage(node: NodeFacts, transport: Transport, memory: ReadCache) -> str:
-    key = (node.name, node.db, node.log.last if node.log is not None else None)
+    db = node.db
+    assert db is not None
+    # etcd commits once more when the fence stops it. That changes no key, and only a reboot can tear a commit.
+    key = (node.name, node.boot, replace(db, txid=0, size=0), node.log is None)
     if key not in memory.checked:
         with _files_of(node, transport) as files:
-            own = files.database(BaseKind.OWN)
+            own = None if files.passes_on_host() else files.database(BaseKind.OWN)
             found = database_damage(own.read, own.base.size, node.log, files.log_files) if own is not None else ""
         memory.checked[key] = found
     return memory.checked[key]

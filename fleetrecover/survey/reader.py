@@ -243,7 +243,7 @@ STEADY = (*BESIDE, "starters")
 """Probes whose results a second survey reuses if it immediately follows the first."""
 CONTENTS = (IMAGES, "wal-file", "ranges")
 """Probes that read content which rarely changes between surveys."""
-DATA = ("wal-file", "ranges", "seed-contents", "seed-send", "server-configuration")
+DATA = ("wal-file", "ranges", "file-part", "tree-check", "seed-contents", "seed-send", "server-configuration")
 """Probes that print cluster data, including secrets. Their output is never quoted in a message."""
 AROUND = (
     *("endpoint-status", "endpoint-health", "member-list", "alarm-list"),
@@ -262,7 +262,7 @@ def database_head(path: str) -> Probe[list[bytes]]:
     return probes.ranges(path, [(0, HEAD), METAS])
 
 
-def _pages(reader: NodeReader, path: str) -> bbolt.ReadPages:
+def remote_pages(reader: NodeReader, path: str) -> bbolt.ReadPages:
     """Return a function that reads pages of a node's database, with one request per batch."""
     return lambda wanted: reader.read(probes.ranges(path, wanted))
 
@@ -274,7 +274,7 @@ def never_written(reader: NodeReader, file: probes.WalFile) -> bool:
     WAL, and buckets that are empty or missing.
     """
     try:
-        buckets = bbolt.walk_buckets(_pages(reader, file.path), file.path)
+        buckets = bbolt.walk_buckets(remote_pages(reader, file.path), file.path)
         return not any(True for _, rows in buckets for _ in rows)
     except FormatError:
         return False
@@ -306,7 +306,7 @@ def read_last_writes(
     """Return a database's latest writes, optionally within revision ranges (`bbolt.writes_plan`). Raises OddAnswer."""
     plan = bbolt.together([bbolt.writes_plan(path, *span) for span in spans])
     try:
-        found = bbolt.drive(plan, _pages(reader, path))
+        found = bbolt.drive(plan, remote_pages(reader, path))
     except FormatError as error:
         raise OddAnswer.of(reader.host.name, error, path) from error
     return {revision: digest for writes in found for revision, digest in writes.items()}

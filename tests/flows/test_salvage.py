@@ -3,22 +3,26 @@
 The product's own probes and scripts run in this machine's shell. etcd runs on loopback.
 """
 
+import io
 import os
 import random
 import shutil
 import signal
 import tracemalloc
 from collections import Counter
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cache
+from pathlib import Path
 
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands import probes
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.errors import CommandFailed, InputError
-from fleetrecover.etcd import local, snapshot
+from fleetrecover.commands.salvage import intact_rows
+from fleetrecover.errors import CommandFailed, FormatError, InputError
+from fleetrecover.etcd import bbolt, integrity, local, snapshot
 from fleetrecover.etcd.pair import BaseKind
 from fleetrecover.etcd.salvage import LogFiles, database_damage
 from fleetrecover.etcd.seed import MARGIN, Seed
@@ -85,7 +89,7 @@ class Hosts:
             fault(self.members[name], past)
         return self.members[name]
 
-    def examine(self, **options):
+    def surveyed(self):
         fleet = Fleet("test", tuple(Host(name, "127.0.0.1") for name in self.members))
         fleet = replace(fleet, etcd=replace(fleet.etcd, snapshots=str(self.snapshots)))
         nodes = []
@@ -93,7 +97,10 @@ class Hosts:
             reader, member = NodeReader(host, self.transport), str(self.members[host.name])
             files = reader.read(probes.member_files(member))
             nodes.append(_read_evidence(reader, NodeFacts(host, True, cli_version="1"), member, files, ReadCache()))
-        self.survey = examined(Survey(fleet, tuple(nodes), ""), self.transport, RecoverOptions(**options), ReadCache())
+        return Survey(fleet, tuple(nodes), "")
+
+    def examine(self, **options):
+        self.survey = examined(self.surveyed(), self.transport, RecoverOptions(**options), ReadCache())
         node = self.survey.node("n1")
         assert node.check is None or not node.check.failure
         return node
@@ -296,10 +303,70 @@ def test_the_check_holds_far_less_than_the_database(pasts):
     path = pasts().commits[-1]
     with path.open("rb") as file:
         tracemalloc.start()
-        found = database_damage(snapshot.reader(file), path.stat().st_size, None, LogFiles({}, {}, bytes))
+        found = database_damage(snapshot.reader(file), path.stat().st_size, None, LogFiles({}, {}, bytes, bytes))
         _, peak = tracemalloc.get_traced_memory()
         tracemalloc.stop()
     assert found == "" and peak < path.stat().st_size / 10
+
+
+def test_an_intact_database_stays_on_its_host(pasts, hosts):
+    hosts.add(pasts())
+    survey, sent, run = hosts.surveyed(), [], hosts.transport.run
+    hosts.transport.run = lambda *asked: sent.append(run(*asked)) or sent[-1]
+    assert examined(survey, hosts.transport, RecoverOptions(), ReadCache()) == survey
+    assert sum(len(result.stdout) for result in sent) < 100_000 < survey.nodes[0].db.size / 5
+
+
+def test_a_host_without_perl_has_its_database_checked_here(pasts, hosts, tmp_path):
+    for tool in Path("/usr/bin").iterdir():
+        if not tool.name.startswith("perl"):
+            (tmp_path / tool.name).symlink_to(tool)
+    hosts.transport.path = str(tmp_path)
+    member = hosts.add(pasts())
+    assert hosts.examine().damage == ""
+    damage.middle_leaf_short(member, None)
+    assert "above the compaction" in hosts.examine().damage
+
+
+def test_a_database_is_checked_again_only_after_a_write_or_a_reboot(pasts, hosts):
+    hosts.add(pasts())
+    survey, memory = hosts.surveyed(), ReadCache()
+    [node] = survey.nodes
+
+    def checks(**changed):
+        examined(replace(survey, nodes=(replace(node, **changed),)), hosts.transport, RecoverOptions(), memory)
+        return hosts.transport.names.count("tree-check")
+
+    assert [checks(), checks(db=replace(node.db, txid=node.db.txid + 1))] == [1, 1]
+    assert [checks(db=replace(node.db, revision=node.db.revision - 1)), checks(boot="another")] == [2, 3]
+
+
+@pytest.mark.parametrize("cases", [25, pytest.param(1000, marks=pytest.mark.slow)])
+def test_the_host_passes_exactly_the_trees_that_the_walk_passes(pasts, tmp_path, cases):
+    """Each case changes one byte of a page's header, elements or keys, or makes one page stale."""
+    past, path, rng, outcomes = pasts(), tmp_path / "db", random.Random(1), Counter()
+    good, db = past.commits[-1].read_bytes(), damage.facts_of(past.commits[-1])
+    reader, wanted = NodeReader(Host("n1", "127.0.0.1"), LocalTransport()), {b"/k/00300", b"/k/00210", b"/k/none"}
+    meta, pages = bbolt.read_meta(snapshot.reader(io.BytesIO(good))), damage.key_pages(past.commits[-1])
+    kinds = ([meta.root], [page for page, leaf in pages if not leaf], [page for page, leaf in pages if leaf])
+    for _ in range(cases):
+        page, content = rng.choice(rng.choice(kinds)) * damage.PAGE, bytearray(good)
+        table = 16 + 16 * good[page + 10]
+        if rng.random() < 0.2:
+            old = rng.choice(past.commits).read_bytes()[page : page + damage.PAGE]
+            content[page : page + len(old)] = old
+        else:
+            content[page + rng.choice((rng.randrange(16), rng.randrange(table), table + rng.randrange(17)))] ^= 1
+        path.write_bytes(content)
+        here = there = None
+        with suppress(FormatError):
+            here = integrity.walk(snapshot.reader(io.BytesIO(content)), db, wanted)
+        rows = reader.read(intact_rows(str(path), meta, integrity.gapless_above(db), wanted))
+        with suppress(FormatError):
+            there = integrity.intact_tree(rows, wanted) if rows is not None else None
+        assert there == (None if here is None or here.missing else here)
+        outcomes[there is None] += 1
+    assert outcomes[True] and outcomes[False]
 
 
 def busy_client(client, rng):
@@ -326,7 +393,7 @@ def busy_client(client, rng):
 
 
 @pytest.mark.parametrize("version", binaries.ALL)
-def test_an_undamaged_member_is_never_called_damaged(version, tmp_path):
+def test_an_undamaged_member_is_never_called_damaged(version, tmp_path, hosts):
     rng = random.Random(version)
     with Cluster(version, tmp_path, flags=damage.FLAGS) as cluster:
         for _ in range(12):
@@ -335,6 +402,8 @@ def test_an_undamaged_member_is_never_called_damaged(version, tmp_path):
                 busy_client(damage.Client(cluster), rng)
             cluster.stop(cluster.nodes[0], rng.choice((signal.SIGKILL, signal.SIGTERM)))
             assert local.inspect(cluster.nodes[0].data).damage == ""
+            hosts.members["n1"] = cluster.nodes[0].data / "member"
+            assert hosts.examine().damage == "" and "snapshot-fetch" not in hosts.transport.names
         assert local.inspect(cluster.nodes[0].data).db.revision > 100
 
 
