@@ -199,7 +199,7 @@ def _health_options(check: Healthcheck | None) -> Written:
         if not check.writable:
             raise Unsupported(
                 f"Config.Healthcheck.Test: {list(check.test)!r} is not of the form CMD-SHELL, "
-                "the only one that `docker run --health-cmd` can give"
+                "the only form that `docker run --health-cmd` supports"
             )
         out.append(("health-cmd", check.test[1]))
     out += [(flag, show_duration(getattr(check, attr))) for flag, attr in _HEALTH if getattr(check, attr)]
@@ -266,7 +266,7 @@ def env_inherited(spec: ContainerSpec) -> dict[str, str | None]:
             continue
         name, equals, value = entry.partition("=")
         if not re.fullmatch(r"[A-Za-z_][A-Za-z0-9_]*", name):
-            raise Unsupported(f"Config.Env: the variable {name!r} fits neither an environment file nor a shell")
+            raise Unsupported(f"Config.Env: the variable {name!r} cannot be passed in an env file or through a shell")
         found[name] = value if equals else None
     return found
 
@@ -399,7 +399,7 @@ def render(spec: ContainerSpec, *, cli: str = "docker", verb: Literal["run", "cr
     if profile is None:
         return text
     if harmful(profile):
-        raise Unsupported("HostConfig.SecurityOpt: its seccomp profile holds control characters, which JSON does not")
+        raise Unsupported("HostConfig.SecurityOpt: the seccomp profile is not valid JSON (it has control characters)")
     end = "END-OF-PROFILE"
     while end in profile:
         end += "-"

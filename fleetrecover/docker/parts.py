@@ -22,7 +22,7 @@ def show_pair(pair: tuple[str, str]) -> str:
     """`key=value`. Unsupported when the key itself has an equals sign, which no command line can say."""
     key, value = pair
     if not key or "=" in key:
-        raise Unsupported(f"a key that the docker command line cannot spell: {key!r}")
+        raise Unsupported(f"the Docker CLI cannot express this key: {key!r}")
     return f"{key}={value}"
 
 
@@ -101,7 +101,7 @@ class Mount:
         for field in fields:
             key, _, value = field.partition("=")
             if value != value.strip() or "\n" in value or "\r" in value:
-                raise Unsupported(f"HostConfig.Mounts: --mount cannot spell {key}={value!r}")
+                raise Unsupported(f"HostConfig.Mounts: --mount cannot express {key}={value!r}")
         return show_csv(fields)
 
     @classmethod
@@ -347,7 +347,7 @@ class Endpoint:
     def long_form(self, target: str) -> str:
         """The form `name=net,alias=…,ip=…` of `--network`."""
         if self.links:
-            raise Unsupported(f"NetworkSettings.Networks.{target}.Links: --network name=… cannot say {self.links}")
+            raise Unsupported(f"NetworkSettings.Networks.{target}.Links: --network name=… cannot express {self.links}")
         fields = [f"name={target}", *(f"alias={alias}" for alias in self.aliases)]
         fields += [f"ip={self.ipv4}"] if self.ipv4 else []
         fields += [f"ip6={self.ipv6}"] if self.ipv6 else []

@@ -64,7 +64,7 @@ def refuse_supervised(container: Mapping[str, Any]) -> None:
     said = [word for word in words if word.partition("=")[0] in ("--replace", *_SUPERVISED)]
     if said:
         raise Unsupported(
-            f"its container is made by a systemd unit ({', '.join(said)}), at each start of that",
+            f"a systemd unit ({', '.join(said)}) recreates this container at every start",
             hint="`systemctl cat` shows the unit; `fleetrecover recover` works with it as it is",
         )
 
@@ -73,15 +73,15 @@ def _create_command(config: Mapping[str, Any]) -> list[str]:
     words = [str(word) for word in config.get("CreateCommand") or ()]
     if not words:
         raise Unsupported(
-            "Config.CreateCommand: empty, so podman was not told by a command line how to make this container",
-            hint="inspect it through the docker-compatible socket that made it",
+            "Config.CreateCommand: empty (the container was not created with the podman CLI)",
+            hint="inspect it through the docker-compatible socket that created it",
         )
     at = next((index for index, word in enumerate(words) if word in ("run", "create")), None)
     if at is None:
-        raise Unsupported(f"Config.CreateCommand: {words[:4]!r} is no `podman run`")
+        raise Unsupported(f"Config.CreateCommand: {words[:4]!r} is not a `podman run` command")
     extra = [word for word in words[1:at] if word != "container"]
     if extra:
-        raise Unsupported(f"Config.CreateCommand: the options {extra!r} of podman itself")
+        raise Unsupported(f"Config.CreateCommand: podman's global options {extra!r} are not supported")
     return ["podman", *_unsupervised(words[at:])]
 
 
@@ -144,9 +144,7 @@ def cannot_fence(cli: str, version: str) -> str:
         return ""
     if version_numbers(version, 2) >= (5, 1):
         return ""
-    return (
-        f"podman {version} cannot change the restart policy of a container, so an etcd that was stopped may come back"
-    )
+    return f"podman {version} cannot change the restart policy of a container, so a stopped etcd may restart"
 
 
 def _check(spec: ContainerSpec, config: Mapping[str, Any], host: Mapping[str, Any], env: Mapping[str, str]) -> None:
@@ -156,7 +154,7 @@ def _check(spec: ContainerSpec, config: Mapping[str, Any], host: Mapping[str, An
     for entry in spec.env:
         name, _, value = entry.partition("=")
         if spec.environment.get(name) == value and env.get(name) != value:
-            raise Refused(f"Config.Env: {name} is not what Config.CreateCommand gives it")
+            raise Refused(f"Config.Env: {name} differs from its value in Config.CreateCommand")
     for attr, key in (("memory", "Memory"), ("cpu_shares", "CpuShares"), ("cpuset_cpus", "CpusetCpus")):
         if getattr(spec, attr) != (host.get(key) or type(getattr(spec, attr))()):
             raise Refused(

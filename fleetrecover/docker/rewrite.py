@@ -70,20 +70,24 @@ def check_quarantine(spec: ContainerSpec) -> None:
         assert_isolated(spec, "--force-new-cluster")
 
 
-def assert_isolated(spec: ContainerSpec, what: str = "a quarantine's copy") -> None:
+def assert_isolated(spec: ContainerSpec, what: str = "a test copy of the data") -> None:
     """Raise Refused if a container has a network, ports or a restart policy. `what` names its content in the message."""
     if spec.network != "none" or spec.endpoint != NO_ENDPOINT or spec.more_networks or spec.links:
-        raise Refused(f"{what} on {spec.name or spec.image} with --network={spec.network or 'default'}")
+        raise Refused(
+            f"{what} needs an isolated container, but {spec.name or spec.image} has --network={spec.network or 'default'}"
+        )
     if spec.restart:
-        raise Refused(f"{what} on {spec.name or spec.image} with --restart={spec.restart}")
+        raise Refused(f"{what} needs an isolated container, but {spec.name or spec.image} has --restart={spec.restart}")
     if spec.publish or spec.publish_all:
-        raise Refused(f"{what} on {spec.name or spec.image} with published ports")
+        raise Refused(f"{what} needs an isolated container, but {spec.name or spec.image} has published ports")
 
 
 def assert_no_force(spec: ContainerSpec) -> None:
     """Raise Refused if the force flag is set. Every container that will serve clients is checked."""
     if has_force(spec):
-        raise Refused(f"--force-new-cluster is on {spec.name or spec.image}, which is to serve: {' '.join(spec.argv)}")
+        raise Refused(
+            f"--force-new-cluster is set on {spec.name or spec.image}, which would serve clients: {' '.join(spec.argv)}"
+        )
 
 
 # --- the reset ---
@@ -113,7 +117,7 @@ def quarantine(
     if config.wal_apart and wal_host_path is not None:
         copies[config.wal_dir] = wal_host_path
     elif config.wal_dir and not inside(config.wal_dir, config.data_dir):
-        raise Unsupported(f"--wal-dir={config.wal_dir}: outside the data directory, and no copy of it was named")
+        raise Unsupported(f"--wal-dir={config.wal_dir} is outside the data directory, and no copy of it was given")
     settings: dict[str, str | None] = dict.fromkeys(_DROPPED_IN_QUARANTINE)
     settings |= {
         "listen-client-urls": CLIENT_URL,
@@ -176,7 +180,9 @@ def _on_copies(spec: ContainerSpec, copies: Mapping[str, str]) -> ContainerSpec:
     for path in copies:
         point = mounted_at(spec, path)
         if point is None or host_path(spec, path) is None:
-            raise Unsupported(f"{path} of {spec.name or spec.image} is in no mount of the host, so it cannot be copied")
+            raise Unsupported(
+                f"{path} of {spec.name or spec.image} is not mounted from the host, so it cannot be copied"
+            )
         dropped.add(point.destination)
         bind = next(
             (Bind.parse(text) for text in spec.binds if Bind.parse(text).destination == point.destination), None
@@ -246,7 +252,7 @@ def joiner(
     text = show_cluster(dict(sorted(members.items(), key=lambda item: _rank(item[0], before))))
     own = member_name or config.name
     if own not in members:
-        raise Refused(f"--initial-cluster={text} has no member {own}, which is to join with it")
+        raise Refused(f"--initial-cluster={text} does not list the joining member {own}")
     values: dict[str, str | None] = dict.fromkeys((*_DISCOVERY, "force-new-cluster"))
     values |= {"initial-cluster": text, "initial-cluster-state": "existing"}
     if member_name is not None:
@@ -413,8 +419,8 @@ class _Exchange:
             raise Refused(f"no address of {old.name if not old.addresses else new.name} is known")
         if len(new.addresses) not in (1, len(old.addresses)):
             raise Refused(
-                f"{old.name} has the addresses {', '.join(old.addresses)} and {new.name} {', '.join(new.addresses)}: "
-                "which stands for which cannot be told"
+                f"cannot match the addresses of {old.name} ({', '.join(old.addresses)}) "
+                f"to those of {new.name} ({', '.join(new.addresses)})"
             )
         self.done: list[Replacement] = []
         self.old, self.new = old, new

@@ -43,7 +43,7 @@ DEFAULT_SHM_SIZE = 64 << 20
 def container_spec(definition: object) -> ContainerSpec:
     """Return the definition as a ContainerSpec. Raises Unsupported for another runtime's."""
     if not isinstance(definition, ContainerSpec):
-        raise Unsupported("this etcd is no container, so none can be made from its definition")
+        raise Unsupported("cannot create a container: this etcd does not run in one")
     return definition
 
 
@@ -392,11 +392,11 @@ def _security(host: Mapping[str, Any]) -> tuple[str, ...]:
         return (*options, "systempaths=unconfined")
     for path in masked or ():
         if not _MASKED.fullmatch(path):
-            raise Unsupported(f"HostConfig.MaskedPaths: {path!r} is none of docker's own")
+            raise Unsupported(f"HostConfig.MaskedPaths: {path!r} is not one of Docker's defaults")
     if masked is not None and "/proc/kcore" not in masked:
-        raise Unsupported(f"HostConfig.MaskedPaths: {masked!r} is not docker's own list")
+        raise Unsupported(f"HostConfig.MaskedPaths: {masked!r} is not Docker's default list")
     if read_only is not None and not {"/proc/sys", "/proc/irq"} <= set(read_only) <= _READ_ONLY:
-        raise Unsupported(f"HostConfig.ReadonlyPaths: {read_only!r} is not docker's own list")
+        raise Unsupported(f"HostConfig.ReadonlyPaths: {read_only!r} is not Docker's default list")
     return options
 
 
@@ -471,7 +471,7 @@ def _networks(
     main = "bridge" if mode in ("", "default") else mode
     first = endpoints.pop(main, Endpoint())
     if mode in ("host", "none") and (first != Endpoint() or endpoints):
-        raise Unsupported(f"NetworkSettings.Networks: {sorted(networks)} beside --network={mode}")
+        raise Unsupported(f"NetworkSettings.Networks: {sorted(networks)} in addition to --network={mode}")
     more = tuple(sorted(endpoints.items()))
     return replace(spec, network="" if mode == "default" else mode, endpoint=first, more_networks=more)
 

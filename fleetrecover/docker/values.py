@@ -73,7 +73,7 @@ def parse_cpus(text: str) -> int:
     except InvalidOperation as error:
         raise UsageError(f"not a number of CPUs: {text!r}") from error
     if nano != nano.to_integral_value():
-        raise UsageError(f"too fine a number of CPUs: {text!r}")
+        raise UsageError(f"too many decimal places in the number of CPUs: {text!r}")
     return int(nano)
 
 

@@ -111,8 +111,8 @@ class EtcdCommand:
         if at is None:
             shown = " ".join(argv)[:200]
             raise Unsupported(
-                f"the command {shown!r} does not start etcd itself, so its flags cannot be known or changed",
-                hint="only a container whose command is etcd and its flags can be rewritten: make one by hand",
+                f"the command {shown!r} does not run etcd directly, so its flags cannot be read or changed",
+                hint="recreate the container with etcd and its flags as the command",
             )
         return cls(argv[: at + 1], tuple(_flags(argv[at + 1 :])))
 
@@ -139,7 +139,7 @@ def _flags(argv: tuple[str, ...]) -> Iterable[Flag]:
         word = argv[at]
         found = re.fullmatch(r"--?([a-zA-Z0-9][^=]*)(?:=(.*))?", word, re.DOTALL)
         if not found:
-            raise Unsupported(f"the command of etcd has the word {word!r}, which is no flag: etcd refuses to start so")
+            raise Unsupported(f"etcd's command line has {word!r}, which is not a flag. etcd would refuse to start")
         name, value = found[1], found[2]
         at += 1
         if value is not None or name in _BOOLEANS:
@@ -367,7 +367,7 @@ def show_cluster(members: Mapping[str, str | Iterable[str]]) -> str:
     pairs = []
     for name, value in members.items():
         if "," in name or "=" in name:
-            raise Unsupported(f"a member is named {name!r}, which cannot be said in --initial-cluster")
+            raise Unsupported(f"the member name {name!r} is not valid in --initial-cluster")
         urls = value.split(",") if isinstance(value, str) else value
         pairs += [f"{name}={url.strip()}" for url in urls if url.strip()]
     return ",".join(pairs)
@@ -379,7 +379,7 @@ def is_true(value: str | None) -> bool:
         return False
     if value in ("1", "t", "T", "true", "TRUE", "True"):
         return True
-    raise Unsupported(f"etcd takes no {value!r} for a boolean")
+    raise Unsupported(f"etcd does not accept {value!r} as a boolean")
 
 
 def _integer(name: str, text: str) -> int:
@@ -412,7 +412,7 @@ def client_endpoint(config: EtcdConfig) -> str:
     """
     urls = [url for url in config.listen_client_urls if url.startswith(("http://", "https://"))]
     if not urls:
-        raise Unsupported(f"--listen-client-urls={','.join(config.listen_client_urls)}: no http or https among them")
+        raise Unsupported(f"--listen-client-urls={','.join(config.listen_client_urls)}: no http or https URL")
     found = []
     for url in urls:
         parts = urlsplit(url)

@@ -35,7 +35,7 @@ def flags_of(text: str, path: str) -> dict[str, str]:
     if found is None:
         return {}
     if not isinstance(found, Mapping):
-        raise Unsupported(f"--config-file={path}: it is no table of settings")
+        raise Unsupported(f"--config-file={path}: the top level is not a mapping")
     flags: dict[str, str] = {}
     for key, value in found.items():
         if key in SECTIONS:
@@ -49,7 +49,7 @@ def _section(name: str, table: Any, path: str) -> dict[str, str]:
     if table is None:
         return {}
     if not isinstance(table, Mapping):
-        raise Unsupported(f"--config-file={path}: {name} is no table")
+        raise Unsupported(f"--config-file={path}: {name} is not a mapping")
     prefix = SECTIONS[name]
     return {
         PEER_ONLY.get(str(key), f"{prefix}{key}") if prefix else str(key): said

@@ -157,7 +157,7 @@ def describe(inspection: Inspection) -> str:
 
 def _broken_lines(what: str, broken: Broken) -> list[str]:
     place = broken.source if broken.offset is None else f"{broken.source} at offset {broken.offset}"
-    return [f"  {what:<11} DAMAGED, it proves nothing: {broken.reason} ({place})"]
+    return [f"  {what:<11} DAMAGED and unusable: {broken.reason} ({place})"]
 
 
 def _log_lines(log: Log) -> list[str]:
@@ -166,13 +166,13 @@ def _log_lines(log: Log) -> list[str]:
     lines = [
         f"  member      {hex_id(log.node_id)} of cluster {hex_id(log.cluster_id)}",
         f"  log ends    at term {log.last.term}, index {log.last.index}",
-        f"  commit      {state.commit}" + (f", {behind} behind the end" if behind else ", the end"),
+        f"  commit      {state.commit}" + (f", {behind} behind the last entry" if behind else ", the last entry"),
         f"  hard state  term {state.term}, vote {hex_id(state.vote) if state.vote else 'none'}",
     ]
     if log.above_commit:
         lines.append("  above it    " + ", ".join(f"{count} {kind}" for kind, count in log.above_commit.items()))
     if log.snapshot.index:
-        where = log.snap_name or "a record of the WAL alone, no .snap file"
+        where = log.snap_name or "WAL record only, no .snap file"
         lines.append(f"  snapshot    at index {log.snapshot.index} ({where})")
     lines += [f"  unusable    {name}: {reason}" for name, reason in log.unusable_snaps]
     if log.torn:
@@ -181,7 +181,7 @@ def _log_lines(log: Log) -> list[str]:
             "etcd repairs this"
         )
     if not log.complete:
-        lines.append("  incomplete  what came before was not read; the membership may be incomplete")
+        lines.append("  incomplete  earlier segments were not read, so the membership may be incomplete")
     lines += _configuration_lines(log.configuration)
     for change in log.conf_changes_above_commit:
         note = f", which etcd ignores: {change.rejected}" if change.rejected else ""
@@ -194,7 +194,7 @@ def _configuration_lines(configuration: Configuration) -> list[str]:
     for member in configuration.members:
         role = "voter" if member.id in configuration.voters else "learner"
         if member.id not in configuration.voters | configuration.learners:
-            role = "no part of raft's configuration"
+            role = "not in the Raft configuration"
         lines.append(
             f"  {role:<11} {hex_id(member.id)} {member.name or '(never started)'} {','.join(member.peer_urls)}"
         )
@@ -221,7 +221,7 @@ def _db_lines(db: DbFacts) -> list[str]:
     if db.auth_enabled:
         lines.append("  auth        enabled")
     if not db.stable:
-        lines.append("  unsteady    etcd wrote to it meanwhile; the numbers may be of two moments")
+        lines.append("  changing    etcd wrote to the file during the read; the numbers may be inconsistent")
     return lines
 
 

@@ -194,7 +194,7 @@ def parse_endpoint_health(text: str) -> tuple[EndpointHealth, ...]:
         elif unhealthy:
             found.append(EndpointHealth(unhealthy["endpoint"], False, None, unhealthy["error"]))
     if not found:
-        raise FormatError("no endpoint's health is in it", source="endpoint health")
+        raise FormatError("the output lists no endpoint", source="endpoint health")
     return tuple(found)
 
 
@@ -300,7 +300,7 @@ def _top(text: str, source: str) -> dict[str, Any]:
 def _object(row: dict[str, Any], key: str, source: str) -> dict[str, Any]:
     value = row.get(key)
     if not isinstance(value, dict):
-        raise FormatError(f"{key!r} is missing or no object", source=f"etcdctl {source}")
+        raise FormatError(f"{key!r} is missing or not an object", source=f"etcdctl {source}")
     return value
 
 
@@ -360,7 +360,7 @@ def _members(row: dict[str, Any]) -> tuple[Member, ...]:
 def _member(row: dict[str, Any]) -> Member:
     number = _number(row, "ID")
     if not 0 < number < 1 << 64:  # it goes into commands, in hex
-        raise FormatError(f"{number} is no member's id", source="etcdctl")
+        raise FormatError(f"{number} is not a member id", source="etcdctl")
     return member_from_json(row, number, source="etcdctl")
 
 

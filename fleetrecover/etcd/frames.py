@@ -147,7 +147,7 @@ def judge(name: str, data: bytes, offset: int, reason: str, is_last: bool) -> To
     claimed = _claimed_length(data, start, min(after, size))
     if claimed is not None and claimed != end - start:
         raise FormatError(
-            f"{reason}, and its length does not agree with its frame's: the log is damaged", source=name, offset=offset
+            f"{reason}, and its length does not match its frame: the log is damaged", source=name, offset=offset
         )
     _refuse_later_flush(name, data, offset, after, reason)
     return Torn(name, offset, reason, _last_nonzero(data, offset) - offset)
@@ -171,7 +171,7 @@ def check_end(name: str, data: bytes, offset: int, is_last: bool) -> Torn | None
     position = _first_nonzero(data, offset)
     if position == size:
         return None
-    reason = "the end is followed by something else than zeros"
+    reason = "non-zero bytes follow the last record"
     _refuse_later_flush(name, data, offset, position & ~7, reason)
     return Torn(name, offset, reason, _last_nonzero(data, offset) - offset)
 

@@ -87,8 +87,8 @@ def _inspect_directory(path: Path) -> Inspection:
         beside = root.parent / "snap"
         return Inspection(path, "WAL directory", log=_log(root, beside))
     raise InputError(
-        f"{path} is no data directory of etcd: it has neither member/ nor WAL segments",
-        hint="give the directory that etcd is started with as --data-dir",
+        f"{path} is not an etcd data directory: it has neither member/ nor WAL segments",
+        hint="pass the directory that etcd's --data-dir names",
     )
 
 

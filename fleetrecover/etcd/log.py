@@ -304,7 +304,7 @@ def compare_logs(one: Log, other: Log) -> Agreement:
     content = _content_fork(one, other, first, equal_to)
     fork = _snapshot_fork(one, other) or content or _decided_fork(one, other, differ)
     if again is not None and fork is None:
-        fork = Fork(again, f"of one term, but the entries at {differ} are not: no leader writes such logs")
+        fork = Fork(again, f"equal terms here but different terms at index {differ}, which Raft never produces")
     for mine, theirs in ((one, other), (other, one)):
         fork = fork or _fallen_term(mine, theirs) or _leader_without(mine, theirs) or _came_back(mine, theirs)
         fork = fork or _stranger(mine, theirs)
@@ -320,7 +320,7 @@ def _snapshot_fork(one: Log, other: Log) -> Fork | None:
         place = mine.snapshot
         known = theirs.term_at(place.index) if place.index else None
         if known is not None and known != place.term and place.index <= decided:
-            return Fork(place.index, f"a snapshot of term {place.term} against an entry of term {known}")
+            return Fork(place.index, f"one has a snapshot of term {place.term}, the other an entry of term {known}")
     return None
 
 
@@ -349,7 +349,7 @@ def _fallen_term(mine: Log, theirs: Log) -> Fork | None:
     known, begin = mine.term_at(mine.commit), theirs.first_known
     if known is None or not mine.commit < begin.index <= theirs.commit or begin.term >= known:
         return None
-    reason = f"committed in term {known}, but entry {begin.index} has term {begin.term}: terms never fall"
+    reason = f"committed in term {known}, but entry {begin.index} has term {begin.term}, and terms never decrease"
     return Fork(mine.commit, reason)
 
 
@@ -378,9 +378,7 @@ def _came_back(mine: Log, theirs: Log) -> Fork | None:
     for member_id in sorted(gone):
         index = mine.removed_at.get(member_id, mine.commit)
         if index <= theirs.commit or (index <= end and member_id in voters):
-            return Fork(
-                index, f"member {hex_id(member_id)} was removed by one, and is a member in the other ever since"
-            )
+            return Fork(index, f"member {hex_id(member_id)} was removed in one WAL but remains a member in the other")
     return None
 
 
@@ -395,7 +393,8 @@ def _stranger(mine: Log, theirs: Log) -> Fork | None:
         return None
     told = ", ".join(hex_id(member_id) for member_id in sorted(strange))
     return Fork(
-        theirs.commit, f"one log has {told} by then, but the other, with a commit index at least as high, does not"
+        theirs.commit,
+        f"one WAL has member {told}, but the other, with an equal or higher commit index, has no record of it",
     )
 
 

@@ -169,7 +169,7 @@ def _urls(value: Any, source: str, offset: int | None) -> tuple[str, ...]:
     if value is None:
         return ()
     if not isinstance(value, list) or not all(isinstance(url, str) for url in value):
-        raise FormatError("a list of URLs is something else", source=source, offset=offset)
+        raise FormatError("expected a list of URLs", source=source, offset=offset)
     return tuple(value)
 
 
@@ -410,7 +410,7 @@ def members_from_v2store(
     top = _object(parse_json(data, source=source, offset=base, limit=MAX_STORE), "the v2 store", source, base)
 
     def child(node: dict[str, Any], name: str) -> dict[str, Any]:
-        children = _object(node.get("Children"), f"what holds {name!r}", source, base)
+        children = _object(node.get("Children"), f"the parent of {name!r}", source, base)
         return _object(children.get(name), repr(name), source, base)
 
     def value_of(node: dict[str, Any]) -> str:

@@ -77,7 +77,7 @@ def named(log: Log, db: DbFacts | None) -> Log:
         return log
     if db is None or version_numbers(db.storage_version) < WITHOUT_SNAP:
         raise FormatError(
-            "no .snap file goes with it, and before 3.7 etcd does not start without", source="member/snap"
+            "the .snap file is missing, and etcd before 3.7 cannot start without it", source="member/snap"
         )
     known = {member.id: member for member in db.members}
 

@@ -432,7 +432,7 @@ class _Reader:
         if not stretch.runs or stretch.runs[-1][0] != term:
             if stretch.runs and term < stretch.runs[-1][0]:
                 raise FormatError(
-                    f"the entry {index} is of term {term}, the one before of {stretch.runs[-1][0]}",
+                    f"entry {index} has term {term}, but the previous entry has term {stretch.runs[-1][0]}",
                     source=name,
                     offset=start,
                 )

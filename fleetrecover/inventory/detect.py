@@ -18,7 +18,7 @@ from fleetrecover.inventory.from_rke import config_of, from_rke, refuse_rancher
 from fleetrecover.inventory.loader import check_value
 from fleetrecover.inventory.spelling import nearest, passed_over
 
-NODES, NO_WORD = "nodes", "no word of RKE's"
+NODES, NO_WORD = "nodes", "not an RKE key"
 DOCUMENTS = (".yml", ".yaml", ".json", ".rkestate")
 
 
@@ -36,7 +36,7 @@ def from_path(path: Path, cluster: str | None, *, group: str = GROUP) -> Draft:
     program = ansible_tool.installed()
     if program is not None and path.suffix == path.suffix.lower():  # Ansible knows lower-case endings only
         check_limits(path)
-        groups, notes = ansible_tool.ask(program, path), ["as ansible-inventory reads it"]
+        groups, notes = ansible_tool.ask(program, path), ["read with ansible-inventory"]
     else:
         groups, notes = read_inventory(path)
     return from_groups(groups, path, cluster, group=group, notes=notes)

@@ -63,8 +63,8 @@ def _login_notes(rows: tuple[HostRow, ...], ssh: Mapping[str, Any]) -> list[str]
         return []
     who = ", ".join(str(user) for user in others)
     return [
-        f"{who} is not root: where `sudo -n true` works for {who}, write sudo = true under [ssh]; without it, being in "
-        "the docker group is enough where the host has `nsenter`: `fleetrecover check` says whether it is root there"
+        f"{who} is not root. If `sudo -n true` works for {who}, set sudo = true under [ssh]. Otherwise the user must be in "
+        "the docker group, and the host needs `nsenter`. `fleetrecover check` verifies this"
     ]
 
 
@@ -110,7 +110,7 @@ def port_of(value: Any, source: Path, host: str) -> int | None:
     try:
         number = int(value)
     except (TypeError, ValueError) as error:
-        raise InputError(f"{source}: {host}: the port {value!r} is no number") from error
+        raise InputError(f"{source}: {host}: the port {value!r} is not a number") from error
     if not 1 <= number <= 65535:
         raise InputError(f"{source}: {host}: {number} is not a port", hint="a port is between 1 and 65535")
     return None if number == 22 else number
@@ -145,13 +145,13 @@ def cluster_name(given: str | None, default: str) -> tuple[str, list[str]]:
     if given in (None, "", name):
         return name, []
     return name, [
-        f"the cluster {_shown(str(given))} is called {name} here, because names are ASCII; --cluster NAME sets another"
+        f"the cluster {_shown(str(given))} was renamed to {name}, because names must be ASCII. Override with --cluster NAME"
     ]
 
 
 def renamed(given: str, name: str) -> list[str]:
     """Return a note if a host's name was changed because of characters outside ASCII."""
-    return [] if given.isascii() else [f"the host {_shown(given)} is called {name} here, because names are ASCII"]
+    return [] if given.isascii() else [f"the host {_shown(given)} was renamed to {name}, because names must be ASCII"]
 
 
 def _shown(name: str) -> str:

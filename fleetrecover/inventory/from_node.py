@@ -19,10 +19,10 @@ def from_node(node: NodeFacts, cluster: str) -> Draft:
     if not found:
         why = (
             "; ".join(p.message for p in (node.log_problem, node.status_problem, node.cli_problem) if p)
-            or "no etcd there"
+            or "no etcd found"
         )
         raise InputError(
-            f"{node.host.address} knows of no etcd members: {why}",
+            f"found no etcd members on {node.host.address}: {why}",
             hint="name another etcd node, or copy hosts.example.toml and fill it in",
         )
     rows: list[HostRow] = []
@@ -37,8 +37,8 @@ def from_node(node: NodeFacts, cluster: str) -> Draft:
             )
         )
     notes = [
-        f"the members are {origin} of {node.host.address}",
-        "SSH goes to the addresses that etcd uses: look them over",
+        f"members read on {node.host.address} from {origin}",
+        "the addresses are etcd's peer addresses. Check that SSH can reach them",
     ]
     ssh = {key: value for key in ("user", "port") if (value := getattr(node.host, key)) is not None}
     return Draft(cluster, tuple(rows), ssh=ssh, notes=tuple(notes))
@@ -48,14 +48,14 @@ def _members(node: NodeFacts) -> tuple[list[tuple[str, str]], str]:
     """Return each member's (name, address), and a description of the source."""
     if node.members:
         listed = [(member.name, list(member.peer_urls)) for member in node.members]
-        return _addresses(listed), "those that etcd lists, as seen by the etcd"
+        return _addresses(listed), "etcd's member list"
     if node.log is not None and node.log.configuration.members:
         kept = [(member.name, list(member.peer_urls)) for member in node.log.configuration.members]
-        return _addresses(kept), "read from the log"
+        return _addresses(kept), "the WAL"
     for container in node.containers:
         if container.config is not None and container.config.initial_cluster:
             told = [(name, list(urls)) for name, urls in container.config.initial_cluster.items()]
-            return _addresses(told), "those of --initial-cluster, which may be out of date, in the container"
+            return _addresses(told), "the container's --initial-cluster, which may be out of date"
     return [], ""
 
 

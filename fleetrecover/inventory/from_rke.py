@@ -114,16 +114,16 @@ def refuse_rancher(data: Table, source: Path) -> None:
     is_rancher = any(True for each in _configs(data) if each is not data) or "cattle.io" in kind
     if is_rancher:
         raise InputError(
-            f"{source}: this is Rancher's YAML of a cluster, and it names no nodes",
-            hint="ask one of the etcd nodes: fleetrecover init --from root@NODE; their addresses are in Rancher below "
-            "Cluster → Machines (or Nodes)",
+            f"{source}: this Rancher cluster YAML lists no nodes",
+            hint="find an etcd node's address in Rancher under Cluster → Machines (or Nodes), then run "
+            "`fleetrecover init --from root@NODE`",
         )
 
 
 def from_rke(data: Table, source: Path, cluster: str | None) -> Draft:
     """The inventory of the nodes with the role etcd. Raises InputError that names the node and what is wrong with it."""
     rows: list[HostRow] = []
-    notes = [f"from RKE's {source.name}", *near_words(map(str, data), _spelt(TOP), TOP_OTHERS, "no word of RKE's")]
+    notes = [f"from RKE's {source.name}", *near_words(map(str, data), _spelt(TOP), TOP_OTHERS, "not an RKE key")]
     taken: set[str] = set()
     agent = _yes(get(data, "ssh_agent_auth"))
     shared_key = None if agent else text_of(get(data, "ssh_key_path"))
@@ -133,8 +133,8 @@ def from_rke(data: Table, source: Path, cluster: str | None) -> Draft:
         who = f"node number {number} ({node['address']})"
         _refuse_tables(node, source, f"node number {number}")
         roles = _roles(node.get("role"), source, number)
-        notes += [f"{who}: {told}" for told in unknown_words(map(str, node), _spelt(NODE), "no word of RKE's nodes")]
-        notes += [f"{who}: the role {told}" for told in unknown_words(roles, ROLES, "none of RKE's")]
+        notes += [f"{who}: {told}" for told in unknown_words(map(str, node), _spelt(NODE), "not an RKE node key")]
+        notes += [f"{who}: the role {told}" for told in unknown_words(roles, ROLES, "not an RKE role")]
         if "etcd" in roles:
             rows.append(_row(node, source, taken, agent or _yes(get(node, "ssh_agent_auth"))))
             notes += renamed(str(get(node, "hostname_override") or ""), rows[-1].name)
@@ -142,11 +142,12 @@ def from_rke(data: Table, source: Path, cluster: str | None) -> Draft:
     if not rows:
         external = _external(data)
         raise InputError(
-            f"{source}: no node has the role etcd" + (f": its etcd is elsewhere ({external})" if external else ""),
+            f"{source}: no node has the role etcd"
+            + (f": the cluster uses an external etcd ({external})" if external else ""),
             hint="write hosts.toml for those hosts: see hosts.example.toml" if external else "; ".join(notes[1:]),
         )
     if agent or any(_yes(get(node, "ssh_agent_auth")) for node in data["nodes"]):
-        notes.append("ssh_agent_auth: the keys are those of the ssh agent, so no key file is written down")
+        notes.append("ssh_agent_auth: keys come from the ssh agent, so no key file is set")
     ssh: dict[str, Any] = {"key": shared_key} if shared_key else {}
     gateway, told = _gateway(get(data, "bastion_host"), source)
     name, changed = cluster_name(cluster or text_of(get(data, "cluster_name")), "local")
@@ -185,7 +186,7 @@ def _spelt(words: Sequence[str]) -> list[str]:
 
 def _hint(node: Any) -> str:
     """What may have been meant to be a node's address."""
-    told = unknown_words(map(str, node), _spelt(NODE), "no word of RKE's nodes") if isinstance(node, Mapping) else []
+    told = unknown_words(map(str, node), _spelt(NODE), "not an RKE node key") if isinstance(node, Mapping) else []
     return "; ".join(told)
 
 
@@ -208,7 +209,7 @@ def _roles(found: Any, source: Path, number: int) -> list[str]:
     if isinstance(found, str):
         return found.replace(",", " ").split()
     if not isinstance(found, list):
-        raise InputError(f"{source}: node number {number}: its role is no list", hint="write role: [etcd]")
+        raise InputError(f"{source}: node number {number}: role is not a list", hint="write role: [etcd]")
     return [str(each) for each in found]
 
 
@@ -228,17 +229,19 @@ def _login_notes(who: str, table: Table, what: str = "key") -> list[str]:
     found = []
     if get(table, "ssh_key"):
         found.append(
-            f"{who}: its ssh_key is inline and is not copied: save it in a file of mode 0600 and name that as {what} = …"
+            f"{who}: its ssh_key is inline and is not copied: save it in a file of mode 0600 and set {what} to that path"
         )
     path = text_of(get(table, "ssh_cert_path"))
     if path or get(table, "ssh_cert"):
-        where = path or "a file that you save it in"
+        where = path or "PATH"
         found.append(
-            f"{who}: its ssh certificate goes into ~/.ssh/config: Host {who}, below it CertificateFile {where}"
+            f"{who}: to use its ssh certificate, add `CertificateFile {where}` under `Host {who}` in ~/.ssh/config"
         )
     socket = text_of(get(table, "docker_socket"))
     if socket not in (None, SOCKET):
-        found.append(f"{who}: its docker socket is {socket}: see that `docker ps` works for its login (DOCKER_HOST)")
+        found.append(
+            f"{who}: its docker socket is {socket}. Check that `docker ps` works for the login user (DOCKER_HOST)"
+        )
     return found
 
 
@@ -248,20 +251,19 @@ def _refuse_tables(table: Table, source: Path, who: str) -> None:
         found = get(table, key)
         if isinstance(found, list | Mapping | bool):
             what = {list: "a list", bool: "true or false"}.get(type(found), "a table")
-            raise InputError(f"{source}: {who}: {key} is {what}, and one word is wanted there")
+            raise InputError(f"{source}: {who}: {key} is {what}, but must be a single value")
 
 
 def _gateway(bastion: Any, source: Path) -> tuple[dict[str, Any], list[str]]:
     if bastion and not isinstance(bastion, Mapping):
         raise InputError(
-            f"{source}: bastion_host is no table, so how the nodes are reached is not known",
-            hint="write address, user, port each on a line of its own below bastion_host:",
+            f"{source}: bastion_host is not a mapping",
+            hint="put address, user and port on separate lines under bastion_host:",
         )
     if not bastion:
         return {}, []
     odd = [
-        f"bastion_host: {each}"
-        for each in unknown_words(map(str, bastion), _spelt(BASTION), "no word of RKE's bastion_host")
+        f"bastion_host: {each}" for each in unknown_words(map(str, bastion), _spelt(BASTION), "not a bastion_host key")
     ]
     if not bastion.get("address"):
         return {}, odd

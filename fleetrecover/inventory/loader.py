@@ -58,7 +58,7 @@ _TYPE_NAMES = {str: "a string", int: "a whole number", float: "a number", bool: 
 
 def find(path: Path | None) -> Path:
     """Return the argument, else $FLEETRECOVER_INVENTORY, else the first of `places`. InputError if it does not exist."""
-    hint = "make one with `fleetrecover init --from HOST`, HOST being any etcd node; or copy hosts.example.toml"
+    hint = "create one from any etcd node with `fleetrecover init --from HOST`, or copy hosts.example.toml"
     if path is not None:
         origin = "--inventory"
     elif os.environ.get(ENVIRONMENT):
@@ -68,12 +68,12 @@ def find(path: Path | None) -> Path:
         # one that is there and may not be read is meant, and said to be unreadable
         path = next((each for each in looked if os.path.lexists(each)), looked[0])
         others = ", ".join(str(each) for each in looked[1:])
-        origin = f"the default; nor is there one at {others}"
+        origin = f"the default path; also tried {others}"
     path = Path(os.path.expanduser(path))  # noqa: PTH111  # raises nothing for a home of nobody
     try:
         path.stat()
     except (FileNotFoundError, NotADirectoryError) as error:
-        raise InputError(f"{path}: there is no such inventory ({origin})", hint=hint) from error
+        raise InputError(f"{path}: inventory not found ({origin})", hint=hint) from error
     except OSError as error:
         raise unreadable(path, error) from error
     return path
@@ -96,9 +96,7 @@ def parse_fleet(text: str, source: Path) -> Fleet:
     try:
         data = parse_toml(text)
     except tomllib.TOMLDecodeError as error:
-        raise InputError(
-            f"{source}: {_syntax(error, text)}", hint="hosts.example.toml shows how it is written"
-        ) from error
+        raise InputError(f"{source}: {_syntax(error, text)}", hint="see hosts.example.toml for the syntax") from error
     except ValueError as error:  # over a limit, or a number that Python cannot hold
         raise InputError(f"{source}: {error}") from error
     top = _Table(source, "the top of the file", data)
@@ -113,7 +111,7 @@ def parse_fleet(text: str, source: Path) -> Fleet:
 def _section(top: _Table, key: str, kind: type) -> Any:
     value = top.data.get(key, {})
     if not isinstance(value, dict):
-        raise top.error(key, f"is {_describe(value)}, but it is a table", f"write [{key}] on a line of its own")
+        raise top.error(key, f"is {_describe(value)}, but must be a table", f"write [{key}] on a line of its own")
     return _Table(top.source, f"[{key}]", value).build(kind)
 
 
@@ -134,9 +132,7 @@ def _s3(top: _Table) -> S3Settings | None:
     table.name("bucket", "the bucket's name, without s3://")
     settings: S3Settings = table.build(S3Settings)
     if settings.url is not None and not _ENDPOINT.fullmatch(settings.url):
-        raise table.error(
-            "endpoint", "is not a server's address", 'write it as endpoint = "https://s3.example.net:9000"'
-        )
+        raise table.error("endpoint", "is not a valid URL", 'write it as endpoint = "https://s3.example.net:9000"')
     return settings
 
 
@@ -155,7 +151,7 @@ def _host(source: Path, number: int, data: dict[str, Any]) -> Host:
     title = f"[[hosts]] number {number}" + (f" ({name})" if isinstance(name, str) and name else "")
     table = _Table(source, title, data)
     table.refuse_unknown([f.name for f in fields(Host)])
-    table.name("name", "it stands in file names and containers' names")
+    table.name("name", "it is used in file and container names")
     host: Host = table.build(Host)
     address, port = table.address("address")
     if port is not None and host.port is not None and port != host.port:
@@ -165,7 +161,7 @@ def _host(source: Path, number: int, data: dict[str, Any]) -> Host:
     if host.etcd_address is not None:
         changes["etcd_address"], port = table.address("etcd_address")
         if port is not None:
-            hint = f'write etcd_address = "{changes["etcd_address"]}": etcd\'s ports are found from its own flags'
+            hint = f'write etcd_address = "{changes["etcd_address"]}": etcd\'s ports are read from its flags'
             raise table.error("etcd_address", f"is {host.etcd_address!r}, but takes no port", hint)
     return replace(host, **changes)
 
@@ -176,7 +172,7 @@ def _refuse_duplicates(source: Path, hosts: Sequence[Host], port: int) -> None:
     for number, host in enumerate(hosts, 1):
         if host.name in names:
             raise InputError(
-                f"{source}: [[hosts]] number {number}: the name {host.name} is also that of number {names[host.name]}",
+                f"{source}: [[hosts]] number {number}: the name {host.name} is already used by number {names[host.name]}",
                 hint="give every host a name of its own",
             )
         names[host.name] = number
@@ -189,9 +185,9 @@ def _refuse_duplicates(source: Path, hosts: Sequence[Host], port: int) -> None:
             other = places.get(place)
             if other is not None:
                 raise InputError(
-                    f"{source}: [[hosts]] number {number} ({host.name}): its {key} {address} is also that of "
+                    f"{source}: [[hosts]] number {number} ({host.name}): its {key} {address} is already used by "
                     f"number {other[0]} ({other[1]})",
-                    hint="one node, one table: two would stop, count or recover the same etcd twice",
+                    hint="list each node once. A duplicate would be counted, stopped and recovered twice",
                 )
             places[place] = (number, host.name)
 
@@ -252,7 +248,7 @@ class _Table:
             elif elsewhere:
                 hint = f"it belongs under [{elsewhere[0]}]"
             else:
-                hint = f"known here: {', '.join(known)}; hosts.example.toml shows every key"
+                hint = f"valid keys: {', '.join(known)}. See hosts.example.toml"
             raise self.error(key, "is not a known key", hint)
 
     def name(self, key: str, purpose: str) -> str:
@@ -278,7 +274,9 @@ class _Table:
         if bracketed is None and value.count(":") == 1:
             host, _, port = value.partition(":")
         if port is not None and not (port.isascii() and port.isdigit() and len(port) < 10 and 1 <= int(port) <= 65535):
-            raise self.error(key, f"is {value!r}: {port!r} is not a port", "a port is between 1 and 65535; SSH's is 22")
+            raise self.error(
+                key, f"is {value!r}: {port!r} is not a port", "use a port from 1 to 65535. The SSH default is 22"
+            )
         if not (_is_six(host) if bracketed or ":" in host else _is_four(host) or _is_name(host)):
             hint = "write a host name or an IP address alone; the user and port have keys of their own"
             raise self.error(key, f"is {value!r}, which is neither a host name nor an IP address", hint)
@@ -315,7 +313,9 @@ class _Table:
             what = "is empty" if not value else "holds a control character"
             raise self.error(key, what, f"give {key} a value, or remove the line")
         if key == "port" and not 1 <= value <= 65535:
-            raise self.error(key, f"is {value}, which is not a port", "a port is between 1 and 65535; SSH's is 22")
+            raise self.error(
+                key, f"is {value}, which is not a port", "use a port from 1 to 65535. The SSH default is 22"
+            )
         if key == "connect_timeout" and not 0 < value <= 3600:
             raise self.error(
                 key, f"is {value:g}", "give the seconds to wait for a connection: more than 0, at most 3600"
@@ -325,17 +325,19 @@ class _Table:
         if key == "user" and (value.startswith("-") or re.search(r"[\s@:]", value) or invisible(value)):
             raise self.error(key, f"is {value!r}, which is not a login name", "give the login name alone")
         if key in CHOICES and value not in CHOICES[key]:
-            raise self.error(key, f"is {value!r}", f"it is one of {', '.join(CHOICES[key])}")
+            raise self.error(key, f"is {value!r}", f"use one of {', '.join(CHOICES[key])}")
         if key == "gateway" and (
             value.startswith("-") or any(len(hop.split()) > 1 or invisible(hop.strip()) for hop in value.split(","))
         ):
             raise self.error(key, f"is {value!r}", 'write it as gateway = "ops@bastion:22"')
         if key == "unit" and not _UNIT_NAME.fullmatch(value):
             raise self.error(
-                key, f"is {value!r}, which no unit is called", "`systemctl list-units '*etcd*'` shows the names"
+                key, f"is {value!r}, which is not a valid unit name", "`systemctl list-units '*etcd*'` shows the names"
             )
         if key == "container" and not _SAFE_NAME.fullmatch(value.removeprefix("/")):
-            raise self.error(key, f"is {value!r}, which no container is called", "`docker ps -a` shows the names")
+            raise self.error(
+                key, f"is {value!r}, which is not a valid container name", "`docker ps -a` shows the names"
+            )
         if key == "container":
             return value.removeprefix("/")  # `docker inspect` prints names with a leading slash
         if key == "gateway":
@@ -349,7 +351,7 @@ class _Table:
         except UnicodeEncodeError as error:
             raise self.error(key, f"is {value!r}, which this locale cannot encode", "set LC_ALL=C.UTF-8") from error
         except RuntimeError as error:
-            raise self.error(key, f"is {value!r}: there is no such user here", "write the path from / on") from error
+            raise self.error(key, f"is {value!r}: no such user on this machine", "use an absolute path") from error
 
 
 def _hidden(text: str) -> str:

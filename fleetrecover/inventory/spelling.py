@@ -36,7 +36,7 @@ def near_words(words: Iterable[str], matters: Sequence[str], known: Sequence[str
 def passed_over(word: str, meant: Iterable[str], what: str) -> str:
     """Return the note that a key was ignored, with a suggestion if there is one."""
     near = nearest(word, meant)
-    return f"`{word}` is {what}, and was passed over" + (f": is `{near}` meant?" if near is not None else "")
+    return f"`{word}` is {what} and was ignored" + (f". Did you mean `{near}`?" if near is not None else "")
 
 
 def _very_near(word: str, matters: Sequence[str]) -> bool:

@@ -189,5 +189,5 @@ def signed_text(release: bytes, source: str) -> bytes:
         done = run([gpgv, *rings, "--output", str(plain), str(signed)], check=False)
         # gpgv ends with 2 when one of several signatures has no key here; a good one among them is enough.
         if b"Good signature" not in done.stderr or b"BAD signature" in done.stderr or not plain.exists():
-            raise FormatError("no good signature by a key of this machine", source=f"{source} InRelease")
+            raise FormatError("no valid signature from a trusted key", source=f"{source} InRelease")
         return plain.read_bytes()

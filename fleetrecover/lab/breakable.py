@@ -127,4 +127,4 @@ def _shape(argv: Sequence[str]) -> None:
             "this machine's kernel has no netem", hint="load the module sch_netem, or use `cut` and `reconnect`"
         )
     if done.returncode != 0:
-        raise InputError(f"tc does not take that: {said}", hint="such as: delay 80ms 20ms loss 5%")
+        raise InputError(f"tc rejected the netem settings: {said}", hint="example: delay 80ms 20ms loss 5%")

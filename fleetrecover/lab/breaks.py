@@ -73,7 +73,9 @@ def swap(lab: Lab, name: str) -> None:
     names = [host.name for host in lab.hosts]
     lab.host(name)  # unknown ones are named
     if len(names) < 2:
-        raise InputError(f"lab {lab.name} has one host only", hint="`fleetrecover lab up --nodes 3` has others")
+        raise InputError(
+            f"lab {lab.name} has only one host", hint="build a larger lab with `fleetrecover lab up --nodes 3`"
+        )
     other = names[(names.index(name) + 1) % len(names)]
     lab.power_off(name, other)
     exchange(lab, name, other)
@@ -140,7 +142,7 @@ def manager(lab: Lab, name: str) -> None:
     """Add a cron entry that starts the etcd container, which the container's own settings do not show."""
     lab.host(name)
     if authority(lab, name) != AUTHORITY["docker"]:
-        raise InputError(f"{name}: only a container can have another manager", hint="a host whose runtime is docker")
+        raise InputError(f"{name}: this fault needs etcd in a container", hint="choose a host whose runtime is docker")
     lab.write(name, CRON, MANAGER.encode())
 
 

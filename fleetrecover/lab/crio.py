@@ -87,7 +87,7 @@ class Crio(StaticPod):
     def fetch(self, version: str, progress: Progress) -> None:
         """Build the etcd image and the root filesystem. Raises InputError if CRI-O or the kubelet is missing."""
         if missing():
-            raise InputError(f"no host with CRI-O can be made: {missing()}", hint="see docs/lab.md")
+            raise InputError(f"cannot build a CRI-O host: {missing()}", hint="see docs/lab.md")
         super().fetch(version, progress)
         podman.Podman().fetch(version, progress)
 

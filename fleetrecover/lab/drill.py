@@ -61,9 +61,9 @@ class DrillResult:
             ("keys missing", f"{self.acknowledged - self.found:,}"),
             ("members", ", ".join(judgement.members) if judgement else ""),
             ("content", same),
-            ("takes new writes", "yes" if self.new_writes else "no"),
+            ("accepts new writes", "yes" if self.new_writes else "no"),
             ("seconds until writable", f"{self.report.seconds_to_writable}"),
-            ("seconds until whole", f"{self.report.seconds_to_whole}"),
+            ("seconds until healthy", f"{self.report.seconds_to_whole}"),
             *(self.kubernetes.rows if self.kubernetes else ()),
         )
 
@@ -103,7 +103,7 @@ def drill(
     lose = nodes // 2 + 1 if lose is None else lose
     if not 1 <= lose < nodes:
         raise UsageError(
-            f"--lose {lose}: of {nodes} nodes, 1 to {nodes - 1} can be lost", hint="at least one must be left"
+            f"--lose {lose}: must be from 1 to {nodes - 1} with {nodes} nodes", hint="at least one disk must survive"
         )
     engine = "dockerd" if runtime == "docker" else runtime
     say(f"Building {nodes} hosts, each with its own sshd, {engine} and etcd {version} with TLS")
@@ -116,12 +116,12 @@ def drill(
     finally:
         if keep:
             say(
-                f"The fleet stays: `fleetrecover diagnose --inventory {quote(str(lab.inventory))}` looks at it, "
-                f"`fleetrecover lab down --name {name}` removes it"
+                f"The lab is still running. Inspect it with `fleetrecover diagnose --inventory {quote(str(lab.inventory))}`, "
+                f"and remove it with `fleetrecover lab down --name {name}`"
             )
         else:
             lab.down()
-            say("The practice hosts are removed. Next: `fleetrecover lab up` builds one to practise on")
+            say("The lab is removed. To practise on your own, run `fleetrecover lab up`")
     if proof.kubernetes is not None and not proof.kubernetes.ok:
         found = "; ".join(f"{title}: {value}" for title, value in proof.kubernetes.rows[1:])
         raise CheckFailed(f"the drill failed: Kubernetes does not work after the recovery ({found})")
@@ -147,16 +147,16 @@ def _rehearse(lab: Lab, recover: Recover, say: Say, lose: int, keys: int) -> Dri
     leader = leader_of(lab)
     lost = tuple(host.name for host in lab.hosts if host.name != leader)[-lose:]
     pods = [spec.name for spec in lab.state.hosts if spec.runtime in PODS and spec.name in lost]
-    say(f"Writing with 8 clients; {leader} leads")
+    say(f"Writing with 8 clients; the leader is {leader}")
     writer = client.writer(prefix="/drill/", threads=8)
     writer.start()
     writer.wait_for(keys)
     for name in pods:  # as whoever changes a disk does: a kubelet would begin a new etcd on the empty one
         lab.shell(name, "systemctl disable kubelet 2>/dev/null")
-    say("Pulling the power of every host at once, in the middle of the writing")
+    say("Cutting power to all hosts during the writes")
     lab.kill_all_at_once(power=True)
     acknowledged = writer.stop()
-    say(f"{len(acknowledged):,} writes were acknowledged; the power comes back, the disks of {', '.join(lost)} do not")
+    say(f"{len(acknowledged):,} writes were acknowledged. Restoring power, with the disks of {', '.join(lost)} lost")
     lab.power_on(*(host.name for host in lab.hosts))
     for name in lost:
         lab.wipe(name)
@@ -188,10 +188,10 @@ def leader_of(lab: Lab) -> str:
         status = json.loads(answer.stdout)[0]["Status"]
         if status["leader"] == status["header"]["member_id"]:
             return host.name
-    raise FleetRecoverError("the rehearsal fleet has no leader; run the drill again")
+    raise FleetRecoverError("the lab cluster has no leader; run the drill again")
 
 
 def check_root() -> None:
     """Raise UsageError unless we are root: namespaces and mounts need it."""
     if os.geteuid() != 0:
-        raise UsageError("a drill builds hosts out of namespaces, which only root may do", hint="run it as root")
+        raise UsageError("a drill needs root to create Linux namespaces", hint="run it as root")

@@ -204,7 +204,7 @@ class Lab(Breakable):
         cable = "cut" if (now.directory / "cut").exists() else "plugged in"
         kind = kind_of(spec)
         answers = now.pid is not None and kind.answers(now.pid)
-        etcd = "power is off" if now.pid is None else f"{spec.runtime} does not answer"
+        etcd = "power is off" if now.pid is None else f"{spec.runtime} is not responding"
         etcd = kind.state(self, spec.name) if answers else etcd
         healthy = etcd == "running" and client.healthy(spec.name)
         return HostStatus(spec.name, spec.hostname, spec.address, now.pid, cable, spec.runtime, answers, etcd, healthy)
@@ -293,7 +293,7 @@ def _refuse_if_alive(path: Path, name: str) -> None:
     except (FileNotFoundError, InputError):
         return
     if state.complete and any(host.look(state, spec).running for spec in state.hosts):
-        raise Refused(f"lab {name!r} is up already", hint=f"fleetrecover lab down --name {name}")
+        raise Refused(f"lab {name!r} is already running", hint=f"fleetrecover lab down --name {name}")
 
 
 def _taken(base: Path) -> list[str]:

@@ -56,13 +56,13 @@ def build(version: str, target: Path, progress: Callable[[str], None]) -> None:
     if folder is None:
         raise InputError(
             f"the lab can build etcd {' and '.join(pinned())}, not {version}",
-            hint="choose one of these with --etcd, or give the programs with --etcd-binaries DIR",
+            hint="choose one of these with --etcd, or pass your own build with --etcd-binaries DIR",
         )
     with held(target.with_name(f".{target.name}.lock"), BUILD_SECONDS):
         if target.is_dir():
             return
         go = find_go(version)
-        progress(f"building etcd {version} from its Go modules: a minute or two, once")
+        progress(f"building etcd {version} from its Go modules (a minute or two, first time only)")
         place = target.with_name(f".new-{target.name}")
         shutil.rmtree(place, ignore_errors=True)  # a build that was killed: nobody else has the lock
         for program, package in PROGRAMS.items():
@@ -78,16 +78,16 @@ def find_go(version: str) -> str:
     folder = pinned()[version]
     wanted = go_directive((folder / "go.mod").read_text())
     go = shutil.which("go") or shutil.which("go", path=f"/usr/local/go/bin:{SEARCH_PATH}")
-    hint = f"install Go {wanted} or newer, or give the programs of etcd with --etcd-binaries DIR"
+    hint = f"install Go {wanted} or newer, or pass your own build with --etcd-binaries DIR"
     if go is None:
-        raise NoGo(f"etcd {version} is built from its Go modules, and there is no Go here", hint=hint)
+        raise NoGo(f"etcd {version} is built from source, but Go is not installed", hint=hint)
     asked = _run([go, "version"], folder, 120.0)
     said = asked.stdout.decode("utf-8", "replace").strip()
     found = re.search(r"\bgo(\d+(?:\.\d+)*)", said)
     if asked.returncode != 0 or not found:
-        raise NoGo(f"the Go here cannot build etcd {version}: {_last_words(asked)}", hint=hint)
+        raise NoGo(f"the installed Go cannot build etcd {version}: {_last_words(asked)}", hint=hint)
     if version_tuple(found[1]) < version_tuple(wanted):
-        raise NoGo(f"etcd {version} needs Go {wanted}, and here is {found[1]}", hint=hint)
+        raise NoGo(f"etcd {version} needs Go {wanted}, but found {found[1]}", hint=hint)
     return go
 
 
@@ -95,7 +95,7 @@ def go_directive(text: str) -> str:
     """The Go that a go.mod asks for: "go 1.25.0" → "1.25.0"."""
     found = re.search(r"^go (\d+(?:\.\d+)*)$", text, re.MULTILINE)
     if not found:
-        raise LabError("a go.mod of the lab does not say which Go it needs")
+        raise LabError("a go.mod of the lab has no go directive")
     return found[1]
 
 
@@ -117,7 +117,7 @@ def _run(argv: list[str], folder: Path, seconds: float) -> subprocess.CompletedP
     try:
         return subprocess.run(argv, cwd=folder, env=environment, capture_output=True, timeout=seconds, check=False)
     except subprocess.TimeoutExpired as expired:
-        raise LabError(f"`{' '.join(argv)}` did not end within {seconds:g} s") from expired
+        raise LabError(f"`{' '.join(argv)}` timed out after {seconds:g} s") from expired
 
 
 def _last_words(done: subprocess.CompletedProcess[bytes]) -> str:

@@ -45,7 +45,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     missing = missing_tools()
     try:
         if arguments not in ([], ["--check"]):
-            raise InputError(f"unknown argument: {' '.join(arguments)}", hint="--check, or nothing")
+            raise InputError(f"unknown argument: {' '.join(arguments)}", hint="the only option is --check")
         if missing and "--check" in arguments:
             raise MissingTools(missing)
         if missing:
@@ -62,7 +62,7 @@ def install(tools: Sequence[str]) -> None:
     if os.geteuid() != 0:
         raise InputError("installing packages needs root", hint=f"sudo {sys.executable} -m fleetrecover.lab.install")
     if find_tool("apt-get") is None:
-        raise InputError(f"no apt-get here: install {', '.join(tools)} by hand")
+        raise InputError(f"apt-get not found: install {', '.join(tools)} by hand")
     candidates = sorted({name for tool in tools for name in PACKAGES[tool].split()})
     packages = packages_for(tools, [name for name in candidates if _is_available(name)])
     environment = {"PATH": SEARCH_PATH, "DEBIAN_FRONTEND": "noninteractive", "LANG": "C.UTF-8", "RUNLEVEL": "1"}
@@ -73,7 +73,7 @@ def install(tools: Sequence[str]) -> None:
         code = subprocess.run(argv, env=environment, stdout=sys.stderr, check=False).returncode
     _keep_down(tools)
     if code != 0:
-        raise InputError(f"apt-get ended with {code}", hint="apt-get update, then try again")
+        raise InputError(f"apt-get failed with exit code {code}", hint="apt-get update, then try again")
     left = missing_tools()
     if left:
         raise MissingTools(left)

@@ -183,9 +183,9 @@ def runtimes(text: str, nodes: int) -> tuple[str, ...]:
     words = tuple(text.split(","))
     unknown = next((word for word in words if word not in KINDS), None)
     if unknown is not None:
-        raise InputError(f"a lab has no runtime {unknown!r}", hint=f"one of: {', '.join(KINDS)}")
+        raise InputError(f"unknown lab runtime {unknown!r}", hint=f"one of: {', '.join(KINDS)}")
     if len(words) not in (1, nodes):
-        raise InputError(f"{len(words)} runtimes for {nodes} hosts", hint="say one for all, or one for each")
+        raise InputError(f"{len(words)} runtimes for {nodes} hosts", hint="give one runtime, or one per host")
     return words if len(words) == nodes else words * nodes
 
 

@@ -99,7 +99,7 @@ def python() -> Path:
     for each in found:
         if each.exists() and not any(each.resolve().is_relative_to(bind) for bind in BINDS):
             return each
-    raise LabError("no Python is here that the hosts see, for their kubelet", hint="apt install python3")
+    raise LabError("the mock kubelet needs a system Python that the lab hosts can see", hint="apt install python3")
 
 
 def alone(lab: HostAccess, name: str) -> None:

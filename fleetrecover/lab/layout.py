@@ -32,7 +32,9 @@ def base_directory(directory: Path | None = None) -> Path:
 def check_name(name: str) -> str:
     """A lab's name is a directory, a control group and part of the certificates: lower case, digits, dashes."""
     if not NAME_PATTERN.fullmatch(name):
-        raise InputError(f"{name!r} is no name for a lab", hint="use lower-case letters, digits and dashes, at most 32")
+        raise InputError(
+            f"{name!r} is not a valid lab name", hint="use lower-case letters, digits and dashes, at most 32"
+        )
     return name
 
 

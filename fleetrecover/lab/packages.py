@@ -114,11 +114,11 @@ def cache_directory() -> Path:
 def etcd_programs(version: str, progress: Progress) -> Programs:
     """The programs of one etcd version: from the cache, else from the pinned packages, else through the indexes."""
     if not re.fullmatch(r"\d+\.\d+\.\d+(\+[0-9a-f]{8})?", version):
-        raise InputError(f"{version!r} is no etcd version", hint=f"such as {DEFAULT_VERSION}")
+        raise InputError(f"{version!r} is not an etcd version", hint=f"example: {DEFAULT_VERSION}")
     target = _home(version)
     if not target.is_dir() and "+" in version:
         raise InputError(
-            f"the build etcd {version} is not here any more", hint="give it again with --etcd-binaries DIR"
+            f"the custom build of etcd {version} is no longer cached", hint="pass it again with --etcd-binaries DIR"
         )
     if not target.is_dir() and version_tuple(version) >= gobuild.FIRST:
         gobuild.build(version, target, progress)
@@ -163,12 +163,13 @@ def adopt(directory: Path) -> str:
     missing = [name for name in ("etcd", "etcdctl") if not (directory / name).is_file()]
     if missing:
         raise InputError(
-            f"{directory} has no {' and no '.join(missing)}", hint="--etcd-binaries wants a directory of both"
+            f"{directory} has no {' and no '.join(missing)}",
+            hint="--etcd-binaries needs a directory with etcd and etcdctl",
         )
     said = run([str(directory.absolute() / "etcd"), "--version"], check=False).stdout.decode("utf-8", "replace")
     version = re.search(r"^etcd Version: (\d+\.\d+\.\d+)", said, re.MULTILINE)
     if not version:
-        raise InputError(f"{directory / 'etcd'} does not say which version it is", hint="try it: etcd --version")
+        raise InputError(f"{directory / 'etcd'} did not report its version", hint="try `etcd --version`")
     bodies = {path.name: path.read_bytes() for path in sorted(directory.glob("etcd*")) if path.name in PROGRAMS}
     digest = hashlib.sha256(b"".join(hashlib.sha256(body).digest() for body in bodies.values())).hexdigest()
     label = f"{version[1]}+{digest[:8]}"

@@ -60,7 +60,7 @@ class Podman(SystemdHost):
         mirror = next((each for each in mirrors if apt.fetch(f"{each}/dists/{SUITE}/InRelease")), None)
         if mirror is None:
             raise InputError(f"no package mirror of this machine has Debian's {SUITE}, whose podman is new enough")
-        progress(f"making a Debian {SUITE} with podman: a minute or two, once")
+        progress(f"building a Debian {SUITE} image with podman (a minute or two, first time only)")
         root_directory().parent.mkdir(parents=True, exist_ok=True)
         place = Path(tempfile.mkdtemp(prefix=".new-", dir=root_directory().parent))
         try:

@@ -273,7 +273,7 @@ class StaticPod:
             return
         done = lab.exec(spec.name, take, _archive(layer, name, entrypoint).read_bytes())
         if done.returncode != 0:
-            raise LabError(f"{spec.name}: {self.engine} does not take {name}: {done.stderr.decode()[-300:]}")
+            raise LabError(f"{spec.name}: {self.engine} rejected {name}: {done.stderr.decode()[-300:]}")
 
     def images(self, name: str) -> tuple[Sequence[str], Sequence[str]]:
         """Return the commands that check for an image and that load one from standard input."""

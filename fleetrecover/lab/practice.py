@@ -115,12 +115,12 @@ class Scene:
 
 
 SCENES = (
-    Scene("all members but one are gone, with their disks", _two_gone),
-    Scene("one member has an older copy of its disk, and the others but one are gone", _forgotten, _copied),
-    Scene("two disks were put back in the wrong order, and the others are gone", _exchanged),
-    Scene("one member has lost the certificate of its authority, and the others but one are gone", _unknown),
-    Scene("cron starts the etcd of a member that has lost its disk, and the others but one are gone", _managed),
-    Scene("one member bootstrapped a new cluster on an empty disk, and the others but one are gone", _rebootstrapped),
+    Scene("all members but one were lost with their disks", _two_gone),
+    Scene("one member's disk was rolled back, and only one other member is left", _forgotten, _copied),
+    Scene("two members' disks were swapped, and the other members were lost", _exchanged),
+    Scene("one member lost its CA certificate, and only one other member is left", _unknown),
+    Scene("cron restarts etcd on a wiped member, and only one other member is left", _managed),
+    Scene("one member bootstrapped a new cluster on an empty disk, and only one other member is left", _rebootstrapped),
 )
 
 
@@ -157,7 +157,7 @@ class Score:
     def wrong_steps(self) -> tuple[str, ...]:
         """What was refused because it would have done harm."""
         refused = [words for code, words in self.typed if code == Refused.code and set(words.split()) & set(CHANGES)]
-        return tuple(f"`fleetrecover {words}` was refused: it was not safe" for words in refused)
+        return tuple(f"`fleetrecover {words}` was refused as unsafe" for words in refused)
 
     @property
     def exit_code(self) -> int:
@@ -168,12 +168,12 @@ class Score:
     def rows(self) -> tuple[tuple[str, str], ...]:
         """The table."""
         return (
-            ("what had happened", self.told),
-            ("all members serve", "no" if self.seconds is None else f"after {self.seconds:.0f} s"),
+            ("injected fault", self.told),
+            ("all members available", "no" if self.seconds is None else f"after {self.seconds:.0f} s"),
             ("writes lost", f"{self.acknowledged - self.found + self.changed:,} of {self.acknowledged:,}"),
-            ("wrong steps", "; ".join(self.wrong_steps) or "none"),
-            ("left over", "; ".join(self.left) or "nothing"),
-            ("the same again", f"fleetrecover drill --interactive --seed {self.seed}"),
+            ("unsafe commands", "; ".join(self.wrong_steps) or "none"),
+            ("remaining problems", "; ".join(self.left) or "nothing"),
+            ("repeat with", f"fleetrecover drill --interactive --seed {self.seed}"),
         )
 
     @property
@@ -287,19 +287,19 @@ def practise(
 ) -> Score:
     """Build, break, hand over, score. `judge` names what is not as it should be in the cluster of an inventory."""
     if nodes < 3:
-        raise UsageError(f"--nodes {nodes}: a fleet to practise on has 3 or more", hint="leave --nodes away")
+        raise UsageError(f"--nodes {nodes}: an interactive drill needs at least 3 nodes", hint="omit --nodes")
     seed = random.SystemRandom().randrange(10_000) if seed is None else seed
-    say(f"Building {nodes} hosts with etcd {version}; then something happens to them")
+    say(f"Building {nodes} hosts with etcd {version}, then injecting a hidden fault")
     Lab.clear(name)
     lab = Lab.up(name, nodes=nodes, etcd=version)
     try:
         return _played(lab, say, judge, drawn(seed), seed, keys, give)
     finally:
         if keep:
-            say(f"The fleet stays: `fleetrecover lab down --name {name}` removes it")
+            say(f"The lab is still running. Remove it with `fleetrecover lab down --name {name}`")
         else:
             lab.down()
-            say("The practice hosts are removed. Next: `fleetrecover drill --interactive` breaks another one")
+            say("The lab is removed. For another fault, run `fleetrecover drill --interactive`")
 
 
 def _played(
@@ -316,15 +316,15 @@ def _played(
     place = lab.directory / "practice"
     environment = prepare(place, lab.inventory, os.environ, {host: lab.ssh_argv(host) for host in names})
     say(
-        f"\nIt has happened. {len(acknowledged):,} writes were acknowledged before, and none of them has to be lost.\n"
-        f"Bring {', '.join(names)} back. This shell knows the inventory: `fleetrecover diagnose` looks and changes nothing,\n"
-        f"`ssh {names[0]}` logs in to a host, `ssh {names[0]} COMMAND` runs one there.\n"
+        f"\nThe cluster is down. {len(acknowledged):,} writes were acknowledged, and all of them can be recovered.\n"
+        f"Recover {', '.join(names)}. The inventory is set in this shell. Start with `fleetrecover diagnose`.\n"
+        f"`ssh {names[0]}` logs in to a host, and `ssh {names[0]} COMMAND` runs a command on it.\n"
     )
     watch = Watch(lambda: all(client.healthy(host, timeout=limits.PRACTICE_ANSWER) for host in names))
     watch.start()
     give(environment, say)
     seconds = watch.stop()
-    say("Looking at what is there")
+    say("Checking the result")
     verdicts = [seen for host in names if (seen := _verdict(client, acknowledged, host)) is not None]
     typed = place / "typed"
     return Score(

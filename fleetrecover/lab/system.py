@@ -70,7 +70,9 @@ def missing_tools() -> tuple[str, ...]:
 def require_tools() -> None:
     """Raise MissingTools, or InputError when not root, before anything is made."""
     if os.geteuid() != 0:
-        raise InputError("the lab makes namespaces, mounts and links: it needs root", hint="run the command with sudo")
+        raise InputError(
+            "the lab needs root to create namespaces, mounts and network links", hint="run the command with sudo"
+        )
     missing = missing_tools()
     if missing:
         raise MissingTools(missing)
@@ -92,10 +94,10 @@ def run(
             list(argv), capture_output=True, timeout=timeout, check=False, env=environment, **source
         )
     except subprocess.TimeoutExpired as expired:
-        raise LabError(f"`{' '.join(argv)}` did not end within {timeout:g} s") from expired
+        raise LabError(f"`{' '.join(argv)}` timed out after {timeout:g} s") from expired
     if check and done.returncode != 0:
         said = (done.stderr or done.stdout).decode("utf-8", "replace").strip()
-        raise LabError(f"`{' '.join(argv)}` ended with {done.returncode}: {said}")
+        raise LabError(f"`{' '.join(argv)}` failed with exit code {done.returncode}: {said}")
     return done
 
 
@@ -104,7 +106,7 @@ def wait_until(check: Callable[[], bool], what: str, timeout: float = 60.0, inte
     end = time.monotonic() + timeout
     while not check():
         if time.monotonic() > end:
-            raise LabError(f"waited {timeout:g} s in vain for {what}")
+            raise LabError(f"timed out after {timeout:g} s waiting for {what}")
         time.sleep(interval)
 
 
@@ -153,7 +155,7 @@ def kill_and_wait(pids: Iterable[int], timeout: float = 30.0) -> None:
         for handle in handles:
             ready, _, _ = select.select([handle], [], [], max(0.0, end - time.monotonic()))
             if not ready:
-                raise LabError(f"a killed process was still there after {timeout:g} s")
+                raise LabError(f"a killed process was still running after {timeout:g} s")
     finally:
         for handle in handles:
             os.close(handle)

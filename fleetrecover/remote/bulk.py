@@ -159,12 +159,12 @@ class ProcessWire:
             for stream, data in self.read():
                 heard[stream] += data
             if max(map(len, heard.values())) > bounds.NOISE:
-                raise BulkUnavailable(f"its login printed more than {bounds.NOISE:,} bytes")
+                raise BulkUnavailable(f"the login shell printed more than {bounds.NOISE:,} bytes")
             out, err = (heard[stream][-_HEARD:].decode("utf-8", "replace").strip() for stream in (1, 2))
             if self.closed:
-                raise BulkUnavailable(err or "ssh ended", status=self._ended(), out=out, err=err)
+                raise BulkUnavailable(err or "ssh exited", status=self._ended(), out=out, err=err)
             if time.monotonic() > until:
-                raise BulkUnavailable(f"ssh did not come up within {timeout:g} s", out=out, err=err)
+                raise BulkUnavailable(f"ssh did not connect within {timeout:g} s", out=out, err=err)
             if token + b"\n" not in heard[1]:
                 self.wait(limits.WAKE, to_write=False)
 

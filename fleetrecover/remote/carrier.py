@@ -94,7 +94,7 @@ class Carrier(ABC):
         if not written.ok:
             raise failures.failed(destination.name, written)
         if isinstance(outcome[0], BrokenPipeError):
-            raise failures.failed(destination.name, written, "it ended before it had read all")
+            raise failures.failed(destination.name, written, "it exited before reading all its input")
         if not isinstance(outcome[0], Result) or not outcome[0].ok:
             raise _relay_failure(source, outcome[0])
         return outcome[0], written

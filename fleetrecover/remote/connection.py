@@ -465,7 +465,7 @@ class _Link:
         if (login.tried or isinstance(error, paramiko.AuthenticationException)) and not late:
             refused = isinstance(error, paramiko.AuthenticationException)
             # else sshd hung up on us after too many keys
-            why = (login.why or str(error)) if refused else (str(error) or "the server hung up")
+            why = (login.why or str(error)) if refused else (str(error) or "the server closed the connection")
             return failures.login_failed(
                 self.target,
                 login.tried,

@@ -203,40 +203,36 @@ class Conversation:
         """Explain why a running script was cut off. Stopping the container runtime kills the shell that it provided."""
         if status is None or not self.shell.engine:
             return "the connection was lost"
-        return f"the container of `{self.shell.engine}` that gave us root was ended (exit code {status})"
+        return f"the `{self.shell.engine}` container that provided the root shell exited (exit code {status})"
 
     def _dead(self, after: float) -> RemoteError:
         if self._done == 0 and not self._script_sent:
             return Unreachable(self.host, f"no response for {after:.0f} s. Nothing was run", hint="run it again")
-        return unknown(self.host, self.commands, max(0, self._done - 1), f"no keepalive came for {after:.0f} s")
+        return unknown(self.host, self.commands, max(0, self._done - 1), f"no keepalive for {after:.0f} s")
 
     def _endless(self, after: float) -> RemoteError:
         """Return the error for a node that keeps sending after the time limit."""
         if self._done == 0:
-            return self._too_much(f"its login went on printing for {after:.0f} s, and no `sh` was started")
+            return self._too_much(f"the login shell printed for {after:.0f} s without starting `sh`")
         name = self.commands[self._done - 1].name
-        return self._too_much(f"{name} had not ended after {after:.0f} s, while it went on sending")
+        return self._too_much(f"{name} was still printing after {after:.0f} s")
 
     def _flooded(self, flood: Flood) -> RemoteError:
         if flood.index < 0:
-            return self._too_much(f"its login printed more than {flood.limit:,} bytes before any `sh` was started")
+            return self._too_much(f"the login shell printed more than {flood.limit:,} bytes before starting `sh`")
         name = self.commands[min(flood.index, len(self.commands) - 1)].name
         return self._too_much(f"{name} printed more than {flood.limit:,} bytes")
 
     def _too_much(self, what: str) -> TooMuch:
-        hint = (
-            "log in and look at what it prints: ~/.bashrc and its like first; what is taken at most stands in bounds.py"
-        )
-        return TooMuch(self.host, f"{what}: no more is taken", hint=hint)
+        hint = "log in and check the node's output, starting with shell startup files such as ~/.bashrc"
+        return TooMuch(self.host, f"output limit reached: {what}", hint=hint)
 
     def _stalled(self, after: float) -> RemoteError:
         if self._done == 0 and self.shell.by:
             return slow_start(self.host, self.user, self.commands, after, self.shell)
         if self._done == 0 and not self._script_sent:
-            return Unreachable(
-                self.host, f"it stopped answering; nothing was run in {after:.0f} s", hint="run it again"
-            )
-        return unknown(self.host, self.commands, max(0, self._done - 1), f"no answer came for {after:.0f} s")
+            return Unreachable(self.host, f"no response for {after:.0f} s. Nothing was run", hint="run it again")
+        return unknown(self.host, self.commands, max(0, self._done - 1), f"no response for {after:.0f} s")
 
 
 def unknown(host: str, commands: Sequence[Command], running: int, why: str) -> OutcomeUnknown:
@@ -246,11 +242,11 @@ def unknown(host: str, commands: Sequence[Command], running: int, why: str) -> O
     """
     what = commands[running].name
     after = len(commands) - running - 1
-    more = f", and the {after} after it," if after else ""
+    more = f" and the next {after}" if after else ""
     return OutcomeUnknown(
         host,
-        f"{why} while {what} was running; it{more} may or may not have run",
-        hint="look at the node before doing anything else: running the same fleetrecover command again does that",
+        f"{why} while {what} was running. This command{more} may or may not have run",
+        hint="run the same fleetrecover command again. It checks the node's state before it changes anything",
     )
 
 
@@ -258,8 +254,8 @@ def no_shell(host: str, user: str, status: int, said: str) -> LoginFailed:
     """Return the error for a login that starts something else than `sh`, or nothing."""
     return LoginFailed(
         host,
-        f"it let {user or 'us'} in, but did not start `sh` (exit code {status}): {said or 'it said nothing'}",
-        hint="the login user needs a shell that can start `sh`; look at its entry in /etc/passwd",
+        f"{user or 'the login user'} logged in, but `sh` did not start (exit code {status}): {said or 'no error output'}",
+        hint="the login user needs a shell that can start `sh`. Check its entry in /etc/passwd",
     )
 
 
@@ -276,10 +272,10 @@ def engine_failed(host: str, user: str, said: str, cli: str) -> LoginFailed:
     """Return the error for a container engine that gives no root shell, though it did before."""
     return LoginFailed(
         host,
-        f"{user or 'the login user'} has no sudo and is root through `{cli} run` there, which failed: "
-        f"{said or 'it said nothing'}",
-        hint=f"start the container engine there (`systemctl start {cli}` as root) and run it again; or log in as root, or "
-        "set `sudo = true` below [ssh] in hosts.toml",
+        f"{user or 'the login user'} has no sudo, and getting a root shell through `{cli} run` failed: "
+        f"{said or 'no error output'}",
+        hint=f"run `systemctl start {cli}` as root on the node and try again. You can also log in as root, or "
+        "set `sudo = true` under [ssh] in hosts.toml",
     )
 
 
@@ -288,17 +284,17 @@ def slow_start(host: str, user: str, commands: Sequence[Command], after: float, 
     if shell.engine:
         return OutcomeUnknown(
             host,
-            f"waited {after:.0f} s for `{shell.engine} run` to give {user or 'the login user'} a root shell; "
-            f"{commands[0].name} may or may not run yet",
-            hint=f"log in and try `time {shell.engine} version`: the engine there is overloaded, or its disk hangs",
+            f"waited {after:.0f} s for `{shell.engine} run` to give {user or 'the login user'} a root shell. "
+            f"The command {commands[0].name} may still run",
+            hint=f"log in and try `time {shell.engine} version`. The container runtime may be overloaded, or its disk hung",
         )
     return SudoHangs(
         host,
-        f"waited {after:.0f} s for `sudo -n sh` to start for {user or 'the login user'}; {commands[0].name} may or may not "
-        "run yet",
+        f"waited {after:.0f} s for `sudo -n sh` to start for {user or 'the login user'}. "
+        f"The command {commands[0].name} may still run",
         hint=(
-            "log in and try `time sudo -n true`: sudo may be asking a name server or a directory that does not answer; "
-            "connect_timeout in hosts.toml, [ssh], is how long it is waited for"
+            "log in and try `time sudo -n true`. sudo may be waiting for DNS or LDAP. "
+            "To wait longer, raise connect_timeout under [ssh] in hosts.toml"
         ),
     )
 
@@ -307,11 +303,11 @@ def sudo_failed(host: str, user: str, said: str) -> SudoFailed:
     """Return the error for a refused `sudo -n`, with what to configure."""
     return SudoFailed(
         host,
-        f"`sudo -n sh` was refused for {user or 'the login user'}: {said or 'it said nothing'}",
+        f"`sudo -n sh` was refused for {user or 'the login user'}: {said or 'no error output'}",
         hint=(
             f"allow it on the node with `visudo -f /etc/sudoers.d/fleetrecover`: "
-            f"`{user or 'USER'} ALL=(root) NOPASSWD: ALL` and, where sudo wants a terminal, "
-            f"`Defaults:{user or 'USER'} !requiretty`; or log in as root and set sudo = false"
+            f"`{user or 'USER'} ALL=(root) NOPASSWD: ALL` and, if sudo requires a terminal, "
+            f"`Defaults:{user or 'USER'} !requiretty`. Or log in as root and set sudo = false"
         ),
     )
 

@@ -15,20 +15,21 @@ from fleetrecover.errors import CommandFailed, HostKeyProblem, InputError, Login
 from fleetrecover.model import Result
 from fleetrecover.remote.config.settings import DEFAULT_PORT, Target
 from fleetrecover.remote.known_hosts import Trust, lookup_name
+from fleetrecover.remote.sockets import LookupTimeout
 
 _UNREACHABLE = {
-    errno.ECONNREFUSED: "refused the connection: no sshd listens there",
-    errno.EHOSTUNREACH: "there is no route to it",
-    errno.ENETUNREACH: "there is no route to its network",
-    errno.ECONNRESET: "closed the connection while it was being set up",
-    errno.EPIPE: "closed the connection while it was being set up",
-    errno.ETIMEDOUT: "did not answer",
+    errno.ECONNREFUSED: "connection refused (sshd is not listening)",
+    errno.EHOSTUNREACH: "no route to host",
+    errno.ENETUNREACH: "network is unreachable",
+    errno.ECONNRESET: "connection closed during the SSH handshake",
+    errno.EPIPE: "connection closed during the SSH handshake",
+    errno.ETIMEDOUT: "timed out",
 }
 
 
 _SHA1 = {
-    "kex_algo_list": ("the key exchange", "KexAlgorithms", re.compile("sha1")),
-    "server_key_algo_list": ("its host keys", "HostKeyAlgorithms", re.compile("ssh-rsa$|ssh-dss$")),
+    "kex_algo_list": ("key exchange", "KexAlgorithms", re.compile("sha1")),
+    "server_key_algo_list": ("host keys", "HostKeyAlgorithms", re.compile("ssh-rsa$|ssh-dss$")),
     "client_encrypt_algo_list": ("encryption", "Ciphers", re.compile(".")),
     "client_mac_algo_list": ("integrity (MACs)", "MACs", re.compile(".")),
 }
@@ -41,20 +42,20 @@ def unreachable(target: Target, error: BaseException, timeout: float, said: str 
 
     where = f"{target.address} port {target.port}"
     if target.proxy_command is not None:
-        shown = f"; it said: {said.splitlines()[-1]}" if said else ""
+        shown = f": {said.splitlines()[-1]}" if said else ""
         return Unreachable(
             target.label,
-            f"{where}: its ProxyCommand brought no connection about{shown}",
-            hint=f"try it by hand: `{target.proxy_command} </dev/null` answers with SSH-2.0-… where it works",
+            f"{where}: ProxyCommand failed to connect{shown}",
+            hint=f"check that `{target.proxy_command} </dev/null` prints a line that starts with SSH-2.0",
         )
     if isinstance(error, socket.gaierror):
         return Unreachable(
             target.label,
-            f"the name {target.address!r} is not known ({error.strerror or error})",
-            hint=f"try `getent hosts {shlex.quote(target.address)}`; the address in hosts.toml may be an IP address",
+            f"cannot resolve the host name {target.address!r} ({error.strerror or error})",
+            hint=f"try `getent hosts {shlex.quote(target.address)}`, or use an IP address in hosts.toml",
         )
     if isinstance(error, TimeoutError):
-        reason = str(error) if "resolved" in str(error) else f"{where} did not answer within {timeout:g} s"
+        reason = str(error) if isinstance(error, LookupTimeout) else f"{where} timed out after {timeout:g} s"
         return Unreachable(target.label, reason, hint=try_it(target))
     if isinstance(error, OSError) and error.errno in _UNREACHABLE:
         return Unreachable(target.label, f"{where}: {_UNREACHABLE[error.errno]}", hint=try_it(target))
@@ -62,10 +63,10 @@ def unreachable(target: Target, error: BaseException, timeout: float, said: str 
         return Unreachable(
             target.label,
             f"the gateway could not reach {where}: {error.args[-1]}",
-            hint=f"log in to the gateway and try `nc -vz {target.address} {target.port}`; it may forbid TCP forwarding",
+            hint=f"log in to the gateway and try `nc -vz {target.address} {target.port}`. The gateway may forbid TCP forwarding",
         )
     said = str(error) or type(error).__name__
-    return Unreachable(target.label, f"{where}: the SSH connection could not be set up: {said}", hint=try_it(target))
+    return Unreachable(target.label, f"{where}: SSH handshake failed: {said}", hint=try_it(target))
 
 
 def no_session(target: Target, error: BaseException, timeout: float) -> Unreachable:
@@ -81,8 +82,8 @@ def no_command(target: Target, why: str) -> Unreachable:
     """Say that a server lets us in and gives us no session."""
     return Unreachable(
         target.label,
-        f"{target.address} let {target.user} in, but refused to start a command: {why}",
-        hint="look at MaxSessions and ForceCommand in the node's sshd_config, and at its free memory and processes",
+        f"{target.address} accepted the login of {target.user} but refused to start a command: {why}",
+        hint="check MaxSessions and ForceCommand in the node's sshd_config, and its memory and process limits",
     )
 
 
@@ -93,7 +94,7 @@ def silent(target: Target, timeout: float, said: str = "") -> Unreachable:
     return Unreachable(
         target.label,
         f"{target.address} port {target.port} accepted the connection, but sent nothing for {timeout:g} s",
-        hint=f"{try_it(target)}; sshd there may be overloaded, or its disk hang",
+        hint=f"{try_it(target)}. The node may be overloaded, or its disk may be hung",
     )
 
 
@@ -107,7 +108,7 @@ def incompatible(target: Target, error: Exception, server: Any) -> Unreachable:
     wanted = [each for each in offered if old.search(each)] or offered
     return Unreachable(
         target.label,
-        f"{name} at {target.address} speaks nothing for {what} that the library still does: it offers "
+        f"{name} at {target.address} offers no algorithm for {what} that Paramiko supports. It offers "
         f"{', '.join(offered) or 'nothing'}",
         hint=old_server(target, f"{option} +{','.join(wanted)}"),
     )
@@ -133,8 +134,8 @@ def _software(server: Any) -> str:
 def old_server(target: Target, line: str) -> str:
     """Return the hint for a server that only ssh(1) supports."""
     return (
-        f'set client = "openssh" in hosts.toml, [ssh]: ssh(1) then carries everything. Newer ones want to be told, in '
-        f"~/.ssh/config: `Host {target.asked.host if target.asked else target.address}`, below it `{line}`"
+        f'set client = "openssh" under [ssh] in hosts.toml, and add `{line}` under '
+        f"`Host {target.asked.host if target.asked else target.address}` in ~/.ssh/config"
     )
 
 
@@ -143,8 +144,8 @@ def refuse_beyond_us(target: Target) -> None:
     needed = [each for each in target.beyond_us if each.startswith(("BindInterface", "ProxyUseFdpass"))]
     if needed:
         raise InputError(
-            f"{target.label}: its ssh configuration has {', '.join(needed)}, which only ssh(1) itself can do",
-            hint='set client = "openssh" in hosts.toml, [ssh]: ssh(1) then carries everything',
+            f"{target.label}: the ssh configuration uses {', '.join(needed)}, which only the OpenSSH client supports",
+            hint='set client = "openssh" under [ssh] in hosts.toml',
         )
 
 
@@ -171,7 +172,7 @@ def unknown_key(target: Target, key: ShownKey, trust: Trust, offered: Sequence[s
         return HostKeyProblem(
             target.label,
             f"its host key {key} is revoked ({revoked.place})",
-            hint=f"someone may hold its secret half: do not log in to {target.address} before you know why",
+            hint=f"the key may be compromised. Do not log in to {target.address} until you know why it was revoked",
         )
     if trust.keys and key.kind not in trust.kinds:
         return _other_kind(target, key, trust, offered)
@@ -179,18 +180,18 @@ def unknown_key(target: Target, key: ShownKey, trust: Trust, offered: Sequence[s
         known = ", ".join(f"{k.kind} {k.fingerprint} ({k.place})" for k in trust.keys)
         return HostKeyProblem(
             target.label,
-            f"its host key has changed: it shows {key}, but known is {known}",
+            f"its host key has changed: the server sent {key}, but the known key is {known}",
             hint=(
                 "if the node was reinstalled, compare the new fingerprint on its console "
                 "(`ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`) and then remove the old one: "
-                f"`ssh-keygen -R {shlex.quote(name)} -f {_typed(files)}`; else someone is between you and the node"
+                f"`ssh-keygen -R {shlex.quote(name)} -f {_typed(files)}`. Otherwise suspect a man-in-the-middle attack"
             ),
         )
     authority = ""
     if trust.authorities:
         authority = (
-            f"; {trust.authorities[0].place} trusts a certificate authority for it, but certificates of hosts "
-            'cannot be checked here, so the host\'s own key is needed as well, or [ssh] client = "openssh"'
+            f". {trust.authorities[0].place} trusts a certificate authority for this host, but Paramiko cannot verify "
+            'host certificates. Add the host\'s own key, or set client = "openssh" under [ssh]'
         )
     return HostKeyProblem(
         target.label,
@@ -214,14 +215,13 @@ def _other_kind(target: Target, key: ShownKey, trust: Trust, offered: Sequence[s
     if "ssh-rsa" in trust.kinds and "ssh-rsa" in offered and not any("rsa-sha2" in each for each in offered):
         return HostKeyProblem(
             target.label,
-            f"known is its ssh-rsa key ({trust.keys[0].place}), and the server proves that one with SHA-1 alone, as OpenSSH "
-            f"before 7.2 does, which the library does not take; its other key, {key}, is not known",
+            f"its host key {key} is unknown. The known ssh-rsa key ({trust.keys[0].place}) cannot be verified: the server "
+            "signs with SHA-1 only, as OpenSSH before 7.2 does, and Paramiko rejects SHA-1",
             hint=f"{compare}; or {old_server(target, 'HostKeyAlgorithms +ssh-rsa')}",
         )
     return HostKeyProblem(
         target.label,
-        f"it is known by another kind of key: known is {known}, and it shows {key}, which is in no line; this key alone "
-        "says neither that it is the host nor that it is not",
+        f"its host key {key} cannot be verified: known_hosts has only keys of another type, {known}",
         hint=compare,
     )
 
@@ -240,7 +240,7 @@ def unreadable_known_hosts(target: Target, error: OSError) -> HostKeyProblem:
     return HostKeyProblem(
         target.label,
         f"its host key cannot be checked: {error.filename} cannot be read: {error.strerror}",
-        hint="the path is set in hosts.toml, [ssh], known_hosts",
+        hint="check known_hosts under [ssh] in hosts.toml",
     )
 
 
@@ -257,23 +257,25 @@ def login_failed(
 
     `only_sha1` names a server that takes RSA keys with SHA-1 signatures alone; `rsa_refused`: it may be one of them.
     """
-    keys = ", ".join(tried) if tried else "no key at all: none was found"
+    keys = ", ".join(tried) if tried else "no keys (none found)"
     not_offered = f"; not offered: {', '.join(passed_over)}" if passed_over else ""
-    hint = f"`ssh -v {route(target)}` shows more; the user and key are set in hosts.toml, [ssh]"
+    hint = f"`ssh -v {route(target)}` shows more. The user and key are set under [ssh] in hosts.toml"
     beyond = [each for each in target.beyond_us if each.startswith("PKCS11Provider")]
     if only_sha1:
-        why = f"{only_sha1} takes RSA keys with SHA-1 signatures alone, which the library no longer makes"
+        why = f"{only_sha1} accepts RSA keys only with SHA-1 signatures, which Paramiko does not support"
         hint = f"use an ed25519 or ecdsa key; or {old_server(target, 'PubkeyAcceptedAlgorithms +ssh-rsa')}"
     elif rsa_refused:
         hint += (
-            "; a server from before OpenSSH 7.2 takes RSA keys with SHA-1 signatures alone, which the library no longer "
-            f"makes: use an ed25519 or ecdsa key; or {old_server(target, 'PubkeyAcceptedAlgorithms +ssh-rsa')}"
+            ". A server older than OpenSSH 7.2 accepts RSA keys only with SHA-1 signatures, which Paramiko does not "
+            f"support. Use an ed25519 or ecdsa key; or {old_server(target, 'PubkeyAcceptedAlgorithms +ssh-rsa')}"
         )
     elif beyond:
-        hint = f'{beyond[0]} is for ssh(1): `ssh-add -s` gives its keys to the agent, or set client = "openssh"; {hint}'
+        hint = (
+            f'{beyond[0]} needs the OpenSSH client. Set client = "openssh", or load its keys with `ssh-add -s`. {hint}'
+        )
     return LoginFailed(
         target.label,
-        f"{target.address} did not let {target.user} in; tried {keys}{f' ({why})' if why else ''}{not_offered}",
+        f"{target.address} refused the login of {target.user}. Tried {keys}{f' ({why})' if why else ''}{not_offered}",
         hint=hint,
     )
 
@@ -283,14 +285,13 @@ def unreadable_key(target: Target, path: Path, why: str) -> LoginFailed:
     return LoginFailed(
         target.label,
         f"the private key {path} cannot be used: {why}",
-        hint=f"a key with a passphrase goes through the agent: `ssh-add {_typed(str(path))}`; "
-        "the path is set in hosts.toml, [ssh]",
+        hint=f"check key under [ssh] in hosts.toml. If the key has a passphrase, run `ssh-add {_typed(str(path))}`",
     )
 
 
 def failed(host: str, result: Result, why: str = "") -> CommandFailed:
     """Return the error for a command that gave an exit code which it does not accept, or failed otherwise."""
-    said = why or result.error_text or "it said nothing"
+    said = why or result.error_text or "no error output"
     return CommandFailed(
         host,
         f"{result.command.name} failed with exit code {result.exit_code}: {said}",

@@ -58,7 +58,7 @@ def look_at(
 
     def one(host: Host) -> T:
         try:
-            return understood("what it answered", lambda: work(host))
+            return understood("its response", lambda: work(host))
         except FormatError as error:
             raise OddAnswer.of(host.name, error) from error
 
@@ -120,6 +120,4 @@ def _judge(
 
 
 def _late(host: Host, timeout: float) -> OutcomeUnknown:
-    return OutcomeUnknown(
-        host.name, f"it had not ended after {timeout:g} s", hint="look at the node, then run it again"
-    )
+    return OutcomeUnknown(host.name, f"timed out after {timeout:g} s", hint="check the node, then try again")

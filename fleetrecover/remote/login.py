@@ -187,7 +187,7 @@ class Login:
             try:
                 more = transport.auth_publickey(self._target.user, offer.key)
             except paramiko.BadAuthenticationType as error:
-                self.why = f"the server takes only {', '.join(error.allowed_types)}"
+                self.why = f"the server accepts only {', '.join(error.allowed_types)}"
                 raise
             except paramiko.AuthenticationException as error:
                 self._note(offer, error, transport)
@@ -196,7 +196,7 @@ class Login:
                 continue
             if not more:
                 return
-            self.why = f"the key {offer.name} was accepted, but the server also wants {', '.join(more)}"
+            self.why = f"the key {offer.name} was accepted, but the server also requires {', '.join(more)}"
             break
         raise paramiko.AuthenticationException("no key was accepted")
 

@@ -66,7 +66,7 @@ class LoginShells:
         if offer.root:
             return PLAIN, True
         if offer.problem:
-            _LOG.info("%s: no root through the container engine: %s", host.name, offer.problem)
+            _LOG.info("%s: cannot get root through the container runtime: %s", host.name, offer.problem)
             return without_root(offer.problem), not offer.passing
         shell = through_engine(cli, offer)
         probe = is_root()
@@ -76,16 +76,14 @@ class LoginShells:
             problem = f"a container of `{cli}` is not root on the host"
         except (LoginFailed, OutcomeUnknown) as error:
             problem = error.message
-        _LOG.info("%s: no root through the container engine: %s", host.name, problem)
+        _LOG.info("%s: cannot get root through the container runtime: %s", host.name, problem)
         return without_root(not_enough(cli, problem)), False
 
     def _offer(self, host: Host, cli: str) -> RootAccess:
         probe = engine_offer(cli)
         result = self._ask(host, probe.command, PLAIN)
         if result.exit_code != 0:
-            return RootAccess(
-                problem=not_enough(cli, f"it could not be asked: {result.error_text[-200:]}"), passing=True
-            )
+            return RootAccess(problem=not_enough(cli, f"the probe failed: {result.error_text[-200:]}"), passing=True)
         try:
             return probe.parse(result)
         except FormatError as error:

@@ -219,7 +219,7 @@ class OpenSshTransport(Carrier):
                     master.leave()  # idle shells may have all the sessions that there are
                     pause = next(waits, None)
                     if pause is None and not master.in_use:
-                        raise failures.no_command(master.target, "it has no room for a session") from error
+                        raise failures.no_command(master.target, "too many open sessions") from error
                     self._sleep(pause or limits.SESSION_PAUSES[-1])
                 elif error.status == 255 and again and not master.lives:
                     again = False  # it had died since the last batch; nothing was sent
@@ -239,7 +239,9 @@ class OpenSshTransport(Carrier):
         if error.status is None:
             if shell.by:
                 return slow_start(host.name, target.user, commands, limit, shell)
-            return Unreachable(host.name, f"it stopped answering; nothing was run: {error}", hint="run it again")
+            return Unreachable(
+                host.name, f"the host stopped responding ({error}). Nothing was run", hint="run it again"
+            )
         if error.status == 255 or error.status < 0:
             return openssh_errors.explain(target, error.err, self._timeout)
         said = error.err or error.out

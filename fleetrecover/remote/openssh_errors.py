@@ -45,7 +45,7 @@ def is_host_key(said: str) -> bool:
 def explain(target: Target, said: str, timeout: float) -> RemoteError:
     """Turn ssh's last words into an error of the right kind."""
     lines = [line.strip() for line in said.splitlines() if line.strip() and not _NOISE.search(line)]
-    shown = "; ".join(lines[-4:]) or "it said nothing"
+    shown = "; ".join(lines[-4:]) or "no error output"
     cause = _cause(said)
     if cause == "host key":
         return _host_key(target, shown)
@@ -59,11 +59,11 @@ def explain(target: Target, said: str, timeout: float) -> RemoteError:
         return Unreachable(
             target.label,
             f"the gateway could not reach {target.address} port {target.port}: {shown}",
-            hint=f"log in to the gateway and try `nc -vz {target.address} {target.port}`; it may forbid TCP forwarding",
+            hint=f"log in to the gateway and try `nc -vz {target.address} {target.port}`. The gateway may forbid TCP forwarding",
         )
     return Unreachable(
         target.label,
-        f"{target.address} port {target.port}: {_why(said, timeout) or f'ssh(1) says: {shown}'}",
+        f"{target.address} port {target.port}: {_why(said, timeout) or f'ssh reports: {shown}'}",
         hint=failures.try_it(target),
     )
 
@@ -78,22 +78,22 @@ def _cause(said: str) -> str:
 
 
 def _login(target: Target, shown: str) -> LoginFailed:
-    keys = ", ".join(str(path) for path in target.keys) or "the keys that ssh(1) has"
+    keys = ", ".join(str(path) for path in target.keys) or "ssh's default keys"
     return LoginFailed(
         target.label,
-        f"{target.address} did not let {target.user} in with {keys}; ssh(1) says: {shown}",
-        hint=f"`ssh -v {failures.route(target)}` shows more; a server from before OpenSSH 7.2 wants "
-        "`PubkeyAcceptedAlgorithms +ssh-rsa` in ~/.ssh/config for an RSA key, or an ed25519 key",
+        f"{target.address} refused the login of {target.user} with {keys}; ssh reports: {shown}",
+        hint=f"`ssh -v {failures.route(target)}` shows more. For a server older than OpenSSH 7.2, use an ed25519 key "
+        "or add `PubkeyAcceptedAlgorithms +ssh-rsa` to ~/.ssh/config",
     )
 
 
 def _why(said: str, timeout: float) -> str:
     known = {
-        "Connection refused": "refused the connection: no sshd listens there",
-        "Could not resolve hostname": "the name is not known",
-        "No route to host": "there is no route to it",
-        "Network is unreachable": "there is no route to its network",
-        "timed out": f"did not answer within {timeout:g} s",
+        "Connection refused": "connection refused (sshd is not listening)",
+        "Could not resolve hostname": "cannot resolve the host name",
+        "No route to host": "no route to host",
+        "Network is unreachable": "network is unreachable",
+        "timed out": f"timed out after {timeout:g} s",
     }
     return next((words for sign, words in known.items() if sign in said), "")
 
@@ -109,7 +109,7 @@ def _host_key(target: Target, shown: str) -> HostKeyProblem:
     files = str(target.known_hosts[0]) if target.known_hosts else "known_hosts"
     return HostKeyProblem(
         target.label,
-        f"its host key is not accepted with {files}; ssh(1) says: {shown}",
+        f"host key verification against {files} failed; ssh reports: {shown}",
         hint=f"compare the key's fingerprint with the one on the node's console: `ssh -v {failures.route(target)}`",
     )
 
@@ -119,6 +119,6 @@ def _no_match(target: Target, found: re.Match[str]) -> Unreachable:
     host = target.asked.host if target.asked is not None else target.address
     return Unreachable(
         target.label,
-        f"{target.address} and ssh(1) have no {found['what']} in common; it offers {found['offer']}",
-        hint=f"in ~/.ssh/config, `Host {host}` and below it `{option} +{found['offer']}`: older ones want to be asked for",
+        f"{target.address} and ssh have no {found['what']} in common. The server offers {found['offer']}",
+        hint=f"add `{option} +{found['offer']}` under `Host {host}` in ~/.ssh/config",
     )

@@ -155,8 +155,8 @@ def wait_until(
             seen = seen or (describe() if describe is not None else "")
             raise WaitTimeout(
                 host,
-                f"waited {timeout:g} s for {what}; {f'last seen: {seen}' if seen else 'it did not come about'}",
-                hint=f"look at the node's etcd log{f' (`{logs}`)' if logs else ''}, then run the same command again",
+                f"timed out after {timeout:g} s waiting for {what}" + (f"; last seen: {seen}" if seen else ""),
+                hint=f"check the node's etcd log{f' (`{logs}`)' if logs else ''}, then run the same command again",
             )
         if on_poll is not None:
             on_poll(seen)

@@ -17,6 +17,10 @@ from fleetrecover import limits
 _SAID = 2048
 
 
+class LookupTimeout(TimeoutError):
+    """A DNS lookup timed out, as opposed to a connection."""
+
+
 class QuickSocket(socket.socket):
     """A socket that acknowledges at once, and sends at once.
 
@@ -133,7 +137,7 @@ def _lookup(address: str, port: int, timeout: float, family: int) -> list[Any]:
     if failed:
         raise failed[0]
     if not found:
-        raise TimeoutError(f"the name {address} was not resolved within {timeout:g} s")
+        raise LookupTimeout(f"the DNS lookup of {address} timed out after {timeout:g} s")
     return list(found)
 
 

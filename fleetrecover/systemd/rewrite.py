@@ -21,7 +21,7 @@ from fleetrecover.systemd.unit import UnitSpec
 def unit_spec(definition: object) -> UnitSpec:
     """Return the definition as a UnitSpec. Raises Unsupported if it belongs to another runtime."""
     if not isinstance(definition, UnitSpec):
-        raise Unsupported("this etcd is no service, so none can be made from its definition")
+        raise Unsupported("cannot create a systemd unit: this etcd does not run as a service")
     return definition
 
 
@@ -96,9 +96,9 @@ def files(spec: UnitSpec) -> tuple[str, ...]:
 def check_isolated(spec: UnitSpec) -> None:
     """Raise Refused unless the service has a private network and no autostart."""
     if not spec.isolated:
-        raise Refused(f"a quarantine's copy in {spec.name}.service with the host's network")
+        raise Refused(f"{spec.name}.service must be isolated, but it uses the host's network")
     if spec.policy != "no":
-        raise Refused(f"a quarantine's copy in {spec.name}.service, which starts at boot")
+        raise Refused(f"{spec.name}.service must be isolated, but it starts at boot")
 
 
 def masked(spec: UnitSpec) -> UnitSpec:

@@ -32,7 +32,9 @@ def read_text(path: Path, limit: int, *, hint: str | None = None) -> str:
     except OSError as error:
         raise unreadable(path, error, hint) from error
     if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        raise InputError(f"{path}, line 1: it is UTF-16, by its byte order mark", hint="save the file in UTF-8")
+        raise InputError(
+            f"{path}, line 1: the file is UTF-16 (it has a byte order mark)", hint="save the file in UTF-8"
+        )
     data = data.removeprefix(codecs.BOM_UTF8)
     try:
         return data.decode("utf-8")

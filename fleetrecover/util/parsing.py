@@ -37,8 +37,8 @@ def understood(source: str, read: Callable[[], T]) -> T:
     except FleetRecoverError:
         raise
     except Exception as error:
-        LOG.debug("%s: its answer could not be read", source, exc_info=True)
-        raise FormatError(f"not what was expected: {_what(error)}", source=source) from error
+        LOG.debug("%s: cannot parse the response", source, exc_info=True)
+        raise FormatError(f"unexpected content: {_what(error)}", source=source) from error
 
 
 def _what(error: Exception) -> str:
@@ -123,12 +123,12 @@ def unzipped(data: bytes, size: int, source: str) -> bytes:
                 piece = stream.decompress(rest, _PIECE)
                 rest = stream.unconsumed_tail
                 if out.tell() + len(piece) > size:
-                    raise FormatError(f"more than the {size} bytes that were asked for are packed in it", source=source)
+                    raise FormatError(f"it decompresses to more than the {size} bytes requested", source=source)
                 out.write(piece)
     except zlib.error as error:
         raise FormatError(f"not gzip: {error}", source=source) from error
     if not stream.eof:
-        raise FormatError("a gzip that is cut off", source=source)
+        raise FormatError("truncated gzip data", source=source)
     return out.getvalue()
 
 

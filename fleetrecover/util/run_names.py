@@ -34,7 +34,7 @@ def match_run(wanted: str, runs: Collection[str], *, where: str) -> str:
     known = sorted(runs)
     if not known and wanted == LAST:
         raise InputError(
-            f"there is no run {where} that --last could mean",
+            f"--last: there is no run {where}",
             hint="`fleetrecover runs` lists the runs that this bastion has seen",
         )
     if not known:

@@ -26,7 +26,7 @@ class Terminated(BaseException):
     """The process received a termination signal. `code` is the shell's exit code for that signal."""
 
     def __init__(self, number: int) -> None:
-        super().__init__(f"ended by {signal.Signals(number).name}")
+        super().__init__(f"terminated by {signal.Signals(number).name}")
         self.number = number
         self.code = 128 + number
 

@@ -95,7 +95,7 @@ def test_a_rebuilt_one_is_made_once_and_then_started(bench: Bench, ours: str, do
     made = bench.transport.asked[1].command.script
     assert ("--restart=unless-stopped" in made) is (does == "run etcd")
     bench.transport.asked.clear()
-    with pytest.raises(Refused, match="--force-new-cluster is on etcd, which is to serve"):
+    with pytest.raises(Refused, match="--force-new-cluster is set on etcd, which would serve clients"):
         bench.applier.do(replace(step, spec=FORCED))
     assert bench.names() == []
 

@@ -223,7 +223,7 @@ def test_a_variable_goes_through_the_file_if_it_comes_out_of_it_as_it_is(entry: 
 
 @pytest.mark.parametrize("entry", ["#A=1", "a b=1", "\u00e4=1", "=1"])
 def test_a_name_that_no_file_and_no_shell_takes_is_refused(entry: str) -> None:
-    with pytest.raises(Unsupported, match="fits neither an environment file nor a shell"):
+    with pytest.raises(Unsupported, match="cannot be passed in an env file or through a shell"):
         env_inherited(ContainerSpec("img", env=(entry,)))
 
 
@@ -448,7 +448,7 @@ def test_what_is_printed_to_be_pasted_runs_nothing_and_moves_no_cursor(tmp_path:
 def test_a_seccomp_profile_does_not_end_its_here_document(tmp_path: Path) -> None:
     profile = '{"a": "\nEND-OF-PROFILE\ntouch pwned\n"}'
     text = render(ContainerSpec("i", security_opts=(f"seccomp={profile}",), name="n"))
-    with pytest.raises(Unsupported, match="holds control characters"):
+    with pytest.raises(Unsupported, match="has control characters"):
         render(ContainerSpec("i", security_opts=('seccomp={"a": "\x1b"}',)))
     env = {"PATH": f"{tmp_path}:/bin"}
     (tmp_path / "docker").write_text("#!/bin/sh\n")

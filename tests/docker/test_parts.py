@@ -122,14 +122,14 @@ def test_a_bind_has_a_source_and_a_destination(text: str) -> None:
 
 @pytest.mark.parametrize("source", [" /a", "/a\nb", "/a\rb"])
 def test_a_mount_that_its_option_would_spoil_is_refused(source: str) -> None:
-    with pytest.raises(Unsupported, match="--mount cannot spell src="):
+    with pytest.raises(Unsupported, match="--mount cannot express src="):
         _ = Mount("bind", source, "/b").text
 
 
 def test_a_key_that_would_be_read_as_another_is_refused() -> None:
     assert show_pair(("a", "b=c")) == "a=b=c"
     for key in ("", "a=b"):
-        with pytest.raises(Unsupported, match="cannot spell"):
+        with pytest.raises(Unsupported, match="cannot express"):
             show_pair((key, "c"))
 
 

@@ -76,7 +76,7 @@ def test_an_entrypoint_of_several_words_is_one_option() -> None:
         ({"CreateCommand": None}, Unsupported, "Config.CreateCommand: empty"),
         ({"CreateCommand": ["podman", "--root", "/r", "run", "img"]}, Unsupported, "--root"),
         ({"CreateCommand": ["podman", "run", "--pod", "p", "img"]}, Unsupported, "--pod"),
-        ({"CreateCommand": ["podman", "play", "kube"]}, Unsupported, "no `podman run`"),
+        ({"CreateCommand": ["podman", "play", "kube"]}, Unsupported, "not a `podman run`"),
         ({"Cmd": ["other"]}, Refused, "Config.Cmd"),
         ({"Env": ["ETCDCTL_API=2"]}, Refused, "ETCDCTL_API"),
     ],
@@ -238,5 +238,5 @@ def test_what_a_unit_says_of_itself_is_none_of_the_container() -> None:
     at = made.index(next(word for word in made if word in ("run", "create"))) + 1
     container["Config"]["CreateCommand"] = [*made[:at], *SUPERVISED, *made[at:]]
     assert from_inspect(container, image) == plain
-    with pytest.raises(Unsupported, match=r"made by a systemd unit \(--cidfile=/run/x, --cidfile, --replace"):
+    with pytest.raises(Unsupported, match=r"a systemd unit \(--cidfile=/run/x, --cidfile, --replace"):
         refuse_supervised(container)

@@ -449,7 +449,7 @@ def test_several_addresses_are_exchanged_in_order_or_for_one() -> None:
     assert exchanged("https://10.0.0.1:1,https://203.0.113.1:1", old=old, new=Identity("b", ("10.0.0.9",))) == (
         "https://10.0.0.9:1,https://10.0.0.9:1"
     )
-    with pytest.raises(Refused, match="which stands for which"):
+    with pytest.raises(Refused, match="cannot match the addresses"):
         exchange_identity(BASE, old, Identity("b", ("10.0.0.2", "10.0.0.3")))
     with pytest.raises(Refused, match="no address of b"):
         exchange_identity(BASE, old, Identity("b", ()))

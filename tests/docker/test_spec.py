@@ -163,7 +163,7 @@ def test_hidden_paths_are_the_daemons_or_none(
     if options is not None:
         assert from_docker(found).security_opts == options
         return
-    with pytest.raises(Unsupported, match="is not docker's own list"):
+    with pytest.raises(Unsupported, match="is not Docker's default list"):
         from_docker(found)
 
 

@@ -170,8 +170,8 @@ def test_by_the_variable_too_and_not_without_the_file() -> None:
     ("text", "said"),
     [
         ("a: [", "line 1: it is not YAML"),
-        ("- 1", "no table of settings"),
-        ("client-transport-security: 3", "client-transport-security is no table"),
+        ("- 1", "the top level is not a mapping"),
+        ("client-transport-security: 3", "client-transport-security is not a mapping"),
         ("x: " + "y" * (1 << 20), "more than 1 MB"),
     ],
 )

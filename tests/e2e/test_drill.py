@@ -51,7 +51,7 @@ def test_a_drill_beside_the_leftover_of_a_killed_one(tmp_path: Path) -> None:
     argv = [str(program), "drill", "--json", "--name", name]
     ran = subprocess.run(argv, capture_output=True, text=True, env=tool.environment, cwd=tmp_path, check=False)
     assert ran.returncode == 0, ran.stderr
-    assert "Next: `fleetrecover lab up`" in ran.stderr
+    assert "run `fleetrecover lab up`" in ran.stderr
     proof = json.loads(ran.stdout)
     assert proof["ok"] is True
     assert proof["keys_found"] == proof["keys_acknowledged"] >= 2000

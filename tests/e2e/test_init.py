@@ -52,7 +52,7 @@ def test_from_a_node_that_serves_and_from_one_that_is_alone(fleet: Fleet, tmp_pa
     lab.remove_etcd("etcd2")
     alone = init(lab, tmp_path, "init", "--from", f"root@{addresses[1]}:22", "-o", "-")
     assert alone.returncode == 0, alone.stderr
-    assert "read from the log" in alone.stdout
+    assert "from the WAL" in alone.stdout
     assert all(f'address = "{address}"' in alone.stdout for address in addresses)
 
 

@@ -181,7 +181,7 @@ def test_connections_that_hang_in_the_middle(fleet: Fleet, tmp_path: Path) -> No
         out, err = running.communicate(timeout=600)
         assert running.returncode == 0, err
         assert json.loads(out)["outcome"] == "recovered"
-        assert re.search("no (answer|keepalive) came for", err), err
+        assert re.search("no (response|keepalive) for", err), err
     for host in lab.hosts:
         assert lab.client().verify(written, host.name).whole
 

@@ -258,7 +258,7 @@ def test_a_value_of_the_v2_store_is_a_text() -> None:
 @pytest.mark.parametrize("urls", ["http://n1:2380", {"http://n1:2380": 1}, [1], ["http://n1:2380", None]])
 def test_what_is_no_list_of_urls_is_refused(urls: object) -> None:
     assert member_from_json({"peerURLs": ["http://n1:2380"], "clientURLs": None}, 7, source="x").client_urls == ()
-    with pytest.raises(FormatError, match="a list of URLs is something else"):
+    with pytest.raises(FormatError, match="expected a list of URLs"):
         member_from_json({"peerURLs": urls}, 7, source="x")
 
 

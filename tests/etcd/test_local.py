@@ -49,7 +49,7 @@ def test_data_directory(tmp_path: Path, version: str, below: str) -> None:
     assert isinstance(found.log, Log)
     text = describe(found)
     assert f"log ends    at term {found.log.last.term}, index {found.log.last.index}" in text
-    assert "behind the end" in text
+    assert "behind the last entry" in text
     assert "n2 http://127.0.0.1" in text
     out = json.loads(json.dumps(to_json(found)))
     assert out["log"]["last"]["index"] == found.log.last.index
@@ -150,7 +150,7 @@ def test_damage_is_shown_beside_the_rest(tmp_path: Path) -> None:
     found = inspect(tmp_path)
     assert isinstance(found.log, Broken)
     assert not found.sound
-    assert "DAMAGED, it proves nothing" in describe(found)
+    assert "DAMAGED and unusable" in describe(found)
     assert "database    revision" in describe(found)
     assert "broken" in to_json(found)["log"]
 
@@ -160,7 +160,7 @@ def test_damage_is_shown_beside_the_rest(tmp_path: Path) -> None:
     [
         ((0, 0), "", ""),
         ((2, 9), "0002-0009.snap", "  snapshot    at index 9 (0002-0009.snap)"),
-        ((2, 9), "", "  snapshot    at index 9 (a record of the WAL alone, no .snap file)"),
+        ((2, 9), "", "  snapshot    at index 9 (WAL record only, no .snap file)"),
     ],
 )
 def test_it_is_told_from_which_snapshot_a_log_goes_on(snapshot: tuple[int, int], name: str, line: str) -> None:
@@ -199,15 +199,15 @@ def test_all_that_a_person_should_know_is_told() -> None:
         "d: data directory, packed (tar)",
         "  member      1 of cluster 9",
         "  log ends    at term 2, index 10",
-        "  commit      8, 2 behind the end",
+        "  commit      8, 2 behind the last entry",
         "  hard state  term 2, vote 2",
         "  above it    1 put, 2 txn",
         "  unusable    0.snap: its checksum does not match",
         "  torn        0.wal from offset 4096 on, 12 bytes; etcd repairs this",
-        "  incomplete  what came before was not read; the membership may be incomplete",
+        "  incomplete  earlier segments were not read, so the membership may be incomplete",
         "  voter       1 n1 http://1",
         "  learner     2 (never started) http://2,http://2b",
-        "  no part of raft's configuration 3 n3 http://3",
+        "  not in the Raft configuration 3 n3 http://3",
         "  voter       10 (not a member)",
         "  removed     a, b",
         "  uncommitted add 5 at index 9",
@@ -218,7 +218,7 @@ def test_all_that_a_person_should_know_is_told() -> None:
         "  DOWNGRADE   to 3.5.0 is enabled",
         "  ALARM       NOSPACE on a",
         "  auth        enabled",
-        "  unsteady    etcd wrote to it meanwhile; the numbers may be of two moments",
+        "  changing    etcd wrote to the file during the read; the numbers may be inconsistent",
     ]
     assert to_json(found)["packed"] == "tar"
 
@@ -241,8 +241,8 @@ def test_of_what_is_well_little_is_told() -> None:
         Path("d"), "data directory", log=Broken("cut off", "0.wal", None), db=Broken("cut off", "db", 8)
     )
     assert describe(broken).splitlines()[1:] == [
-        "  log         DAMAGED, it proves nothing: cut off (0.wal)",
-        "  database    DAMAGED, it proves nothing: cut off (db at offset 8)",
+        "  log         DAMAGED and unusable: cut off (0.wal)",
+        "  database    DAMAGED and unusable: cut off (db at offset 8)",
     ]
 
 
@@ -274,7 +274,7 @@ def test_wal_that_lost_entries_contradicts_the_database(tmp_path: Path) -> None:
 
 
 def test_nothing_to_inspect(tmp_path: Path) -> None:
-    with pytest.raises(InputError, match="no data directory"):
+    with pytest.raises(InputError, match="not an etcd data directory"):
         inspect(tmp_path)
     with pytest.raises(InputError, match="No such file"):
         inspect(tmp_path / "absent")

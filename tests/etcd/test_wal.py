@@ -670,7 +670,7 @@ def test_missing_segment() -> None:
     [
         (lambda w: w.state(2, 1, 99), "it has lost entries"),
         (lambda w: w.entry(1, 5), "log has a gap"),
-        (lambda w: w.entry(2, 4).entry(1, 5), "is of term 1"),
+        (lambda w: w.entry(2, 4).entry(1, 5), "has term 1"),
         (lambda w: w.entry(2, 0), "has the index 0"),
         (lambda w: w.entry(2, 1 << 63), "has the index"),
         (lambda w: w.entry(2, 4, b"\x08\x00", kind=2), "type 2"),

@@ -49,7 +49,7 @@ INI: dict[str, tuple[str, dict[str, Any], str]] = {
         {"hosts.0.gateway": "other", "hosts.1.gateway": "j"},
         "",
     ),
-    "become of one host": ("[etcd]\na ansible_become=true\nb\n", {"ssh.sudo": True}, "asked for by a"),
+    "become of one host": ("[etcd]\na ansible_become=true\nb\n", {"ssh.sudo": True}, "uses it only for a"),
     "become by su": (
         "[etcd]\na ansible_become=1 ansible_become_method=su ansible_become_user=admin\n",
         {"ssh.sudo": True},
@@ -96,9 +96,9 @@ INI: dict[str, tuple[str, dict[str, Any], str]] = {
     "no check of host keys": (
         "[etcd]\na ansible_ssh_args='-o StrictHostKeyChecking=no'\n",
         {},
-        "host keys are not checked there",
+        "Ansible skips host key checks",
     ),
-    "a password": ("[etcd]\na ansible_ssh_pass=geheim\n", {}, "by password is not done"),
+    "a password": ("[etcd]\na ansible_ssh_pass=geheim\n", {}, "password login is not supported"),
     "a configuration of its own": (
         "[etcd]\na ansible_ssh_common_args='-F ssh.cfg'\n",
         {},
@@ -155,12 +155,12 @@ REFUSED: dict[str, tuple[str, str, str]] = {
     "RKE's bastion as a word": (
         "c.yml",
         "bastion_host: ops@j\nnodes: [{address: a, role: [etcd]}]",
-        "bastion_host is no",
+        "bastion_host is not a mapping",
     ),
     "RKE's bastions": (
         "c.yml",
         "bastion_host: [{address: j}]\nnodes: [{address: a, role: [etcd]}]",
-        "bastion_host is no",
+        "bastion_host is not a mapping",
     ),
     "a bastion's port": (
         "c.yml",
@@ -187,13 +187,13 @@ REFUSED: dict[str, tuple[str, str, str]] = {
     "a vaulted address": ("h.yml", "etcd: {hosts: {a: {ansible_host: !vault x}}}", "ansible-vault"),
     "a range without an end": ("h", "[etcd]\nn[1:]\n", "line 2: .*not a range"),
     "a range that is too large": ("h", "[etcd]\nn[0:99999999]\n", "more than 10000 hosts"),
-    "a range of two widths": ("h", "[etcd]\nn[01:100]\n", "of one length"),
+    "a range of two widths": ("h", "[etcd]\nn[01:100]\n", "the same length"),
     "a section of an unknown kind": ("h", "[etcd:host]\na\n", "line 1: .*unknown kind"),
     "variables of no group": ("h", "[etcd]\na\n[x:vars]\nb=1\n", "line 3: .*nowhere"),
     "a group below itself": ("h", "[etcd:children]\nb\n[b:children]\netcd\n", "below itself"),
     "a word behind a host": ("h", "[etcd]\na b\n", "line 2: b: "),
     "a port that is none": ("h", "[etcd]\na ansible_port=70000\n", "70000 is not a port"),
-    "Rancher's edit as YAML": ("c.yml", "rancher_kubernetes_engine_config: {services: {}}", "names no nodes"),
+    "Rancher's edit as YAML": ("c.yml", "rancher_kubernetes_engine_config: {services: {}}", "lists no nodes"),
     "Rancher's object": (
         "c.yml",
         "apiVersion: provisioning.cattle.io/v1\nkind: Cluster\nspec: {rkeConfig: {}}",
@@ -332,7 +332,7 @@ def test_a_program_is_not_run(tmp_path: Path) -> None:
     script = tmp_path / "inventory.sh"
     script.write_text(f"#!/bin/sh\ntouch {tmp_path}/run\n")
     script.chmod(0o700)
-    with pytest.raises(InputError, match="program that makes an inventory"):
+    with pytest.raises(InputError, match="dynamic inventory script"):
         from_path(script, None)
     assert not (tmp_path / "run").exists()
 

@@ -140,7 +140,7 @@ class TestNodes:
         assert draft.ssh == {"user": "core"}
 
     def test_a_node_that_knows_nothing(self) -> None:
-        with pytest.raises(InputError, match="knows of no etcd members"):
+        with pytest.raises(InputError, match="found no etcd members"):
             from_node(NodeFacts(Host("node", "10.0.0.1"), True), "etcd")
 
     def test_odd_names_become_safe_and_stay_apart(self) -> None:

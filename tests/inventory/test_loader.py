@@ -87,22 +87,22 @@ def test_everything_that_can_be_set(tmp_path: Path) -> None:
         (f'{MINIMAL}[etcd]\ncontainer = "a\\nb"', "[etcd]: container holds a control character"),
         (f'{MINIMAL}[kubernetes]\nrestart = "x"', "[kubernetes]: restart is the string 'x', not a list of strings"),
         (f"{MINIMAL}[kubernetes]\nrestart = [1]", "[kubernetes]: restart is a list, not a list of strings"),
-        ('cluster = "a"\nssh = 3\n' + HOST, "ssh is 3, but it is a table"),
+        ('cluster = "a"\nssh = 3\n' + HOST, "ssh is 3, but must be a table"),
         ('cluster = "a"\n[[hosts]]\naddress = "b"', "[[hosts]] number 1: name is missing"),
         ('cluster = "a"\n[[hosts]]\nname = "b"', "[[hosts]] number 1 (b): address is missing"),
         (f'{MINIMAL}[[hosts]]\nname = "b/c"\naddress = "x"', "[[hosts]] number 2 (b/c): name is 'b/c'"),
         (f'{MINIMAL}[[hosts]]\nname = "b"\naddress = "-x"', "[[hosts]] number 2 (b): address is '-x'"),
         (f'{MINIMAL}[[hosts]]\nname = "b"\naddress = "root@x"', "[[hosts]] number 2 (b): address is 'root@x'"),
         (f'{MINIMAL}[[hosts]]\nname = "b"\naddress = "x"\nport = -1', "[[hosts]] number 2 (b): port is -1"),
-        (f'{MINIMAL}[[hosts]]\nname = "etcd1"\naddress = "x"', "number 2: the name etcd1 is also that of number 1"),
-        (f'{MINIMAL}[[hosts]]\nname = "b"\naddress = "10.0.0.11"', "10.0.0.11 is also that of number 1 (etcd1)"),
+        (f'{MINIMAL}[[hosts]]\nname = "etcd1"\naddress = "x"', "number 2: the name etcd1 is already used by number 1"),
+        (f'{MINIMAL}[[hosts]]\nname = "b"\naddress = "10.0.0.11"', "10.0.0.11 is already used by number 1 (etcd1)"),
         (
             'cluster = "a"\n[[hosts]]\nname = "a"\naddress = "FD00::1"\n[[hosts]]\nname = "b"\naddress = "fd00:0::1"',
-            "its address fd00:0::1 is also that of number 1 (a)",
+            "its address fd00:0::1 is already used by number 1 (a)",
         ),
         (
             f'{MINIMAL}etcd_address = "10.1.1.1"\n[[hosts]]\nname = "b"\naddress = "x"\netcd_address = "10.1.1.1"',
-            "its etcd_address 10.1.1.1 is also that of number 1 (etcd1)",
+            "its etcd_address 10.1.1.1 is already used by number 1 (etcd1)",
         ),
     ],
 )  # fmt: skip
@@ -148,7 +148,7 @@ def test_hosts_behind_one_address_need_ports_of_their_own(tmp_path: Path) -> Non
     table = '[[hosts]]\nname = "{}"\naddress = "x"\nport = {}\n'
     text = f'cluster = "a"\n{table.format("a", 1)}{table.format("b", "{}")}'
     assert len(load(tmp_path, text.format(2)).hosts) == 2
-    with pytest.raises(InputError, match="also that of number 1"):
+    with pytest.raises(InputError, match="already used by number 1"):
         load(tmp_path, text.format(1))
 
 
@@ -166,9 +166,7 @@ def test_where_it_is_looked_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
 def test_a_missing_inventory_says_how_to_make_one(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("FLEETRECOVER_INVENTORY", "nowhere.toml")
-    with pytest.raises(
-        InputError, match=r"nowhere\.toml: there is no such inventory \(\$FLEETRECOVER_INVENTORY\)"
-    ) as caught:
+    with pytest.raises(InputError, match=r"nowhere\.toml: inventory not found \(\$FLEETRECOVER_INVENTORY\)") as caught:
         load_fleet(None)
     assert "fleetrecover init --from HOST" in str(caught.value.hint)
 
@@ -275,7 +273,7 @@ def test_brackets_are_no_part_of_an_address(tmp_path: Path) -> None:
 
 
 def test_one_place_written_in_two_ways_is_one_node_twice(tmp_path: Path) -> None:
-    with pytest.raises(InputError, match=r"its address fd00::1 is also that of number 1 \(a\)"):
+    with pytest.raises(InputError, match=r"its address fd00::1 is already used by number 1 \(a\)"):
         load(
             tmp_path,
             'cluster = "a"\n[[hosts]]\nname = "a"\naddress = "[FD00::1]:22"\n[[hosts]]\nname = "b"\naddress = "fd00::1"',
@@ -300,7 +298,9 @@ def test_files_of_other_editors(tmp_path: Path, data: bytes) -> None:
 @pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be"])
 def test_utf_16_is_said_to_be_so(tmp_path: Path, encoding: str) -> None:
     mark = "" if encoding == "utf-16" else "\ufeff"
-    with pytest.raises(InputError, match=r"hosts\.toml, line 1: it is UTF-16, by its byte order mark") as caught:
+    with pytest.raises(
+        InputError, match=r"hosts\.toml, line 1: the file is UTF-16 \(it has a byte order mark\)"
+    ) as caught:
         load(tmp_path, (mark + MINIMAL).encode(encoding))
     assert caught.value.hint == "save the file in UTF-8"
 
@@ -370,7 +370,7 @@ def test_a_value_that_cannot_be_one(tmp_path: Path, table: str, said: str) -> No
 
 
 def test_an_inventory_in_the_home_of_nobody() -> None:
-    with pytest.raises(InputError, match="there is no such inventory"):
+    with pytest.raises(InputError, match="inventory not found"):
         load_fleet(Path("~nobody-of-that-name/hosts.toml"))
 
 

@@ -27,7 +27,7 @@ def test_an_endpoint_without_a_scheme_means_https():
         ("[snapshots.s3]", "bucket is missing"),
         ('[snapshots.s3]\nbucket = "s3://b"', "not a safe name"),
         ('[snapshots.s3]\nbucket = "b"\nsecret_key = "hunter2"', "is a credential"),
-        ('[snapshots.s3]\nbucket = "b"\nendpoint = "https://me:hunter2@minio"', "not a server's address"),
+        ('[snapshots.s3]\nbucket = "b"\nendpoint = "https://me:hunter2@minio"', "not a valid URL"),
         ('[snapshots.s3]\nbucket = "b"\npath_style = "yes"', "not true or false"),
         ("[snapshots.gcs]", "not a known key"),
         ('snapshots = "/opt"', "not a table"),

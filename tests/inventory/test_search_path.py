@@ -22,13 +22,13 @@ def test_here_then_the_users_then_the_machines(tmp_path: Path, monkeypatch: pyte
     monkeypatch.setattr(loader, "SYSTEM", etc)
     with pytest.raises(InputError) as caught:
         loader.find(None)
-    for place in ("hosts.toml: there is no such inventory", str(users / "hosts.toml"), str(etc / "hosts.toml")):
+    for place in ("hosts.toml: inventory not found", str(users / "hosts.toml"), str(etc / "hosts.toml")):
         assert place in caught.value.message
     for directory, found in ((etc, etc / "hosts.toml"), (users, users / "hosts.toml"), (here, Path("hosts.toml"))):
         (directory / "hosts.toml").touch()
         assert loader.find(None) == found
     monkeypatch.setenv("FLEETRECOVER_INVENTORY", "nowhere.toml")
-    with pytest.raises(InputError, match=r"nowhere.toml: there is no such inventory \(\$FLEETRECOVER_INVENTORY\)"):
+    with pytest.raises(InputError, match=r"nowhere.toml: inventory not found \(\$FLEETRECOVER_INVENTORY\)"):
         loader.find(None)
 
 
@@ -44,5 +44,5 @@ def test_one_that_points_nowhere_is_not_passed_over(monkeypatch: pytest.MonkeyPa
     (tmp_path / "etc").mkdir()
     (tmp_path / "etc" / "hosts.toml").touch()
     (tmp_path / "hosts.toml").symlink_to("gone")
-    with pytest.raises(InputError, match="there is no such inventory"):
+    with pytest.raises(InputError, match="inventory not found"):
         loader.find(None)

@@ -42,7 +42,7 @@ ODD_NODES: dict[str, tuple[dict[str, object], str, str]] = {
     "another role": ({"role": ["ectd"]}, "the role `ectd` is none", "etcd"),
     "a role in capitals": ({"role": "Etcd"}, "the role `Etcd` is none", "etcd"),
     "roles": ({"role": None, "roles": ["etcd"]}, "`roles` is no word", "role"),
-    "anything": ({"rack": 7}, "`rack` is no word of RKE's nodes, and was passed over\n", ""),
+    "anything": ({"rack": 7}, "`rack` is not an RKE node key and was ignored\n", ""),
 }
 
 
@@ -69,13 +69,13 @@ def test_a_word_of_a_node(case: str, form: str, tmp_path: Path, capsys: pytest.C
     [
         (
             "nodes: [{adress: 10.0.0.1, role: [etcd]}]",
-            "`adress` is no word of RKE's nodes, and was passed over: is `address`",
+            "`adress` is not an RKE node key and was ignored. Did you mean `address`",
         ),
         (
             "nodes: [{address: 10.0.0.1, role: [etdc]}]",
-            "the role `etdc` is none of RKE's, and was passed over: is `etcd`",
+            "the role `etdc` is not an RKE role and was ignored. Did you mean `etcd`",
         ),
-        ("node: [{address: 10.0.0.1, role: [etcd]}]", "`node` is no word of RKE's, and was passed over: is `nodes`"),
+        ("node: [{address: 10.0.0.1, role: [etcd]}]", "`node` is not an RKE key and was ignored. Did you mean `nodes`"),
     ],
 )
 def test_where_nothing_is_left_it_is_refused_and_says_why(
@@ -93,14 +93,14 @@ def test_where_nothing_is_left_it_is_refused_and_says_why(
     [
         (
             "bastion_hosts: {address: j}",
-            "`bastion_hosts` is no word of RKE's, and was passed over: is `bastion_host` meant?",
+            "`bastion_hosts` is not an RKE key and was ignored. Did you mean `bastion_host`?",
         ),
         ("ssh_agent_auht: true", "is `ssh_agent_auth` meant?"),
         (
             "bastion_host: {address: j, usr: ops}",
-            "bastion_host: `usr` is no word of RKE's bastion_host, and was passed over: is",
+            "bastion_host: `usr` is not a bastion_host key and was ignored. Did you mean",
         ),
-        ("bastion_host: {adress: j}", "bastion_host: `adress` is no word of RKE's bastion_host"),
+        ("bastion_host: {adress: j}", "bastion_host: `adress` is not a bastion_host key"),
     ],
 )
 def test_a_word_beside_the_nodes(more: str, said: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -152,7 +152,7 @@ def test_a_variable_of_ansible(word: str, form: str, tmp_path: Path, capsys: pyt
         (path / "host_vars" / "a.yml").write_text(f"{word}: x\n")
     code, err = told(path, capsys)
     assert code == 0
-    assert f"a: `{word}` is no variable of Ansible's, and was passed over: is `{ODD_VARIABLES[word]}` meant?" in err
+    assert f"a: `{word}` is not an Ansible variable and was ignored. Did you mean `{ODD_VARIABLES[word]}`?" in err
 
 
 def test_many_hosts_with_the_same_are_told_in_one_line(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -160,7 +160,7 @@ def test_many_hosts_with_the_same_are_told_in_one_line(tmp_path: Path, capsys: p
     path.write_text("[etcd]\nn[1:3]\n[etcd:vars]\nansible_usr=core\n[basiton]\nj\n")
     _, err = told(path, capsys)
     assert "n1, n2, n3: `ansible_usr` is no variable" in err
-    assert "is the group basiton meant?" in err
+    assert "Did you mean the group basiton?" in err
 
 
 FACTS = (

@@ -60,7 +60,7 @@ class TestModules:
 class TestWhichGo:
     def test_none_is_said_with_what_to_install(self, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
         monkeypatch.setattr("shutil.which", lambda *_, **__: None)
-        with pytest.raises(gobuild.NoGo, match="there is no Go here") as caught:
+        with pytest.raises(gobuild.NoGo, match="Go is not installed") as caught:
             gobuild.build(next(iter(gobuild.pinned())), tmp_path / "x", print)
         assert "install Go 1." in str(caught.value.hint)
         assert "--etcd-binaries" in str(caught.value.hint)
@@ -139,9 +139,9 @@ class TestOwnPrograms:
     def test_what_is_no_etcd_is_refused(self, tmp_path: Path) -> None:
         with pytest.raises(InputError, match="has no etcdctl"):
             packages.adopt(self.programs(tmp_path / "half", names="etcd"))
-        with pytest.raises(InputError, match="does not say which version"):
+        with pytest.raises(InputError, match="did not report its version"):
             packages.adopt(self.programs(tmp_path / "silent", "hello"))
 
     def test_one_that_was_cleared_away_is_asked_for_again(self) -> None:
-        with pytest.raises(InputError, match="not here any more"):
+        with pytest.raises(InputError, match="no longer cached"):
             packages.etcd_programs("3.6.8+0a1b2c3d", print)

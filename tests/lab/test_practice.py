@@ -44,13 +44,13 @@ def test_what_is_good_and_what_is_not() -> None:
     for bad in ({"seconds": None}, {"found": 999}, {"changed": 1}, {"left": ("force flag: etcd1",)}):
         assert score(**bad).exit_code == 22, bad
     rows = dict(score(found=990, changed=2).rows)
-    assert (rows["writes lost"], rows["all members serve"]) == ("12 of 1,000", "after 61 s")
+    assert (rows["writes lost"], rows["all members available"]) == ("12 of 1,000", "after 61 s")
 
 
 def test_a_wrong_step_is_a_change_that_was_refused() -> None:
     typed = typed_in("0 diagnose\n20 plan\n20 recover --dead etcd1\n130 recover\n2 recvoer\n0 recover\nnonsense\n")
     assert typed[2] == (20, "recover --dead etcd1")
-    assert score(typed=typed).wrong_steps == ("`fleetrecover recover --dead etcd1` was refused: it was not safe",)
+    assert score(typed=typed).wrong_steps == ("`fleetrecover recover --dead etcd1` was refused as unsafe",)
 
 
 def test_the_time_is_until_all_served_for_good() -> None:
@@ -150,7 +150,7 @@ def test_it_is_broken_handed_over_and_scored(lab: FakeLab) -> None:
 def test_each_rehearsal_ends_with_the_next_command(lab: FakeLab, monkeypatch: pytest.MonkeyPatch) -> None:
     told: list[str] = []
     practise(told.append, lambda _: [], seed=2, give=lambda *_: None)
-    assert "Next: `fleetrecover drill --interactive`" in told[-1]
+    assert "run `fleetrecover drill --interactive`" in told[-1]
     monkeypatch.setattr("fleetrecover.lab.Lab", vars(practice)["Lab"], raising=False)
     ran = CliRunner().invoke(app, ["up", "--name", "mine"])
     assert ran.exit_code == 0, ran.exception

@@ -69,5 +69,5 @@ def test_what_comes_of_it_is_what_ssh_says(
 def test_a_wrong_line_is_told_with_the_hosts_name(tmp_path: Path) -> None:
     path = config(tmp_path, "Port many\n")
     fleet = Fleet("c", (Host("h", HOSTS[0]),))
-    with pytest.raises(Exception, match=r"10\.0\.0\.11: ssh\(1\) refuses its configuration: .*line 1"):
+    with pytest.raises(Exception, match=r"10\.0\.0\.11: ssh rejects its configuration: .*line 1"):
         TargetResolver(fleet, config=path).target(fleet.hosts[0])

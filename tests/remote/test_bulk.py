@@ -116,7 +116,7 @@ def test_a_client_that_does_not_come_up(script: str) -> None:
 
 def test_a_client_whose_login_prints_for_ever_is_left_before_its_time_is_over() -> None:
     """Its memory is ours: a minute of it would be gigabytes."""
-    with pytest.raises(BulkUnavailable, match="its login printed more than"):
+    with pytest.raises(BulkUnavailable, match="the login shell printed more than"):
         ProcessWire(["sh", "-c", "exec yes welcome"], 3600)
     assert running("yes welcome") == []
 
@@ -269,7 +269,7 @@ def test_relay(make_sshd: Callable[..., Sshd], tmp_path: Path, client: str | Non
         ("cat /nonexistent", "cat >/dev/null", "etcd1", "read failed with exit code 1"),
         ("head -c 20000000 /dev/zero; exit 3", "cat >/dev/null", "etcd1", "read failed with exit code 3"),
         ("head -c 50000000 /dev/zero", "echo disk full >&2; exit 1", "etcd2", "disk full"),
-        ("head -c 50000000 /dev/zero", "head -c 10", "etcd2", "ended before it had read all"),
+        ("head -c 50000000 /dev/zero", "head -c 10", "etcd2", "exited before reading all its input"),
     ],
 )
 def test_a_relay_of_which_one_side_fails(

@@ -224,7 +224,7 @@ def test_a_revoked_key(sshd: Sshd) -> None:
 @lab
 def test_a_host_known_by_a_certificate_authority_only(sshd: Sshd) -> None:
     error = refusal(sshd.fleet(known=f"@cert-authority * {public(sshd.host_key)}\n"), HostKeyProblem)
-    assert "certificates of hosts cannot be checked here" in error.message
+    assert "Paramiko cannot verify host certificates" in error.message
 
 
 @lab
@@ -322,7 +322,7 @@ def test_the_default_identities_are_tried_when_no_key_is_configured(
     monkeypatch.setattr("fleetrecover.remote.config.tokens.home", lambda: tmp_path)  # as ssh: not $HOME
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
     (tmp_path / ".ssh").mkdir()
-    assert "no key at all" in refusal(sshd.fleet(key=None), LoginFailed).message
+    assert "no keys (none found)" in refusal(sshd.fleet(key=None), LoginFailed).message
     shutil.copy(sshd.login_key, tmp_path / ".ssh" / "id_ed25519")
     assert ask(sshd.fleet(key=None)) == ["hello\n"]
 
@@ -335,7 +335,7 @@ def test_a_server_that_wants_a_password(make_sshd: Callable[..., Sshd]) -> None:
 
 @lab
 def test_a_user_without_a_shell(sshd: Sshd, no_shell_user: str) -> None:
-    assert "did not start `sh`" in refusal(sshd.fleet(user=no_shell_user), LoginFailed).message
+    assert "`sh` did not start" in refusal(sshd.fleet(user=no_shell_user), LoginFailed).message
 
 
 @lab
@@ -374,7 +374,7 @@ def nowhere(port: int, address: str = "127.0.0.1", timeout: float = 1.0) -> Flee
 
 
 def test_nobody_listens() -> None:
-    assert "refused the connection" in refusal(nowhere(free_port()), Unreachable).message
+    assert "connection refused" in refusal(nowhere(free_port()), Unreachable).message
 
 
 def test_a_name_that_does_not_exist() -> None:
@@ -539,7 +539,7 @@ def test_a_server_that_freezes_is_noticed_long_before_the_commands_own_end(
         with pytest.raises(OutcomeUnknown) as caught:
             carrier.batch(fleet.hosts[0], [Command("long", f"touch {begun}; sleep 30", timeout=600)])
         thread.join()
-        assert "no keepalive came for 3 s while long" in caught.value.message
+        assert "no keepalive for 3 s while long" in caught.value.message
         assert carrier.batch(fleet.hosts[0], [HELLO])[0].text == "hello\n"
 
 

@@ -110,7 +110,7 @@ def test_one_stream_alone_never_ends_it() -> None:
 
 def test_a_node_that_gives_no_sign_of_life_is_dead_long_before_the_commands_own_end() -> None:
     wire = FakeWire(mark(0), alive=False)
-    with pytest.raises(OutcomeUnknown, match="no keepalive came") as caught:
+    with pytest.raises(OutcomeUnknown, match="no keepalive for") as caught:
         talk(wire, Command("long", "sleep 3600", timeout=3600, shown="a page\nof script"))
     assert "while long was running" in caught.value.message, "in one line"
     assert not isinstance(caught.value, TooMuch)
@@ -119,7 +119,7 @@ def test_a_node_that_gives_no_sign_of_life_is_dead_long_before_the_commands_own_
 
 def test_one_that_is_silent_and_alive_has_the_commands_time() -> None:
     wire = FakeWire(mark(0))
-    with pytest.raises(OutcomeUnknown, match="no answer came"):
+    with pytest.raises(OutcomeUnknown, match="no response for"):
         talk(wire, Command("long", "sleep 3600", timeout=200))
     assert 200 + KILL_GRACE < wire.now < 200 + KILL_GRACE + SILENCE + 5
 
@@ -129,7 +129,7 @@ def test_nothing_was_run_where_the_script_was_not_sent() -> None:
         def write(self, data: bytes | memoryview) -> int:
             return 0
 
-    with pytest.raises(Unreachable, match="nothing was run"):
+    with pytest.raises(Unreachable, match="Nothing was run"):
         talk(Stuck(alive=False))
 
 
@@ -151,14 +151,14 @@ class TestEngine:
     def test_it_gives_no_shell(self) -> None:
         wire = self.ended([(2, b"docker: Cannot connect to the Docker daemon")], status=125)
         with pytest.raises(
-            LoginFailed, match="through `docker run` there, which failed: docker: Cannot connect"
+            LoginFailed, match="through `docker run` failed: docker: Cannot connect"
         ) as caught:
             talk(wire, shell=self.SHELL, user="op")
         assert "systemctl start docker" in str(caught.value.hint)
 
     def test_it_is_stopped_in_the_middle(self) -> None:
         with pytest.raises(
-            OutcomeUnknown, match=r"container of `docker` that gave us root was ended \(exit code 143\)"
+            OutcomeUnknown, match=r"`docker` container that provided the root shell exited \(exit code 143\)"
         ):
             talk(self.ended(mark(0), [], status=143), shell=self.SHELL)
 
@@ -173,7 +173,7 @@ class TestBounds:
 
     def test_a_dot_every_few_seconds_is_not_waited_for_without_end(self) -> None:
         wire = FakeWire(mark(0), then=[(1, b".")], step=3.0)
-        with pytest.raises(TooMuch, match="dots had not ended after"):
+        with pytest.raises(TooMuch, match="dots was still printing after"):
             talk(wire, Command("dots", "", timeout=20))
         assert wire.now <= 20 + KILL_GRACE + OVERTIME + 6
 
@@ -184,13 +184,13 @@ class TestBounds:
 
     def test_a_login_that_prints_for_ever(self) -> None:
         wire = FakeWire(then=[(1, b"welcome\n")], step=2.0)
-        with pytest.raises(TooMuch, match="its login went on printing"):
+        with pytest.raises(TooMuch, match="the login shell printed for"):
             talk(wire, start_limit=10.0)
         assert wire.now <= 10 + OVERTIME + 4
 
     def test_a_login_that_prints_much(self) -> None:
         wire = FakeWire(then=[(2, b"y\n" * 100_000)], step=0.0)
-        with pytest.raises(TooMuch, match="its login printed more than"):
+        with pytest.raises(TooMuch, match="the login shell printed more than"):
             talk(wire)
 
     @pytest.mark.parametrize("stream", [1, 2])
@@ -225,7 +225,7 @@ class TestBounds:
                     yield 1, bytes(bounds.MIB)
 
         wire = Endless(mark(0))
-        with pytest.raises(TooMuch, match="while it went on sending"):
+        with pytest.raises(TooMuch, match="was still printing"):
             talk(wire, Command("endless", "", timeout=20, most=1 << 40), sink=_Nowhere())
         assert wire.now < 20 + KILL_GRACE + OVERTIME + 10
 

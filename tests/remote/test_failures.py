@@ -50,7 +50,7 @@ class Server:
 def test_the_same_kind_and_another_key_has_changed() -> None:
     error = failures.unknown_key(target(), SHOWN, Trust(keys=(key("ssh-ed25519"), key("ssh-rsa"))))
     assert "has changed" in error.message
-    assert "someone is between you" in str(error.hint)
+    assert "man-in-the-middle" in str(error.hint)
     assert "`ssh-keygen -R '[10.0.0.1]:2222' -f /kh`" in str(error.hint)
 
 
@@ -58,9 +58,9 @@ def test_the_same_kind_and_another_key_has_changed() -> None:
 def test_another_kind_of_key_is_no_change(kind: str) -> None:
     """It proves nothing: neither that it is the host, nor that somebody is in the middle; and no line is to be removed."""
     error = failures.unknown_key(target(), SHOWN, Trust(keys=(key(kind),)))
-    assert "known by another kind of key" in error.message
+    assert "only keys of another type" in error.message
     assert f"{kind} (/kh, line 3)" in error.message
-    assert "neither that it is the host nor that it is not" in error.message
+    assert "cannot be verified" in error.message
     for word in ("has changed", "between you"):
         assert word not in error.message + str(error.hint)
     assert "ssh-keygen -R" not in str(error.hint)
@@ -77,7 +77,7 @@ def test_an_rsa_key_that_is_proven_with_sha1_alone() -> None:
     """OpenSSH 6.6 to 7.1: the known key is right, and the library cannot check it."""
     trust = Trust(keys=(key("ssh-rsa"),))
     error = failures.unknown_key(target(), SHOWN, trust, ["ssh-rsa", "ssh-ed25519"])
-    assert "SHA-1 alone, as OpenSSH before 7.2 does" in error.message
+    assert "SHA-1 only, as OpenSSH before 7.2 does" in error.message
     assert 'client = "openssh"' in str(error.hint)
     assert "`Host node-1`, below it `HostKeyAlgorithms +ssh-rsa`" in str(error.hint)
     newer = failures.unknown_key(target(), SHOWN, trust, ["rsa-sha2-512", "ssh-rsa", "ssh-ed25519"])
@@ -118,7 +118,7 @@ def test_who_takes_rsa_with_sha1_alone(version: str, algorithms: bytes, only_sha
 
 def test_an_rsa_login_key_at_an_old_server_is_named() -> None:
     error = failures.login_failed(target(), ["/k"], "no key was accepted", rsa_refused=True, only_sha1="OpenSSH_6.6")
-    assert "OpenSSH_6.6 takes RSA keys with SHA-1 signatures alone, which the library no longer makes" in error.message
+    assert "OpenSSH_6.6 accepts RSA keys only with SHA-1 signatures, which Paramiko does not support" in error.message
     assert "`PubkeyAcceptedAlgorithms +ssh-rsa`" in str(error.hint)
     maybe = failures.login_failed(target(), ["/k"], "no key was accepted", rsa_refused=True)
     assert "SHA-1" not in maybe.message
@@ -128,7 +128,7 @@ def test_an_rsa_login_key_at_an_old_server_is_named() -> None:
 
 def test_keys_that_could_not_be_offered_are_told() -> None:
     error = failures.login_failed(target(), [], passed_over=["/k: there is no such file"])
-    assert "no key at all: none was found; not offered: /k: there is no such file" in error.message
+    assert "no keys (none found); not offered: /k: there is no such file" in error.message
 
 
 @pytest.mark.parametrize(
@@ -174,7 +174,7 @@ def test_a_token_of_pkcs11_is_said_where_no_key_was_accepted() -> None:
 
 def test_a_proxy_command_is_named_with_what_it_said() -> None:
     error = failures.unreachable(target(proxy_command="nc h 1"), EOFError(), 5, "line one\nno route")
-    assert "its ProxyCommand brought no connection about; it said: no route" in error.message
+    assert "ProxyCommand failed to connect: no route" in error.message
     assert "`nc h 1 </dev/null`" in str(error.hint)
 
 

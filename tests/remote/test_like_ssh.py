@@ -420,5 +420,5 @@ def test_a_certificate_of_the_host_is_for_ssh_alone(place: Place, tmp_path: Path
     fleet = Fleet("test", (Host("node", "127.0.0.1"),), SshSettings("root", server.port, key, known))
     settings = TargetResolver(fleet, config="none")
     said = we_get_in(SshTransport(fleet, settings=settings), fleet)
-    assert "certificates of hosts cannot be checked here" in said
+    assert "Paramiko cannot verify host certificates" in said
     assert we_get_in(OpenSshTransport(fleet, settings=settings), fleet) == "in"

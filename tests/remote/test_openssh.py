@@ -142,20 +142,20 @@ def test_the_inventory_chooses(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize(
     ("said", "kind", "words"),
     [
-        ("root@10.0.0.1: Permission denied (publickey).", LoginFailed, "did not let root in"),
+        ("root@10.0.0.1: Permission denied (publickey).", LoginFailed, "refused the login of root"),
         ("Received disconnect from x port 22:2: Too many authentication failures", LoginFailed, "Too many"),
-        ("ssh: connect to host x port 22: Connection refused", Unreachable, "no sshd listens"),
-        ("ssh: Could not resolve hostname x: Name or service not known", Unreachable, "the name is not known"),
+        ("ssh: connect to host x port 22: Connection refused", Unreachable, "sshd is not listening"),
+        ("ssh: Could not resolve hostname x: Name or service not known", Unreachable, "cannot resolve the host name"),
         ("ssh: connect to host x port 22: No route to host", Unreachable, "no route"),
         ("Connection timed out during banner exchange", Unreachable, "sent nothing"),
         ("channel 0: open failed: connect failed: refused\nstdio forwarding failed", Unreachable, "the gateway could"),
-        ("Host key verification failed.", HostKeyProblem, "is not accepted"),
+        ("Host key verification failed.", HostKeyProblem, "host key verification against"),
         (
             "Unable to negotiate with 10.0.0.1 port 22: no matching host key type found. Their offer: ssh-rsa,ssh-dss",
             Unreachable,
-            "no host key type in common; it offers ssh-rsa,ssh-dss",
+            "no host key type in common. The server offers ssh-rsa,ssh-dss",
         ),
-        ("", Unreachable, "it said nothing"),
+        ("", Unreachable, "no error output"),
         ("kex_exchange_identification: read: Connection reset by peer", Unreachable, "Connection reset by peer"),
     ],
 )
@@ -174,7 +174,7 @@ def test_old_algorithms_are_named_with_the_line_to_write() -> None:
         "cipher": "Ciphers",
         "MAC": "MACs",
     }.items():
-        assert f"`Host etcd1` and below it `{option} +x-sha1`" in str(explain(target(), said.format(what), 10).hint)
+        assert f"`{option} +x-sha1` under `Host etcd1`" in str(explain(target(), said.format(what), 10).hint)
 
 
 # --- against a real sshd

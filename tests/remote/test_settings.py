@@ -134,7 +134,7 @@ def test_includes_are_followed(tmp_path: Path) -> None:
 
 
 def test_a_file_that_includes_itself_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(InputError, match=r"Include goes deeper|[Tt]oo many recursive"):
+    with pytest.raises(InputError, match=r"Include is nested|[Tt]oo many recursive"):
         target(tmp_path, f"Include {tmp_path}/config\n")
 
 

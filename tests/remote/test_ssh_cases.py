@@ -406,7 +406,7 @@ def test_a_client_that_never_answers(tmp_path: Path, monkeypatch: pytest.MonkeyP
     stub = tmp_path / "ssh"
     stub.write_text("#!/bin/sh\nsleep 4741\n")
     stub.chmod(0o755)
-    with pytest.raises(InputError, match="has not answered within"):
+    with pytest.raises(InputError, match="timed out after"):
         entry(tmp_path, CASES[0], str(stub))
 
 

@@ -71,7 +71,7 @@ class _Host:
                 continue
             if secret(found):
                 raise InputError(
-                    f"{self.source}: {self.name}: {name} is encrypted with ansible-vault, which is not read here",
+                    f"{self.source}: {self.name}: {name} is encrypted with ansible-vault, which fleetrecover cannot decrypt",
                     hint="write the host into hosts.toml by hand",
                 )
             return self._filled(name, found)
@@ -86,7 +86,7 @@ class _Host:
     def _filled(self, name: str, found: Any) -> Any:
         if isinstance(found, list | Mapping):
             what = "a list" if isinstance(found, list) else "a table"
-            raise InputError(f"{self.source}: {self.name}: {name} is {what}, and one word is wanted there")
+            raise InputError(f"{self.source}: {self.name}: {name} is {what}, but must be a single value")
         if not isinstance(found, str) or "{" not in found:
             return found
         text = found
@@ -96,11 +96,11 @@ class _Host:
                 break
         if "{{" in text or "{%" in text:
             raise InputError(
-                f"{self.source}: {self.name}: {name} is a template ({found}), which is not read here",
-                hint="write it out",
+                f"{self.source}: {self.name}: {name} is a template ({found}) that fleetrecover cannot evaluate",
+                hint="replace the template with its value",
             )
         if text != found:
-            self.notes.append(f"{self.name}: the template in {name} is {text}")
+            self.notes.append(f"{self.name}: the template in {name} evaluates to {text}")
         return text
 
     def _of_variable(self, match: re.Match[str]) -> str:
@@ -131,7 +131,7 @@ def from_groups(
     sudo = [host.name for host in hosts if host.yes("ansible_become")]
     told += _collected(host.notes + (_become_notes(host) if host.name in sudo else []) for host in hosts)
     if sudo and len(sudo) < len(hosts):
-        told.append(f"sudo is for all hosts or none in hosts.toml: it is asked for by {', '.join(sudo)}")
+        told.append(f"sudo in hosts.toml applies to all hosts, but Ansible uses it only for {', '.join(sudo)}")
     told += bastion.notes if bastion else []
     told += [note for host, row in zip(hosts, rows, strict=True) for note in renamed(host.name, row.name)]
     called, changed = cluster_name(cluster or text_of(hosts[0].variables.get("cluster_name")), "etcd")
@@ -147,7 +147,7 @@ def _odd_variables(hosts: Iterable[_Host]) -> list[str]:
     """Report likely misspellings of the relevant variables, each with the hosts that have it."""
     having: dict[str, list[str]] = {}
     for host in hosts:
-        for told in near_words(host.variables, MATTERS, ANSIBLES_OWN, "no variable of Ansible's"):
+        for told in near_words(host.variables, MATTERS, ANSIBLES_OWN, "not an Ansible variable"):
             having.setdefault(told, []).append(host.name)
     return [f"{', '.join(names)}: {told}" for told, names in having.items()]
 
@@ -157,15 +157,15 @@ def _odd_groups(groups: Groups) -> list[str]:
     if BASTION in groups.groups:
         return []
     near = [name for name in groups.groups if nearest(name, [BASTION], least=VERY_NEAR)]
-    return [f"there is no group {BASTION}, by which hosts are reached: is the group {name} meant?" for name in near]
+    return [f"there is no group {BASTION} for the jump host. Did you mean the group {name}?" for name in near]
 
 
 def _members(groups: Groups, group: str, source: Path) -> list[str]:
     if group not in groups.groups:
         known = ", ".join(sorted(name for name in groups.groups if name not in ("all", "ungrouped"))) or "none"
         raise InputError(
-            f"{source}: no group {group} in this Ansible inventory (groups: {known}), nor RKE's nodes",
-            hint="name the group of the etcd hosts with --group; Kubespray calls it etcd, and an RKE cluster.yml ends in .yml",
+            f"{source}: no group {group} in this Ansible inventory (groups: {known})",
+            hint="name the group of the etcd hosts with --group. If this is an RKE cluster.yml, its name must end in .yml",
         )
     names = groups.hosts_below(group)
     if not names:
@@ -191,12 +191,14 @@ def _bastion(groups: Groups, source: Path) -> _Bastion | None:
     user, port = host.text("ansible_ssh_user", "ansible_user"), host.value("ansible_ssh_port", "ansible_port")
     key = host.text("ansible_ssh_private_key_file", "ansible_private_key_file")
     more = (
-        [f"the group {BASTION} has further hosts ({', '.join(names[1:])}): the first is the jump host"]
+        [f"the group {BASTION} has more hosts ({', '.join(names[1:])}). Only the first is used as the jump host"]
         if names[1:]
         else []
     )
     gateway = gateway_of(address, user, port)
-    return _Bastion(gateway, key, names[0], [f"the jump host {gateway} is the group {BASTION}'s", *more, *host.notes])
+    return _Bastion(
+        gateway, key, names[0], [f"the jump host {gateway} comes from the group {BASTION}", *more, *host.notes]
+    )
 
 
 def _row(host: _Host, name: str, bastion: _Bastion | None) -> HostRow:
@@ -245,41 +247,37 @@ def _arguments(host: _Host) -> SshOptions:
 def _further_notes(host: _Host, words: SshOptions) -> None:
     """Add notes on settings that hosts.toml cannot express, with what to do instead."""
     if words.left:
-        where = (
-            f"write it below `Host {host.name}` in ~/.ssh/config, or in the file that $FLEETRECOVER_SSH_CONFIG names"
-        )
-        host.notes.append(f"not taken over: {'; '.join(words.left)}: {where}")
+        where = f"add it under `Host {host.name}` in ~/.ssh/config, or in the file that $FLEETRECOVER_SSH_CONFIG names"
+        host.notes.append(f"not imported: {'; '.join(words.left)}: {where}")
     if words.config is not None:
         host.notes.append(
-            f"ssh is given the configuration {words.config}: export FLEETRECOVER_SSH_CONFIG={words.config}"
+            f"Ansible uses the ssh configuration {words.config}. To use it too: export FLEETRECOVER_SSH_CONFIG={words.config}"
         )
     if words.unchecked or host.variables.get("ansible_host_key_checking") in (False, "false", "False", "no"):
-        host.notes.append("host keys are not checked there; here they always are: they must be in known_hosts")
+        host.notes.append("Ansible skips host key checks, but fleetrecover does not. Add the keys to known_hosts")
     passwords = [name for name in PASSWORDS if host.variables.get(name)]
     if passwords:
-        host.notes.append(f"{passwords[0]}: a log-in by password is not done here: a key is needed (ssh-copy-id)")
+        host.notes.append(f"{passwords[0]}: password login is not supported. Install a key with ssh-copy-id")
     connection = str(host.variables.get("ansible_connection") or "ssh")
     if connection in NO_SSH or connection.rsplit(".", 1)[-1] in NO_SSH:
-        host.notes.append(f"ansible_connection={connection}: here every host is reached by ssh, this one as well")
+        host.notes.append(f"ansible_connection={connection}: ignored, because fleetrecover reaches every host over SSH")
     for name in ("ansible_ssh_executable", "ansible_scp_executable", "ansible_ssh_pkcs11_provider"):
         if host.variables.get(name):
-            host.notes.append(f"not taken over: {name}={host.variables[name]}")
+            host.notes.append(f"not imported: {name}={host.variables[name]}")
     kind = host.variables.get("etcd_deployment_type")
     if kind in ("host", "kubeadm"):
-        host.notes.append(f"etcd_deployment_type={kind}: etcd runs without a container engine's command line there")
+        host.notes.append(f"etcd_deployment_type={kind}: etcd does not run under Docker on this host")
 
 
 def _become_notes(host: _Host) -> list[str]:
     found = []
     user, method = host.text("ansible_become_user"), host.text("ansible_become_method")
     if user not in (None, "root"):
-        found.append(f"ansible_become_user={user}: sudo goes to root here")
+        found.append(f"ansible_become_user={user}: ignored, because fleetrecover always uses sudo to become root")
     if method not in (None, "sudo", "ansible.builtin.sudo"):
-        found.append(
-            f"ansible_become_method={method}: only sudo is done here; write sudo = false where root logs in itself"
-        )
+        found.append(f"ansible_become_method={method}: only sudo is supported. Set sudo = false if you log in as root")
     if any(host.variables.get(name) for name in SUDO_PASSWORDS):
-        found.append("sudo wants a password there; here it must do without: a line NOPASSWD in sudoers")
+        found.append("sudo passwords are not supported. Add a NOPASSWD rule to sudoers")
     return found
 
 

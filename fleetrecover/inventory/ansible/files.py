@@ -31,7 +31,7 @@ def read_text(path: Path) -> str:
     """A file's text, without a byte order mark. Raises InputError that names the file."""
     try:
         if not path.is_file():
-            raise InputError(f"{path} is no file" if path.exists() else f"{path}: there is no such file")
+            raise InputError(f"{path} is not a file" if path.exists() else f"{path}: there is no such file")
     except OSError as error:
         raise input_files.unreadable(path, error) from error
     return input_files.read_text(path, MAX_BYTES)
@@ -75,7 +75,7 @@ def read_inventory(path: Path) -> tuple[Groups, list[str]]:
         _read(each, groups)
     loop = groups.loop()
     if loop is not None:
-        raise InputError(f"{path}: the group {loop} is below itself")
+        raise InputError(f"{path}: the group {loop} is its own ancestor")
     _close(groups)
     base = path if path.is_dir() else path.parent
     notes += _read_variables(base, groups)
@@ -106,12 +106,12 @@ def _read(path: Path, groups: Groups) -> None:
     text = read_text(path)
     if os.access(path, os.X_OK) and text.startswith("#!"):
         raise InputError(
-            f"{path} is a program that makes an inventory; it is not run here",
+            f"{path} is a dynamic inventory script, which fleetrecover does not run",
             hint=f"{path} --list > inventory.json, then --from inventory.json",
         )
     if path.suffix.lower() == ".toml":
         raise InputError(
-            f"{path}: an inventory in TOML is read by Ansible alone",
+            f"{path}: only Ansible can read a TOML inventory",
             hint="ansible-inventory -i … --list > inventory.json",
         )
     try:
@@ -192,15 +192,13 @@ def _folder(path: Path) -> Iterator[Path]:
 def _variables(path: Path) -> tuple[Variables, list[str]]:
     text = read_text(path)
     if text.startswith(VAULT):
-        return {}, [
-            f"{path} is encrypted with ansible-vault and was not read: look whether it says how a host is reached"
-        ]
+        return {}, [f"{path} is encrypted with ansible-vault and was not read. Check it for connection settings"]
     try:
         found = load(text)
     except ValueError as error:
         raise InputError(f"{path}, {error}" if str(error).startswith("line ") else f"{path}: {error}") from error
     if found is not None and not isinstance(found, Mapping):
-        raise InputError(f"{path}: it has no variables, but a {type(found).__name__}")
+        raise InputError(f"{path}: expected a mapping of variables, found a {type(found).__name__}")
     return {str(key): value for key, value in (found or {}).items()}, []
 
 

@@ -147,9 +147,9 @@ def host_pattern(text: str) -> tuple[list[str], int | None]:
     if not (_NAME.fullmatch(name) or _SIX.fullmatch(name)):
         name, port = text, None  # Ansible takes it as it stands
         if name.endswith(":"):
-            raise ValueError(f"{text}: a colon at the end is for a port; is this YAML? then name the file .yml")
+            raise ValueError(f"{text}: expected a port after the colon. If this is YAML, rename the file to .yml")
         if name.strip() == "---":
-            raise ValueError("--- begins YAML: name the file .yml")
+            raise ValueError("--- starts a YAML document. Rename the file to .yml")
     return list(_expand(name)), port
 
 
@@ -159,13 +159,13 @@ def _expand(name: str) -> Iterator[str]:
         yield name
         return
     if end < begin:
-        raise ValueError(f"{name}: the range that [ begins is not ended by ]")
+        raise ValueError(f"{name}: the range has no closing ]")
     count = 0
     for each in _range(name[begin + 1 : end]):
         for rest in _expand(name[end + 1 :]):
             count += 1
             if count > MOST_HOSTS:
-                raise ValueError(f"{name} stands for more than {MOST_HOSTS} hosts")
+                raise ValueError(f"{name} expands to more than {MOST_HOSTS} hosts")
             yield name[:begin] + each + rest
 
 
@@ -182,9 +182,9 @@ def _range(text: str) -> Iterator[str]:
         yield from letters[letters.index(first) : letters.index(last) + 1 : step]
         return
     if not (first.isdigit() and last.isdigit()):
-        raise ValueError(f"[{text}] is not a range: numbers or single letters")
+        raise ValueError(f"[{text}] is not a range: use numbers or single letters")
     width = len(first) if first[0] == "0" and len(first) > 1 else 0
     if width and width != len(last):
-        raise ValueError(f"[{text}]: with leading zeros both ends are of one length")
+        raise ValueError(f"[{text}]: with leading zeros, both ends must have the same length")
     for number in range(int(first), int(last) + 1, step):
         yield str(number).zfill(width)

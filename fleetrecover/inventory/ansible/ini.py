@@ -39,7 +39,7 @@ def read_ini(text: str, into: Groups) -> None:
             raise ValueError(f"line {number}: {error}") from error
     for name, (number, how) in reading.wanted.items():
         if name not in reading.declared:
-            raise ValueError(f"line {number}: [{how}] is of a group {name} that is nowhere: write a line [{name}]")
+            raise ValueError(f"line {number}: [{how}] refers to the undefined group {name}. Add a line [{name}]")
 
 
 def _take(reading: _Reading, line: str) -> None:
@@ -47,7 +47,7 @@ def _take(reading: _Reading, line: str) -> None:
     if header is not None:
         _open(reading, header[1], header[2] or "hosts", f"{header[1]}:{header[2]}")
     elif line.startswith("[") and line.endswith("]"):
-        raise ValueError(f"{line} is not the head of a section: write [group], [group:vars] or [group:children]")
+        raise ValueError(f"{line} is not a section header: write [group], [group:vars] or [group:children]")
     elif reading.kind == "children":
         name = _GROUP_NAME.fullmatch(line)
         if name is None:
@@ -57,7 +57,7 @@ def _take(reading: _Reading, line: str) -> None:
     elif reading.kind == "vars":
         key, found, value = line.partition("=")
         if not found:
-            raise ValueError(f"{line}: a variable is written key=value")
+            raise ValueError(f"{line}: expected key=value")
         reading.into.group(reading.section).variables[key.strip()] = value_of(value.strip())
     else:
         _host(reading, line)
@@ -83,7 +83,7 @@ def _host(reading: _Reading, line: str) -> None:
     for word in words[1:]:
         key, found, value = word.partition("=")
         if not found:
-            raise ValueError(f"{word}: what follows a host is written key=value")
+            raise ValueError(f"{word}: expected key=value after the host name")
         variables[key] = value_of(value)
     for host in hosts:
         reading.into.add_host(reading.section, host, port, variables)

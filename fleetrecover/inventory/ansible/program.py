@@ -43,21 +43,21 @@ def ask(program: str, inventory: Path) -> Groups:
             check=False,
         )
     except subprocess.TimeoutExpired as error:
-        raise InputError(f"{inventory}: {TOOL} gave no answer in {limits.ANSIBLE:.0f} s") from error
+        raise InputError(f"{inventory}: {TOOL} timed out after {limits.ANSIBLE:.0f} s") from error
     except OSError as error:
         raise InputError(f"{inventory}: {program} cannot be run: {error.strerror}") from error
     said = done.stderr.decode("utf-8", "replace").strip()
     if done.returncode != 0:
-        named = f"it looks like YAML, which Ansible knows by the name: call it {inventory.stem}.yml"
+        named = f"Ansible recognises YAML by the file name. Rename the file to {inventory.stem}.yml"
         hint = named if _is_yaml(inventory) else None
-        raise InputError(f"{inventory}: {TOOL} does not take it: {_last_words(said)}", hint=hint)
+        raise InputError(f"{inventory}: {TOOL} rejected the file: {_last_words(said)}", hint=hint)
     if len(done.stdout) > MOST_BYTES:
         raise InputError(f"{inventory}: {TOOL} printed more than {MOST_BYTES >> 20} MB")
     groups = Groups()
     try:
         read_list(json.loads(done.stdout), groups)
     except (ValueError, AttributeError) as error:
-        raise InputError(f"{inventory}: what {TOOL} printed is no inventory: {error}") from error
+        raise InputError(f"{inventory}: the output of {TOOL} is not an inventory: {error}") from error
     return groups
 
 
@@ -75,4 +75,4 @@ def _last_words(said: str) -> str:
     """Extract the error from Ansible's output, which begins with multi-line warnings."""
     lines = [line.strip() for line in said.splitlines() if line.strip()]
     told = [line for line in lines if line.startswith(("[ERROR]", "ERROR!", "[WARNING]"))] or lines
-    return " ".join(told[-3:])[:600] or "it does not say why"
+    return " ".join(told[-3:])[:600] or "no error output"

@@ -58,7 +58,7 @@ def load(text: str) -> Any:
 def read_yaml(data: Mapping[Any, Any], into: Groups) -> None:
     """Add the groups of a YAML inventory. Raises ValueError that names the group and what is wrong with it."""
     if data.get("plugin"):
-        raise ValueError("this is the configuration of an inventory plugin; only Ansible itself can ask it")
+        raise ValueError("this file configures an inventory plugin, which only Ansible can run")
     for name, body in data.items():
         _group(str(name), body, into, 0)
 
@@ -90,7 +90,7 @@ def _hosts(name: str, found: Mapping[Any, Any], into: Groups) -> None:
         if not isinstance(pattern, str):
             raise ValueError(f"group {name}: the host {pattern!r} is not a string: write it in quotes")
         if variables is not None and not isinstance(variables, Mapping):
-            raise ValueError(f"group {name}: what stands below the host {pattern} is no table")
+            raise ValueError(f"group {name}: the variables of host {pattern} are not a mapping")
         hosts, port = host_pattern(pattern)
         for host in hosts:
             into.add_host(name, host, port, {str(key): value for key, value in (variables or {}).items()})
@@ -101,8 +101,8 @@ def _section(group: str, section: str, found: Any) -> Mapping[Any, Any]:
         return {found: None}
     if found is not None and not isinstance(found, Mapping):
         raise ValueError(
-            f'group {group}: "{section}" is a {type(found).__name__}, and Ansible wants a table there '
-            f"(each of its {section} on a line of its own, ending in a colon)"
+            f'group {group}: "{section}" is a {type(found).__name__}, but must be a mapping '
+            "(one name per line, each ending in a colon)"
         )
     return found or {}
 
@@ -120,7 +120,7 @@ def read_list(data: Mapping[Any, Any], into: Groups) -> None:
         )
         for key in ("hosts", "children"):
             if not isinstance(table.get(key) or [], list | tuple | Mapping):
-                raise ValueError(f'group {name}: "{key}" is no list')
+                raise ValueError(f'group {name}: "{key}" is not a list')
         for host in table.get("hosts") or ():
             into.add_host(str(name), str(host), None, {})
         for child in table.get("children") or ():

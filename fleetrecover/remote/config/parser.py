@@ -67,7 +67,7 @@ _JUMP = re.compile(r"[A-Za-z0-9._@:\[\]/,%-]+")
 
 
 def read(config: str | None, query: Query, system: Path = SYSTEM) -> Resolved:
-    """Resolve one destination from the files alone. InputError, by file and line, for what is not understood here."""
+    """Resolve one destination from the files alone. InputError, by file and line, for what is not supported."""
     reading = _Reading(query)
     reading.all_files(config, system)
     if reading.wants_final:
@@ -114,8 +114,8 @@ class _Place:
     def error(self, what: str) -> InputError:
         return InputError(
             f"{self.path}, line {self.line}: {what}",
-            hint="without the OpenSSH client here, only plain ssh_config is understood: install it, or put what is "
-            "needed for these hosts into a file of their own and name that in $FLEETRECOVER_SSH_CONFIG",
+            hint="install the OpenSSH client. Without it only basic ssh_config is supported, so you can also put "
+            "the settings of these hosts in a separate file and set $FLEETRECOVER_SSH_CONFIG to it",
         )
 
 
@@ -206,13 +206,13 @@ class _Reading:
     def _include(self, words: list[str], place: _Place, depth: int, base: Path) -> None:
         """Read the files in place; whatever Host lines they have end with them."""
         if depth >= _DEEPEST:
-            raise place.error(f"Include goes deeper than {_DEEPEST}: look for a file that includes itself")
+            raise place.error(f"Include is nested more than {_DEEPEST} deep. Look for a file that includes itself")
         if not words:
             raise place.error("Include without a file")
         before = self.active
         for word in words:
             if "%" in word or "$" in word:
-                raise place.error(f"Include {word}: tokens and variables are not understood here")
+                raise place.error(f"Include {word}: tokens and variables are not supported")
             path = without_tilde(word, "Include")
             path = path if path.is_absolute() else base / path
             for each in sorted(Path(path.anchor).glob(str(path.relative_to(path.anchor)))):
@@ -223,7 +223,7 @@ class _Reading:
         if keyword in _REFUSED:
             if keyword.startswith("canonical") and [w.lower() for w in words] in (["no"], ["false"]):
                 return
-            raise place.error(f"{keyword} is not understood here")
+            raise place.error(f"{keyword} is not supported")
         if keyword in _IGNORED:
             return
         if keyword in _RAW:
@@ -239,10 +239,10 @@ class _Reading:
                 self.values[keyword] = (*self.values.get(keyword, ()), words[0])
         elif keyword in _PATHS:
             if not words or not all(words) or ("none" in (w.lower() for w in words) and len(words) > 1):
-                raise place.error(f"{keyword} has no path, an empty one, or none beside others")
+                raise place.error(f"{keyword} needs one or more non-empty paths, or `none` alone")
             self._set(keyword, tuple(words))
         else:
-            raise place.error(f"{keyword} is not a keyword that is known here")
+            raise place.error(f"{keyword} is not a known keyword")
 
     def _take_raw(self, keyword: str, raw: str, place: _Place) -> None:
         value = raw.lstrip(" \t\r=")
@@ -282,7 +282,7 @@ class _Reading:
             if name == "all":
                 following = _delimited(rest, place)[0] if rest else ""
                 if criteria > 1 or (following and not following.startswith("#")):
-                    raise place.error("Match all stands with nothing else")
+                    raise place.error("Match all cannot be combined with other criteria")
                 return result and not negated
             criteria += 1
             if name in ("canonical", "final"):
@@ -310,7 +310,7 @@ class _Reading:
             return _match_list(argument, user)
         if name == "localuser":
             return _match_list(argument, login())
-        raise place.error(f"Match {name} is not understood here")
+        raise place.error(f"Match {name} is not supported")
 
     def _host_now(self, place: _Place) -> str:
         """Return what `Match host` looks at: HostName, if a line above has set it."""
@@ -328,7 +328,7 @@ def _lines(path: Path, *, must_exist: bool) -> Iterator[tuple[_Place, str, str]]
         if must_exist:
             raise InputError(
                 f"{path}: the ssh configuration cannot be read: {error.strerror}",
-                hint="its name stands in $FLEETRECOVER_SSH_CONFIG",
+                hint="check $FLEETRECOVER_SSH_CONFIG",
             ) from error
         return
     except OSError as error:
@@ -356,7 +356,7 @@ def _refuse_foreign(path: Path) -> None:
     if found.st_uid not in (0, os.getuid()) or found.st_mode & 0o022:
         raise InputError(
             f"Bad owner or permissions on {path}",
-            hint=f"`chmod go-w {shlex.quote(str(path))}`; it must be yours or root's",
+            hint=f"the file must be owned by you or root, and not writable by others: `chmod go-w {shlex.quote(str(path))}`",
         )
 
 
@@ -403,7 +403,7 @@ def _delimited(text: str, place: _Place) -> tuple[str, str]:
     assert match is not None
     rest = text[match.end() :]
     if not match[1] or (not match[2] and rest):
-        raise place.error(f"{text!r} is not understood here")
+        raise place.error(f"{text!r} is not supported")
     return match[1], rest
 
 
@@ -417,7 +417,7 @@ def _checked(keyword: str, value: str, place: _Place) -> str:
     if keyword in _FLAGS and value.lower() not in ("yes", "no", "true", "false"):
         raise place.error(f"{keyword} {value!r} is not yes or no")
     if keyword == "hostname" and re.search(r"%(?![%h])", value):
-        raise place.error(f"HostName {value!r} has a token that it does not take")
+        raise place.error(f"HostName {value!r} has an unsupported % token")
     if keyword in _FLAGS:
         return "yes" if value.lower() in ("yes", "true") else "no"
     return value.lower() if keyword == "addressfamily" else value

@@ -161,8 +161,8 @@ def _run(argv: Sequence[str], host: str) -> tuple[int, str, str]:
             os.killpg(process.pid, signal.SIGKILL)
         process.communicate()
         raise InputError(
-            f"{host}: `ssh -G` has not answered within {limits.SSH_CONFIG:g} s",
-            hint=f"try `ssh -G {host}`: a `Match exec` command may hang, or a name server",
+            f"{host}: `ssh -G` timed out after {limits.SSH_CONFIG:g} s",
+            hint=f"try `ssh -G {host}`. A `Match exec` command or a DNS lookup may be hanging",
         ) from None
     return process.returncode, out.decode("utf-8", "surrogateescape"), err.decode("utf-8", "replace")
 
@@ -171,10 +171,10 @@ def _refused(host: str, config: str | None, said: str, code: int) -> Exception:
     lines = [line.strip() for line in said.splitlines() if line.strip() and not line.startswith(_NOISE)]
     if any(_NO_DUMP.search(line) for line in lines):
         return NoDump()
-    shown = "; ".join(lines[:6]) or f"exit code {code}, without a word"
+    shown = "; ".join(lines[:6]) or f"exit code {code}, no error output"
     where = f"-F {shlex.quote(config)} " if config else ""
     kind = JumpLoop if any("jumphost loop" in line for line in lines) else InputError
     return kind(
-        f"{host}: ssh(1) refuses its configuration: {shown}",
+        f"{host}: ssh rejects its configuration: {shown}",
         hint=f"`ssh {where}-G {host}` reports the same error. Fix the line that it names",
     )

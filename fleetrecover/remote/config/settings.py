@@ -287,7 +287,7 @@ def _parse_gateway(spec: str) -> re.Match[str]:
             hint='write it as gateway = "ops@bastion:22" in hosts.toml, an IPv6 address as "ops@[fd00::1]:22"',
         )
     if match["port"] and not 1 <= int(match["port"]) <= 65535:
-        raise InputError(f"gateway {spec!r}: {match['port']} is not a port", hint="SSH's is 22")
+        raise InputError(f"gateway {spec!r}: {match['port']} is not a port", hint="the default SSH port is 22")
     return match
 
 

@@ -92,7 +92,7 @@ class Tokens:
             if letter == "%":
                 return "%"
             if not letter or letter not in allowed or (letter == "C" and not self.digest):
-                raise _bad(self.original, keyword, text, f"%{letter} is not a token that is taken there")
+                raise _bad(self.original, keyword, text, f"%{letter} is not a valid token for this keyword")
             return values[letter]
 
         return (_BOTH if variables else _PERCENT).sub(one, text)
@@ -121,5 +121,5 @@ def without_tilde(text: str, keyword: str) -> Path:
 def _bad(host: str, keyword: str, text: str, why: str) -> InputError:
     return InputError(
         f"{host}: {keyword} {text} in the ssh configuration: {why}",
-        hint=f"`ssh -v {host}` says the same; ssh_config(5), TOKENS, has what can stand there",
+        hint=f"`ssh -v {host}` reports the same error. See TOKENS in ssh_config(5)",
     )
