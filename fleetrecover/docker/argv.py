@@ -1,12 +1,12 @@
 """`ContainerSpec` ↔ the words of a `docker run`, its text for a terminal, and its JSON.
 
-Every option is written `--long=value`, one per word, in a fixed order, and only where it says something; so equal
+Every option is written `--long=value`, one per word, in a fixed order, and only if it is set, so equal
 specs give equal commands, and `from_argv(to_argv(spec))` is the spec again. `from_argv` reads every spelling that the
 client reads: `-e K=V`, `-eK=V`, `--env K=V`, `--env=K=V`, `-dit`.
 
-Two things a spec can hold have no place on a command line or would be seen there by every user of the node:
-- the environment: `env_file="/dev/fd/3"` leaves it out, and `env_file_lines` and `env_inherited` say how it goes;
-- a seccomp profile: docker keeps its text, the client wants a file; `seccomp_file=` names it, `seccomp_profile` is it.
+Two things a spec can hold do not fit on a command line, or would be visible there to every user of the node:
+- the environment: `env_file="/dev/fd/3"` leaves it out, and `env_file_lines` and `env_inherited` supply it instead;
+- a seccomp profile: docker keeps its text, the client needs a file; `seccomp_file=` names it, `seccomp_profile` is it.
 
 Source of the grammar: docker/cli `cli/command/container/opts.go`, spf13/pflag.
 """
@@ -90,11 +90,11 @@ def to_argv(
     env_file: str | None = None,
     seccomp_file: str | None = None,
 ) -> tuple[str, ...]:
-    """The words that create this container.
+    """Return the command line that creates this container.
 
     `detach` None keeps the way it was started (`spec.attach`); `create` never detaches. With `env_file` the environment
     stays off the command line: feed it `env_file_lines(spec)`, and give the client `env_inherited(spec)` in its own
-    environment. Raises Unsupported naming what the command line cannot say.
+    environment. Raises Unsupported for a setting that the command line cannot express.
     """
     detached = verb == "run" and (spec.attach == () if detach is None else detach)
     line = [cli, verb]
@@ -349,7 +349,7 @@ class _Cover:
         return tuple((name, self._shown(value, bool(value and _SECRET.search(name)))) for name, value in pairs)
 
     def words(self, words: tuple[str, ...]) -> tuple[str, ...]:
-        """A command. The value of a flag is in the same word, after a `=`, or is the next one."""
+        """Mask a command. A flag's value follows a `=` in the same argument, or is the next argument."""
         shown: list[str] = []
         before = ""
         for word in words:

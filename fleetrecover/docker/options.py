@@ -1,4 +1,4 @@
-"""The table of `docker run` options: each with the inspect field it stands for, and how the two are translated.
+"""The table of `docker run` options, each with its inspect field and the conversions between the two.
 
 One row is one field of `ContainerSpec`. What does not fit a row (names, networks, ports, entrypoint, environment,
 health check, security options, devices by CDI name) is handled by name in `spec.py` and `argv.py`.
@@ -105,7 +105,7 @@ _MOUNT_KEYS = {
 
 
 def read_mount(document: Mapping[str, Any]) -> Mount:
-    """One element of `HostConfig.Mounts`. Unsupported names what `--mount` cannot say."""
+    """Read one element of `HostConfig.Mounts`. Raises Unsupported for a setting that `--mount` cannot express."""
     for section, known in _MOUNT_KEYS.items():
         part = document if not section else document.get(section) or {}
         for key, value in part.items():
@@ -208,7 +208,7 @@ def read_device(document: Mapping[str, Any]) -> Device:
 
 @dataclass(frozen=True)
 class Option:
-    """A row: the spec's field, the option, how it travels, and where inspect keeps it.
+    """One option: the spec's field, the flag, its conversions and its location in the inspect document.
 
     `api` is the API version from which clients know the option, empty where 1.13's (API 1.25) already did.
     """

@@ -19,7 +19,7 @@ _CDI_NAME = re.compile(r"[A-Za-z][A-Za-z0-9_.-]*/[A-Za-z][A-Za-z0-9_-]*=[A-Za-z0
 
 
 def show_pair(pair: tuple[str, str]) -> str:
-    """`key=value`. Unsupported when the key itself has an equals sign, which no command line can say."""
+    """Format `key=value`. Raises Unsupported if the key has an equals sign, which no command line can express."""
     key, value = pair
     if not key or "=" in key:
         raise Unsupported(f"the Docker CLI cannot express this key: {key!r}")
@@ -61,7 +61,7 @@ class Bind:
 
     @classmethod
     def parse(cls, text: str) -> Bind:
-        """Split it up. Unsupported when it is not of two or three parts: docker knows no others on Linux."""
+        """Parse a bind. Raises Unsupported unless it has two or three parts, the only forms on Linux."""
         parts = text.split(":")
         if len(parts) not in (2, 3) or not all(parts):
             raise Unsupported(f"HostConfig.Binds: {text!r} is not source:destination[:mode]")
@@ -341,7 +341,7 @@ class Endpoint:
 
     @property
     def needs_long_form(self) -> bool:
-        """Whether only `--network name=…,…` can say it (clients from 19.03)."""
+        """Whether it needs the long form `--network name=…,…` (clients from 19.03)."""
         return bool(self.driver_opts or self.gw_priority)
 
     def long_form(self, target: str) -> str:

@@ -1,10 +1,9 @@
-"""Containers made by podman's own command line: `podman inspect` says less of them than docker does, and more.
+"""Read containers that were created with Podman's CLI, whose inspect document differs from Docker's.
 
-Its `HostConfig` mixes what was given with what podman worked out (RLIMIT_NPROC, tmpfs options, effective capabilities),
-so it cannot be turned back into options. But podman keeps the very words that made the container, under
-`Config.CreateCommand`: those are read, and checked against what inspect shows. A container that came through podman's
-docker-compatible socket has no such words and is refused by name; asked through that same socket, its inspect has
-docker's shape and is read like docker's.
+Its `HostConfig` mixes given settings with computed ones (RLIMIT_NPROC, tmpfs options, effective capabilities), so it
+cannot be turned back into options. Instead, the original command line in `Config.CreateCommand` is parsed and checked
+against the document. A container created through the Docker-compatible socket has no such command and is refused.
+Inspected through that socket, it has Docker's format and is read as a Docker container.
 
 Source: podman 4.3 `libpod/container_inspect.go`, `libpod/define/container_inspect.go`, and inspect output of 4.3.1.
 """
@@ -32,8 +31,8 @@ def is_podman(container: Mapping[str, Any]) -> bool:
 def from_podman(container: Mapping[str, Any], image: Mapping[str, Any] | None = None) -> ContainerSpec:
     """Read one element of `podman inspect CONTAINER`.
 
-    Raises Unsupported, by name: no CreateCommand, an option of podman's that the spec does not know, global options.
-    Refused when what inspect shows is not what those words ask for, for instance after `podman update`.
+    Raises Unsupported if there is no CreateCommand, or it has an unknown or global option. Raises Refused if the
+    document contradicts the command, for instance after `podman update`.
     """
     config, host = container.get("Config") or {}, container.get("HostConfig") or {}
     words = _create_command(config)
@@ -136,7 +135,7 @@ def _restart(host: Mapping[str, Any]) -> str:
 
 
 def cannot_fence(cli: str, version: str) -> str:
-    """Why containers of that engine cannot be kept from starting by themselves; empty where they can.
+    """Return why this runtime cannot disable a container's autostart, or "" if it can.
 
     `podman update --restart` came with podman 5.1; without it podman-restart.service starts a fenced etcd after a reboot.
     """

@@ -1,9 +1,9 @@
 """The changes that a recovery makes to a container, each a named function on its spec.
 
     quarantine          the reset: `--force-new-cluster` on a copy of the data, without network or restart policy
-    plain               the normal start, `--force-new-cluster` taken off wherever it stands
+    plain               the normal start, `--force-new-cluster` removed from flags and variables
     joiner              the start of a member that `member add` has announced
-    exchange_identity   another member's container, made from this one's
+    exchange_identity   another member's container, derived from this one
 
 The rule that must never be broken is checked in `check_quarantine` and `assert_no_force`: the force flag is never on a
 container that has a network or a restart policy.
@@ -28,7 +28,7 @@ from fleetrecover.util.text import clean_path, inside, words
 CLIENT_URL = "http://127.0.0.1:2379"
 PEER_URL = "http://127.0.0.1:2380"
 
-_DROPPED_IN_QUARANTINE = words(
+_DROPPED_WHEN_ISOLATED = words(
     "cert-file key-file trusted-ca-file ca-file client-cert-auth client-crl-file client-cert-allowed-hostname auto-tls"
     " client-cert-file client-key-file peer-cert-file peer-key-file peer-trusted-ca-file peer-ca-file"
     " peer-client-cert-auth peer-crl-file peer-cert-allowed-cn peer-cert-allowed-hostname peer-auto-tls"
@@ -49,7 +49,7 @@ _DISCOVERY = words("discovery discovery-srv discovery-srv-name discovery-fallbac
 def has_force(spec: ContainerSpec) -> bool:
     """Whether `--force-new-cluster` is on: as a flag in any spelling, or as ETCD_FORCE_NEW_CLUSTER.
 
-    A command that cannot be taken apart has it when the words occur anywhere in it.
+    A command that cannot be parsed counts as having it if the name occurs anywhere in it.
     """
     if is_true(_lenient(spec.environment.get("ETCD_FORCE_NEW_CLUSTER"))):
         return True
@@ -118,7 +118,7 @@ def quarantine(
         copies[config.wal_dir] = wal_host_path
     elif config.wal_dir and not inside(config.wal_dir, config.data_dir):
         raise Unsupported(f"--wal-dir={config.wal_dir} is outside the data directory, and no copy of it was given")
-    settings: dict[str, str | None] = dict.fromkeys(_DROPPED_IN_QUARANTINE)
+    settings: dict[str, str | None] = dict.fromkeys(_DROPPED_WHEN_ISOLATED)
     settings |= {
         "listen-client-urls": CLIENT_URL,
         "advertise-client-urls": CLIENT_URL,
@@ -243,8 +243,8 @@ def joiner(
     """The container of a member that was just added: state `existing`, and the cluster as the member list has it.
 
     `initial_cluster` is name → peer URL (several joined by commas), or the text of the flag; the member itself must be
-    in it. Its members are put in the order that the container's own list has them in: with all back, the text is again
-    what it was, and RKE sees no difference. `restart` replaces the policy (`no` takes it away); None keeps it.
+    in it. The members keep the order of the container's own list, so that once all have rejoined the text is unchanged
+    and RKE sees no difference. `restart` replaces the policy (`no` removes it); None keeps it.
     """
     members = parse_cluster(initial_cluster if isinstance(initial_cluster, str) else show_cluster(initial_cluster))
     config = EtcdConfig.of(spec)
@@ -405,7 +405,7 @@ _NAMING_FLAG = re.compile(
     r"|.*-cert-allowed-(cn|hostname)|.*instance-id"
 )
 """The flags of etcd whose value can hold a member's or a host's name; elsewhere (`--initial-cluster-state=new`,
-`--log-level=info`) a word that is somebody's name is just that word."""
+`--log-level=info`) a word that equals a name is a coincidence."""
 
 _DOMAIN = r"(?:\.[0-9A-Za-z-]{1,63}){0,8}"
 _CERTIFICATE = r"(?:-key|-cert|-peer|-client|-server)?\.(?:pem|crt|key|cert|cer|csr|p12)"
@@ -546,8 +546,8 @@ class NamedPath:
 def files_named(spec: ContainerSpec) -> tuple[NamedPath, ...]:
     """Every host path that must be there before this command runs: `kind` is `file`, or `any` for a mount's source.
 
-    Docker makes a missing source of a `--volume` into an empty directory and goes on, so those count too. Files that
-    are part of the image are not listed.
+    Docker silently creates a missing `--volume` source as an empty directory, so those are included. Files that are
+    part of the image are not listed.
     """
     found: list[NamedPath] = []
     for text in spec.binds:

@@ -1,11 +1,10 @@
 """A container's settings as a value, and how they are read from `docker inspect`.
 
 `from_inspect` reproduces each field of `Config`, `HostConfig` and `NetworkSettings` of Docker 1.13 to 28, or knows it
-to be derived (DERIVED), or refuses it by name. A key that it has never heard of is refused unless it is empty.
+to be derived (DERIVED), or refuses it by name. An unknown key is refused unless it is empty.
 
-Values that the container has from its image are told from those that were given with the help of the image's own
-inspect: a spec holds what was given, so that the daemon merges the same image under it again. The rules of that merge
-are moby's `daemon/commit.go: merge`.
+The image's own inspect document distinguishes inherited values from given ones. A spec holds only the given values, so
+that the daemon merges them with the image again by the rules of moby's `daemon/commit.go: merge`.
 """
 
 from __future__ import annotations
@@ -70,7 +69,7 @@ class ImageConfig:
 class ContainerSpec:
     """What was given to `docker run`; what is not set here comes from the image or the daemon.
 
-    `entrypoint` and `command` are None where the image's are used; an empty entrypoint takes the image's away.
+    `entrypoint` and `command` are None where the image's are used; an empty entrypoint clears the image's.
     `env` are `NAME=value`, or `NAME` alone. `labels` and other tables are pairs in the order they were given.
     `attach` is empty for a container that was started detached. `network` is the mode (`host`, `none`, a name, or
     `container:…`), empty for the default; `endpoint` what was given on it; `more_networks` the others it is on.
@@ -202,7 +201,7 @@ class ContainerSpec:
 
     @property
     def flags_alone(self) -> bool:
-        """Whether words that are nothing but flags are etcd's: those of an etcd image of which nothing more is known."""
+        """Whether an argv of only flags is etcd's, as for an etcd image whose entrypoint is unknown."""
         return self.from_image is None and "etcd" in self.image
 
     def label(self, key: str) -> str | None:
@@ -276,7 +275,7 @@ def from_docker(
     `info` is `docker info --format '{{json .}}'`: its host name, log driver, runtime and cgroup version tell what is
     the daemon's default. Without them their values are taken as given, which gives a longer, equal command.
 
-    Raises FormatError when it is no inspect document, Unsupported naming a field that cannot be reproduced, Refused
+    Raises FormatError if it is not an inspect document, Unsupported naming a field that cannot be reproduced, Refused
     when the document contradicts itself (`Binds` against `Mounts`).
     """
     config, host = _section(container, "Config"), _section(container, "HostConfig")
@@ -525,7 +524,7 @@ def _without_daemon_defaults(
 
 
 def read_image(document: Mapping[str, Any]) -> ImageConfig:
-    """Read one element of `docker image inspect`. FormatError when it is none."""
+    """Read one element of `docker image inspect`. Raises FormatError for anything else."""
     config = document.get("Config")
     if config is None:
         config = {}
@@ -589,7 +588,7 @@ def _still_names(reference: str, image: ImageConfig) -> bool:
 
 
 def _without_image(spec: ContainerSpec, image: ImageConfig) -> ContainerSpec:
-    """Leave out what the image would bring anyway."""
+    """Remove the values that the image provides."""
     labels = dict(image.labels)
     entrypoint, command = _given_words(spec, image)
     return replace(

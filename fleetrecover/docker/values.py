@@ -67,7 +67,7 @@ def show_cpus(nano: int) -> str:
 
 
 def parse_cpus(text: str) -> int:
-    """`1.5` → 1500000000. UsageError when it is no number, or finer than docker takes."""
+    """`1.5` → 1500000000. Raises UsageError if it is not a number, or is more precise than Docker accepts."""
     try:
         nano = Decimal(text) * 1_000_000_000
     except InvalidOperation as error:

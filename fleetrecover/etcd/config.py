@@ -1,4 +1,4 @@
-"""The settings that an etcd runs with, from its words and its environment; who starts it does not matter here.
+"""etcd's settings, read from its arguments and environment under any runtime.
 
 Sources: etcd `etcdmain/config.go` (3.2 to 3.6), Go's `flag` package, etcd `pkg/flags/flag.go`:
 - a flag is `-k`, `--k`, `--k=v` or `--k v`; the last one of a name wins; booleans take no separate word;
@@ -406,7 +406,7 @@ class TlsFiles:
 
 
 def client_endpoint(config: EtcdConfig) -> str:
-    """The URL at which etcd answers clients on its own node: loopback if it listens there, else the first address.
+    """Return etcd's client URL on its own node: loopback if it listens there, else the first address.
 
     RKE with an internal address listens on that alone, so 127.0.0.1 would fail there.
     """

@@ -1,4 +1,4 @@
-"""etcd's `--config-file`: its YAML as the flags that say the same.
+"""Convert the YAML of etcd's `--config-file` to the equivalent flags.
 
 With that file etcd ignores every other flag and variable. The keys are the flags' names, but for the sections of TLS and of
 sockets (etcd `embed/config.go`; `etcd.conf.yml.sample`), and durations are nanoseconds there.

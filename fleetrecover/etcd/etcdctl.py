@@ -88,7 +88,7 @@ def tells_alarms(version: str) -> bool:
 
 @dataclass(frozen=True)
 class EndpointHealth:
-    """`endpoint health`: whether a linearizable read succeeded. `took` in seconds, None when it is not said."""
+    """`endpoint health`: whether a linearizable read succeeded. `took` in seconds, None if it is not reported."""
 
     endpoint: str
     healthy: bool
@@ -108,7 +108,7 @@ class HashKV:
 
 @dataclass(frozen=True)
 class MemberList:
-    """`member list` and what else answers with all members. `name` is empty for a member that never started."""
+    """The response to `member list` and similar commands. `name` is empty for a member that never started."""
 
     header: Header
     members: tuple[Member, ...]
@@ -150,7 +150,7 @@ def parse_endpoint_status(text: str) -> tuple[EndpointStatus, ...]:
 
     `[{"Endpoint":"127.0.0.1:2379","Status":{"header":{"cluster_id":1,"member_id":2,"revision":3,"raft_term":4},
     "version":"3.4.23","dbSize":20480,"leader":2,"raftIndex":29,"raftTerm":2,"raftAppliedIndex":29,
-    "dbSizeInUse":20480}}]`; endpoints that did not answer are left out.
+    "dbSizeInUse":20480}}]`; unreachable endpoints are omitted.
     """
     return tuple(_status(row) for row in _rows(text, "endpoint status"))
 
@@ -173,7 +173,7 @@ def _status(row: dict[str, Any]) -> EndpointStatus:
 
 
 def parse_endpoint_health(text: str) -> tuple[EndpointHealth, ...]:
-    """Parse `endpoint health`, as JSON or, since 3.3 up to some release knows no JSON here, as text.
+    """Parse `endpoint health` as JSON, or as text, which early 3.3 releases print instead.
 
     `[{"endpoint":"127.0.0.1:2379","health":true,"took":"1.5ms"}]`, with `error` when it is false; or
     `127.0.0.1:2379 is healthy: successfully committed proposal: took = 1.5ms` and
@@ -215,7 +215,7 @@ def parse_endpoint_hashkv(text: str) -> tuple[HashKV, ...]:
 
 
 def parse_member_list(text: str) -> MemberList:
-    """Parse `member list -w json`, and `member remove`, `update` and `promote`, which answer alike.
+    """Parse `member list -w json`. `member remove`, `update` and `promote` print the same format.
 
     `{"header":{…},"members":[{"ID":1,"name":"n1","peerURLs":["…"],"clientURLs":["…"],"isLearner":true}]}`.
     """

@@ -235,8 +235,8 @@ def _claimed_length(data: bytes, start: int, end: int) -> int | None:
 def _later_flush(data: bytes, position: int) -> int | None:
     """Find proof, from `position` on (a multiple of 8), that etcd flushed again: an entry, a hard state, then an entry.
 
-    etcd writes a batch's entries, then the hard state, then flushes before it goes on (wal.Save); a hard state alone
-    is not flushed. So an entry behind a state behind an entry was written after everything before that state had
+    etcd writes a batch's entries, then the hard state, then flushes before it continues (wal.Save); a hard state alone
+    is not flushed. So an entry after a state after an entry was written after everything before that state had
     reached the disk. A record counts when its checksum continues the one before. Returns the last entry's offset.
     """
     size = len(data)

@@ -27,10 +27,10 @@ _RECEIVED = re.compile(r"([0-9a-f]{16})\.snap\.db")
 
 @dataclass(frozen=True)
 class Inspection:
-    """What one path turned out to be, and what is known of it.
+    """The type of one path, and the facts read from it.
 
-    `kind` is "data directory", "WAL directory", "WAL segment", "database", "snapshot" or ".snap file". Of the facts
-    those are set that belong to the kind; a part that is damaged or missing is a Broken. `packed` says in what it was packed.
+    `kind` is "data directory", "WAL directory", "WAL segment", "database", "snapshot" or ".snap file". Only the facts
+    of that kind are set. A part that is damaged or missing is a Broken. `packed` names its archive format.
     """
 
     path: Path

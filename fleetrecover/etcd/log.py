@@ -116,7 +116,7 @@ class V2Left:
 
 @dataclass(frozen=True)
 class Log:
-    """All that one member's WAL says.
+    """The facts read from one member's WAL.
 
     - `last`: the end of the log; the snapshot's own position when no entry follows it. `Position(0, 0)`: nothing yet.
     - `snapshot`: what etcd would start from, `Position(0, 0)` for none; `snap_name` is its file.
@@ -127,20 +127,20 @@ class Log:
       "conf-change", and "empty" for the entry with which a leader opens its term.
     - `torn`: what etcd would cut off the tail; None for a clean end.
     - `complete`: False when it was read with `partial` and nothing says what the membership was before.
-    - `voter_changes`: the changes of the voters that the entries tell of, oldest first, those behind the snapshot too.
+    - `voter_changes`: the changes of the voters in the entries, oldest first, including those that the snapshot covers.
       The entries with which a cluster is bootstrapped do not count: every member has applied them from the start.
-    - `voters_before`: the voters before the last of them; None when the entries tell of none.
+    - `voters_before`: the voters before the last of them; None if the entries have none.
     - `removed_at`: for ids in `removed`, the index by which they had been, as far as it is known.
     - `updated_at`: the index by which the last peer URL had been changed (`member update`), as far as it is known.
     - `writes`: how many of the entries that were read are of clients: neither empty, nor a change of membership, nor the
-      name or version that etcd itself publishes. None where nobody has counted. `last_write`: the index of the last of them,
+      name or version that etcd itself publishes. None if they were not counted. `last_write`: the index of the last of them,
       0 where there is none.
-    - `by_record`: the base is a snapshot record of the WAL, and no .snap file goes with it: only 3.7 and later start so. It
-      tells the ids of voters and learners; `stores.named` takes the names from the database. Who was removed is not known.
+    - `by_record`: the base is a snapshot record of the WAL, and no .snap file goes with it: only 3.7 and later start so.
+      It has the ids of voters and learners; `stores.named` takes the names from the database. The removed ids are unknown.
     - `grafted`: the first index at which a term begins with an entry of a client, 0 for none. A leader opens its term with
       an empty entry, before all others (raft.becomeLeader), and a forced reset with changes of membership: so the entry that
       was before it when it was written is not the one that is there now.
-    - `v2`: what it has of the v2 store that stops a newer etcd; `stops` says which.
+    - `v2`: v2 store data that prevents a newer etcd from starting; see `stops`.
     """
 
     node_id: int
@@ -302,7 +302,7 @@ def compare_logs(one: Log, other: Log) -> Agreement:
     differ, again = _term_differences(one.entries, other.entries, first, last)
     equal_to = last if differ is None else differ - 1
     content = _content_fork(one, other, first, equal_to)
-    fork = _snapshot_fork(one, other) or content or _decided_fork(one, other, differ)
+    fork = _snapshot_fork(one, other) or content or _committed_fork(one, other, differ)
     if again is not None and fork is None:
         fork = Fork(again, f"equal terms here but different terms at index {differ}, which Raft never produces")
     for mine, theirs in ((one, other), (other, one)):
@@ -315,11 +315,11 @@ def compare_logs(one: Log, other: Log) -> Agreement:
 
 def _snapshot_fork(one: Log, other: Log) -> Fork | None:
     """Find a snapshot whose term differs from that of the other log's committed entry at its index."""
-    decided = min(one.commit, other.commit)
+    committed = min(one.commit, other.commit)
     for mine, theirs in ((one, other), (other, one)):
         place = mine.snapshot
         known = theirs.term_at(place.index) if place.index else None
-        if known is not None and known != place.term and place.index <= decided:
+        if known is not None and known != place.term and place.index <= committed:
             return Fork(place.index, f"one has a snapshot of term {place.term}, the other an entry of term {known}")
     return None
 
@@ -336,7 +336,7 @@ def _content_fork(one: Log, other: Log, first: int, last: int) -> Fork | None:
     return Fork(index, "equal term and index, different content")
 
 
-def _decided_fork(one: Log, other: Log, differ: int | None) -> Fork | None:
+def _committed_fork(one: Log, other: Log, differ: int | None) -> Fork | None:
     if differ is None or differ > min(one.commit, other.commit):
         return None
     return Fork(
@@ -355,15 +355,15 @@ def _fallen_term(mine: Log, theirs: Log) -> Fork | None:
 
 def _leader_without(mine: Log, theirs: Log) -> Fork | None:
     """Find a leader of a later term that lacked an entry which was already committed."""
-    decided, term = mine.commit, mine.hard_state.term
+    committed, term = mine.commit, mine.hard_state.term
     later = next((run for run in theirs.terms if run.term > term), None)
     if later is None:
         return None
-    known, own = mine.term_at(decided), theirs.term_at(decided)
-    if later.first > decided and (own is None or known is None or own == known):
+    known, own = mine.term_at(committed), theirs.term_at(committed)
+    if later.first > committed and (own is None or known is None or own == known):
         return None
     reason = f"committed by term {term}, but a leader of term {later.term} began at {later.first} without it"
-    return Fork(decided, reason)
+    return Fork(committed, reason)
 
 
 def _came_back(mine: Log, theirs: Log) -> Fork | None:

@@ -98,7 +98,7 @@ class ConfChange:
     """One conf-change entry of the log.
 
     `action` is "add", "add-learner", "promote", "remove" or "update". `rejected` says why etcd ignores it; empty when
-    it takes effect. `forced`: a removal that nobody has asked for, without a request's id: `--force-new-cluster` writes it
+    it takes effect. `forced`: a removal without a request id: `--force-new-cluster` writes it
     (etcd server/etcdserver/raft.go, createConfigChangeEnts), and our reseed does.
     """
 
@@ -252,7 +252,7 @@ class Roster:
             self._own(member)
 
     def frozen(self) -> Configuration:
-        """The configuration as it stands now."""
+        """Return the current configuration."""
         return Configuration(
             members=tuple(self.members[key] for key in sorted(self.members)),
             voters=frozenset(self.voters),
@@ -403,8 +403,8 @@ def members_from_v2store(
     """Read members, removed ids and the cluster version from the JSON of etcd's v2 store.
 
     Its shape: {"Root": {"Children": {"0": {"Children": {"members": …, "removed_members": …, "version": …}}}}}, where a
-    directory has `Children`, a key has `Value`. Under `members/<hex id>` stand `raftAttributes` and `attributes`, both
-    JSON in a string; under `removed_members` one key per hex id. Written by 3.3 to 3.5 as the whole v2 store, by 3.6
+    directory has `Children`, a key has `Value`. `members/<hex id>` has `raftAttributes` and `attributes`, both
+    JSON in a string; `removed_members` has one key per hex id. Written by 3.3 to 3.5 as the whole v2 store, by 3.6
     with just these three. Raises FormatError.
     """
     top = _object(parse_json(data, source=source, offset=base, limit=MAX_STORE), "the v2 store", source, base)

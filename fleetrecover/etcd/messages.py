@@ -10,7 +10,7 @@ ANY_TERM = 0
 
 
 def timeout_now(member_id: int, sender: int, term: int) -> bytes:
-    """raftpb.Message that has a follower stand for election now, as if it had waited for its timeout.
+    """Encode the raftpb.Message that makes a follower start an election now, as if its timeout had expired.
 
     `move-leader` has the leader send it. In another term than the follower's it is ignored.
     """

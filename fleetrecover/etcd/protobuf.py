@@ -19,8 +19,8 @@ _MAX_FIELD = (1 << 29) - 1
 def read_varint(data: bytes, position: int, end: int, *, source: str = "", base: int = 0) -> tuple[int, int]:
     """Return (value, position after it); the value is cut to 64 bits.
 
-    `base` is the offset of `data` in the file `source`; both only serve the message of the FormatError that is raised
-    when the varint runs over `end` or over ten bytes.
+    `base` is the offset of `data` in the file `source`. Both are used only in the FormatError that is raised if the
+    varint runs past `end` or is longer than ten bytes.
     """
     if position + 2 <= end:  # most are short
         byte = data[position]
@@ -81,7 +81,7 @@ class Field:
 
 
 def fields(data: bytes, *, source: str = "", base: int = 0) -> Iterator[Field]:
-    """Yield the fields of one message in the order in which they stand.
+    """Yield the fields of one message in their encoded order.
 
     Raises FormatError, naming the offset, on a cut-off or impossible field; groups are not accepted, etcd writes none.
     """
@@ -120,7 +120,7 @@ def fields(data: bytes, *, source: str = "", base: int = 0) -> Iterator[Field]:
 def message(data: bytes, wires: dict[int, int], *, source: str = "", base: int = 0) -> dict[int, Field]:
     """Return the last field of each number in `wires` ({number: wire type}); others are skipped.
 
-    Raises FormatError when one of them has another wire type than said, as etcd's own decoder does.
+    Raises FormatError if one of them has a different wire type, as etcd's own decoder does.
     """
     found: dict[int, Field] = {}
     for field in fields(data, source=source, base=base):

@@ -23,7 +23,7 @@ _CHUNK = 1 << 20
 
 @dataclass(frozen=True)
 class Checksum:
-    """`present`: whether the file has a checksum at all; `sound`: whether it has one and it matches."""
+    """A snapshot's checksum. `present` means that the file has one, and `sound` that it has one that matches."""
 
     present: bool
     sound: bool

@@ -1,4 +1,4 @@
-"""The members that a node's log tells of, against those in its database: etcd keeps both, and from 3.6 on starts from the latter.
+"""Compare the members in a node's WAL with those in its database. etcd keeps both, and from 3.6 starts from the database.
 
 Up to 3.5 members come from the `.snap` and the log (the v2 store), and the database's copy (bbolt's bucket `members`) is
 written and never read. What 3.5 left wrong there is noticed when 3.6 reads it (server/etcdserver/api/membership, v3.5.16):
@@ -99,6 +99,6 @@ def _applied(log: Log, db: DbFacts) -> Configuration | None:
     above = [change.index for change in log.conf_changes_above_commit if not change.rejected]
     if above and max(above) <= index:
         return log.configuration_at_end
-    decided = [change.index for change in log.voter_changes if change.index <= log.commit]
-    last = max([*decided, *log.removed_at.values(), log.snapshot.index])
+    committed = [change.index for change in log.voter_changes if change.index <= log.commit]
+    last = max([*committed, *log.removed_at.values(), log.snapshot.index])
     return log.configuration if last <= index and not any(each <= index for each in above) else None

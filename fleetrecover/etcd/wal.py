@@ -1,4 +1,4 @@
-"""etcd's write-ahead log: what is in it, how far it reaches, and the one record that raises its commit.
+"""Read etcd's write-ahead log, and build the record that advances its commit index.
 
 Format (server/wal of v3.5.16; the same in v3.3.25, v3.4.23 and server/storage/wal of v3.6.0):
 
@@ -10,9 +10,9 @@ Format (server/wal of v3.5.16; the same in v3.3.25, v3.4.23 and server/storage/w
 - The crc is CRC-32C rolled over the data of all records so far; a segment opens with a crc record that carries it on.
 - An entry with an index that was there before replaces it and everything after it.
 
-A *torn* tail of the last segment, which etcd repairs by itself, is not held against the log: what it held was never
-flushed. Anything else that does not check out is damage: etcd would not start on this log, and it proves nothing. See
-`frames.judge` for the difference.
+A *torn* tail of the last segment does not invalidate the log: it was never flushed, and etcd repairs it. Any other
+invalid record is corruption. etcd would not start on such a log, and it cannot be used as evidence. `frames.judge`
+distinguishes the two.
 """
 
 from __future__ import annotations
@@ -230,7 +230,7 @@ def _by_record(
     fetch: Callable[[Needed], tuple[Iterable[tuple[str, bytes]], Iterable[tuple[str, bytes]]]],
     why: NoSnapshot,
 ) -> Log:
-    """Read all segments. Raises `why` if none of their snapshot records can serve as the base either."""
+    """Read all segments. Raises `why` if none of their snapshot records is usable as the base either."""
     names = tuple(_contiguous(sorted(name for name in wal if parse_name(name))))
     segments, _ = fetch(Needed(names, None, sum(wal[name] for name in names)))
     log = read_log(segments, by_record=True)
@@ -263,10 +263,10 @@ def read_log(
 ) -> Log:
     """Read a member's log from its segments, oldest first, and its .snap files, each as (name, content).
 
-    One segment at a time is held when `segments` is a generator and it is known which is the `last`. Of the snapshots the
-    newest is used that etcd would use: undamaged, with a record of the same term and index in the WAL, and not above commit.
-    With `partial`, the beginning may be missing: for looking at a single segment. With `by_record`, the newest snapshot record
-    at or below commit stands for a beginning that is missing; it tells ids alone.
+    One segment at a time is held when `segments` is a generator and it is known which is the `last`. Of the snapshots
+    the newest is used that etcd would use: undamaged, with a record of the same term and index in the WAL, and not
+    above commit. With `partial`, the beginning may be missing: for looking at a single segment. With `by_record`, the
+    newest snapshot record at or below commit replaces a missing beginning, and provides only member ids.
 
     Raises SnapshotUnusable when the log cannot be understood without a snapshot and none of `snaps` will do, and
     FormatError when the log is damaged: in both cases with the file and offset.
@@ -360,7 +360,7 @@ class _Reader:
     # -- records
 
     def segment(self, name: str, data: bytes, is_last: bool) -> None:
-        """Read one segment. This, and what it calls for each record, decides about the speed of reading."""
+        """Read one segment. This is the hot loop of the reader."""
         sequence, _ = _name(name)
         if self.names and sequence != _name(self.names[-1])[0] + 1:
             raise FormatError(f"does not follow {self.names[-1]}", source=name)
@@ -631,7 +631,7 @@ class _Reader:
 
 
 # ---------------------------------------------------------------------------------------------------------------------
-# Raising the commit
+# Advancing the commit index
 
 
 def raise_commit(log: Log) -> Append | None:

@@ -17,7 +17,7 @@ from fleetrecover.util.text import invisible, visible
 
 @dataclass(frozen=True)
 class HostRow:
-    """One `[[hosts]]` table. None: the default applies. `sudo` is for the whole fleet: see `shared`."""
+    """One `[[hosts]]` table. None means the default. `sudo` applies to all hosts: see `shared`."""
 
     name: str
     address: str
@@ -32,7 +32,7 @@ class HostRow:
 
 @dataclass(frozen=True)
 class Draft:
-    """An inventory to be. `notes` are for the person who is going to look it over."""
+    """A draft inventory. `notes` are for the operator who reviews it."""
 
     cluster: str
     rows: tuple[HostRow, ...]
@@ -43,7 +43,7 @@ class Draft:
 
 
 def shared(draft: Draft) -> Draft:
-    """The draft with the jump host in `[ssh]` where all hosts have the same one, and a word on logins that are not root."""
+    """Move a jump host that all hosts share to `[ssh]`, and add a note on logins that are not root."""
     ways = {(row.gateway, row.gateway_key) for row in draft.rows}
     ssh = dict(draft.ssh)
     rows = draft.rows
@@ -104,7 +104,7 @@ def text_of(value: Any) -> str | None:
 
 
 def port_of(value: Any, source: Path, host: str) -> int | None:
-    """A port; None for none, and for SSH's own. Raises InputError for what is no number."""
+    """Return a port, or None if it is absent or the default. Raises InputError if it is not a number."""
     if value in (None, ""):
         return None
     try:
@@ -117,7 +117,7 @@ def port_of(value: Any, source: Path, host: str) -> int | None:
 
 
 def gateway_of(address: str, user: str | None = None, port: int | str | None = None) -> str:
-    """A jump host as hosts.toml has it: an address with colons stands in brackets.
+    """Format a jump host for hosts.toml, with an IPv6 address in brackets.
 
     >>> gateway_of("10.0.0.1"), gateway_of("2001:db8::1", "jump", 22)
     ('10.0.0.1', 'jump@[2001:db8::1]:22')
@@ -160,7 +160,7 @@ def _shown(name: str) -> str:
 
 
 def unique_name(name: str, taken: set[str]) -> str:
-    """A safe name that is not taken yet; it is taken then."""
+    """Return an unused safe name, and reserve it."""
     base = found = safe_name(name)
     count = 2
     while found in taken:

@@ -53,7 +53,7 @@ NODE = (
     "node_name",
     "nodeName",
 )
-"""The words of a node, of a bastion host and, of those at the top, the ones that matter here (rke_types.go)."""
+"""The keys of a node and of a bastion host, and the relevant top-level keys (rke_types.go)."""
 BASTION = (*_LOGIN, "ignore_proxy_env_vars", "ignoreProxyEnvVars")
 TOP = ("nodes", "bastion_host", "cluster_name", "ssh_key_path", "ssh_cert_path", "ssh_agent_auth")
 TOP_OTHERS = (
@@ -88,7 +88,7 @@ def config_of(data: Table) -> Table | None:
 
 
 def _configs(data: Table) -> Iterator[Table]:
-    """Wherever an RKE configuration may stand: the document itself, RKE's state, Rancher's cluster in its several forms."""
+    """Yield each possible RKE configuration: the document itself, RKE's state, and the forms of a Rancher cluster."""
     yield data
     for path in (
         ("currentState",),
@@ -180,12 +180,12 @@ def _folded(table: Any) -> Table:
 
 
 def _spelt(words: Sequence[str]) -> list[str]:
-    """The words as they stand in YAML, and in RKE's state file."""
+    """Return the keys as spelled in YAML and in RKE's state file."""
     return [*words, *(CAMEL[word] for word in words if word in CAMEL)]
 
 
 def _hint(node: Any) -> str:
-    """What may have been meant to be a node's address."""
+    """Suggest the key that may be a misspelling of the node's address."""
     told = unknown_words(map(str, node), _spelt(NODE), "not an RKE node key") if isinstance(node, Mapping) else []
     return "; ".join(told)
 
@@ -225,7 +225,7 @@ def _external(data: Table) -> str:
 
 
 def _login_notes(who: str, table: Table, what: str = "key") -> list[str]:
-    """What a node (or the bastion) has for logging in that hosts.toml cannot hold. A secret's text is never shown."""
+    """Return notes on login settings of a node or bastion that hosts.toml cannot express. Secrets are never shown."""
     found = []
     if get(table, "ssh_key"):
         found.append(
@@ -246,7 +246,7 @@ def _login_notes(who: str, table: Table, what: str = "key") -> list[str]:
 
 
 def _refuse_tables(table: Table, source: Path, who: str) -> None:
-    """Raise InputError where a list or a table stands in place of one word."""
+    """Raise InputError for a list or mapping where a single value is required."""
     for key in WORDS:
         found = get(table, key)
         if isinstance(found, list | Mapping | bool):

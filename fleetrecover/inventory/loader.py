@@ -1,7 +1,7 @@
 """hosts.toml → Fleet.
 
-The schema stands once, in the dataclasses of model.py: their fields are the keys, their types and defaults are what is
-checked and filled in. Every error names the file, the table, the key, what is wrong, and what to do next.
+The dataclasses of model.py are the schema: their fields, types and defaults define the keys. Every error names the
+file, the table, the key, the problem and the fix.
 """
 
 from __future__ import annotations
@@ -31,14 +31,14 @@ SYSTEM = Path("/etc/fleetrecover")
 
 
 def places() -> tuple[Path, ...]:
-    """Where an inventory is looked for that nobody has named: here, the user's, the machine's; the first that is there."""
+    """Return the default inventory paths in search order: the current directory, the user's and the system's."""
     config = os.environ.get("XDG_CONFIG_HOME")
     users = (Path(config) if config else Path("~/.config").expanduser()) / "fleetrecover"
     return DEFAULT, users / DEFAULT, SYSTEM / DEFAULT
 
 
 SECTIONS: Mapping[str, type] = {"ssh": SshSettings, "etcd": EtcdSettings, "kubernetes": KubernetesSettings}
-"""The tables that may stand once, and the dataclass of each."""
+"""The tables that occur at most once, and the dataclass of each."""
 
 _SAFE_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 _UNIT_NAME = re.compile(r"[A-Za-z0-9:_][A-Za-z0-9:_.@-]*")
@@ -65,7 +65,7 @@ def find(path: Path | None) -> Path:
         path, origin = Path(os.environ[ENVIRONMENT]), f"${ENVIRONMENT}"
     else:
         looked = places()
-        # one that is there and may not be read is meant, and said to be unreadable
+        # an unreadable file is chosen too, so that it is reported instead of skipped
         path = next((each for each in looked if os.path.lexists(each)), looked[0])
         others = ", ".join(str(each) for each in looked[1:])
         origin = f"the default path; also tried {others}"
@@ -267,7 +267,7 @@ class _Table:
         return value
 
     def address(self, key: str) -> tuple[str, int | None]:
-        """Return the address without brackets, and the port if one stands behind it."""
+        """Return the address without brackets, and the port if it has one."""
         value = self.data[key]
         bracketed = _BRACKETED.fullmatch(value)
         host, port = (bracketed[1], bracketed[2]) if bracketed else (value, None)

@@ -23,7 +23,7 @@ def nearest(word: str, meant: Iterable[str], *, least: float = NEAR) -> str | No
 
 
 def unknown_words(words: Iterable[str], known: Sequence[str], what: str) -> list[str]:
-    """A line for each word that is not known, with the one that was probably meant; `what` says what it is not."""
+    """Return a note for each unknown key, with a suggestion. `what` completes "KEY is …"."""
     return [passed_over(word, known, what) for word in words if word not in known]
 
 

@@ -1,4 +1,4 @@
-"""The rehearsal fleet: hosts on this one Linux machine that are real where it matters. Needs root.
+"""The lab: hosts with real sshd, container runtime and etcd on one Linux machine. Needs root.
 
     from fleetrecover.lab import Lab
 

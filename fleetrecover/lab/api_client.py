@@ -20,7 +20,7 @@ WATCH_SECONDS = 5
 
 
 class ApiFailed(LabError):
-    """The API server did not answer, or answered with an error. `status` is the HTTP status, or 0."""
+    """The API server did not respond, or returned an error. `status` is the HTTP status, or 0."""
 
     def __init__(self, message: str, status: int = 0) -> None:
         super().__init__(message)

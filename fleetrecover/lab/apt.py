@@ -58,7 +58,7 @@ def parse_one_line(text: str) -> Iterator[Source]:
 
 
 def parse_deb822(text: str) -> Iterator[Source]:
-    """The stanzas of a `.sources` file: fields go on in indented lines; a comment line is no end of a stanza."""
+    """Parse a `.sources` file. Indented lines continue a field, and a comment does not end a stanza."""
     for stanza in re.split(r"\n\s*\n", "\n".join(line for line in text.splitlines() if not line.startswith("#"))):
         fields: dict[str, str] = {}
         last = ""
@@ -132,7 +132,7 @@ def parse_index(text: str, names: Iterable[str]) -> Iterator[Package]:
 
 
 def fetch(url: str) -> bytes | None:
-    """The file at `url`, through apt's own proxy; None when there is none; InputError when it cannot be asked."""
+    """Download `url` through apt's proxy. Return None if it does not exist. Raises InputError if the request fails."""
     opener = urllib.request.build_opener(urllib.request.ProxyHandler(_proxies()))
     try:
         with opener.open(url, timeout=TIMEOUT) as answer:
@@ -175,7 +175,7 @@ def read_index(mirror: str, suite: str, component: str, arch: str) -> str | None
 
 
 def signed_text(release: bytes, source: str) -> bytes:
-    """What of an InRelease file is signed by one of the machine's archive keys; FormatError when nothing is."""
+    """Return the part of an InRelease file that a trusted archive key has signed. Raises FormatError if there is none."""
     gpgv = find_tool("gpgv")
     keyrings = [str(path) for place in KEYRINGS for path in sorted(Path(place).glob("*.gpg"))]
     if gpgv is None or not keyrings:

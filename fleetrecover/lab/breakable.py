@@ -69,7 +69,7 @@ class Breakable(Hosts):
         return [([], self._state.veth(self._spec(name))), (inside, "eth0")]
 
     def kill_etcd(self, *names: str) -> None:
-        """SIGKILL the etcd processes of these hosts, all at once. Docker starts them again if it is told to."""
+        """SIGKILL the etcd processes of these hosts at once. Docker restarts them if their restart policy says so."""
         with self._lock():
             pids = [pid for name in names for pid in host.etcd_pids(self.host(name))]
             system.kill_and_wait(pids)
@@ -83,7 +83,7 @@ class Breakable(Hosts):
             self.kill_etcd(*chosen)
 
     def remove_etcd(self, name: str) -> None:
-        """Take the host's etcd away, as `docker rm -f etcd` does; its data stay."""
+        """Remove the host's etcd, as `docker rm -f etcd` does. Its data stays."""
         with self._lock():
             kind_of(self._spec(name)).remove(self, self._spec(name))
 

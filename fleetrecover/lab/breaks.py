@@ -71,7 +71,7 @@ def exchange(lab: Lab, one: str, other: str) -> None:
 def swap(lab: Lab, name: str) -> None:
     """Swap the data of this host and the next one in the inventory, as if their disks had been mixed up."""
     names = [host.name for host in lab.hosts]
-    lab.host(name)  # unknown ones are named
+    lab.host(name)  # raises for an unknown host
     if len(names) < 2:
         raise InputError(
             f"lab {lab.name} has only one host", hint="build a larger lab with `fleetrecover lab up --nodes 3`"
@@ -121,7 +121,7 @@ def torn(tear: Callable[[Path], None]) -> Callable[[Lab, str], None]:
 
 
 def authority(lab: Lab, name: str) -> str:
-    """Where the host's etcd has the certificate of its authority."""
+    """Return the path of the CA certificate of the host's etcd."""
     return AUTHORITY[next(spec.runtime for spec in lab.state.hosts if spec.name == name)]
 
 

@@ -24,12 +24,12 @@ BATCH = 100
 
 
 class EtcdFailed(LabError):
-    """etcd did not answer, or answered with an error: whether a write was done is unknown."""
+    """etcd did not respond, or returned an error. The outcome of a write is unknown."""
 
 
 @dataclass(frozen=True)
 class Tls:
-    """The files that a client shows: the authority it trusts, its certificate, its key."""
+    """A client's CA certificate, certificate and key."""
 
     ca: Path
     certificate: Path
@@ -44,7 +44,7 @@ class Tls:
 
 @dataclass(frozen=True)
 class WriteAudit:
-    """What became of acknowledged writes: `missing` and `wrong` name keys, `extra` counts unacknowledged survivors."""
+    """The state of the acknowledged writes. `missing` and `wrong` name keys, and `extra` counts unacknowledged ones found."""
 
     expected: int
     missing: tuple[str, ...]
@@ -65,7 +65,7 @@ class Connection:
         self._http: http.client.HTTPSConnection | None = None
 
     def request(self, method: str, path: str, body: Mapping[str, Any] | None = None) -> dict[str, Any]:
-        """The answer's JSON; EtcdFailed otherwise. Nothing is retried: an unanswered write must not be sent twice."""
+        """Return the JSON response, or raise EtcdFailed. Nothing is retried, so that no write is sent twice."""
         try:
             if self._http is None:
                 self._http = http.client.HTTPSConnection(
@@ -83,7 +83,7 @@ class Connection:
         try:
             parsed: dict[str, Any] = json.loads(text)
         except ValueError as error:
-            raise EtcdFailed(f"{self._address}: the answer is no JSON") from error
+            raise EtcdFailed(f"{self._address}: the response is not JSON") from error
         return parsed
 
     def close(self) -> None:
@@ -107,7 +107,7 @@ class Client:
         return Connection(self.members[host], self._context, timeout or self._timeout)
 
     def put(self, key: str, value: str, host: str | None = None) -> int:
-        """Write one key through one member (the first, if not said); the revision that etcd acknowledged."""
+        """Write one key through a member (default: the first), and return the acknowledged revision."""
         answer = self._ask(host, "/kv/put", {"key": encode(key), "value": encode(value)})
         return int(answer["header"]["revision"])
 
@@ -172,7 +172,7 @@ class Client:
         )
 
     def healthy(self, host: str, timeout: float = 6.0) -> bool:
-        """What the member's /health says, which needs quorum; False when it does not answer."""
+        """Return whether /health reports healthy, which needs quorum. False if the member does not respond."""
         connection = self.connect(host, timeout)
         try:
             return connection.request("GET", "/health").get("health") in ("true", True)
@@ -199,9 +199,9 @@ class Client:
 class Writer:
     """Puts keys from many threads and remembers every one that was acknowledged, and those that were not.
 
-    `acknowledged`: key → value, each answered with 200. `unknown`: keys sent and not answered so: present or not, both
-    are right. With `record`, every acknowledged key is also appended to that file as a line, at once.
-    A thread whose member fails goes on to the next member, with a new key.
+    `acknowledged` maps each key that got HTTP 200 to its value. `unknown` has the other keys sent, which may or may not
+    be stored. With `record`, each acknowledged key is also appended to that file at once. A thread whose member fails
+    continues with the next member and a new key.
     """
 
     def __init__(

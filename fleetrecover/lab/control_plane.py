@@ -61,7 +61,7 @@ def start(lab: HostAccess) -> None:
 
 
 def client(state: LabState) -> ApiClient:
-    """Return a client on this machine with the rights of a cluster administrator."""
+    """Return a client on this machine with cluster administrator permissions."""
     folder = state.path / "pki"
     tls = Tls(folder / "api-ca.pem", folder / "api-admin.pem", folder / "api-admin-key.pem")
     return ApiClient(state.hosts[0].address, tls)

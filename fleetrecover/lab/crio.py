@@ -20,7 +20,7 @@ from fleetrecover.lab.pods import StaticPod
 PROGRAMS = ("crio", "pinns", "crictl")
 SETTINGS = """\
 [crio]
-# after a power cut it would throw away its images, and the lab has no registry from which they come again
+# after a power cut it would delete its images, and the lab has no registry to pull them from
 clean_shutdown_file = ""
 [crio.runtime]
 cgroup_manager = "cgroupfs"
@@ -39,8 +39,8 @@ pause_command = ""
 """
 CRUN = """\
 #!/bin/sh
-# A machine that is itself a container lets no process be spared when memory ends, and has not every control group: what
-# Kubernetes asks for of that is left out.
+# A machine that is itself a container cannot lower OOM scores and lacks some control groups, so those
+# requests of Kubernetes are dropped.
 last=
 for word; do
   if [ "$last" = --bundle ]; then

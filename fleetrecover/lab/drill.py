@@ -49,7 +49,7 @@ class DrillResult:
 
     @property
     def rows(self) -> tuple[tuple[str, str], ...]:
-        """The table."""
+        """The rows of the result table."""
         judgement = self.report.judgement
         same = (
             next((check.detail for check in judgement.checks if check.name == "same content"), "") if judgement else ""
@@ -99,14 +99,14 @@ def drill(
     runtime: str = "docker",
     kubernetes_version: str = "",
 ) -> DrillResult:
-    """Run one drill. `recover` brings the cluster of an inventory back. Raises CheckFailed if anything is missing."""
+    """Run one drill. `recover` recovers the cluster of an inventory. Raises CheckFailed if a write is missing."""
     lose = nodes // 2 + 1 if lose is None else lose
     if not 1 <= lose < nodes:
         raise UsageError(
             f"--lose {lose}: must be from 1 to {nodes - 1} with {nodes} nodes", hint="at least one disk must survive"
         )
-    engine = "dockerd" if runtime == "docker" else runtime
-    say(f"Building {nodes} hosts, each with its own sshd, {engine} and etcd {version} with TLS")
+    daemon = "dockerd" if runtime == "docker" else runtime
+    say(f"Building {nodes} hosts, each with its own sshd, {daemon} and etcd {version} with TLS")
     if kubernetes_version:
         say(f"The first host also runs the API server and the controller manager of Kubernetes {kubernetes_version}")
     Lab.clear(name)
@@ -151,7 +151,9 @@ def _rehearse(lab: Lab, recover: Recover, say: Say, lose: int, keys: int) -> Dri
     writer = client.writer(prefix="/drill/", threads=8)
     writer.start()
     writer.wait_for(keys)
-    for name in pods:  # as whoever changes a disk does: a kubelet would begin a new etcd on the empty one
+    for (
+        name
+    ) in pods:  # as an operator would before replacing a disk: a kubelet would bootstrap a new etcd on the empty one
         lab.shell(name, "systemctl disable kubelet 2>/dev/null")
     say("Cutting power to all hosts during the writes")
     lab.kill_all_at_once(power=True)

@@ -22,7 +22,7 @@ cd {home}
 # This /proc is still the machine's own, so it shows our number as the machine sees it.
 read -r pid rest </proc/self/stat
 echo "$pid" >init.pid.new && mv init.pid.new init.pid
-# The cable is plugged in from outside; if whoever does that died, so do we, at once where the lab was cleared away.
+# The lab attaches the network from outside. Exit if that never happens, and at once if the lab has been removed.
 tries=0
 until [ -e go ]; do
   tries=$((tries + 1)); [ "$tries" -lt 600 ] && [ -e boot.sh ] || exit 1
@@ -117,7 +117,7 @@ def dockerd_script(state: LabState, spec: HostSpec, dockerd: str) -> str:
 
 
 def sshd_config(extra: Sequence[str] = ()) -> str:
-    """A strict sshd that never throttles: many rehearsals log in at once."""
+    """Return a strict sshd configuration that never throttles, because many tests log in at once."""
     lines = [
         "Port 22",
         "HostKey /etc/ssh/ssh_host_ed25519_key",
@@ -169,7 +169,7 @@ def _append(text: str, lines: Sequence[str]) -> str:
 
 
 def inventory(state: LabState, key: Path, known_hosts: Path) -> str:
-    """hosts.toml of the lab. What runs etcd stands below [etcd], or with each host where that differs."""
+    """Return the lab's hosts.toml. The runtime is set under [etcd], or per host if the hosts differ."""
     common = len({spec.runtime for spec in state.hosts}) == 1
 
     def runs(spec: HostSpec) -> str:

@@ -1,4 +1,4 @@
-"""`Lab`: the rehearsal fleet as one object."""
+"""`Lab`: build, inspect and remove a lab."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ class LabStatus:
 
 
 class Lab(Breakable):
-    """A fleet of hosts on this machine. Make one with `Lab.up`, find one again with `Lab.load`."""
+    """A set of hosts on this machine. Create one with `Lab.up`, and open an existing one with `Lab.load`."""
 
     # --- up and down ---
 
@@ -86,7 +86,7 @@ class Lab(Breakable):
         with held(lock_path(path)):
             _refuse_if_alive(path, name)
             for kind in dict.fromkeys(chosen):
-                KINDS[kind].fetch(etcd, progress)  # first: a version that is not to be had changes nothing
+                KINDS[kind].fetch(etcd, progress)  # first, so that an unavailable version changes nothing
             if kubernetes_version:
                 control_plane.fetch(kubernetes_version, chosen, progress)
             clear(path)
@@ -193,7 +193,7 @@ class Lab(Breakable):
         host.boot(self._state, spec)
 
     def status(self) -> LabStatus:
-        """Everything about the lab, asked now."""
+        """Query the current state of the lab."""
         client = self.client()
         rows = self._each(lambda spec: self._host_status(spec, client))
         state = self._state

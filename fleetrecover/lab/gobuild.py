@@ -121,6 +121,6 @@ def _run(argv: list[str], folder: Path, seconds: float) -> subprocess.CompletedP
 
 
 def _last_words(done: subprocess.CompletedProcess[bytes]) -> str:
-    """The end of what a program said; Go's first lines tell of modules that it downloads."""
+    """Return the end of a program's output. Go's first lines only list downloads."""
     said = (done.stderr or done.stdout).decode("utf-8", "replace").strip().splitlines()
     return "; ".join(said[-3:]) or f"exit code {done.returncode}"

@@ -80,7 +80,7 @@ def make_disk(directory: Path) -> None:
 
 
 def mount_disk(directory: Path) -> None:
-    """Mount the disk, if it is not. A power cut of a rehearsal host never loses the page cache: no barriers needed."""
+    """Mount the disk if needed. A lab host's power cut never loses the page cache, so it needs no barriers."""
     mounted = directory / "disk"
     if not os.path.ismount(mounted):
         run(["mount", "-o", "loop,nobarrier,noatime,discard", str(directory / "disk.img"), str(mounted)])
@@ -153,7 +153,7 @@ def _write_etc(state: LabState, spec: HostSpec, identity: HostIdentity, etc: Pat
 
 
 def sshd_extras(root: Path) -> list[str]:
-    """Options that only newer versions of sshd know, and that would make a rehearsal fail after a few bad logins."""
+    """Return the options that stop newer versions of sshd from blocking a client after a few failed logins."""
     option = "PerSourcePenalties no"
     sshd = system.find_tool("sshd") or "/usr/sbin/sshd"
     there = [] if root == Path("/") else ["chroot", str(root)]
@@ -185,7 +185,7 @@ def write_private(path: Path, body: bytes, mode: int = 0o600) -> None:
 
 
 def boot(state: LabState, spec: HostSpec) -> None:
-    """Power on: new namespaces, the same disk, the cable plugged in. Returns when sshd answers, and what runs etcd."""
+    """Power on with new namespaces and the same disk. Returns when sshd and the runtime respond."""
     directory = state.host_directory(spec)
     if init_pid(directory) is not None:
         return
@@ -288,7 +288,7 @@ def wait_for_services(state: LabState, spec: HostSpec) -> None:
 
 
 def greets(address: str) -> bool:
-    """Whether an SSH server says hello."""
+    """Whether an SSH server sends its banner."""
     try:
         with socket.create_connection((address, 22), timeout=2) as connection:
             return connection.recv(4) == b"SSH-"

@@ -109,7 +109,7 @@ class Hosts:
 
     @property
     def tls(self) -> Tls:
-        """What a client on this machine shows to an etcd."""
+        """The TLS files for an etcd client on this machine."""
         folder = self.directory / "pki"
         return Tls(folder / "kube-ca.pem", folder / "client.pem", folder / "client-key.pem")
 
@@ -121,7 +121,7 @@ class Hosts:
         return Client(members, self.tls, api, timeout)
 
     def wait_healthy(self, names: Iterable[str] | None = None, timeout: float = 60.0) -> None:
-        """Until the members (all, if not said) report health, which needs quorum."""
+        """Wait until the members (default: all) are healthy, which needs quorum."""
         client = self.client()
         for name in names or [spec.name for spec in self._state.hosts]:
             wait_until(lambda name=name: client.healthy(name), f"etcd on {name} to be healthy", timeout)  # type: ignore[misc]
@@ -129,7 +129,7 @@ class Hosts:
     def import_image(
         self, name: str, reference: str, tar: Path, changes: Sequence[str], engine: str = "docker"
     ) -> None:
-        """Give a host's engine an image, if it has none of that name."""
+        """Import an image into a host's container runtime, unless it has one of that name."""
         if self.exec(name, [engine, "image", "inspect", "--format={{.Id}}", reference]).returncode == 0:
             return
         options = [f"--change={change}" for change in changes]
@@ -158,7 +158,7 @@ class Hosts:
         return pid
 
     def _each(self, work: Callable[[HostSpec], T], names: Iterable[str] | None = None) -> list[T]:
-        """`work` on the hosts (all, if not said) in parallel; the first failure is raised when all have ended."""
+        """Run `work` on the hosts (default: all) in parallel. The first failure is raised after all have finished."""
         specs = [self._spec(name) for name in names] if names is not None else list(self._state.hosts)
         with ThreadPoolExecutor(max_workers=max(1, len(specs))) as pool:
             futures = [pool.submit(work, spec) for spec in specs]

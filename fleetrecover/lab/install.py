@@ -3,8 +3,8 @@
     python -m fleetrecover.lab.install           install what is missing
     python -m fleetrecover.lab.install --check   only say what is missing; exit code 3 when something is
 
-The lab runs its own sshd and dockerd in namespaces. A package's scripts would start the machine's own as well; what
-forbids them that, for as long as apt runs, is /usr/sbin/policy-rc.d. One that is there already is left as it is.
+The lab runs its own sshd and dockerd in namespaces. While apt runs, /usr/sbin/policy-rc.d stops package scripts from
+starting the machine's own. An existing policy file is left unchanged.
 """
 
 from __future__ import annotations

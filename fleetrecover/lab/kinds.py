@@ -96,7 +96,7 @@ class Docker:
         return "set +e\nlab-dockerd start\nwhile :; do sleep 86400 & wait $!; done\n"
 
     def answers(self, pid: int) -> bool:
-        """Whether the host's dockerd answers; asked over its socket, which its root directory leads to."""
+        """Whether the host's dockerd responds on its socket."""
         try:
             with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
                 connection.settimeout(5)
@@ -152,7 +152,7 @@ class Docker:
         lab.shell(spec.name, 'ids=$(docker ps --all --quiet); [ -z "$ids" ] || docker rm --force --volumes $ids')
 
     def state(self, lab: HostAccess, name: str) -> str:
-        """The container's state as Docker says it."""
+        """Return the container's state as Docker reports it."""
         asked = lab.exec(name, ["docker", "inspect", "--format={{.State.Status}}", "etcd"])
         return asked.stdout.decode().strip() if asked.returncode == 0 else "no container"
 

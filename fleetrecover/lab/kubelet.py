@@ -49,7 +49,7 @@ class Pod:
 
 
 def ctr(*words: str, check: bool = True) -> str:
-    """Ask containerd."""
+    """Run `ctr`."""
     done = subprocess.run(["ctr", "--namespace", "k8s.io", *words], capture_output=True, text=True, check=False)
     if check and done.returncode != 0:
         raise RuntimeError(f"ctr {' '.join(words)}: {done.stderr.strip()}")
@@ -109,13 +109,13 @@ def end(identity: str) -> None:
 
 
 def remove(identity: str) -> None:
-    """Take away what is left of one that has ended."""
+    """Remove an exited container."""
     ctr("tasks", "delete", identity, check=False)
     ctr("containers", "delete", identity, check=False)
 
 
 def found_again() -> dict[str, dict[str, str]]:
-    """The containers of pods that there are: uid → name → id."""
+    """Return the existing pod containers: uid → name → id."""
     found: dict[str, dict[str, str]] = {}
     for identity in ctr("containers", "ls", "-q", 'labels."io.kubernetes.pod.uid"').split():
         labels = yaml.safe_load(ctr("containers", "info", identity))["Labels"]
@@ -159,7 +159,7 @@ class Kubelet:
                     self.bring_up(pod, container)
 
     def bring_up(self, pod: Pod, container: dict[str, Any]) -> None:
-        """Start one that does not run, unless it has just been started."""
+        """Start a container that is not running, unless it is in back-off."""
         now = time.monotonic()
         if now < pod.next_start:
             return

@@ -78,7 +78,7 @@ def real(kubernetes_version: str = "") -> Path | None:
 
 
 def install(lab: HostAccess, name: str, socket: str) -> str:
-    """Put its files on a host, whose engine listens on `socket`; the command that its service runs."""
+    """Install the kubelet on a host whose container runtime listens on `socket`. Return its service's command."""
     program = real(lab.state.kubernetes_version)
     if program is not None:
         lab.write(name, "/usr/local/bin/kubelet", program.read_bytes(), "755")

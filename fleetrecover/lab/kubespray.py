@@ -1,6 +1,6 @@
 """Kubespray's shape of etcd on a host: a unit that reads `/etc/etcd.env`, programs in /usr/local/bin. Pure, but for `programs`.
 
-Read in Kubespray's templates `etcd-host.service.j2` and `etcd.env.j2`; only what it writes with its defaults stands here.
+This follows Kubespray's templates `etcd-host.service.j2` and `etcd.env.j2` with their default values.
 """
 
 from __future__ import annotations

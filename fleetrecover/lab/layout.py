@@ -86,7 +86,7 @@ TOKENS = {"docker": "etcd-cluster-1", "podman": "etcd-cluster-1", "systemd": "k8
 
 
 def token_of(hosts: Sequence[HostSpec]) -> str:
-    """The token of a cluster on these hosts: in a mixed fleet that of the first, as if the others had come later."""
+    """Return the cluster token. With mixed runtimes it is the first host's, as if the others had joined later."""
     return TOKENS.get(hosts[0].runtime, "etcd-cluster")
 
 
@@ -166,7 +166,7 @@ def tag_of(directory: Path) -> str:
 
 
 def make_hosts(subnet: str, nodes: int, runtimes: Sequence[str] = ()) -> tuple[HostSpec, ...]:
-    """Hosts etcd1… at .11…; `runtimes`: what runs etcd on each, docker where that is not said."""
+    """Hosts etcd1… at .11…; `runtimes`: what runs etcd on each, docker by default."""
     if not 1 <= nodes <= MAX_NODES:
         raise InputError(f"a lab has 1 to {MAX_NODES} hosts, not {nodes}")
     network = ipaddress.ip_network(subnet)

@@ -21,7 +21,7 @@ _guard = threading.Lock()
 
 @contextlib.contextmanager
 def held(path: Path, wait: float = WAIT) -> Iterator[None]:
-    """Hold the lab's lock file, which is beside the lab. Reentrant; Held when another process does not let go."""
+    """Hold the lab's lock file. Reentrant. Raises Held if another process does not release it."""
     with _guard:
         inside = _inside.setdefault(path, threading.RLock())
     with inside:

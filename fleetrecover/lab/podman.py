@@ -99,7 +99,7 @@ class Podman(SystemdHost):
         lab.shell(spec.name, "podman rm --all --force --time=0 --volumes")
 
     def state(self, lab: HostAccess, name: str) -> str:
-        """The container's state as podman says it."""
+        """Return the container's state as Podman reports it."""
         asked = lab.exec(name, ["podman", "inspect", "--format={{.State.Status}}", "etcd"])
         return asked.stdout.decode().strip() if asked.returncode == 0 else "no container"
 

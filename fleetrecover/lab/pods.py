@@ -177,7 +177,7 @@ def manifest(spec: HostSpec, hosts: Sequence[HostSpec], version: str, election: 
 
 
 class StaticPod:
-    """The kind, for `lab/kinds.py`."""
+    """A host whose etcd is a static pod under containerd."""
 
     tools: tuple[str, ...] = ("systemctl", "containerd", "runc", "ctr")
     engine = "containerd"
@@ -232,7 +232,7 @@ class StaticPod:
             lab.shell(spec.name, "systemctl start kubelet")
 
     def install(self, lab: HostAccess, spec: HostSpec) -> None:
-        """The engine and the kubelet, as services."""
+        """Install the container runtime and the kubelet as services."""
         if lab.exec(spec.name, ["systemctl", "is-active", self.engine]).returncode == 0:
             return
         self.write_engine(lab, spec.name)
@@ -254,12 +254,12 @@ class StaticPod:
         wait_until(lambda: lab.exec(spec.name, self.asked).returncode == 0, f"{spec.name}'s {self.engine}", timeout=60)
 
     def write_engine(self, lab: HostAccess, name: str) -> None:
-        """Its settings, and what starts it."""
+        """Write the container runtime's configuration and start script."""
         lab.write(name, "/etc/containerd/config.toml", SETTINGS.encode())
         lab.write(name, "/usr/local/sbin/lab-containerd", CONTAINERD.encode(), "755")
 
     def import_image(self, lab: HostAccess, spec: HostSpec, version: str) -> None:
-        """Give the engine the image, if it has none of that name."""
+        """Import the image into the container runtime, unless it has one of that name."""
         self.import_layer(lab, spec, reference(version), image.etcd_image(version, print))
         if kubelets.real(lab.state.kubernetes_version):
             self.import_layer(lab, spec, kubelets.PAUSE, image.busybox_image(), ("/bin/sleep", "1000000000"))
@@ -304,13 +304,13 @@ class StaticPod:
         )
 
     def stop(self, lab: HostAccess, spec: HostSpec) -> None:
-        """Have the kubelet end it."""
+        """Have the kubelet stop the pod."""
         lab.shell(spec.name, f"rm -f {ALONE}; systemctl restart kubelet; rm -f {MANIFEST}")
         gone = ["sh", "-c", "! pgrep -x etcd"]
         wait_until(lambda: lab.exec(spec.name, gone).returncode == 0, f"{spec.name}'s etcd to end", timeout=60)
 
     def remove(self, lab: HostAccess, spec: HostSpec) -> None:
-        """The manifest goes, and its etcd is killed."""
+        """Remove the manifest and kill etcd."""
         lab.shell(spec.name, f"rm -f {MANIFEST} {ALONE}; systemctl restart kubelet; pkill -KILL -x etcd || true")
 
     def clear(self, lab: HostAccess, spec: HostSpec) -> None:

@@ -27,7 +27,7 @@ from fleetrecover.lab.drill import leader_of
 
 Say = Callable[[str], None]
 CHANGES = ("recover", "undo", "clean", "restore", "prune")
-"""Commands of which a refused one is a wrong step: `diagnose` and `plan` would have told why, and change nothing."""
+"""Commands whose refusal counts against the score, since `diagnose` and `plan` would have shown the reason."""
 NOTED = """#!/bin/sh
 # notes what is typed and how it ends, for the drill's score
 trap : INT
@@ -150,12 +150,12 @@ class Score:
 
     @property
     def ok(self) -> bool:
-        """Whether everything is back, and nothing is left over."""
+        """Whether the cluster is fully recovered, with no remaining problem."""
         return self.seconds is not None and self.found == self.acknowledged and not self.changed and not self.left
 
     @property
     def wrong_steps(self) -> tuple[str, ...]:
-        """What was refused because it would have done harm."""
+        """The commands that were refused as unsafe."""
         refused = [words for code, words in self.typed if code == Refused.code and set(words.split()) & set(CHANGES)]
         return tuple(f"`fleetrecover {words}` was refused as unsafe" for words in refused)
 
@@ -166,7 +166,7 @@ class Score:
 
     @property
     def rows(self) -> tuple[tuple[str, str], ...]:
-        """The table."""
+        """The rows of the score table."""
         return (
             ("injected fault", self.told),
             ("all members available", "no" if self.seconds is None else f"after {self.seconds:.0f} s"),
@@ -211,11 +211,11 @@ class Watch:
         self._thread = threading.Thread(target=self._work, daemon=True)
 
     def start(self) -> None:
-        """Begin to look."""
+        """Start polling."""
         self._thread.start()
 
     def look(self) -> None:
-        """Look once."""
+        """Poll once."""
         asked = self._now()
         self._since = (self._since if self._since is not None else asked) if self._serve() else None
 
@@ -285,7 +285,7 @@ def practise(
     keys: int = 1000,
     give: Callable[[Mapping[str, str], Say], None] = hand_over,
 ) -> Score:
-    """Build, break, hand over, score. `judge` names what is not as it should be in the cluster of an inventory."""
+    """Build a lab, break it, hand it to the operator, and score the result. `judge` lists a cluster's problems."""
     if nodes < 3:
         raise UsageError(f"--nodes {nodes}: an interactive drill needs at least 3 nodes", hint="omit --nodes")
     seed = random.SystemRandom().randrange(10_000) if seed is None else seed

@@ -22,9 +22,9 @@ INNER = "/var/lib/rancher-programs"
 TOKEN = "lab-cluster-join-value"
 
 _SERVER = r"""#!/bin/sh
-# A stand-in of the lab, no @OWN@: the data as the real one keeps them, around a real etcd.
+# The lab's mock of @OWN@: it handles data as the real one does, around a real etcd.
 set -eu
-[ "${1:-}" = server ] || { echo "this stand-in knows 'server' alone" >&2; exit 2; }
+[ "${1:-}" = server ] || { echo "this mock supports only 'server'" >&2; exit 2; }
 db=@DATA@/server/db
 umask 077
 if [ -e "$db/etcd/tombstone" ]; then
@@ -41,7 +41,7 @@ if [ -d "$db/etcd/member/wal" ]; then
     { echo 'bootstrap data already found and encrypted with different token' >&2; exit 1; }
   ca=@DATA@/server/tls/etcd/server-ca.crt
   [ ! -s "$ca" ] || cmp -s @CA@ "$ca" || { echo "$ca newer than datastore" >&2; exit 1; }
-  # its own data are read from a copy, before anybody is asked
+  # it reads a copy of its own data before it contacts any peer
   rm -rf "$db/etcd-tmp"
   cp -a "$db/etcd" "$db/etcd-tmp"
   @INNER@/probe --name="$name" --data-dir="$db/etcd-tmp" --force-new-cluster --logger=zap \
@@ -107,7 +107,7 @@ END
 @RUN@
 """
 _K3S = 'exec @INNER@/k3s-server --config-file="$db/etcd/config"'
-_RKE2 = r"""# as the kubelet does: one that has ended is started again, one that runs is left alone
+_RKE2 = r"""# as the kubelet does: restart an exited container, leave a running one alone
 while :; do
   if ! pgrep -f "etcd --config-file=$db/etcd/config" >/dev/null; then
     (cd /; exec setsid @INNER@/etcd --config-file="$db/etcd/config" </dev/null >/dev/null 2>&1) &
@@ -117,7 +117,7 @@ while :; do
 done"""
 _UNIT = """\
 [Unit]
-Description=a stand-in for @OWN@
+Description=a mock of @OWN@
 After=network-online.target
 
 [Service]
@@ -149,7 +149,7 @@ class Distribution(SystemdHost):
         return f"/var/lib/etcd/{self.own}"
 
     def make(self, lab: HostAccess, spec: HostSpec, version: str, *, start: bool = True) -> None:
-        """Write it and its unit, and what an operator puts beside it: etcd's own programs."""
+        """Install the mock, its unit, and the etcd programs that an operator would add."""
         for program in kubespray.programs(version):
             lab.write(spec.name, f"{kubespray.BINARIES}/{program.name}", program.read_bytes(), "755")
         lab.write(spec.name, f"/usr/local/bin/{self.own}", self.script(lab, spec).encode(), "755")
@@ -198,7 +198,7 @@ class Distribution(SystemdHost):
         self.remove(lab, spec)
 
     def remove(self, lab: HostAccess, spec: HostSpec) -> None:
-        """The unit goes, killed, and the etcd that it leaves running."""
+        """Kill and remove the unit, and the etcd that it leaves running."""
         super().remove(lab, spec)
         lab.shell(spec.name, "pkill -KILL -x etcd || true")
 

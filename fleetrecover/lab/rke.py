@@ -94,7 +94,7 @@ def etcd_run(
 
 
 def kubernetes_run(name: str) -> list[str]:
-    """A stand-in that runs, stops at once on SIGTERM, and has a control plane container's name and label."""
+    """Return the command for a mock with a control plane container's name and label, which exits on SIGTERM."""
     return [
         "docker",
         "run",

@@ -61,7 +61,7 @@ class SystemdHost:
         self.remove(lab, spec)
 
     def remove(self, lab: HostAccess, spec: HostSpec) -> None:
-        """The unit goes, killed."""
+        """Kill and remove the unit."""
         lab.shell(
             spec.name,
             f"systemctl kill --signal=KILL {self.unit}.service 2>/dev/null; systemctl disable --now {self.unit}.service;"

@@ -43,7 +43,7 @@ SEARCH_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 
 class LabError(FleetRecoverError):
-    """Something on this machine stood in the lab's way."""
+    """An operation on this machine failed."""
 
 
 class MissingTools(InputError):

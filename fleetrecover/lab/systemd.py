@@ -1,9 +1,8 @@
 """The machine's own systemd inside a host of the lab: as its first process, or beside a dockerd.
 
-As the first process it is what it is on any machine: `systemctl` talks to it, and whoever kills it cuts the power. Beside a
-dockerd (for units that run containers) it is the first process of a PID namespace of its own, since a dockerd finds its control
-groups where the machine has them; `systemctl` on the host is then a wrapper that enters it. Either way it starts what is enabled
-for `lab.target`, and nothing else of the machine's.
+As PID 1 it behaves as on any machine, and killing it cuts the host's power. Beside a dockerd (for units that run
+containers) it is PID 1 of its own PID namespace, because dockerd expects the machine's control groups. `systemctl` on
+the host is then a wrapper that enters that namespace. In both cases it starts only the units enabled for `lab.target`.
 """
 
 from __future__ import annotations
@@ -112,12 +111,12 @@ def install(lab: HostAccess, name: str) -> None:
 
 
 def remove(lab: HostAccess, name: str) -> None:
-    """Nothing of it is left on the host, whose power was cut since it ran."""
+    """Remove its files from a host that has been rebooted since it ran."""
     lab.shell(name, f"rm -rf {SETTINGS}/{TARGET}* /usr/local/bin/systemctl")
 
 
 def boot(lab: HostAccess, name: str) -> None:
-    """Start the one beside a host's dockerd, and wait until it answers and has started what is enabled.
+    """Start systemd beside a host's dockerd, and wait until it has started the enabled units.
 
     A power cut ends it with the host; after the next boot it is started again, as a machine would.
     """

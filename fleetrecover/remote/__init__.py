@@ -47,9 +47,9 @@ _HOMES = {"SshTransport": "connection", "fan_out": "fanout", "look_at": "fanout"
 
 
 def open_transport(fleet: Fleet, asked: Iterable[Host] = ()) -> Transport:
-    """Return what the inventory's `[ssh] client` says: Fabric's connections, or the machine's own ssh(1).
+    """Return the transport that `[ssh] client` selects: Fabric or the system's ssh(1).
 
-    The first are made at once to those that are `asked` soon: that takes as long as the rest of the program to be imported.
+    With Fabric, connections to the hosts in `asked` start at once, in parallel with the remaining imports.
     """
     if fleet.etcd.user:
         from fleetrecover.remote.etcd_login import LoginTransport, read_password  # noqa: PLC0415 - rarely needed

@@ -95,7 +95,7 @@ def client_argv(client: str, target: Target, timeout: float, *words: str) -> lis
 
 
 def agent_option(path: str | None) -> list[str]:
-    """Return the option that names the agent: as its socket is in the environment, nothing has to be said."""
+    """Return the option that selects the agent. None is needed if its socket is in the environment."""
     if path is None:
         return ["IdentityAgent=none"]
     return [] if path == os.environ.get(AGENT) else [f"IdentityAgent={_path(Path(path))}"]
@@ -175,11 +175,11 @@ class ProcessWire:
 
     @property
     def closed(self) -> bool:
-        """Whether both output streams have ended."""
+        """Whether both output streams are closed."""
         return not self._streams
 
     def read(self) -> Iterator[tuple[int, bytes]]:
-        """Yield what has come."""
+        """Yield the output received so far."""
         for descriptor, stream in list(self._streams.items()):
             try:
                 data = os.read(descriptor, _READ)
@@ -200,7 +200,7 @@ class ProcessWire:
             return os.write(self._stdin, data)
         except BlockingIOError:
             return 0
-        except OSError:  # ssh has ended; `closed` tells
+        except OSError:  # ssh has exited, which `closed` reports
             self._stdin = None
             return 0
 
@@ -220,7 +220,7 @@ class ProcessWire:
         poll.poll(timeout * 1000)
 
     def status(self) -> int | None:
-        """Return the exit code; None if ssh lost the connection, which it says with 255."""
+        """Return the exit code, or None if ssh lost the connection (exit code 255)."""
         code = self._ended()
         return None if code is None or code == 255 or code < 0 else code
 
@@ -231,14 +231,14 @@ class ProcessWire:
             return None
 
     def finish(self) -> None:
-        """Let it end by itself, and reap it."""
+        """Wait for the process to exit, and reap it."""
         self.end()
         with suppress(subprocess.TimeoutExpired):
             self._process.wait(limits.CLIENT_END)
         self.kill()
 
     def kill(self) -> None:
-        """End it now, and reap it. Its ProxyCommand ends with its pipes."""
+        """Kill and reap the process. Its ProxyCommand exits when its pipes close."""
         if self._process.poll() is None:
             self._process.kill()
             self._process.wait()
@@ -283,12 +283,12 @@ class RelayPipe:
                     return b""
 
     def end(self, *, failed: bool) -> None:
-        """Say that no more will be written, because all was, or because the source failed."""
+        """Close the writing end, after the last chunk or a failure of the source."""
         self._broken = failed
         self._ended = True
 
     def leave(self) -> None:
-        """Say that nobody will read any more."""
+        """Close the reading end."""
         self._gone = True
 
 

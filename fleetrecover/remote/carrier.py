@@ -40,8 +40,8 @@ class Carrier(ABC):
         """Run one command with `source` streamed to its standard input.
 
         `progress` is called with the bytes sent so far. The command's script is not on a command line here either. If
-        the connection is lost, the command sees the end of its input like any other: it must not take what came for
-        whole without checking its size or hash.
+        the connection is lost, the command sees the end of its input like any other: it must verify the size or hash of
+        what it received.
         """
         bulk = _size(source) >= SMALL
         return self._transfer(host, command, self._shells.of(host), source=source, progress=progress, bulk=bulk)

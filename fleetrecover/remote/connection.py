@@ -150,7 +150,7 @@ class SshTransport(Carrier):
     def _alone(
         self, host: Host, link: _Link, commands: list[Command], shell: LoginShell, streams: Mapping[str, Any]
     ) -> list[Result]:
-        """In a `sh` of its own, which ends with it: what a command leaves unread of its input must be nobody's script."""
+        """Run in a separate `sh`, so that input which the command leaves unread cannot run as a script."""
         wire = _ChannelWire(link.start(" ".join(shell.words)))
         results = self._conversation(host, link.target, wire, commands, shell, streams).run()
         wire.finish()
@@ -310,7 +310,7 @@ class _Link:
             connection.client.close()
 
     def close(self) -> None:
-        """Close the connection. A shell from the container runtime is ended first, so that its container is removed."""
+        """Close the connection. A shell from the container runtime exits first, so that its container is removed."""
         if self._kept is not None and self._kept[0].engine and self.busy.acquire(blocking=False):
             try:
                 self.leave()
@@ -482,7 +482,7 @@ class _Link:
     def _bounded(self, connection: Connection) -> Iterator[None]:
         """Close the connection if what is inside takes longer than the connect timeout.
 
-        Some of Paramiko's waits have no timeout of their own, the answer to an exec request for one.
+        Some of Paramiko's waits have no timeout of their own, such as that for the reply to an exec request.
         """
         timer = threading.Timer(self._timeout, connection.client.close)
         timer.daemon = True
@@ -623,7 +623,7 @@ class _ChannelWire:
             return 0
         try:
             return int(self._channel.send(bytes(data[:65536])))
-        except OSError:  # closed under our hands; `closed` tells
+        except OSError:  # closed meanwhile, which `closed` reports
             return 0
 
     def end(self) -> None:

@@ -61,8 +61,8 @@ class ShellGone(Exception):
 class Conversation:
     """Runs commands over a wire. `host` names the node in errors; `start_limit` bounds the start of `sh`, in seconds.
 
-    `source` is streamed to the (one) command's standard input; `sink` takes its standard output. `fresh`: this `sh` has not
-    been fed anything yet; `keep`: it is to go on afterwards, so its input is not ended.
+    `source` is streamed to the (one) command's standard input; `sink` takes its standard output. `fresh` means that
+    this `sh` has received nothing yet. With `keep` it is reused afterwards, so its input stays open.
     """
 
     host: str
@@ -91,8 +91,8 @@ class Conversation:
     def run(self) -> list[Result]:
         """Hold the conversation; one result for each command.
 
-        Raises TooMuch where the node sends more than a command's `most`, or goes on sending beyond its time; ShellGone where a
-        kept `sh` was there no more.
+        Raises TooMuch if the node sends more than a command's `most`, or keeps sending past its timeout. Raises
+        ShellGone if a reused `sh` had exited.
         """
         step, since, heard = -1, self.clock(), self.clock()
         while True:
@@ -164,7 +164,7 @@ class Conversation:
             self._outbox = self._outbox[count:]
             if self._script_sent:
                 self._move(count)
-                return  # look at what has come before sending more: the command may have ended
+                return  # read the output before sending more: the command may have exited
 
     def _end(self) -> None:
         self._input_ended = True
@@ -238,7 +238,7 @@ class Conversation:
 def unknown(host: str, commands: Sequence[Command], running: int, why: str) -> OutcomeUnknown:
     """Return the error for a batch that was cut off while command number `running` (from 0) ran.
 
-    It tells the command's name, never its script, which may be a page long: the run's journal has what may be shown of it.
+    It has the command's name but never its script, which may be a page long. The journal has the redacted script.
     """
     what = commands[running].name
     after = len(commands) - running - 1
@@ -260,7 +260,7 @@ def no_shell(host: str, user: str, status: int, said: str) -> LoginFailed:
 
 
 def no_start(host: str, user: str, status: int, said: str, shell: LoginShell) -> RemoteError:
-    """Return the error for a login in which `sh` did not start, whoever was to start it."""
+    """Return the error for a login in which `sh` did not start, directly or through sudo or the container runtime."""
     if shell.sudo:
         return sudo_failed(host, user, said)
     if shell.engine:
@@ -269,7 +269,7 @@ def no_start(host: str, user: str, status: int, said: str, shell: LoginShell) ->
 
 
 def engine_failed(host: str, user: str, said: str, cli: str) -> LoginFailed:
-    """Return the error for a container engine that gives no root shell, though it did before."""
+    """Return the error for a container runtime that no longer provides a root shell."""
     return LoginFailed(
         host,
         f"{user or 'the login user'} has no sudo, and getting a root shell through `{cli} run` failed: "
@@ -280,7 +280,7 @@ def engine_failed(host: str, user: str, said: str, cli: str) -> LoginFailed:
 
 
 def slow_start(host: str, user: str, commands: Sequence[Command], after: float, shell: LoginShell) -> OutcomeUnknown:
-    """Return the error for a `sudo -n`, or an engine, that has started nothing yet, and may still do so."""
+    """Return the error for a `sudo -n` or container runtime that has not started the shell yet, but still may."""
     if shell.engine:
         return OutcomeUnknown(
             host,

@@ -70,7 +70,7 @@ def unreachable(target: Target, error: BaseException, timeout: float, said: str 
 
 
 def no_session(target: Target, error: BaseException, timeout: float) -> Unreachable:
-    """Say that we are logged in, but no command could be started."""
+    """Return the error for a successful login in which no command could be started."""
     from paramiko import ChannelException  # noqa: PLC0415 - ssh(1)'s failures load no Paramiko
 
     if isinstance(error, ChannelException):
@@ -79,7 +79,7 @@ def no_session(target: Target, error: BaseException, timeout: float) -> Unreacha
 
 
 def no_command(target: Target, why: str) -> Unreachable:
-    """Say that a server lets us in and gives us no session."""
+    """Return the error for a server that accepts the login but refuses a session."""
     return Unreachable(
         target.label,
         f"{target.address} accepted the login of {target.user} but refused to start a command: {why}",
@@ -88,7 +88,7 @@ def no_command(target: Target, why: str) -> Unreachable:
 
 
 def silent(target: Target, timeout: float, said: str = "") -> Unreachable:
-    """Say that something accepts TCP there, but does not speak SSH."""
+    """Return the error for a port that accepts TCP but sends no SSH banner."""
     if target.proxy_command is not None:
         return unreachable(target, TimeoutError(), timeout, said)
     return Unreachable(
@@ -115,9 +115,9 @@ def incompatible(target: Target, error: Exception, server: Any) -> Unreachable:
 
 
 def signs_with_sha1_only(server: Any) -> str:
-    """Return how a server calls itself that takes RSA keys with SHA-1 signatures alone, else "".
+    """Return the server's software name if it accepts RSA keys only with SHA-1 signatures, else "".
 
-    OpenSSH has taken SHA-2 since 7.2, and since then says what it takes (server-sig-algs).
+    OpenSSH accepts SHA-2 since 7.2, and since then lists its algorithms in server-sig-algs.
     """
     takes = bytes(server.server_extensions.get("server-sig-algs", b"")).decode("ascii", "replace")
     version = re.search(r"OpenSSH_(\d+)\.(\d+)", str(server.remote_version or ""))
@@ -161,7 +161,7 @@ class ShownKey:
 
 
 def unknown_key(target: Target, key: ShownKey, trust: Trust, offered: Sequence[str] = ()) -> HostKeyProblem:
-    """Say what is wrong with the key that a host has shown: revoked, changed, of another kind, or not known.
+    """Return the error for a host key that is revoked, changed, of another type or unknown.
 
     `offered` are the algorithms that the server has host keys for.
     """
@@ -236,7 +236,7 @@ def _first_file(target: Target) -> str:
 
 
 def unreadable_known_hosts(target: Target, error: OSError) -> HostKeyProblem:
-    """Say that the file of known hosts could not be read."""
+    """Return the error for an unreadable known_hosts file."""
     return HostKeyProblem(
         target.label,
         f"its host key cannot be checked: {error.filename} cannot be read: {error.strerror}",
@@ -253,7 +253,7 @@ def login_failed(
     rsa_refused: bool = False,
     only_sha1: str = "",
 ) -> LoginFailed:
-    """Say which user and which keys were refused, and which could not even be offered.
+    """Return the error for a failed login, with the user, the refused keys and those that could not be offered.
 
     `only_sha1` names a server that takes RSA keys with SHA-1 signatures alone; `rsa_refused`: it may be one of them.
     """
@@ -281,7 +281,7 @@ def login_failed(
 
 
 def unreadable_key(target: Target, path: Path, why: str) -> LoginFailed:
-    """Say that our own private key could not be used."""
+    """Return the error for an unusable private key."""
     return LoginFailed(
         target.label,
         f"the private key {path} cannot be used: {why}",

@@ -26,9 +26,9 @@ def fan_out(
 ) -> dict[str, T | RemoteError]:
     """Run `work` for every host; return what it gave, or the RemoteError that it raised, in the hosts' order.
 
-    Any other exception is a fault of ours: it is raised, after every host has ended. With `timeout`, in seconds, a host
-    that has not ended by then is OutcomeUnknown. KeyboardInterrupt is raised at once; the threads are daemons, and end
-    when the transport is closed.
+    Any other exception is a bug, and is raised after every host has finished. A host that has not finished within
+    `timeout` seconds gets OutcomeUnknown. KeyboardInterrupt is raised at once. The threads are daemons, and exit when
+    the transport is closed.
     """
     fleet = list(hosts)
     todo: queue.SimpleQueue[Host] = queue.SimpleQueue()

@@ -4,9 +4,9 @@
     [10.0.0.11]:2222 ssh-ed25519 AAAA…           a port that is not 22
     |1|SALT|HASH ssh-ed25519 AAAA…               a hashed name
     @revoked * ssh-ed25519 AAAA…                 this key is never accepted
-    @cert-authority *.example.com ssh-rsa AAAA…  Paramiko cannot check hosts' certificates: said when nothing else fits
+    @cert-authority *.example.com ssh-rsa AAAA…  Paramiko cannot check hosts' certificates: reported if no key matches
 
-A line that cannot be read is skipped, as OpenSSH does; a key that stands on such a line is an unknown key.
+An unparsable line is skipped, as in OpenSSH, so its key is unknown.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ _WILD = re.compile(r"[*?!]")
 
 @dataclass(frozen=True)
 class HostKey:
-    """One line: the key `blob` (SSH wire format), its `kind` (ssh-ed25519), and where it stands."""
+    """One line: the key `blob` (SSH wire format), its `kind` (ssh-ed25519), and its file and line number."""
 
     kind: str
     blob: bytes
@@ -146,7 +146,7 @@ class KnownHosts:
 
 
 def lookup_name(host: str, port: int) -> str:
-    """Return the name under which a host stands in known_hosts."""
+    """Return the name under which a host is listed in known_hosts."""
     return host.lower() if port == 22 else f"[{host.lower()}]:{port}"
 
 

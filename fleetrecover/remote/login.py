@@ -242,7 +242,7 @@ def _public(path: Path) -> PublicBlob | None:
 
 
 def _header_blob(path: Path) -> bytes | None:
-    """Return the public half that stands, in clear, in front of an encrypted private key of OpenSSH's format."""
+    """Return the unencrypted public key from the header of an encrypted OpenSSH private key."""
     with suppress(OSError, ValueError, binascii.Error, UnicodeDecodeError):
         lines = path.read_text().strip().splitlines()
         if not lines or lines[0] != "-----BEGIN OPENSSH PRIVATE KEY-----":

@@ -30,7 +30,7 @@ Ask = Callable[[Host, Command, LoginShell], Result]
 
 
 class LoginShells:
-    """The shell for each host of a fleet. `user_of` says who logs in there. Thread-safe."""
+    """The shell for each host. `user_of` returns a host's login user. Thread-safe."""
 
     def __init__(self, fleet: Fleet, user_of: Callable[[Host], str], ask: Ask) -> None:
         self._fleet = fleet

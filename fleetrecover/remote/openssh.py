@@ -40,7 +40,7 @@ _AT_ONCE = 4
 _LONGEST_SOCKET = 70
 """Characters of a directory for sockets: their paths have 108 at most, and ssh puts a suffix to them for a moment."""
 
-# Job control is off here, so a background job's standard input is /dev/null unless it is said where it comes from.
+# Job control is off, so a background job's standard input is /dev/null unless it is redirected.
 _WATCH = """
 exec 3<&0
 "$@" </dev/null 3<&- &
@@ -72,7 +72,7 @@ STRICT = (
     "ConnectionAttempts=1",
     "ServerAliveInterval=5",
     "ServerAliveCountMax=6",
-    "LogLevel=INFO",  # what algorithms were missing is said at this level
+    "LogLevel=INFO",  # ssh logs missing algorithms at this level
 )
 """Options that override the ssh configuration, because the first value wins."""
 
@@ -120,9 +120,9 @@ def _quoted(path: Path) -> str:
 
 
 class OpenSshTransport(Carrier):
-    """Carries commands to the hosts of a fleet over ssh(1); implements `model.Transport`. Thread-safe.
+    """Runs commands on a cluster's hosts over ssh(1). Implements `model.Transport` and is thread-safe.
 
-    `sleep` is waited with when a server has no free session yet. InputError if the machine has no ssh(1).
+    `sleep` is used while a server has no free session. Raises InputError if ssh(1) is not installed.
     """
 
     def __init__(
@@ -206,7 +206,7 @@ class OpenSshTransport(Carrier):
             return self._masters[target]
 
     def _start(self, host: Host, master: _Master, commands: list[Command], shell: LoginShell) -> ProcessWire:
-        """Start `sh` in a session; nothing of ours has been run before it answers, so this may be tried again."""
+        """Start `sh` in a session. Nothing runs before it responds, so this can be retried."""
         again, waits = True, iter(limits.SESSION_PAUSES)
         while True:
             socket = master.connected()
@@ -290,7 +290,7 @@ class _Master:
                 self._sessions -= 1
 
     def idle(self, shell: LoginShell) -> ProcessWire | None:
-        """Return a session whose `sh` has ended its last batch, and answers; None if there is none."""
+        """Return an idle session whose `sh` still responds, or None."""
         while True:
             with self._count:
                 found = next((each for each in self._idle if each[0] == shell), None)

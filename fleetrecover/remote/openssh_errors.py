@@ -33,7 +33,7 @@ _SESSION = re.compile(r"Session open refused|session request failed", re.IGNOREC
 
 
 def is_refused_session(said: str) -> bool:
-    """Whether the connection stands, and the server gave no session on it (MaxSessions)."""
+    """Whether the connection is up but the server refused a session (MaxSessions)."""
     return _SESSION.search(said) is not None
 
 
@@ -43,7 +43,7 @@ def is_host_key(said: str) -> bool:
 
 
 def explain(target: Target, said: str, timeout: float) -> RemoteError:
-    """Turn ssh's last words into an error of the right kind."""
+    """Convert ssh's stderr to an error of the right type."""
     lines = [line.strip() for line in said.splitlines() if line.strip() and not _NOISE.search(line)]
     shown = "; ".join(lines[-4:]) or "no error output"
     cause = _cause(said)
@@ -105,7 +105,7 @@ def shown_key(said: str) -> failures.ShownKey | None:
 
 
 def _host_key(target: Target, shown: str) -> HostKeyProblem:
-    """Say it in ssh's words, where the key that was shown could not be learned."""
+    """Return a host key error that quotes ssh, for when the server's key is unknown."""
     files = str(target.known_hosts[0]) if target.known_hosts else "known_hosts"
     return HostKeyProblem(
         target.label,

@@ -1,4 +1,4 @@
-"""What is tried again, when, and for how long. Every policy is bounded and has a name.
+"""Retry policies and polling. Every policy is bounded and has a name.
 
 Reads are repeated freely. A write never is: whether it was done has to be looked up first (`OutcomeUnknown`).
 """
@@ -84,7 +84,7 @@ def _lost(error: BaseException) -> bool:
 
 
 READ_POLICY = Policy(_lost, limits.READ)
-"""For reads: a node that could not be reached, or was lost in the middle, is asked again."""
+"""For reads: retry if the node was unreachable or the connection was lost."""
 
 LOOK_POLICY = Policy(
     lambda error: isinstance(error, OutcomeUnknown) and not isinstance(error, SudoHangs | TooMuch), limits.LOOK
@@ -136,10 +136,10 @@ def wait_until(
 ) -> T:
     """Call `probe` until it returns something other than None or False, and return that.
 
-    `what` completes "waited for …". A lost connection counts as "not yet". After `timeout` seconds, WaitTimeout reports
-    the last state: the lost connection, or `describe()`. Before each pause, `on_poll` receives the connection error or
-    "". `logs` is the command that shows the node's log. A pause lasts at least `interval`, and as long as the probe
-    took up to `longest`, so that polling does not overload a slow node.
+    `what` completes "waiting for …". A lost connection counts as "not yet". After `timeout` seconds, WaitTimeout
+    reports the last state: the lost connection, or `describe()`. Before each pause, `on_poll` receives the connection
+    error or "". `logs` is the command that shows the node's log. A pause lasts at least `interval`, and as long as the
+    probe took up to `longest`, so that polling does not overload a slow node.
     """
     deadline = clock() + timeout
     while True:

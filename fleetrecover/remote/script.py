@@ -1,28 +1,27 @@
-r"""What is fed to the `sh` that runs our batches, and how its two output streams are cut apart again. Pure.
+r"""Build the script for the remote `sh` that runs a batch, and split its two output streams by command. Pure.
 
-The script goes to the standard input of `sh` (or `sudo -n sh`): what a command holds is never on a command line, in
-the environment or in a file. One such shell may be kept and be fed one batch after another: what it has to know is said
-once (`OPENING`), before the first. For each command it does this, in the words of POSIX sh:
+The script goes to the standard input of `sh` (or `sudo -n sh`), so a command's content never appears on a command line,
+in the environment or in a file. One shell can run many batches. Its functions (`OPENING`) are sent once, before the
+first. For each command it does the following, in POSIX sh:
 
     printf '%s\n' '{ SCRIPT } </dev/null' | setsid sh &    # its own process group; printf is a builtin of the shell
     (eval '{ SCRIPT } </dev/null') &                       # … or this, for what only reads: one process, not three
-    setsid sh -c 'sleep N; …kill -ALRM us…' &              # the alarm clock, in a group of its own
+    setsid sh -c 'sleep N; …kill -ALRM us…' &              # the timer, in a group of its own
     wait                                                   # the alarm interrupts it: TERM to the group, KILL after 5 s
 
-Commands that end in milliseconds share a clock: it is wound again only where it would ring too late, or within the next
-SHARED seconds (three quarters of a command's time, where that is less). Where it rings too early all the same, it is wound for
-the rest of that time. Too early is rare so, and should be: bash loses the exit code of a child that ends in the very moment of a
-ring.
+Short commands share one timer. It is restarted only if it would fire too late, or within the next SHARED seconds (or
+three quarters of the command's timeout, if that is less). If it still fires early, it is restarted for the remaining
+time. Early firing must be rare, because bash loses the exit code of a child that exits just as the signal arrives.
 
-A here-document would be shorter, but bash writes one to $TMPDIR, and a full disk is a common cause of what we repair.
-`timeout` would do, but busybox's kills only its child, not the group. A command ended by the alarm has exit code 124.
+A here-document would be shorter, but bash writes one to $TMPDIR, and a full disk is a common cause of an outage.
+`timeout` would do, but busybox's kills only its child, not the group. A command stopped by the timer has exit code 124.
 
 What only reads (`Command.in_place`) shares the shell's process group, and so does what a login's rc files have started. At its
 limit only those of the group are signalled that have inherited its descriptor 8, and their children.
 
 Between commands a separator is printed on both streams: `NONCE INDEX CODE\n`. The nonce is random for each batch and
 unknown to the commands, so their output may hold any byte. What comes before the first separator (INDEX 0) is the
-noise of a login shell and is thrown away; it also tells that sh, and sudo before it, did start. Anything else that holds
+noise of a login shell and is discarded; it also proves that sh, and sudo before it, did start. Anything else that holds
 the nonce is output like any other: a shell whose login exports SHELLOPTS with xtrace or verbose shows it on its own.
 
 A batch is one compound command, so sh runs nothing before all of it has arrived. If the connection drops, the next
@@ -61,9 +60,9 @@ _ALARM = (
 # _ours is the shell's own process group, _group that of the command, where it has one.
 # A `wait` that ends with more than 128 was interrupted, or the child was killed: it is waited for again, until it is gone
 # or cannot even be killed (a hanging disk).
-# _rings and _end are in whole seconds since the boot; with _end=0 the next ring is for the command that runs.
-# The clock is killed with KILL, the process before its group: between the two it cannot start another `sleep`.
-# PIPE is caught, so that a shell whose reader has gone stops its clock; those that it starts have it as it was.
+# _rings and _end are in whole seconds since boot; with _end=0 the next alarm is for the running command.
+# The timer is killed with KILL, the process before its group: between the two it cannot start another `sleep`.
+# PIPE is caught, so that a shell whose reader has gone stops its timer. Its children keep the default action.
 OPENING = rf"""{{
 exec 4>&2 2>/dev/null
 set +e +f +u +v +x +C

@@ -44,7 +44,7 @@ class QuickSocket(socket.socket):
 def connect(
     address: str, port: int, timeout: float, *, family: int = socket.AF_UNSPEC, source: str | None = None
 ) -> QuickSocket:
-    """Connect within `timeout` seconds, the name's lookup included. OSError if none of its addresses answers.
+    """Connect within `timeout` seconds, including the DNS lookup. Raises OSError if no address responds.
 
     `family` is AddressFamily, `source` BindAddress of ssh_config(5).
     """
@@ -72,7 +72,7 @@ def connect(
 class ProxySocket:
     """A ProxyCommand's pipes as a socket: it is run by a shell, as ssh(1) does, and ends with the connection.
 
-    Its standard error is kept, bounded, to be told where the connection fails.
+    The end of its standard error is kept for the error message.
     """
 
     def __init__(self, command: str) -> None:
@@ -93,7 +93,7 @@ class ProxySocket:
                 raise
 
     def said(self) -> str:
-        """What the command has said on its standard error so far; its last lines."""
+        """Return the last lines of the command's standard error."""
         file = self._said.fileno()
         # Never seek: the command writes at the same place of the same open file.
         return os.pread(file, _SAID, max(0, os.fstat(file).st_size - _SAID)).decode("utf-8", "replace").strip()

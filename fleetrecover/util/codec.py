@@ -85,7 +85,7 @@ class _Reading:
     def take(self, place: str) -> None:
         self.left -= 1
         if self.left < 0:
-            raise Malformed(f"{place}: more values than the {VALUES:,} that are read")
+            raise Malformed(f"{place}: more than the limit of {VALUES:,} values")
 
 
 def decode(data: Any, hint: Any, place: str) -> Any:
@@ -125,7 +125,7 @@ def _of_union(data: Any, parts: tuple[Any, ...], place: str, state: _Reading) ->
     if data is None:
         if type(None) in parts:
             return None
-        raise Malformed(f"{place}: nothing stands there")
+        raise Malformed(f"{place}: the value is null")
     hints = [part for part in parts if part is not type(None)]
     if len(hints) == 1:
         return _decode(data, hints[0], place, state)
@@ -141,7 +141,7 @@ def _plain(data: Any, hint: type, place: str) -> Any:
         return float(data)
     # in Python True is an int
     if not isinstance(data, hint) or (isinstance(data, bool) and hint is not bool):
-        raise Malformed(f"{place}: {_what(data)} stands where {hint.__name__} belongs")
+        raise Malformed(f"{place}: expected {hint.__name__}, found {_what(data)}")
     return data
 
 
@@ -149,7 +149,7 @@ def _made(work: Callable[[], Any], data: Any, wanted: str, place: str) -> Any:
     try:
         return work()
     except ValueError as error:
-        raise Malformed(f"{place}: {str(data)[:40]!r} is no {wanted}") from error
+        raise Malformed(f"{place}: {str(data)[:40]!r} is not a valid {wanted}") from error
 
 
 def _of_class(data: Any, kind: Any, place: str, state: _Reading) -> Any:
@@ -189,7 +189,7 @@ def _of_tuple(data: Any, parts: tuple[Any, ...], place: str, state: _Reading) ->
     if len(parts) == 2 and parts[1] is Ellipsis:
         return tuple(_decode(each, parts[0], f"{place}[{n}]", state) for n, each in enumerate(found))
     if len(found) != len(parts):
-        raise Malformed(f"{place}: {len(found)} values where {len(parts)} belong")
+        raise Malformed(f"{place}: expected {len(parts)} values, found {len(found)}")
     return tuple(
         _decode(each, part, f"{place}[{n}]", state) for n, (each, part) in enumerate(zip(found, parts, strict=True))
     )
@@ -227,13 +227,13 @@ def _little(numbers: array[int]) -> array[int]:
 
 def _listed(data: Any, place: str) -> list[Any]:
     if not isinstance(data, list):
-        raise Malformed(f"{place}: {_what(data)} stands where a list belongs")
+        raise Malformed(f"{place}: expected a list, found {_what(data)}")
     return data
 
 
 def _table(data: Any, place: str) -> dict[str, Any]:
     if not isinstance(data, dict):
-        raise Malformed(f"{place}: {_what(data)} stands where an object belongs")
+        raise Malformed(f"{place}: expected an object, found {_what(data)}")
     return data
 
 

@@ -19,7 +19,7 @@ def short_id(run: str) -> str:
 
 
 LAST = "--last"
-"""Stands for the latest eligible run."""
+"""The run name that selects the latest eligible run."""
 MIN_SUFFIX = 4
 """The minimum length of a suffix that names a run."""
 NEAREST = 5

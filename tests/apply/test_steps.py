@@ -64,7 +64,7 @@ def test_a_reset_goes_by_names_that_say_how_far_it_is(bench: Bench) -> None:
     [health] = [asked.command for asked in bench.transport.asked if asked.name == "endpoint-health"]
     assert health.timeout == limits.STATUS + limits.ETCDCTL_MORE + limits.INSIST, "it waits on the node itself"
     bench.transport.asked.clear()
-    with pytest.raises(Refused, match="--force-new-cluster on etcd with --network=host"):
+    with pytest.raises(Refused, match="needs an isolated container, but etcd has --network=host"):
         bench.applier.do(replace(step, spec=FORCED))
     assert bench.names() == []
 

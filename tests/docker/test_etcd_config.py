@@ -83,7 +83,7 @@ def test_the_images_environment_counts() -> None:
         (etcd(env=("ETCD_CONFIG_FILE=/c.yml",)), "--config-file=/c.yml"),
         (ContainerSpec("img", command=("sh", "-c", "exec etcd --name=x")), "exec etcd --name=x"),
         (ContainerSpec("img", command=("/entry.sh",)), "/entry.sh"),
-        (ContainerSpec("img"), "does not start etcd"),
+        (ContainerSpec("img"), "does not run etcd directly"),
         (etcd("gateway"), "'gateway'"),
         (etcd("--client-cert-auth", "true"), "'true'"),
         (etcd("--client-cert-auth=maybe"), "maybe"),
@@ -249,7 +249,7 @@ def test_flags_alone_are_etcds_where_its_image_starts_it() -> None:
     config = EtcdConfig.of(ContainerSpec("q.io/coreos/etcd:3", command=flags))
     assert (config.name, config.data_dir) == ("a", "/d")
     for odd in (ContainerSpec("img", command=flags), ContainerSpec("q.io/coreos/etcd:3", command=("run", *flags))):
-        with pytest.raises(Unsupported, match="does not start etcd itself"):
+        with pytest.raises(Unsupported, match="does not run etcd directly"):
             EtcdConfig.of(odd)
 
 

@@ -175,7 +175,7 @@ def test_data_in_a_mount_or_a_volume_is_replaced_and_data_in_the_container_is_re
     assert (reset.binds, reset.volumes, reset.mount_points) == (("/copy:/data/etcd",), (), ())
     nowhere = (replace(BASE, binds=()), replace(BASE, binds=("named:/data",)), replace(BASE, tmpfs=(("/data", ""),)))
     for spec in nowhere:
-        with pytest.raises(Unsupported, match="/data/etcd of etcd is in no mount"):
+        with pytest.raises(Unsupported, match="/data/etcd of etcd is not mounted from the host"):
             quarantine(spec, name="q", data_host_path="/copy", labels={})
     read_only = replace(BASE, binds=("/srv/data:/data:ro,Z",), mounts=(Mount("tmpfs", "", "/t", read_only=True),))
     reset = quarantine(read_only, name="q", data_host_path="/copy", labels={})
@@ -234,7 +234,7 @@ def test_a_joiner_has_the_cluster_it_is_given_in_the_order_it_knew() -> None:
     assert (joined.command or ())[3:] == (f"--initial-cluster={text}", "--initial-cluster-state=existing")
     assert joined.restart == ""
     assert joiner(spec, name="etcd", initial_cluster=text, labels={}).restart == "always"
-    with pytest.raises(Refused, match="no member etcd-node1"):
+    with pytest.raises(Refused, match="the joining member etcd-node1"):
         joiner(spec, name="etcd", initial_cluster={"n2": "http://b:1"}, labels={})
     named = joiner(spec, name="etcd", initial_cluster={"n9": "http://b:1"}, labels={}, member_name="n9")
     assert EtcdConfig.of(named).name == "n9"

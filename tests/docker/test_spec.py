@@ -183,7 +183,7 @@ def test_what_was_given_on_a_network_is_read() -> None:
     assert spec.endpoint == Endpoint(("e",), "10.0.0.2", "fd00::2", ("169.254.1.1",), ("a:b",), (("x", "y"),))
     assert spec.more_networks == (("wan", Endpoint()),)
     on_host = document(host={"NetworkMode": "host"}) | {"NetworkSettings": {"Networks": {"host": {"Aliases": ["e"]}}}}
-    with pytest.raises(Unsupported, match="beside --network=host"):
+    with pytest.raises(Unsupported, match="in addition to --network=host"):
         from_docker(on_host)
 
 
@@ -334,7 +334,7 @@ def test_flags_alone_are_etcds_where_nothing_but_the_images_name_tells() -> None
 
 def test_a_definition_of_another_runtime_is_none_of_ours() -> None:
     assert container_spec(ContainerSpec(image="x")).image == "x"
-    with pytest.raises(Unsupported, match="no container"):
+    with pytest.raises(Unsupported, match="cannot create a container"):
         container_spec(UnitSpec("etcd", ("/usr/bin/etcd",)))
 
 

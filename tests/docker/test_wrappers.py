@@ -71,7 +71,7 @@ def test_it_is_never_rewritten(name: str) -> None:
         lambda: rewrite.quarantine(container, name="q", data_host_path="/copy", labels={}),
         lambda: rewrite.joiner(container, name="j", initial_cluster={"n1": "http://a:2380"}, labels={}),
     ):
-        with pytest.raises(Unsupported, match="does not start etcd itself") as caught:
+        with pytest.raises(Unsupported, match="does not run etcd directly") as caught:
             attempt()
         assert caught.value.hint
 
@@ -79,7 +79,7 @@ def test_it_is_never_rewritten(name: str) -> None:
 def test_a_script_of_the_images_may_do_anything_before_etcd_starts() -> None:
     scripted = {name for name, (container, _, _) in SEEN.items() if EtcdConfig.read(container).scripted}
     assert scripted == {"kolla", "bitnami", "a script with nothing behind"}
-    with pytest.raises(Unsupported, match="does not start etcd itself"):
+    with pytest.raises(Unsupported, match="does not run etcd directly"):
         EtcdConfig.read(ContainerSpec("img"))
 
 

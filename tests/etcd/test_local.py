@@ -229,7 +229,7 @@ def test_of_what_is_well_little_is_told() -> None:
         "d: data directory",
         "  member      1 of cluster 9",
         "  log ends    at term 2, index 10",
-        "  commit      10, the end",
+        "  commit      10, the last entry",
         "  hard state  term 2, vote none",
         "  voter       1 etcd1 https://10.0.0.1:2380",
         "  database    revision 7, never compacted, 4096 bytes in use",

@@ -191,7 +191,7 @@ def test_a_file_that_was_changed_or_cut_off_is_refused(tmp_path: Path) -> None:
 
 def test_more_values_than_any_survey_has_are_refused(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(codec, "VALUES", 1000)
-    with pytest.raises(Malformed, match=r"more values than the 1,000"):
+    with pytest.raises(Malformed, match=r"more than the limit of 1,000 values"):
         decode([0] * 1001, tuple[int, ...], "x")
     monkeypatch.setattr(offline, "MOST", 10)
     (tmp_path / "s.json").write_text(offline.text_of(SavedSurvey(FakeFleet.broken(3).survey())))

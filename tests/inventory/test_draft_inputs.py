@@ -86,7 +86,7 @@ INI: dict[str, tuple[str, dict[str, Any], str]] = {
     "a template of another variable": (
         "[etcd]\na ip=10.9.1.3 ansible_host='{{ ip }}'\n",
         {"hosts.0.address": "10.9.1.3", "hosts.0.etcd_address": None},
-        "template in ansible_host is 10.9.1.3",
+        "template in ansible_host evaluates to 10.9.1.3",
     ),
     "options that have no key here": (
         "[etcd]\na ansible_ssh_extra_args='-o HostKeyAlias=x -o ControlMaster=no -b 10.0.0.1'\n",
@@ -189,22 +189,22 @@ REFUSED: dict[str, tuple[str, str, str]] = {
     "a range that is too large": ("h", "[etcd]\nn[0:99999999]\n", "more than 10000 hosts"),
     "a range of two widths": ("h", "[etcd]\nn[01:100]\n", "the same length"),
     "a section of an unknown kind": ("h", "[etcd:host]\na\n", "line 1: .*unknown kind"),
-    "variables of no group": ("h", "[etcd]\na\n[x:vars]\nb=1\n", "line 3: .*nowhere"),
-    "a group below itself": ("h", "[etcd:children]\nb\n[b:children]\netcd\n", "below itself"),
+    "variables of no group": ("h", "[etcd]\na\n[x:vars]\nb=1\n", "line 3: .*undefined group"),
+    "a group below itself": ("h", "[etcd:children]\nb\n[b:children]\netcd\n", "its own ancestor"),
     "a word behind a host": ("h", "[etcd]\na b\n", "line 2: b: "),
     "a port that is none": ("h", "[etcd]\na ansible_port=70000\n", "70000 is not a port"),
     "Rancher's edit as YAML": ("c.yml", "rancher_kubernetes_engine_config: {services: {}}", "lists no nodes"),
     "Rancher's object": (
         "c.yml",
         "apiVersion: provisioning.cattle.io/v1\nkind: Cluster\nspec: {rkeConfig: {}}",
-        "Rancher's",
+        "Rancher cluster YAML",
     ),
     "no roles": ("cluster.yml", "nodes: [{address: a, role: [worker]}]", "no node has the role etcd"),
     "a node without an address": ("cluster.yml", "nodes: [{role: [etcd]}]", "node number 1 has no address"),
     "etcd elsewhere": (
         "cluster.yml",
         "nodes: []\nservices: {etcd: {external_urls: ['https://e:2379']}}",
-        "elsewhere .https://e:2379",
+        "external etcd .https://e:2379",
     ),
     "a bomb of aliases": ("c.yml", "a: &a {b: *a}\nnodes: 3", "no group etcd|recursive|nested"),
 }

@@ -112,7 +112,7 @@ class TestFiles:
             ("g.ini", "[etcd]\nnode1 ansible_host='x\n", "line 2: No closing"),
             ("h.ini", "[etcd]\n", "has no hosts"),
             ("i.ini", "[etcd]\na ansible_host={{x}}\n", "template"),
-            ("j.ini", "[etcd]\na ansible_port=ssh\n", "is no number"),
+            ("j.ini", "[etcd]\na ansible_port=ssh\n", "is not a number"),
             ("k.yml", "nodes: [{role: [etcd], address: '-oProxyCommand=x'}]", "neither a host name nor an IP"),
         ],
     )

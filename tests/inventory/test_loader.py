@@ -120,7 +120,7 @@ def test_what_is_wrong_is_named(tmp_path: Path, text: str, said: str) -> None:
         (f"{MINIMAL}[ssh]\nportt = 2", "did you mean port?"),
         (f"{MINIMAL}adress = 'x'", "did you mean address?"),
         (f"{MINIMAL}[ssh]\ncontainer = 'etcd'", "it belongs under [etcd]"),
-        (f"{MINIMAL}[etcd]\nzzz = 1", "known here: container, cli, snapshots"),
+        (f"{MINIMAL}[etcd]\nzzz = 1", "valid keys: container, cli, snapshots"),
     ],
 )
 def test_an_unknown_key_gets_a_suggestion(tmp_path: Path, text: str, hint: str) -> None:

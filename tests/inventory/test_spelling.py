@@ -32,16 +32,16 @@ def told(path: Path, capsys: pytest.CaptureFixture[str]) -> tuple[int, str]:
 ODD_NODES: dict[str, tuple[dict[str, object], str, str]] = {
     "adress of the node's own net": (
         {"internal_adress": "10.9.0.2"},
-        "`internal_adress` is no word",
+        "`internal_adress` is not an RKE node key",
         "internal_address",
     ),
-    "port": ({"prot": 2222}, "`prot` is no word", "port"),
-    "key": ({"ssh_keypath": "k"}, "`ssh_keypath` is no word", "ssh_key_path"),
-    "key with hyphens": ({"ssh-key-path": "k"}, "`ssh-key-path` is no word", "ssh_key_path"),
-    "user in capitals": ({"User": "core"}, "`User` is no word", "user"),
-    "another role": ({"role": ["ectd"]}, "the role `ectd` is none", "etcd"),
+    "port": ({"prot": 2222}, "`prot` is not an RKE node key", "port"),
+    "key": ({"ssh_keypath": "k"}, "`ssh_keypath` is not an RKE node key", "ssh_key_path"),
+    "key with hyphens": ({"ssh-key-path": "k"}, "`ssh-key-path` is not an RKE node key", "ssh_key_path"),
+    "user in capitals": ({"User": "core"}, "`User` is not an RKE node key", "user"),
+    "another role": ({"role": ["ectd"]}, "the role `ectd` is not an RKE role", "etcd"),
     "a role in capitals": ({"role": "Etcd"}, "the role `Etcd` is none", "etcd"),
-    "roles": ({"role": None, "roles": ["etcd"]}, "`roles` is no word", "role"),
+    "roles": ({"role": None, "roles": ["etcd"]}, "`roles` is not an RKE node key", "role"),
     "anything": ({"rack": 7}, "`rack` is not an RKE node key and was ignored\n", ""),
 }
 
@@ -61,7 +61,7 @@ def test_a_word_of_a_node(case: str, form: str, tmp_path: Path, capsys: pytest.C
     code, err = told(path, capsys)
     assert code == 0
     assert f"node number 2 (10.0.0.2): {said}" in err
-    assert not meant or f"is `{meant}` meant?" in err
+    assert not meant or f"Did you mean `{meant}`?" in err
 
 
 @pytest.mark.parametrize(
@@ -95,7 +95,7 @@ def test_where_nothing_is_left_it_is_refused_and_says_why(
             "bastion_hosts: {address: j}",
             "`bastion_hosts` is not an RKE key and was ignored. Did you mean `bastion_host`?",
         ),
-        ("ssh_agent_auht: true", "is `ssh_agent_auth` meant?"),
+        ("ssh_agent_auht: true", "Did you mean `ssh_agent_auth`?"),
         (
             "bastion_host: {address: j, usr: ops}",
             "bastion_host: `usr` is not a bastion_host key and was ignored. Did you mean",
@@ -159,7 +159,7 @@ def test_many_hosts_with_the_same_are_told_in_one_line(tmp_path: Path, capsys: p
     path = tmp_path / "hosts"
     path.write_text("[etcd]\nn[1:3]\n[etcd:vars]\nansible_usr=core\n[basiton]\nj\n")
     _, err = told(path, capsys)
-    assert "n1, n2, n3: `ansible_usr` is no variable" in err
+    assert "n1, n2, n3: `ansible_usr` is not an Ansible variable" in err
     assert "Did you mean the group basiton?" in err
 
 

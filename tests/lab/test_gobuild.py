@@ -67,7 +67,7 @@ class TestWhichGo:
 
     def test_one_that_is_too_old_and_does_not_know(self, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
         calls = fake_go(tmp_path, monkeypatch, version='echo "go version go1.19.8 linux/amd64"')
-        with pytest.raises(gobuild.NoGo, match=r"needs Go 1\.\d+.*here is 1\.19\.8"):
+        with pytest.raises(gobuild.NoGo, match=r"needs Go 1\.\d+.*but found 1\.19\.8"):
             gobuild.build(next(iter(gobuild.pinned())), tmp_path / "x", print)
         assert "build" not in calls.read_text()
 

@@ -253,7 +253,7 @@ class TestCommandLine:
         assert "power is off" in runner.invoke(app, ["status", "--name", lab.name]).stdout
 
     def test_a_lab_that_is_up_is_not_built_over(self, lab: Lab) -> None:
-        with pytest.raises(Refused, match="up already"):
+        with pytest.raises(Refused, match="already running"):
             Lab.up(lab.name)
 
     def test_one_process_at_a_time(self, lab: Lab) -> None:

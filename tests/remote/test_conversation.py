@@ -150,9 +150,7 @@ class TestEngine:
 
     def test_it_gives_no_shell(self) -> None:
         wire = self.ended([(2, b"docker: Cannot connect to the Docker daemon")], status=125)
-        with pytest.raises(
-            LoginFailed, match="through `docker run` failed: docker: Cannot connect"
-        ) as caught:
+        with pytest.raises(LoginFailed, match="through `docker run` failed: docker: Cannot connect") as caught:
             talk(wire, shell=self.SHELL, user="op")
         assert "systemctl start docker" in str(caught.value.hint)
 

@@ -61,7 +61,7 @@ def test_another_kind_of_key_is_no_change(kind: str) -> None:
     assert "only keys of another type" in error.message
     assert f"{kind} (/kh, line 3)" in error.message
     assert "cannot be verified" in error.message
-    for word in ("has changed", "between you"):
+    for word in ("has changed", "man-in-the-middle"):
         assert word not in error.message + str(error.hint)
     assert "ssh-keygen -R" not in str(error.hint)
     assert "ssh-keyscan -t ed25519 -p 2222 10.0.0.1 >>/kh" in str(error.hint)
@@ -79,7 +79,7 @@ def test_an_rsa_key_that_is_proven_with_sha1_alone() -> None:
     error = failures.unknown_key(target(), SHOWN, trust, ["ssh-rsa", "ssh-ed25519"])
     assert "SHA-1 only, as OpenSSH before 7.2 does" in error.message
     assert 'client = "openssh"' in str(error.hint)
-    assert "`Host node-1`, below it `HostKeyAlgorithms +ssh-rsa`" in str(error.hint)
+    assert "`HostKeyAlgorithms +ssh-rsa` under `Host node-1`" in str(error.hint)
     newer = failures.unknown_key(target(), SHOWN, trust, ["rsa-sha2-512", "ssh-rsa", "ssh-ed25519"])
     assert "SHA-1" not in newer.message
 
@@ -122,7 +122,7 @@ def test_an_rsa_login_key_at_an_old_server_is_named() -> None:
     assert "`PubkeyAcceptedAlgorithms +ssh-rsa`" in str(error.hint)
     maybe = failures.login_failed(target(), ["/k"], "no key was accepted", rsa_refused=True)
     assert "SHA-1" not in maybe.message
-    assert "before OpenSSH 7.2" in str(maybe.hint)
+    assert "older than OpenSSH 7.2" in str(maybe.hint)
     assert "SHA-1" not in str(failures.login_failed(target(), ["/k"]).hint)
 
 
@@ -143,7 +143,7 @@ def test_keys_that_could_not_be_offered_are_told() -> None:
 def test_what_is_not_spoken_is_named(said: str, part: str, offer: list[str], line: str) -> None:
     server = Server("SSH-2.0-OpenSSH_6.6.1", offered={part: [*offer, "kex-strict-s-v00@openssh.com"]})
     error = failures.incompatible(target(), Exception(f"Incompatible ssh peer ({said})"), server)
-    assert error.message.endswith(f"it offers {', '.join(offer)}")
+    assert error.message.endswith(f"It offers {', '.join(offer)}")
     assert "OpenSSH_6.6.1 at 10.0.0.1" in error.message
     assert f"`{line} +{','.join(offer)}`" in str(error.hint)
     assert 'client = "openssh"' in str(error.hint)

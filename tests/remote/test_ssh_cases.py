@@ -327,7 +327,7 @@ REFUSED_WITHOUT = [
 def test_what_only_ssh_understands_is_refused_without_it(tmp_path: Path, config: str) -> None:
     with pytest.raises(InputError, match=r"config, line 1: ") as caught:
         entry(tmp_path, Case("x", config, "e", {}), "")
-    assert "install it" in str(caught.value.hint)
+    assert "install the OpenSSH client" in str(caught.value.hint)
 
 
 def test_a_file_that_is_named_and_is_not_there(tmp_path: Path) -> None:

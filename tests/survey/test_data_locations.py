@@ -109,7 +109,7 @@ def test_one_that_is_where_it_is_anyway_is_not_apart() -> None:
 def test_what_cannot_be_rewritten_says_why_and_is_read_all_the_same() -> None:
     for found, said in (
         (APART["a file"], "--config-file=/data/c"),
-        (APART["behind a shell"], "does not start etcd itself"),
+        (APART["behind a shell"], "does not run etcd directly"),
     ):
         assert found.config is not None
         assert found.config.opaque
@@ -275,7 +275,7 @@ def test_a_reset_is_refused_by_name_and_a_start_is_not(config: dict[str, Any], s
 
 def test_a_start_is_refused_where_a_script_comes_before_etcd() -> None:
     seen = broken(1, opaque="/run.sh", scripted=True)
-    with pytest.raises(Refused, match=r"n1: the command '/run.sh' of container etcd does not start etcd itself"):
+    with pytest.raises(Refused, match=r"n1: the command '/run.sh' of container etcd does not run etcd directly"):
         make_plan(seen, diagnose(seen, RecoverOptions()), RecoverOptions(), run="r1", started="t")
 
 

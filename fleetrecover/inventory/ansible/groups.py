@@ -17,7 +17,7 @@ from typing import Any
 Variables = dict[str, Any]
 
 MOST_HOSTS = 10_000
-"""Hosts that a range may stand for: `node[0:99999999]` is a mistake, and must not fill the memory."""
+"""The most hosts that a range may expand to, so that a mistake like `node[0:99999999]` cannot exhaust memory."""
 
 
 @dataclass
@@ -130,7 +130,7 @@ _SIX = re.compile(rf"(?=[^:]*:)(?:[0-9a-fA-F:.]|{_RANGE})+")
 
 
 def host_pattern(text: str) -> tuple[list[str], int | None]:
-    """The hosts that a pattern such as `etcd[01:03].example:2222` stands for, and the port.
+    """Expand a pattern such as `etcd[01:03].example:2222` to its hosts and port.
 
     >>> host_pattern("[2001:db8::5]:2202"), host_pattern("2001:db8::5"), host_pattern("db[a:c]")
     ((['2001:db8::5'], 2202), (['2001:db8::5'], None), (['dba', 'dbb', 'dbc'], None))
@@ -145,7 +145,7 @@ def host_pattern(text: str) -> tuple[list[str], int | None]:
             name, port = match[1], int(match[2])
             break
     if not (_NAME.fullmatch(name) or _SIX.fullmatch(name)):
-        name, port = text, None  # Ansible takes it as it stands
+        name, port = text, None  # Ansible takes it literally
         if name.endswith(":"):
             raise ValueError(f"{text}: expected a port after the colon. If this is YAML, rename the file to .yml")
         if name.strip() == "---":

@@ -1,4 +1,4 @@
-"""Ask Ansible itself what its inventory means, where it is installed: `ansible-inventory --list`."""
+"""Read an inventory with `ansible-inventory --list`, if Ansible is installed."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def installed() -> str | None:
 
 
 def ask(program: str, inventory: Path) -> Groups:
-    """The groups and every host's variables, as Ansible sees them. Raises InputError with what it says."""
+    """Return the groups and host variables as Ansible sees them. Raises InputError with Ansible's message."""
     environment = os.environ | {
         "ANSIBLE_NOCOLOR": "1",
         "ANSIBLE_FORCE_COLOR": "0",
@@ -62,7 +62,7 @@ def ask(program: str, inventory: Path) -> Groups:
 
 
 def _is_yaml(inventory: Path) -> bool:
-    """Whether a file that is not called so begins as YAML does."""
+    """Whether a file without a YAML extension begins like YAML."""
     if not inventory.is_file() or inventory.suffix in (".yml", ".yaml", ".json"):
         return False
     with inventory.open(errors="replace") as opened:

@@ -12,7 +12,7 @@ from fleetrecover.inventory.draft import gateway_of
 WITH_VALUE = frozenset("BbcDEeFIiJLlmOopQRSWw")
 """ssh(1)'s options that take a value."""
 QUIET = frozenset("46AaCfGgKkMNnqsTtVvXxYy")
-"""Its options without one: none of them changes who is reached, how, and as whom."""
+"""Its options without a value. None of them affects the destination, route or user."""
 
 HARMLESS = frozenset(
     {
@@ -45,7 +45,7 @@ HARMLESS = frozenset(
         ),
     }
 )
-"""Options that change nothing in who is reached, how, and as whom."""
+"""Options that do not affect the destination, route or user."""
 
 NO_CHECK = ("no", "off", "accept-new", "ask", "/dev/null", "none")
 
@@ -168,7 +168,7 @@ def jump_of_command(command: str) -> tuple[str, str | None] | None:
 
 
 def _letter_of(keyword: str) -> str:
-    """The option that says the same as a keyword; `harmless` for one that changes nothing of where it goes."""
+    """Return the option letter equivalent to a keyword, or `harmless` if it does not affect the connection."""
     if keyword in HARMLESS or keyword in _CHECKS:
         return "harmless"
     return {"user": "l", "port": "p", "identityfile": "i"}.get(keyword, keyword)

@@ -12,7 +12,7 @@ from fleetrecover.util.documents import OverLimit, parse_yaml
 
 SECTIONS = ("vars", "children", "hosts")
 MOST_DEPTH = 50
-"""Groups below groups: more is a YAML alias that contains itself."""
+"""The deepest nesting of groups. Anything deeper is a recursive YAML alias."""
 
 
 class Vaulted(str):

@@ -1,7 +1,7 @@
-"""A reading of ssh_config of our own, for bastions that have no ssh(1): what it does not understand, it refuses by line.
+"""An ssh_config parser for bastions without ssh(1). It rejects unsupported lines by file and line number.
 
-It gives what `ssh -G` would print (`resolve.Resolved`), or InputError; never anything else. Where there is a client,
-it is not used: ssh(1) is asked. What it does as OpenSSH's readconf.c does (the names are of that file):
+It returns what `ssh -G` would print (`resolve.Resolved`) or raises InputError. If a client is installed, that is
+queried instead. It follows OpenSSH's readconf.c, whose function names are given in brackets:
 
 - a line is a keyword, blanks or one `=`, and arguments in single or double quotes, up to a `#` (argv_split);
 - the first value of a keyword wins, IdentityFile and CertificateFile add up;
@@ -58,10 +58,10 @@ _HARMLESS = """addkeystoagent batchmode casignaturealgorithms channeltimeout che
     gssapiclientidentity gssapikeyexchange gssapikexalgorithms gssapirenewalforcesrekey gssapiserveridentity
     gssapitrustdns"""
 _IGNORED = frozenset(_HARMLESS.split())
-"""They change how a session looks, or which algorithms are spoken, not where it leads."""
+"""Keywords that affect the session or its algorithms, but not the destination."""
 
 _RAW = frozenset(("proxycommand", "localcommand", "remotecommand", "knownhostscommand", "proxyjump"))
-"""Keywords that take the rest of the line as it stands, quotes and all."""
+"""Keywords that take the rest of the line verbatim, including quotes."""
 
 _JUMP = re.compile(r"[A-Za-z0-9._@:\[\]/,%-]+")
 
@@ -392,7 +392,7 @@ def _split(text: str, place: _Place) -> list[str]:
 
 
 def _delimited(text: str, place: _Place) -> tuple[str, str]:
-    """Take the next word of a Match line, which may end with one `=`, or stand in double quotes (strdelim)."""
+    """Return the next word of a Match line, which may end with one `=` or be double-quoted (strdelim)."""
     text = text.lstrip(" \t\r")
     if text.startswith('"'):
         word, closed, rest = text[1:].partition('"')

@@ -1,8 +1,8 @@
-"""What the ssh configuration says of one host: asked of ssh(1) itself (`ssh -G`) where the bastion has it.
+"""Resolve one host's ssh configuration with `ssh -G`, if the bastion has ssh(1).
 
     hostname 10.0.0.11
     user core
-    identityfile ~/.ssh/id_etcd        once for each; as it stands in the file
+    identityfile ~/.ssh/id_etcd        once for each; as written in the file
     userknownhostsfile /root/.ssh/known_hosts /root/.ssh/known_hosts2
     proxyjump ops@bastion:2222
 
@@ -56,7 +56,7 @@ def configured() -> str | None:
 
 @dataclass(frozen=True)
 class Query:
-    """One destination as it would stand on ssh's command line; None: not said, so the configuration decides.
+    """One destination as on ssh's command line. None means that the configuration decides.
 
     `jump` is what goes after -J; "none": neither a jump host nor a ProxyCommand (which ssh itself would still take).
     """

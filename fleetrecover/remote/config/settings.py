@@ -1,4 +1,4 @@
-"""Where and how to connect: the inventory first, below it what ssh(1) says (`resolve.py`).
+"""Resolve where and how to connect. The inventory overrides the ssh configuration (`resolve.py`).
 
 What the inventory says of user, port and gateway is given to ssh when it is asked, so it counts in Match and in tokens.
 Nothing in the ssh configuration can loosen the check of host keys: StrictHostKeyChecking is not read.
@@ -35,7 +35,7 @@ DEFAULT_PORT = 22
 _GATEWAY = re.compile(r"(?:(?P<user>.+)@)?(?:\[(?P<bracketed>[^\[\]]+)\]|(?P<host>[^:@\[\]]+))(?::(?P<port>\d+))?")
 _MAX_HOPS = 8
 _PLAIN = re.compile(r"(?:(?:0|[1-9]\d{0,2})(?:\.(?!$)|$)){4}|(?=.*[a-z])[a-z0-9][a-z0-9.-]*")
-"""Addresses and names that ssh(1) takes as they stand."""
+"""Addresses and names that ssh(1) accepts unchanged."""
 _FAMILIES = {"inet": socket.AF_INET, "inet6": socket.AF_INET6}
 AGENT = "SSH_AUTH_SOCK"
 """The variable that names the agent's socket."""
@@ -85,7 +85,7 @@ class Target:
 
     @property
     def known_port(self) -> int:
-        """The port under which it stands in known_hosts."""
+        """The port under which it is listed in known_hosts."""
         return DEFAULT_PORT if self.alias else self.port
 
     @property
@@ -120,7 +120,7 @@ class Once(Generic[K, V]):
 
 @dataclass
 class TargetResolver:
-    """Turns hosts of a fleet into targets. Thread-safe: each destination is resolved once, several at the same time.
+    """Resolves inventory hosts to targets. Thread-safe: each destination is resolved once, several in parallel.
 
     `config` is the one ssh configuration to read ("none": not any); None: the user's and the system's. `client` is the
     ssh(1) to ask, "" if there is none.
@@ -136,7 +136,7 @@ class TargetResolver:
     _shared: Once[Query, Resolved] = field(default_factory=Once, init=False, repr=False)
 
     def target(self, host: Host) -> Target:
-        """Return how to reach a host of the inventory; decided once. InputError where the configuration is wrong."""
+        """Return a host's cached connection settings. Raises InputError if the configuration is invalid."""
         return self._targets.get(host, lambda: self._decide(host))
 
     def _decide(self, host: Host) -> Target:

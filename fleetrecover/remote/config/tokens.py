@@ -40,7 +40,7 @@ def login() -> str:
 
 @dataclass(frozen=True)
 class Tokens:
-    """What the tokens of one host stand for.
+    """The values of the ssh_config tokens for one host.
 
     `host` is the name that is connected to (%h), `original` the one that was asked for (%n), `known_as` HostKeyAlias or
     the latter (%k), `digest` %C as the client computes it, `jump` the jump hosts (%j).
