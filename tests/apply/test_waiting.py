@@ -310,7 +310,7 @@ def test_a_crash_loop_ends_the_wait(bench: Bench, step: s.Step) -> None:
 
 def test_an_old_panic_does_not_end_the_wait_for_a_pod_that_is_about_to_start(bench: Bench) -> None:
     down(bench, "restarting", crashing=False)
-    with pytest.raises(WaitTimeout, match="waited 90 s"):
+    with pytest.raises(WaitTimeout, match="timed out after 90 s"):
         bench.applier.do(START)
 
 

@@ -156,11 +156,11 @@ def test_a_file_that_is_too_new_is_refused_by_name() -> None:
         ),
         (
             lambda d: d["saved"]["survey"]["nodes"][0].update(reachable=1),
-            "saved.survey.nodes[0].reachable: int '1' stands",
+            "saved.survey.nodes[0].reachable: expected bool, found int '1'",
         ),
         (
             lambda d: d["saved"]["survey"]["nodes"][0]["log"].update(node_id="x"),
-            "saved.survey.nodes[0].log.node_id: str",
+            "saved.survey.nodes[0].log.node_id: expected int, found str",
         ),
         (
             lambda d: d["saved"]["survey"]["nodes"][0]["log"]["entries"].update(digests="AAA"),

@@ -16,6 +16,7 @@ from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.connection import KnownKeysOnly
 from fleetrecover.remote.failures import ShownKey
 from fleetrecover.remote.known_hosts import HostKey, Trust, fingerprint
+from fleetrecover.remote.sockets import LookupTimeout
 
 SHOWN = ShownKey("ssh-ed25519", fingerprint(b"shown"))
 
@@ -220,3 +221,10 @@ def test_what_we_cannot_do_is_refused_before_anything_is_connected_to(tmp_path: 
 def test_an_alias_is_looked_up_without_a_port() -> None:
     assert target(alias="me", known_as="me").known_port == 22
     assert target().known_port == 2222
+
+
+def test_a_dns_timeout_is_not_reported_as_a_connection_timeout() -> None:
+    lookup = failures.unreachable(target(), LookupTimeout("the DNS lookup of node-1 timed out after 10 s"), 10)
+    connection = failures.unreachable(target(), TimeoutError("resolved, but silent"), 10)
+    assert lookup.message == "etcd1: the DNS lookup of node-1 timed out after 10 s"
+    assert connection.message == "etcd1: 10.0.0.1 port 2222 timed out after 10 s"

@@ -149,7 +149,9 @@ def test_waiting_until_it_is_so() -> None:
 
 def test_waiting_ends_and_says_what_was_seen_last() -> None:
     clock = Clock()
-    with pytest.raises(WaitTimeout, match="etcd1: waited 5 s for a leader; last seen: 1 of 3 voters") as caught:
+    with pytest.raises(
+        WaitTimeout, match="etcd1: timed out after 5 s waiting for a leader; last seen: 1 of 3 voters"
+    ) as caught:
         wait_until(
             lambda: None,
             what="a leader",

@@ -282,7 +282,7 @@ BROKEN = [
     ("IdentitiesOnly perhaps\n", 1, "perhaps|identitiesonly"),
     ("AddressFamily ipv4\n", 1, "ipv4|addressfamily"),
     ("Host\n", 1, "host|no argument"),
-    ("\ufeffHost e\n", 1, "bad configuration option|not a keyword"),
+    ("\ufeffHost e\n", 1, "bad configuration option|not a known keyword"),
     ("UserKnownHostsFile none /kh\n", 1, "none"),
 ]
 

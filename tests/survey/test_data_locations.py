@@ -275,7 +275,7 @@ def test_a_reset_is_refused_by_name_and_a_start_is_not(config: dict[str, Any], s
 
 def test_a_start_is_refused_where_a_script_comes_before_etcd() -> None:
     seen = broken(1, opaque="/run.sh", scripted=True)
-    with pytest.raises(Refused, match=r"n1: the command '/run.sh' of container etcd does not run etcd directly"):
+    with pytest.raises(Refused, match=r"n1: the command '/run.sh' of container etcd does not start etcd itself"):
         make_plan(seen, diagnose(seen, RecoverOptions()), RecoverOptions(), run="r1", started="t")
 
 
