@@ -176,7 +176,7 @@ BREAKAGES: dict[str, Callable[[Lab, str], None]] = {
 """The faults by command-line name. Each persistent fault has a counterpart that clears it."""
 
 ALIASES = {"mend": "reconnect", "newborn": "rebootstrap"}
-"""Released names that `lab break` accepts but does not list."""
+"""The released names of two faults."""
 BREAKAGES.update({alias: BREAKAGES[name] for alias, name in ALIASES.items()})
-FAULTS = tuple(name for name in BREAKAGES if name not in ALIASES)
-"""The names that the help and the manual list."""
+FAULTS = tuple(BREAKAGES)
+"""The names that the help lists, with the aliases last."""

@@ -114,8 +114,8 @@ def test_endings_in_any_case(run, name, text):
 def test_names_in_another_script_are_replaced_with_a_note(run):
     code, said = run(INIT, "c.yml", "cluster_name: 生产\n" + RKE.replace("n1", "münchen"))
     assert code == 0
-    assert "'生产' is called local here" in said
-    assert "'münchen' is called munchen here" in said
+    assert "'生产' was renamed to local" in said
+    assert "'münchen' was renamed to munchen" in said
 
 
 @pytest.mark.parametrize("command", [INVENTORY, INIT, "check --all"])

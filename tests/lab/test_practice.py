@@ -178,7 +178,6 @@ def test_the_page_tells_of_every_break(page: str) -> None:
 
 
 @pytest.mark.parametrize(("released", "name"), [("mend", "reconnect"), ("newborn", "rebootstrap")])
-def test_the_released_name_of_a_fault_works_but_is_not_listed(released: str, name: str) -> None:
+def test_the_released_name_of_a_fault_is_an_alias(released: str, name: str) -> None:
     assert BREAKAGES[released] is BREAKAGES[name]
-    assert name in FAULTS
-    assert released not in FAULTS
+    assert FAULTS.index(name) < FAULTS.index(released)
