@@ -723,7 +723,8 @@ class Survey:
     nodes: tuple[NodeFacts, ...]
     taken_at: str
     decided: Mapping[str, tuple[int, int]] = field(default_factory=dict)
-    same_content: frozenset[str] = frozenset()  # under the alarm CORRUPT: a quorum of hosts whose hashes are equal
+    same_content: frozenset[str] = frozenset()  # under the alarm CORRUPT: the hosts whose equal content is kept
+    content_hashes: Mapping[str, int | None] = field(default_factory=dict)  # by host, unless those hosts are a quorum
 
     @cached_property
     def answers(self) -> dict[Hashable, Any]:

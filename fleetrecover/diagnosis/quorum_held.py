@@ -14,6 +14,7 @@ from fleetrecover.cluster.runs import ActiveRun, can_undo
 from fleetrecover.diagnosis.advice import to_stop
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, ranked, type_of
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
+from fleetrecover.diagnosis.rules.damage import undecided_content
 from fleetrecover.diagnosis.rules.histories import ahead_of_cluster_finding, wiped_cluster_finding
 from fleetrecover.diagnosis.rules.members import SPLIT_BRAIN, membership_findings, other_quorum, returned_findings
 from fleetrecover.diagnosis.rules.reachability import NO_SURVIVOR, validate_options
@@ -60,6 +61,10 @@ def with_quorum(
     if not known:
         return blocked(NO_MEMBER_LIST.on(None), known, None, found, run)
     whole = not any(type_of(finding.code).needs_repair and not finding.waits for finding in ill)
+    # Only the operator can tell whose content is right, and a new member would get that of whichever member leads.
+    undecided = undecided_content(survey)
+    if undecided is not None:
+        return replace(blocked(undecided, known, None, found, run), verdict=Verdict.DEGRADED)
     # A new member gets the WAL, so it would never get writes that are only in a database.
     lacking = None if whole else unlogged_finding(live)
     if lacking is not None:

@@ -412,4 +412,6 @@ def best_seen(survey: Survey, diagnosis: Diagnosis, wish: RecoverOptions | None 
     spare = discarded_by_run(survey, diagnosis.open_run) | discarded_for_survivor(
         survey, wish.survivor if wish is not None else None
     )
-    return highest_revision([node for node in survey.nodes if node.name not in spare])
+    return highest_revision(
+        [node for node in survey.nodes if node.name not in spare and not (node.healthy and node.damage)]
+    )

@@ -18,10 +18,12 @@ from fleetrecover import __version__, bounds
 from fleetrecover.cluster.options import AUTO, RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.rules.damage import has_corrupt_alarm, with_outliers
 from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.errors import FleetRecoverError, InputError, Refused
 from fleetrecover.facts import RESET, Container, NodeFacts, Survey
-from fleetrecover.flows.observe import planned, settled_survey, with_runs
+from fleetrecover.flows.observe import effective, planned, settled_survey, with_runs
+from fleetrecover.flows.salvage import with_files_checked
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.conclusion import Conclusion, combine
 from fleetrecover.planning.plan import Plan, RevisionAction
@@ -31,6 +33,7 @@ from fleetrecover.runtime import Runtime, runtime_of
 from fleetrecover.snapshots.advice import advised_by, youngest
 from fleetrecover.snapshots.catalogue import Catalogue
 from fleetrecover.steps import StartNew
+from fleetrecover.survey.reader import ReadCache
 from fleetrecover.survey.verify import take_hashes
 from fleetrecover.util.codec import decode, encode
 from fleetrecover.util.documents import parse_json
@@ -38,8 +41,10 @@ from fleetrecover.util.files import read_bytes
 from fleetrecover.util.text import dumps
 
 KIND = "fleetrecover-survey"
-SCHEMA = 2
-"""Version 2 added facts that version 1 readers reject, and is planned with today's defaults (see `plan_of`)."""
+SCHEMA = 3
+"""Version 2 added facts that version 1 readers reject, and is planned with today's defaults (see `plan_of`). Version 3 has
+the result of the check for damage, which earlier files lack.
+"""
 MOST = bounds.SAVED_FILE
 """The maximum file size in bytes. A member's log takes about six bytes per entry."""
 AGAIN = "save one: fleetrecover survey --save FILE"
@@ -62,6 +67,7 @@ class SavedSurvey:
 def take(fleet: Fleet, transport: Transport) -> SavedSurvey:
     """Collect everything that a diagnosis of this survey may need."""
     survey = settled_survey(fleet, transport)
+    survey = with_files_checked(survey, transport, effective(RecoverOptions(), survey), ReadCache())
     hashes = take_hashes(survey, transport)
     try:
         found = youngest(fleet, transport, survey)
@@ -72,7 +78,10 @@ def take(fleet: Fleet, transport: Transport) -> SavedSurvey:
 
 def judged(saved: SavedSurvey, wish: RecoverOptions) -> tuple[Survey, RecoverOptions, Diagnosis]:
     """Return the survey, the options and the diagnosis, exactly as a live `diagnose` would derive them."""
-    survey, wish = with_runs(saved.survey, wish)
+    survey = saved.survey
+    if saved.hashes is not None and has_corrupt_alarm(survey):
+        survey = with_outliers(survey, saved.hashes, wish.survivor)
+    survey, wish = with_runs(survey, wish)
     return survey, wish, diagnose(survey, wish)
 
 

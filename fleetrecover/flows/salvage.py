@@ -25,7 +25,7 @@ from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.commands import probes, seed, snapshots
 from fleetrecover.commands import salvage as commands
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.rules.damage import with_outliers
+from fleetrecover.diagnosis.rules.damage import has_corrupt_alarm, with_outliers
 from fleetrecover.errors import CommandFailed, FleetRecoverError, FormatError, InputError, Refused, RemoteError
 from fleetrecover.etcd import bbolt, integrity, snapshot
 from fleetrecover.etcd.pair import Base, BaseKind
@@ -48,6 +48,13 @@ _ATTEMPTS = 3
 
 
 def examined(survey: Survey, transport: Transport, wish: RecoverOptions, memory: ReadCache) -> Survey:
+    """Return the survey with its files checked. Under the alarm CORRUPT, also mark the members whose content differs."""
+    survey = with_files_checked(survey, transport, wish, memory)
+    hashes = take_hashes(survey, transport) if has_corrupt_alarm(survey) else None
+    return survey if hashes is None else with_outliers(survey, hashes, wish.survivor)
+
+
+def with_files_checked(survey: Survey, transport: Transport, wish: RecoverOptions, memory: ReadCache) -> Survey:
     """Return the survey with damage marked, and with a pair for each damaged member that has one.
 
     A member that responded earlier in this process was stopped by the fence. It is checked only if it would be the survivor.
@@ -63,7 +70,7 @@ def examined(survey: Survey, transport: Transport, wish: RecoverOptions, memory:
     while True:
         survey = _each(survey, due, lambda seen, node: _checked(seen, node, transport, memory))
         if survey.healthy:
-            return _compared(survey, transport)  # a damaged member is replaced through the quorum
+            return survey  # a damaged member is replaced through the quorum
         damaged = {name for name in due if survey.node(name).damage}
         survey = _each(survey, damaged, lambda seen, node: _paired(seen, node, transport, wish))
         silent -= due
@@ -267,14 +274,6 @@ def _last_words(survey: Survey, node: NodeFacts, transport: Transport) -> str:
         return ""
     parts = re.findall(r'"(?:msg|error)":"([^"]*)"', lines[-1])
     return (": ".join(parts) or FATAL.split(lines[-1])[-1]).strip()[:200]
-
-
-def _compared(survey: Survey, transport: Transport) -> Survey:
-    """Under the alarm CORRUPT, hash every member's content and mark those that differ from a quorum."""
-    if not any(alarm.startswith("CORRUPT") for node in survey.healthy for alarm in node.alarms or ()):
-        return survey
-    hashes = take_hashes(survey, transport)
-    return survey if hashes is None else with_outliers(survey, hashes)
 
 
 # --- the pair ---

@@ -70,11 +70,11 @@ def repair_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     _postpone_additions(ctx, work)
     moving = _correct_peer_urls(ctx, contact, work)
     growing = [join_stage(ctx, node, contact, member) for node, member in work.growing]
+    prepare = stage("prepare", f"Prepare {', '.join(work.preparing)}", list(work.preparing.values()))
     planned = [
         # Names come first, because later steps reach each etcd through its instance name.
         stage("names", "Restore container names", naming, [contact.name]),
-        stage("prepare", f"Prepare {', '.join(work.preparing)}", list(work.preparing.values())),
-        *(_removal_stage(ctx, step, contact) for step in work.removing),
+        *_with_removals(ctx, prepare, contact, work),
         _disarm_stage(ctx, contact, work),
         stage("place", "Update peer URLs", [moving], [contact.name]),
         *work.starting,
@@ -130,7 +130,7 @@ def _dead_argument(ctx: PlanContext, member: ClusterMember) -> str:
 
 def _remove(ctx: PlanContext, member: ClusterMember, contact: NodeFacts, why: str) -> RemoveMember:
     """Return the removal of a member. Raises Refused for the leader, which is alive whatever was declared."""
-    # A damaged member is stopped before its removal, and a quorum with equal content remains to elect another leader.
+    # The members that remain beside a damaged leader elect another one.
     if member.id in leading(ctx.survey) and not (member.host is not None and ctx.survey.node(member.host).damage):
         raise Refused(
             f"cannot remove {member.label} ({why}): member {hex_id(member.id)} is the leader of the live cluster",
@@ -140,6 +140,23 @@ def _remove(ctx: PlanContext, member: ClusterMember, contact: NodeFacts, why: st
             ),
         )
     return RemoveMember(*ctx.where(contact), contact.name, member.id, member.label, why)
+
+
+def _with_removals(ctx: PlanContext, prepare: Stage | None, contact: NodeFacts, work: _Work) -> list[Stage | None]:
+    """Order the removals and the stage that stops their members. Raises Refused if they would cost the quorum."""
+    if not ctx.survey.content_hashes:
+        return [prepare, *(_removal_stage(ctx, step, contact) for step in work.removing)]
+    # The members that differ from --survivor may be a quorum, so each keeps voting until it is removed.
+    voters, gone = voting(ctx.members), {step.member_id for step in work.removing}
+    healthy = {member.id for member in voters if _is_healthy(ctx, member)}
+    away = [member.label for member in voters if member.id not in healthy | gone]
+    if away and healthy & gone:
+        raise Refused(
+            f"the content of {', '.join(away)} cannot be compared with that of the survivor; nothing was changed",
+            hint="start etcd there, or declare the host --dead, and run the same command again",
+        )
+    ordered = sorted(work.removing, key=lambda step: step.member_id in healthy)
+    return [*(_removal_stage(ctx, step, contact) for step in ordered), prepare]
 
 
 def _removal_stage(ctx: PlanContext, step: RemoveMember, contact: NodeFacts) -> Stage | None:

@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis
-from fleetrecover.facts import Survey
+from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.survivor.choice import CONDITION, Choice, ProofKind
 from fleetrecover.survivor.loss import LossWindow, loss_window
 from fleetrecover.util.text import counted
@@ -16,6 +16,8 @@ from fleetrecover.util.text import counted
 def data_loss(survey: Survey, diagnosis: Diagnosis) -> list[str]:
     """Return the result first, then one sentence for each fact behind it."""
     choice = diagnosis.choice
+    if survey.content_hashes and (replaced := [node for node in survey.healthy if node.damage]):
+        return ["yes (you chose the survivor)", *_other_content(survey, replaced)]
     if diagnosis.remedy is not Remedy.RESET or choice is None:
         return ["none"]
     chosen = [f"--survivor {choice.survivor} discards {choice.loses}."] if choice.loses else []
@@ -25,6 +27,15 @@ def data_loss(survey: Survey, diagnosis: Diagnosis) -> list[str]:
     window = loss_window(choice, survey, diagnosis.seats)
     doubts = [f"Reason: {doubt}." for doubt in choice.doubts if not doubt.endswith(choice.damage)]
     return [result, *chosen, *_damage(choice), *(_window(window, choice) if window else doubts)]
+
+
+def _other_content(survey: Survey, replaced: Sequence[NodeFacts]) -> list[str]:
+    lines = [f"Content that is only on {', '.join(node.name for node in replaced)} is discarded."]
+    highest = max(said.revision for said in survey.serving)
+    kept = max(node.status.revision for node in survey.healthy if node.status and not node.damage)
+    if kept < highest:
+        lines.append(f"The revision goes down from {highest} to {kept}. Restart etcd's clients afterwards.")
+    return lines
 
 
 def _damage(choice: Choice) -> list[str]:

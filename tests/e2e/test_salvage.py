@@ -14,9 +14,11 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 MEMBER = "/var/lib/etcd/member"
 
 
-def damage_of(tool):
+def damage_of(tool, *options):
     return {
-        each["node"] for each in tool.run("diagnose", "--json").document["findings"] if each["code"] == "data-damaged"
+        each["node"]
+        for each in tool.run("diagnose", "--json", *options).document["findings"]
+        if each["code"] == "data-damaged"
     }
 
 
@@ -45,7 +47,7 @@ def test_the_only_member_has_a_torn_database(fleet, runtime):
 
 
 @pytest.mark.slow
-def test_one_member_has_the_wal_and_another_the_database(fleet):
+def test_one_member_has_the_wal_and_another_the_database(fleet, tmp_path):
     lab, tool = fleet(3, "3.4.23")
     acknowledged = lab.client().fill("/early/", 300)
     lab.power_off("etcd2")
@@ -56,7 +58,10 @@ def test_one_member_has_the_wal_and_another_the_database(fleet):
     lab.wipe("etcd3")
     tear_wal(lab.host("etcd2").path(MEMBER))
     lab.power_on("etcd1", "etcd2", "etcd3")
-    assert damage_of(tool) == {"etcd1", "etcd2"}
+    saved = str(tmp_path / "survey.json")
+    assert tool.run("survey", "--save", saved).code == 0
+    assert damage_of(tool) == damage_of(tool, "--from", saved) == {"etcd1", "etcd2"}
+    assert len({tool.run("plan", "--json", *more).document["fingerprint"] for more in ((), ("--from", saved))}) == 1
     done = tool.recover(lab.name).document
     assert (done["survivor"]["name"], assembled(done)) == ("etcd1", ["the database of etcd2"])
     assert_whole(lab, tool, acknowledged)
@@ -106,3 +111,29 @@ def test_hosts_join_a_member_whose_peer_url_is_localhost(fleet):
     assert "localhost" in lab.etcdctl("etcd1", "member", "list").stdout
     assert tool.recover(lab.name).document["outcome"] == "recovered"
     assert_whole(lab, tool, acknowledged)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("version", ["3.5.16", "3.4.23"])
+def test_under_the_alarm_three_contents_are_settled_by_the_survivor(fleet, tmp_path, version):
+    lab, tool = fleet(3, version)
+    acknowledged = lab.client().fill("/same/", 100)
+    lab.client().put("/odd", "as-it-was-written")
+    for name in ("etcd1", "etcd3"):
+        lab.wait_healthy()
+        lab.shell(name, "docker stop etcd")
+        database = lab.host(name).path(f"{MEMBER}/snap/db")
+        database.write_bytes(database.read_bytes().replace(b"as-it-was-written", f"changed-on-{name}!".encode()))
+        lab.shell(name, "docker start etcd")
+    lab.wait_healthy()
+    link = lab.client().connect("etcd2")
+    link.request("POST", "/v3/maintenance/alarm", {"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": 1})
+    link.close()
+    refused = tool.run("recover", "--yes", lab.name)
+    assert refused.code == 20 and " ".join(refused.err.split()).count("has hash") == 3, refused.err
+    assert tool.run("survey", "--save", str(tmp_path / "survey.json")).code == 0
+    offline = tool.run("plan", "--from", str(tmp_path / "survey.json"), "--survivor", "etcd2", "--json").document
+    assert offline["fingerprint"] == tool.run("plan", "--survivor", "etcd2", "--json").document["fingerprint"]
+    killed(lab, Point("RemoveMember", "etcd2", "member-remove"), "recover", "--survivor", "etcd2")
+    assert tool.recover(lab.name, "--survivor", "etcd2").document["outcome"] == "recovered"
+    assert_whole(lab, tool, acknowledged | {"/odd": "as-it-was-written"})

@@ -8,9 +8,10 @@ from dataclasses import replace
 
 from fleetrecover.cluster.members import live_seats, quorum, voting
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
-from fleetrecover.diagnosis.suggestions import Rerun, suggest
+from fleetrecover.diagnosis.suggestions import Rerun, recover_from, suggest
 from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.facts import DataCheck, NodeFacts, Survey
+from fleetrecover.language.message import Message, joined
 
 DATA_DAMAGED = FindingType("data-damaged", Severity.ERROR, "{node}'s {damage}", needs_repair=True)
 DATA_DAMAGED_WITH_PANIC = DATA_DAMAGED.variant("{node}'s {damage} (etcd: {panic})")
@@ -28,6 +29,13 @@ ALARM_EXPLAINED = FindingType(
     "the alarm CORRUPT is raised, and {hosts} have the same content",
     "`{recover}` disarms it once no other member is left",
     needs_repair=True,
+)
+ALARM_DECIDED = ALARM_EXPLAINED.variant("the alarm CORRUPT is raised, and --survivor keeps the content of {hosts}")
+CONTENTS_DIFFER = FindingType(
+    "contents-differ",
+    Severity.ERROR,
+    "the alarm CORRUPT is raised, and no quorum has the same content: {hashes}",
+    "choose the member whose content to keep, and run `{choose}`. The others are backed up and replaced",
 )
 
 ACCEPT_DAMAGE = Rerun(("recover", "--accept-damage"))
@@ -69,33 +77,61 @@ def explained_by_damage(survey: Survey, no_survivor: Finding) -> Finding:
     return replace(found, advice=advice)
 
 
-def with_outliers(survey: Survey, hashes: Hashes) -> Survey:
-    """Mark each member whose content differs from that of a quorum of the voters. Without such a quorum, nobody is marked."""
+def has_corrupt_alarm(survey: Survey) -> bool:
+    """Return whether a healthy member reports the alarm CORRUPT."""
+    return any(alarm.startswith("CORRUPT") for node in survey.healthy for alarm in node.alarms or ())
+
+
+def with_outliers(survey: Survey, hashes: Hashes, survivor: str | None = None) -> Survey:
+    """Mark each member whose content differs from that of `survivor`, or else from that of a quorum of the voters."""
     voters = voting(live_seats(survey, survey.healthy))
     votes = Counter(found for member in voters if (found := hashes.found.get(member.host or "")) is not None)
-    agreed = next((found for found, count in votes.items() if count >= quorum(len(voters))), None)
-    if agreed is None:
-        return survey
-    same = [name for name, found in hashes.found.items() if found == agreed]
+    majority = next((found for found, count in votes.items() if count >= quorum(len(voters))), None)
+    chosen = survivor if any(member.host == survivor for member in voters) and survivor in hashes.found else None
+    agreed = hashes.found[chosen] if chosen else majority
+    same = [name for name, found in hashes.found.items() if name == chosen or (found and found == agreed)]
+    by_quorum = majority is not None and agreed == majority
 
     def marked(node: NodeFacts) -> NodeFacts:
         found = hashes.found.get(node.name)
+        if not same or node.name in same or node.name not in hashes.found:
+            return node
         # hashes are comparable only after the same compaction
-        if found is not None and found != agreed and found[1] == agreed[1]:
+        if found and agreed and found[1] == agreed[1]:
             differs = f"hash {found[0]} at revision {hashes.revision}, not {agreed[0]}"
         elif node.name in hashes.behind:
             differs = f"it lacks revision {hashes.revision}"
+        elif chosen:
+            return replace(node, check=DataCheck(f"content cannot be compared with that of {chosen}"))
         else:
             return node
         return replace(node, check=DataCheck(f"content differs from that of {', '.join(same)}: {differs}"))
 
-    return replace(survey, nodes=tuple(map(marked, survey.nodes)), same_content=frozenset(same))
+    shown = {} if by_quorum else {name: found[0] if found else None for name, found in hashes.found.items()}
+    return replace(survey, nodes=tuple(map(marked, survey.nodes)), same_content=frozenset(same), content_hashes=shown)
+
+
+def undecided_content(survey: Survey) -> Finding | None:
+    """Return the finding that shows each member's hash and asks for `--survivor`, if the alarm CORRUPT calls for that."""
+    # With fewer than two hashes nothing is known to differ, unless the revisions do.
+    known = [found for found in survey.content_hashes.values() if found is not None]
+    if survey.same_content or (len(set(known)) < 2 and len({said.revision for said in survey.serving}) < 2):
+        return None
+    hashes = [
+        Message("{node} has hash {hash} at revision {revision}", node=node.name, hash=found, revision=said.revision)
+        if (found := survey.content_hashes.get(node.name)) is not None
+        else Message("{node} is at revision {revision}", node=node.name, revision=said.revision)
+        for node, said in zip(survey.healthy, survey.serving, strict=True)
+    ]
+    choose = recover_from("NAME")
+    return CONTENTS_DIFFER.on(None, hashes=joined(", ", hashes), choose=choose) if known else None
 
 
 def damaged_members(survey: Survey) -> Iterator[Finding]:
     """Yield what the full check of each member's files found."""
     if survey.same_content:
-        yield ALARM_EXPLAINED.on(None, hosts=", ".join(sorted(survey.same_content)))
+        declared = ALARM_DECIDED if survey.content_hashes else ALARM_EXPLAINED
+        yield declared.on(None, hosts=", ".join(sorted(survey.same_content)))
     for node in survey.nodes:
         if node.check is None:
             continue

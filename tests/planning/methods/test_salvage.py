@@ -13,6 +13,7 @@ from fleetrecover.errors import Refused
 from fleetrecover.etcd.pair import Base, BaseKind, DataPair
 from fleetrecover.facts import AWAITS_QUORUM, RESET, DataCheck, Problem
 from fleetrecover.flows.observe import planned
+from fleetrecover.report.data_loss import data_loss
 from fleetrecover.survivor.choice import ProofKind
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.surveys import members
@@ -123,14 +124,14 @@ def test_members_that_accept_no_client_do_not_block(kind, blocked):
 # --- the alarm CORRUPT ---
 
 
-def under_the_alarm(*hashes):
+def under_the_alarm(*hashes, survivor=None):
     fleet = FakeFleet.broken(3, version="3.5.16")
     fleet.live = [replace(each, name=f"n{each.id}") for each in members(1, 2, 3)]
     for node in fleet.nodes:
         node.container = replace(node.container, state="running")
     survey = fleet.survey()
     survey = replace(survey, nodes=tuple(replace(node, alarms=("CORRUPT 0",)) for node in survey.nodes))
-    return with_outliers(survey, Hashes(30, dict(zip(("n1", "n2", "n3"), hashes, strict=True))))
+    return with_outliers(survey, Hashes(30, dict(zip(("n1", "n2", "n3"), hashes, strict=True))), survivor)
 
 
 def test_the_member_that_differs_is_replaced_even_if_it_leads():
@@ -144,6 +145,21 @@ def test_the_alarm_is_only_disarmed_once_all_members_agree():
     assert len(steps_of(plan, s.DisarmAlarm)) == 1 and not steps_of(plan, s.Fence | s.RemoveMember)
 
 
-@pytest.mark.parametrize("first", [((9, -1), (7, -1)), (None, (5, -1)), ((9, 20), (5, -1))])
-def test_nothing_is_done_without_a_quorum_of_equal_hashes_or_with_one_that_cannot_be_compared(first):
+@pytest.mark.parametrize("first", [(None, None), (None, (5, -1)), ((9, 20), (5, -1))])
+def test_nothing_is_done_beside_a_hash_that_cannot_be_compared(first):
     assert plan_of(under_the_alarm(*first, (5, -1))) is None
+
+
+def test_without_a_quorum_of_equal_hashes_they_are_shown_and_a_survivor_is_asked_for():
+    with pytest.raises(Refused, match=r"n1 has hash 9 at revision \d+, n2 has hash 7 .* n3 has hash 5 ") as refusal:
+        plan_of(under_the_alarm((9, -1), (7, -1), (5, -1)))
+    assert "`fleetrecover recover --survivor NAME`" in refusal.value.hint
+
+
+@pytest.mark.parametrize("others", [((9, -1), (7, -1)), ((9, -1), (9, -1)), ((9, 20), None)])
+def test_members_that_differ_from_the_survivor_vote_until_they_are_removed(others):
+    survey = under_the_alarm(*others, (5, -1), survivor="n3")
+    plan = plan_of(survey, survivor="n3")
+    order = [(type(step), step.node) for step in steps_of(plan, s.Fence | s.RemoveMember | s.DisarmAlarm)]
+    assert order == [*[(s.RemoveMember, "n3")] * 2, (s.Fence, "n1"), (s.Fence, "n2"), (s.DisarmAlarm, "n3")]
+    assert "only on n1, n2 is discarded" in data_loss(survey, diagnose(survey, RecoverOptions(survivor="n3")))[1]
