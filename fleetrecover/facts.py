@@ -564,6 +564,7 @@ class DataCheck:
 
     `damage` completes "NODE's …", and `panic` is etcd's own last error. `rejected` says why each other database does not fit
     its WAL. `last_resort` is what `--accept-damage` would lose. `failure` says why the files could not be read for the check.
+    `lost_keys` has the name and the `Effect` of each key that the WAL shows to be lost; only a pair in use has them.
     """
 
     damage: str = ""
@@ -571,6 +572,7 @@ class DataCheck:
     rejected: tuple[str, ...] = ()
     last_resort: str = ""
     failure: str = ""
+    lost_keys: tuple[tuple[str, str], ...] = field(default=(), repr=False)
 
 
 @dataclass(frozen=True)

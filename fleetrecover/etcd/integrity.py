@@ -53,12 +53,20 @@ class KeyVersion:
 
 
 @dataclass(frozen=True)
+class Gap:
+    """A place where rows are missing, with the nearest put on each side; None at the start or the end of the bucket."""
+
+    before: KeyVersion | None
+    after: KeyVersion | None
+
+
+@dataclass(frozen=True)
 class Tree:
     """What a walk over a structurally valid tree found.
 
     `missing` counts the revisions above the compaction that are absent or incomplete, from `first_missing` on. `last` is the
     newest row and `last_put` the newest row that is no deletion. `keys` has the newest row of each key that was asked for.
-    `dropped` has the revision range of each destroyed page that `patches` cut out.
+    `dropped` has the revision range of each destroyed page that `patches` cut out. `gaps` are the places of both.
     """
 
     missing: int
@@ -66,6 +74,7 @@ class Tree:
     last: KeyVersion | None
     last_put: KeyVersion | None
     keys: Mapping[bytes, KeyVersion]
+    gaps: tuple[Gap, ...] = ()
     dropped: tuple[tuple[int, int], ...] = ()
     patches: tuple[PagePatch, ...] = ()
 
@@ -93,7 +102,8 @@ def walk(read: ReadPages, db: DbFacts, wanted: Set[bytes] = frozenset(), *, prun
     With `prune`, destroyed pages of the bucket `key` are cut out of their branches instead.
     """
     meta = bbolt.read_meta(read)
-    walker, rows = _Walker(read, meta), _Rows(gapless_above(db), wanted)
+    rows = _Rows(gapless_above(db), wanted)
+    walker = _Walker(read, meta, rows.open_gap)
     buckets: list[_Element] = []
     walker.bucket(meta.root, buckets.extend)
     for flags, name, value in buckets:
@@ -154,8 +164,8 @@ class _CannotPrune(FormatError):
 class _Walker:
     """Visits the leaves of each bucket in order, and checks that every page is where its branch says."""
 
-    def __init__(self, read: ReadPages, meta: MetaPage) -> None:
-        self.read, self.meta = read, meta
+    def __init__(self, read: ReadPages, meta: MetaPage, on_drop: Callable[[], None]) -> None:
+        self.read, self.meta, self.on_drop = read, meta, on_drop
         self.seen = bytearray(meta.high_water // 8 + 1)
         self.dropped: list[tuple[int, int]] = []
         self.patches: list[PagePatch] = []
@@ -195,6 +205,7 @@ class _Walker:
             except FormatError as error:
                 if not self.prune or isinstance(error, _CannotPrune):
                     raise
+                self.on_drop()
                 self.dropped.append((int.from_bytes(key[:8], "big"), int.from_bytes((following or b"")[:8], "big")))
         if kept != children:
             content = _branch_page(page, kept)
@@ -248,6 +259,7 @@ class _Rows:
         self.last: _Element | None = None
         self.last_put: _Element | None = None
         self.keys: dict[bytes, _Element] = {}
+        self.gaps: list[Gap] = []
 
     def add(self, rows: list[_Element]) -> None:
         if any(len(key) not in (17, 18) or key[8:9] != b"_" for _, key, _ in rows):
@@ -259,6 +271,8 @@ class _Rows:
                 self.count(main, sub)
             if len(revision) == 17:
                 self.last_put = row
+                if self.gaps and self.gaps[-1].after is None:
+                    self.gaps[-1] = replace(self.gaps[-1], after=_version(row))
             if self.wanted and value[:1] == b"\x0a":
                 size, start = protobuf.read_varint(value, 1, len(value), source="db")
                 if (key := value[start : start + size]) in self.wanted:
@@ -267,7 +281,11 @@ class _Rows:
     def tree(self) -> Tree:
         last, last_put = (_version(row) if row else None for row in (self.last, self.last_put))
         keys = {key: _version(row) for key, row in self.keys.items()}
-        return Tree(self.missing, self.first_missing, last, last_put, keys)
+        return Tree(self.missing, self.first_missing, last, last_put, keys, tuple(self.gaps))
+
+    def open_gap(self) -> None:
+        if len(self.gaps) < MAX_DROPPED and not (self.gaps and self.gaps[-1].after is None):
+            self.gaps.append(Gap(_version(self.last_put) if self.last_put else None, None))
 
     def count(self, main: int, sub: int) -> None:
         before, part = self.previous
@@ -276,6 +294,7 @@ class _Rows:
         if lacking := absent + (sub != (part + 1 if main == before else 0)):
             self.first_missing = self.first_missing or main - absent
             self.missing += lacking
+            self.open_gap()
 
 
 def _version(row: _Element) -> KeyVersion:

@@ -10,9 +10,10 @@ The WAL holds requests, not their results. A request counts as missing only if i
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Set
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import cached_property
 from itertools import takewhile
 
 from fleetrecover.errors import FormatError
@@ -21,7 +22,7 @@ from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.crc import crc32c
 from fleetrecover.etcd.entries import ENTRY_NORMAL, parse_entry
 from fleetrecover.etcd.frames import ENTRY, FRAME, parse_head, span_of
-from fleetrecover.etcd.integrity import KeyVersion, Tree
+from fleetrecover.etcd.integrity import Gap, KeyVersion, Tree
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.protobuf import BYTES, VARINT
 
@@ -71,6 +72,11 @@ class Request:
         written = {each.key for each in (*self.success, *self.failure) if each.key is not None}
         return written | {key for key, _, _ in self.conditions}
 
+    @cached_property
+    def writes(self) -> dict[bytes, _Operation]:
+        """The last operation on each key that the request names, if it succeeds."""
+        return {each.key: each for each in self.success if each.key is not None}
+
     def made(self, row: KeyVersion) -> bool:
         """Return whether the request may have written that row."""
         return any(each.made(row) for each in (*self.success, *self.failure))
@@ -102,6 +108,70 @@ def skipped_write(
     wanted = {key for request in later for key in request.keys}
     rows = rows_of(wanted) if wanted else {}
     return next((request.index for request in later if request.changes(rows)), 0)
+
+
+@dataclass(frozen=True)
+class LostKey:
+    """A key whose last change is lost. `exists`: the salvaged data has the key. `deleted`: the change was a deletion."""
+
+    key: bytes
+    exists: bool
+    deleted: bool
+
+
+def lost_keys(
+    cut: Iterable[Request],
+    kept: Iterable[Request],
+    applied: int,
+    gaps: Sequence[Gap],
+    rows_of: Callable[[Set[bytes]], Mapping[bytes, KeyVersion]],
+) -> list[LostKey]:
+    """Name the keys that the requests `cut` from a WAL wrote, and those that belong in the `gaps` of a database.
+
+    Requests come newest first, and the database has applied those of `kept` up to the index `applied`. The list is an estimate:
+    each transaction is taken to have succeeded, and a gap that the WAL does not reach back to adds nothing.
+    """
+    beyond = {key: write for request in reversed(list(cut)) for key, write in request.writes.items()}
+    later: dict[
+        bytes, _Operation
+    ] = {}  # the writes that the replay makes, and the deletions that a compaction may hide
+    lacking: dict[bytes, tuple[_Operation, Gap]] = {}
+    pending, inside = list(gaps), False
+    for request in kept:
+        if request.index <= applied and not pending:
+            break
+        # One transaction can have written the rows on both sides of a gap, or of several.
+        while request.index <= applied and pending:
+            gap = pending[-1]
+            inside = inside or gap.after is None or request.made(gap.after)
+            for key in request.writes.keys() - later.keys() if inside else ():
+                lacking.setdefault(key, (request.writes[key], gap))
+            if not (inside and gap.before is not None and request.made(gap.before)):
+                break
+            pending, inside = pending[:-1], False
+        for key, write in request.writes.items():
+            if request.index > applied or write.digest is None:
+                later.setdefault(key, write)
+    rows = rows_of(beyond.keys() | lacking.keys()) if beyond or lacking else {}
+    lost = {
+        key: write for key, (write, gap) in lacking.items() if write.changes(rows) and not _is_past(rows.get(key), gap)
+    }
+
+    def exists(key: bytes) -> bool:
+        return later[key].digest is not None if key in later and key not in lost else _numbers(rows.get(key))[0] > 0
+
+    found = (LostKey(key, exists(key), write.digest is None) for key, write in sorted((lost | beyond).items()))
+    return [each for each in found if each.exists or not each.deleted]
+
+
+def _is_past(row: KeyVersion | None, gap: Gap) -> bool:
+    return row is not None and gap.after is not None and row.revision >= gap.after.revision
+
+
+def requests_behind(name: str, data: bytes, last: int) -> list[Request]:
+    """Return what can be read of the requests after the index `last` in the damaged end of a segment, newest first."""
+    places = {index: (start, end) for kind, _, index, start, end in _entries(name, data) if kind == ENTRY_NORMAL}
+    return [_request(index, data[slice(*places[index])]) for index in sorted(places, reverse=True) if index > last]
 
 
 def requests_in(name: str, data: bytes, log: Log, upto: int) -> Iterator[Request]:

@@ -18,12 +18,12 @@ from fleetrecover.etcd import snap as snap_format
 from fleetrecover.etcd.bbolt import DbFacts, ReadPages
 from fleetrecover.etcd.crc import crc32c
 from fleetrecover.etcd.frames import FRAME, SNAPSHOT, STATE, frame_record, parse_head, span_of
-from fleetrecover.etcd.integrity import Tree
+from fleetrecover.etcd.integrity import Gap, Tree
 from fleetrecover.etcd.log import Log, compare_logs
 from fleetrecover.etcd.membership import ConfState, hex_id
 from fleetrecover.etcd.pair import Base, BaseKind, DataPair
 from fleetrecover.etcd.protobuf import write_varint
-from fleetrecover.etcd.requests import Request, requests_in, skipped_write
+from fleetrecover.etcd.requests import LostKey, Request, lost_keys, requests_behind, requests_in, skipped_write
 from fleetrecover.etcd.seed import MARGIN, hard_state
 from fleetrecover.util.text import counted
 
@@ -199,11 +199,12 @@ def _is_last_record(data: bytes, offset: int) -> bool:
 
 @dataclass(frozen=True)
 class Salvaged:
-    """A pair, and the log and the database as they read once it is assembled."""
+    """A pair, and the log and the database as they read once it is assembled. `lost` are the keys that it is known to lack."""
 
     pair: DataPair
     log: Log
     db: DbFacts
+    lost: tuple[LostKey, ...] = ()
 
 
 def best_pair(
@@ -263,8 +264,9 @@ def _candidates(own: Database | None, others: Iterable[Database]) -> Iterator[Da
 def _paired(unbroken: UnbrokenLog, database: Database, reached: DbFacts | None) -> Salvaged:
     """Raises FormatError with the reason why this base does not fit."""
     base, stretch, db = database.base, unbroken.log, EMPTY_DATABASE
+    gaps: tuple[Gap, ...] = ()
     if base.kind is not BaseKind.EMPTY:
-        base, db = _checked_base(unbroken, database)
+        base, db, gaps = _checked_base(unbroken, database)
     elif stretch.entries.first != 1:
         raise FormatError("the WAL does not begin at entry 1")
     revision = reached.revision if reached is not None and base.kind is not BaseKind.DAMAGED else 0
@@ -282,7 +284,23 @@ def _paired(unbroken: UnbrokenLog, database: Database, reached: DbFacts | None) 
     known = log.configuration_at_end
     if strangers := {member.id for member in db.members} - known.voters - known.learners - known.removed:
         raise FormatError(f"it has the member {hex_id(min(strangers))}, which the WAL does not know")
-    return Salvaged(pair, log, db)
+    return Salvaged(pair, log, db, _lost_keys(unbroken, replace(database, base=base), db, gaps) if lossy else ())
+
+
+def _lost_keys(unbroken: UnbrokenLog, database: Database, db: DbFacts, gaps: tuple[Gap, ...]) -> tuple[LostKey, ...]:
+    files, log = unbroken.files, unbroken.log
+
+    def rows_of(keys: Set[bytes]) -> Mapping[bytes, integrity.KeyVersion]:
+        read = integrity.patched(database.read, database.base.patches)
+        return integrity.walk(read, db, keys).keys if database.base.kind is not BaseKind.EMPTY else {}
+
+    cut = _requests_cut(files, log) if unbroken.lossy else []
+    kept = _requests(log, files, log.entries.last, len(log.entries))
+    return tuple(lost_keys(cut, kept, db.consistent_index, gaps, rows_of))
+
+
+def _requests_cut(files: LogFiles, log: Log) -> list[Request]:
+    return requests_behind(log.tail.segment, files.read(log.tail.segment)[log.tail.offset :], log.entries.last)
 
 
 def _recovered_since(log: Log, db: DbFacts) -> bool:
@@ -292,7 +310,7 @@ def _recovered_since(log: Log, db: DbFacts) -> bool:
     return log.hard_state.term - term >= MARGIN or any(each.forced and each.index > index for each in log.voter_changes)
 
 
-def _checked_base(unbroken: UnbrokenLog, database: Database) -> tuple[Base, DbFacts]:
+def _checked_base(unbroken: UnbrokenLog, database: Database) -> tuple[Base, DbFacts, tuple[Gap, ...]]:
     base, log = database.base, unbroken.log
     read = integrity.patched(database.read, base.patches)
     index = bbolt.read_facts(read, size=base.size, attempts=1).consistent_index
@@ -304,12 +322,13 @@ def _checked_base(unbroken: UnbrokenLog, database: Database) -> tuple[Base, DbFa
             raise FormatError("no page of it is destroyed")
         read = integrity.patched(read, checked.tree.patches)
         db = bbolt.read_facts(read, size=base.size, attempts=1)
-        return replace(base, patches=checked.tree.patches, doubt=_losses(checked)), db
+        at_end = (Gap(checked.tree.last_put, None),) if checked.skipped else ()
+        return replace(base, patches=checked.tree.patches, doubt=_losses(checked)), db, checked.tree.gaps + at_end
     if checked.damage:
         raise FormatError(checked.damage)
     if base.kind in (BaseKind.MEMBER, BaseKind.SNAPSHOT) and not _same_history(unbroken, database.log, checked):
         raise FormatError("it cannot be shown to be of this WAL's history")
-    return base, checked.db
+    return base, checked.db, ()
 
 
 def _losses(checked: CheckedDatabase) -> str:
@@ -321,7 +340,7 @@ def _losses(checked: CheckedDatabase) -> str:
     gaps = f" ({checked.damage})" if checked.damage else ""
     return (
         f"the database loses {counted(len(dropped), 'destroyed page')} with changes of revisions {spans}{more}{gaps}; "
-        "the keys changed there are unknown, and will be missing, outdated or undeleted"
+        "the keys changed there will be missing, outdated or undeleted"
     )
 
 
@@ -334,9 +353,10 @@ def _same_history(unbroken: UnbrokenLog, other: Log | None, checked: CheckedData
     term = _term_at(log, index)
     if checked.db.term and checked.db.term != term:
         return False
-    if other is None:
+    # An etcd that starts after its wal/ was deleted writes a new one, which says nothing about the database.
+    if other is None or other.term_at(index) is None:
         return put is not None and any(request.made(put) for request in _requests(log, unbroken.files, index))
-    return compare_logs(log, other).fork is None and term is not None and other.term_at(index) == term
+    return compare_logs(log, other).fork is None and other.term_at(index) == term
 
 
 def _term_at(log: Log, index: int) -> int | None:

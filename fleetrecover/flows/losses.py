@@ -88,7 +88,15 @@ def losses_of_undo(survey: Survey, transport: Transport, run: str) -> Losses | N
 def losses_of_choice(
     survey: Survey, transport: Transport, choice: Choice | None, survivor: str | None
 ) -> Losses | None:
-    """Compare the most recent data of the other members with that of `--survivor`. None if it gives nothing up."""
+    """Compare the most recent data of the other members with that of `--survivor`. None if it gives nothing up.
+
+    For a survivor whose damage was accepted, list the keys that the damage costs instead.
+    """
+    check = survey.node(choice.survivor).check if choice is not None else None
+    if choice is not None and check is not None and check.lost_keys:
+        keys = ((key.encode(), Effect(effect)) for key, effect in check.lost_keys)
+        found = summarize(f"{choice.survivor} before the damage", choice.survivor, keys)
+        return replace(found, notes=("The list is estimated from the requests in the WAL, and may be incomplete.",))
     if survivor is None:
         return None
     chosen = survey.node(survivor)

@@ -19,6 +19,7 @@ from fleetrecover import bounds
 from fleetrecover.apply.driver import Driver, scrubbed
 from fleetrecover.apply.instances import FATAL, STACK_LINES
 from fleetrecover.cluster.instances import own_container
+from fleetrecover.cluster.losses import Effect
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.run_data import adopted
 from fleetrecover.cluster.runs import find_open_run
@@ -29,7 +30,16 @@ from fleetrecover.diagnosis.rules.damage import has_corrupt_alarm, with_outliers
 from fleetrecover.errors import CommandFailed, FleetRecoverError, FormatError, InputError, Refused, RemoteError
 from fleetrecover.etcd import bbolt, integrity, snapshot
 from fleetrecover.etcd.pair import Base, BaseKind
-from fleetrecover.etcd.salvage import Database, LogFiles, best_pair, check_tree, database_damage, visible_damage
+from fleetrecover.etcd.requests import LostKey
+from fleetrecover.etcd.salvage import (
+    Database,
+    LogFiles,
+    Salvaged,
+    best_pair,
+    check_tree,
+    database_damage,
+    visible_damage,
+)
 from fleetrecover.facts import DataCheck, NodeFacts, Problem, Survey
 from fleetrecover.model import Host, Transport
 from fleetrecover.remote import look_at
@@ -41,6 +51,7 @@ from fleetrecover.steps import AssemblePair
 from fleetrecover.survey.reader import METAS, NodeReader, ReadCache, read_remote_db, remote_pages
 from fleetrecover.survey.verify import take_hashes
 from fleetrecover.util.signals import scratch
+from fleetrecover.util.text import counted
 
 SNAPSHOTS = 4
 """How many of the newest snapshots on the hosts are tried as a base."""
@@ -67,24 +78,26 @@ def with_files_checked(survey: Survey, transport: Transport, wish: RecoverOption
         return survey  # the data in place was checked and proven before it was put there
     silent = {node.name for node in survey.nodes if _is_silent(node)}
     due = {name for name in silent if name not in memory.responded or _visible_damage(survey.node(name))}
-    while True:
-        survey = _each(survey, due, lambda seen, node: _checked(seen, node, transport, memory))
-        if survey.healthy:
-            return survey  # a damaged member is replaced through the quorum
-        damaged = {name for name in due if survey.node(name).damage}
-        survey = _each(survey, damaged, lambda seen, node: _paired(seen, node, transport, wish))
-        silent -= due
-        choice = diagnose(survey, wish).choice if silent else None
-        if choice is None or choice.survivor not in silent:
-            return survey
-        due = {choice.survivor}
+    with _reading_files(transport) as files_of:
+        while True:
+            survey = _each(survey, due, lambda seen, node: _checked(seen, node, transport, files_of, memory))
+            if survey.healthy:
+                return survey  # a damaged member is replaced through the quorum
+            damaged = {name for name in due if survey.node(name).damage}
+            survey = _each(survey, damaged, lambda seen, node: _paired(seen, files_of(node), node, wish, memory))
+            silent -= due
+            choice = diagnose(survey, wish).choice if silent else None
+            if choice is None or choice.survivor not in silent:
+                return survey
+            due = {choice.survivor}
 
 
 def with_crash_loops(survey: Survey, transport: Transport) -> Survey:
     """Mark the damage of members that run without responding, so that a restore may stop them. All other facts stay."""
 
     def marked(seen: Survey, node: NodeFacts) -> NodeFacts:
-        return replace(node, check=_checked(seen, node, transport, ReadCache()).check)
+        with _reading_files(transport) as files_of:
+            return replace(node, check=_checked(seen, node, transport, files_of, ReadCache()).check)
 
     return _each(survey, {node.name for node in survey.nodes if node.up and _is_silent(node)}, marked)
 
@@ -153,11 +166,14 @@ class _MemberFiles:
     directory: Path
     opened: ExitStack
     listed: dict[str, probes.WalFile] = field(init=False)
+    downloaded: Database | None = None
 
     def __post_init__(self) -> None:
         self.reader = NodeReader(self.node.host, self.transport)
+        place = self.node.log_path or "", self.node.log_wal or ""
+        self.reader.foresee([probes.stamps(*place), probes.member_files(*place)])
         with _reading(self.node.host):
-            files = self.reader.read(probes.member_files(self.node.log_path or "", self.node.log_wal or ""))
+            self.stamps, files = self.reader.read(probes.stamps(*place)), self.reader.read(probes.member_files(*place))
         self.listed = {posixpath.basename(file.path): file for file in files}
 
     @property
@@ -204,8 +220,8 @@ class _MemberFiles:
 
     def database(self, kind: BaseKind) -> Database | None:
         """Download the database; None if there is none. Raises RemoteError if etcd keeps writing to it."""
-        if "db" not in self.listed:
-            return None
+        if "db" not in self.listed or self.downloaded is not None:
+            return self.downloaded
         host, path, copy = self.node.host, self.listed["db"].path, self.directory / "db"
         for _ in range(_ATTEMPTS):
             with _reading(host):
@@ -215,14 +231,26 @@ class _MemberFiles:
             # bbolt writes a meta page last, and until then leaves the pages of the current transaction alone
             if file.read(METAS[1]) == metas:
                 base = Base(kind, host.name, size=copy.stat().st_size, sha256=sha256_of(copy))
-                return Database(base, snapshot.reader(file), self.node.log)
+                self.downloaded = Database(base, snapshot.reader(file), self.node.log)
+                return self.downloaded
         raise RemoteError(host.name, "etcd keeps writing to its database")
 
 
+_FilesOf = Callable[[NodeFacts], _MemberFiles]
+
+
 @contextmanager
-def _files_of(node: NodeFacts, transport: Transport) -> Iterator[_MemberFiles]:
-    with scratch() as directory, ExitStack() as opened:
-        yield _MemberFiles(node, transport, directory, opened)
+def _reading_files(transport: Transport) -> Iterator[_FilesOf]:
+    """Yield a function that returns a member's files. What is fetched stays on this machine until the block ends."""
+    known: dict[str, _MemberFiles] = {}
+    with ExitStack() as opened:
+
+        def files_of(node: NodeFacts) -> _MemberFiles:
+            if node.name not in known:
+                known[node.name] = _MemberFiles(node, transport, opened.enter_context(scratch()), opened)
+            return known[node.name]
+
+        yield files_of
 
 
 # --- the check ---
@@ -239,26 +267,25 @@ def _visible_damage(node: NodeFacts) -> str:
     return visible_damage(node.log or reason(node.log_problem), node.db or reason(node.db_problem), node.received)
 
 
-def _checked(survey: Survey, node: NodeFacts, transport: Transport, memory: ReadCache) -> NodeFacts:
+def _checked(survey: Survey, node: NodeFacts, transport: Transport, files_of: _FilesOf, memory: ReadCache) -> NodeFacts:
     if node.db is not None and not node.db.stable:
         return node  # its etcd is at work, and only failed to respond
     damage = _visible_damage(node)
-    if node.db is not None and (reason := _tree_damage(node, transport, memory)):
+    if node.db is not None and (reason := _tree_damage(node, files_of, memory)):
         damage = "; its ".join(filter(None, (damage, f"database is damaged: {reason}")))
         node = replace(node, db=None, db_problem=Problem("corrupt", reason))
     return replace(node, check=DataCheck(damage, _last_words(survey, node, transport))) if damage else node
 
 
-def _tree_damage(node: NodeFacts, transport: Transport, memory: ReadCache) -> str:
+def _tree_damage(node: NodeFacts, files_of: _FilesOf, memory: ReadCache) -> str:
     db = node.db
     assert db is not None
     # etcd commits once more when the fence stops it. That changes no key, and only a reboot can tear a commit.
     key = (node.name, node.boot, replace(db, txid=0, size=0), node.log is None)
     if key not in memory.checked:
-        with _files_of(node, transport) as files:
-            own = None if files.passes_on_host() else files.database(BaseKind.OWN)
-            found = database_damage(own.read, own.base.size, node.log, files.log_files) if own is not None else ""
-        memory.checked[key] = found
+        files = files_of(node)
+        own = None if files.passes_on_host() else files.database(BaseKind.OWN)
+        memory.checked[key] = database_damage(own.read, own.base.size, node.log, files.log_files) if own else ""
     return memory.checked[key]
 
 
@@ -279,28 +306,55 @@ def _last_words(survey: Survey, node: NodeFacts, transport: Transport) -> str:
 # --- the pair ---
 
 
-def _paired(survey: Survey, node: NodeFacts, transport: Transport, wish: RecoverOptions) -> NodeFacts:
+def _paired(survey: Survey, files: _MemberFiles, node: NodeFacts, wish: RecoverOptions, memory: ReadCache) -> NodeFacts:
     """Return a damaged member's facts. With a pair, its log and database are those of the pair."""
     assert node.check is not None
+    # A recovery surveys three times. The stamps are empty for files that were just written.
+    key = (node.name, files.stamps, wish.base, *(each.db and each.db.consistent_index for each in survey.nodes))
+    if not files.stamps or key not in memory.paired or _base_changed(survey, memory.paired[key][0]):
+        memory.paired[key] = _search(survey, files, node, wish)
+    found, rejected = memory.paired[key]
+    check = replace(node.check, rejected=rejected)
+    if found is None:
+        return replace(node, check=check)
+    if found.pair.lossy and not wish.accept_damage:
+        named = [f"the WAL names {counted(len(found.lost), 'affected key')}"] if found.lost else []
+        return replace(node, check=replace(check, last_resort="; ".join([*found.pair.doubts, *named])))
+    check = replace(check, lost_keys=tuple(map(_named, found.lost)))
+    return replace(
+        node, check=check, pair=found.pair, log=found.log, log_problem=None, db=found.db, db_problem=None, received=()
+    )
+
+
+def _base_changed(survey: Survey, found: Salvaged | None) -> bool:
+    """Return whether the base is another member's database that etcd has written to since, as it does when it stops."""
+    if found is None or found.pair.base.kind is not BaseKind.MEMBER:
+        return False
+    now = survey.node(found.pair.base.host).db
+    return now is None or now.txid != found.db.txid
+
+
+def _named(lost: LostKey) -> tuple[str, str]:
+    effect = Effect.RESTORED if lost.deleted else Effect.REVERTED if lost.exists else Effect.REMOVED
+    return lost.key[: bounds.KEY_NAME].decode("utf-8", "backslashreplace"), effect.value
+
+
+def _search(
+    survey: Survey, files: _MemberFiles, node: NodeFacts, wish: RecoverOptions
+) -> tuple[Salvaged | None, tuple[str, ...]]:
+    """Return a member's best pair, and the reason against each database from elsewhere that does not fit."""
     reasons: dict[str, str] = {}
 
     def rejected(base: Base, reason: str) -> None:
         if base.kind in (BaseKind.MEMBER, BaseKind.SNAPSHOT):
             reasons[base.label] = reason
 
-    with _files_of(node, transport) as files, closing(_bases(survey, node, transport, wish, rejected)) as others:
+    with closing(_bases(survey, node, files.transport, wish, rejected)) as others:
         try:
             found = best_pair(files.log_files, files.database(BaseKind.OWN), others, rejected)
         except FormatError as error:
             found, reasons["its WAL"] = None, error.reason
-    check = replace(node.check, rejected=tuple(f"{label}: {reason}" for label, reason in reasons.items()))
-    if found is None:
-        return replace(node, check=check)
-    if found.pair.lossy and not wish.accept_damage:
-        return replace(node, check=replace(check, last_resort="; ".join(found.pair.doubts)))
-    return replace(
-        node, check=check, pair=found.pair, log=found.log, log_problem=None, db=found.db, db_problem=None, received=()
-    )
+    return found, tuple(f"{label}: {reason}" for label, reason in reasons.items())
 
 
 def _bases(
@@ -332,8 +386,8 @@ def _snapshots(survey: Survey, transport: Transport) -> Iterator[Base]:
 @contextmanager
 def _opened(survey: Survey, transport: Transport, base: Base) -> Iterator[Database | None]:
     if base.kind is BaseKind.MEMBER:
-        with _files_of(survey.node(base.host), transport) as files:
-            yield files.database(BaseKind.MEMBER)
+        with _reading_files(transport) as files_of:
+            yield files_of(survey.node(base.host)).database(BaseKind.MEMBER)
     else:
         with _unpacked(survey, transport, base) as (measured, path), path.open("rb") as file:
             yield Database(measured, snapshot.reader(file))

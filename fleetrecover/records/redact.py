@@ -145,9 +145,10 @@ def _bare(host: Host) -> Host:
 
 def _without_subjects(node: NodeFacts) -> NodeFacts:
     found = tuple(replace(each, subject="(hidden)" if each.subject else "") for each in node.certificates)
+    check = replace(node.check, lost_keys=()) if node.check is not None else None
     # A made `.snap` file has the members' names and addresses, in hexadecimal.
     pair = replace(node.pair, made_snap="00") if node.pair is not None and node.pair.made_snap else node.pair
-    return replace(node, host=_bare(node.host), certificates=found, raw_inspect={}, pair=pair)
+    return replace(node, host=_bare(node.host), certificates=found, raw_inspect={}, pair=pair, check=check)
 
 
 def _names(survey: Survey) -> Iterator[str]:

@@ -13,6 +13,7 @@ from fleetrecover.commands import evidence, probes
 from fleetrecover.commands.base import NOT_RUN, SIGNALLED, TIMED_OUT, Probe
 from fleetrecover.errors import FormatError, OddAnswer
 from fleetrecover.etcd import bbolt
+from fleetrecover.etcd.salvage import Salvaged
 from fleetrecover.facts import NodeFacts, Problem, Survey
 from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.remote import LOOK_POLICY
@@ -116,6 +117,7 @@ class ReadCache:
     along: tuple[Probe[Any], ...] = ()
     responded: set[str] = field(default_factory=set, kw_only=True)  # hosts whose etcd has responded so far
     checked: dict[Hashable, str] = field(default_factory=dict, kw_only=True)  # results of full database checks
+    paired: dict[Hashable, tuple[Salvaged | None, tuple[str, ...]]] = field(default_factory=dict, kw_only=True)
     _by_the_way: dict[str, dict[Command, Result]] = field(default_factory=dict)
     _steady: dict[str, tuple[dict[Command, Result], float]] = field(default_factory=dict)
     _given: dict[str, tuple[dict[Command, Result], float]] = field(default_factory=dict)

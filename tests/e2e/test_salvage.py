@@ -114,7 +114,7 @@ def test_hosts_join_a_member_whose_peer_url_is_localhost(fleet):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", ["3.5.16", "3.4.23"])
+@pytest.mark.parametrize("version", ["3.5.30", "3.4.23"])
 def test_under_the_alarm_three_contents_are_settled_by_the_survivor(fleet, tmp_path, version):
     lab, tool = fleet(3, version)
     acknowledged = lab.client().fill("/same/", 100)

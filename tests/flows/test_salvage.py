@@ -9,6 +9,7 @@ import random
 import shutil
 import signal
 import tracemalloc
+from base64 import b64decode
 from collections import Counter
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -27,12 +28,15 @@ from fleetrecover.etcd.pair import BaseKind
 from fleetrecover.etcd.salvage import LogFiles, database_damage
 from fleetrecover.etcd.seed import MARGIN, Seed
 from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.flows.losses import losses_of_choice
 from fleetrecover.flows.salvage import assemble, examined
 from fleetrecover.lab.damage import tear_database, tear_wal
 from fleetrecover.model import Fleet, Host
+from fleetrecover.records.redact import Redactor, redacted, texts
 from fleetrecover.steps import AssemblePair
 from fleetrecover.survey.collect import _read_evidence
 from fleetrecover.survey.reader import NodeReader, ReadCache
+from fleetrecover.survivor.choice import Choice, ProofKind
 from tests.etcd import binaries, damage
 from tests.etcd.cluster import Cluster
 from tests.etcd.reseeding import read, seed_from
@@ -184,7 +188,7 @@ CASES = [
     *(
         pytest.param(version, name, marks=pytest.mark.slow)
         for version in ("3.2.21", "3.6.14")
-        for name in (*list(ROWS)[:5], "no snap, a backup")
+        for name in (*list(ROWS)[:6], "no snap, a backup")
     ),
 ]
 
@@ -204,6 +208,7 @@ def test_every_write_is_saved(pasts, hosts, version, name):
 
 
 BOTH = [USUAL, pytest.param("3.4.23", marks=pytest.mark.slow)]
+OTHERS = [pytest.param(version, marks=pytest.mark.slow) for version in ("3.2.21", "3.6.14")]
 
 
 @pytest.mark.parametrize("version", BOTH)
@@ -214,11 +219,40 @@ def test_a_destroyed_leaf_is_cut_out_only_on_request(pasts, hosts, version):
     assert (refused.pair, refused.db) == (None, None)
     assert "1 destroyed page" in refused.check.last_resort
     node = hosts.examine(accept_damage=True)
-    assert node.pair.doubts == (refused.check.last_resort,)
+    assert refused.check.last_resort.startswith(node.pair.doubts[0]) and not refused.check.lost_keys
     revision, keys = hosts.served(node, version)
     assert revision == past.state[0]
     assert keys.items() <= past.state[1].items()
     assert 0 < len(past.state[1]) - len(keys) <= 6
+
+
+def differences(before, after):
+    """Return the name and the effect of each key that differs between two states."""
+    changed = (key for key in before | after if before.get(key, {}).get("value") != after.get(key, {}).get("value"))
+    return {
+        (b64decode(key).decode(), "removed" if key not in after else "reverted" if key in before else "restored")
+        for key in changed
+    }
+
+
+def late_leaf_zeroed(member, _past):
+    damage.overwrite(member / "snap/db", damage.leaves(member)[-40] * damage.PAGE, bytes(damage.PAGE))
+
+
+@pytest.mark.parametrize(
+    "faults", [[late_leaf_zeroed], [damage.middle_leaf_short], [damage.slightly_behind, damage.wrong_bytes_in_wal]]
+)
+def test_the_keys_that_are_lost_are_named_first(pasts, hosts, faults):
+    past = pasts()
+    hosts.add(past, *faults)
+    told = hosts.examine().check.last_resort
+    node = hosts.examine(accept_damage=True)
+    lost = differences(past.state[1], hosts.served(node, USUAL)[1])
+    assert lost and set(node.check.lost_keys) == lost and f"the WAL names {len(lost)} affected key" in told
+    choice = Choice("n1", "", ProofKind.BEST, 1, 1, 1, (), ("n1",))
+    listed = losses_of_choice(hosts.survey, hosts.transport, choice, None)
+    assert {(name, group.effect) for group, names in listed.names.items() for name in names} == lost
+    assert "/k/" not in repr([*texts(redacted(hosts.survey, Redactor.of(hosts.survey))), node.pair])
 
 
 @pytest.mark.parametrize("version", BOTH)
@@ -233,6 +267,16 @@ def test_a_database_beyond_its_wal_is_left_to_be_restored(pasts, hosts, version,
     node = hosts.examine(accept_damage=True)
     assert says in node.damage
     assert (node.pair, node.db.revision) == (None, past.state[0])
+    with Cluster(version, hosts.directory / "restored", flags=damage.FLAGS) as cluster:
+        [new], database = cluster.nodes, str(hosts.members["n1"] / "snap/db")
+        places = (
+            f"--data-dir={new.data}",
+            f"--initial-cluster=n1={new.peer}",
+            f"--initial-advertise-peer-urls={new.peer}",
+        )
+        cluster.ctl("snapshot", "restore", database, "--skip-hash-check", "--name=n1", *places)
+        cluster.start_all()
+        assert damage.Client(cluster).state() == past.state
 
 
 def test_a_wal_is_cut_before_later_entries_only_on_request(pasts, hosts):
@@ -242,18 +286,40 @@ def test_a_wal_is_cut_before_later_entries_only_on_request(pasts, hosts):
     assert hosts.served(hosts.examine(accept_damage=True), USUAL)[0] == pasts().state[0] - 10
 
 
-def test_nothing_is_made_of_a_purged_wal_alone(pasts, hosts):
-    hosts.add(pasts(), damage.database_deleted)
+@pytest.mark.parametrize("version", [*BOTH, *OTHERS])
+def test_nothing_is_made_of_a_purged_wal_alone(pasts, hosts, version):
+    hosts.add(pasts(version), damage.database_deleted)
     node = hosts.examine(accept_damage=True)
     assert (node.damage, node.pair, node.check.last_resort) == ("database is missing", None, "")
 
 
-def test_the_database_of_another_member_is_replayed_with_the_longer_wal(pasts, hosts):
+def started_without_wal(member, past):
+    """etcd bootstraps a new WAL beside the database, and skips its entries as already applied."""
+    damage.wal_deleted(member, past)
+    with Cluster(past.version, member.parent.parent, flags=damage.FLAGS) as cluster:
+        cluster.nodes[0].data = member.parent
+        cluster.start_all()
+
+
+@pytest.mark.parametrize("fault", [damage.wal_deleted, started_without_wal])
+def test_the_database_of_another_member_is_replayed_with_the_longer_wal(pasts, hosts, fault):
     hosts.add(pasts(), damage.old_leaf_zeroed)
-    hosts.add(pasts(), damage.behind_snap, damage.wal_deleted, name="n2")
+    hosts.add(pasts(), damage.behind_snap, fault, name="n2")
     node = hosts.examine()
+    assert node.pair is not None, node.check.rejected
     assert (node.pair.base.label, node.pair.doubts) == ("the database of n2", ())
     assert hosts.served(node, USUAL) == pasts().state
+
+
+def test_a_damaged_database_is_downloaded_once_until_it_changes(pasts, hosts):
+    member = hosts.add(pasts(), damage.last_commit_torn)
+    survey, memory, downloads = hosts.surveyed(), ReadCache(), []
+    for written in (1, None, 2):
+        for path in member.glob("*/*") if written else ():
+            os.utime(path, (written, written))
+        assert examined(survey, hosts.transport, RecoverOptions(), memory).nodes[0].pair is not None
+        downloads.append(hosts.transport.names.count("snapshot-fetch"))
+    assert downloads == [1, 1, 2]
 
 
 def test_a_packed_file_on_the_bastion_can_be_the_base(pasts, hosts):
