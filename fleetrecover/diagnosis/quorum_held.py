@@ -60,13 +60,25 @@ def with_quorum(
         return replace(restoring, verdict=Verdict.DEGRADED)
     if not known:
         return blocked(NO_MEMBER_LIST.on(None), known, None, found, run)
-    whole = not any(type_of(finding.code).needs_repair and not finding.waits for finding in ill)
     # Only the operator can tell whose content is right, and a new member would get that of whichever member leads.
     undecided = undecided_content(survey)
     if undecided is not None:
         return replace(blocked(undecided, known, None, found, run), verdict=Verdict.DEGRADED)
+    return _with_remedy(survey, wish, known, ill, found, run)
+
+
+def _with_remedy(
+    survey: Survey,
+    wish: RecoverOptions,
+    known: tuple[ClusterMember, ...],
+    ill: list[Finding],
+    found: list[Finding],
+    run: ActiveRun | None,
+) -> Diagnosis:
+    """Choose the remedy for one available cluster. `ill` are those of the findings that make it degraded."""
+    whole = not any(type_of(finding.code).needs_repair and not finding.waits for finding in ill)
     # A new member gets the WAL, so it would never get writes that are only in a database.
-    lacking = None if whole else unlogged_finding(live)
+    lacking = None if whole else unlogged_finding(survey.healthy)
     if lacking is not None:
         return blocked(lacking, known, None, found, run)
     whole = whole and not _forced(survey, known) and not any(renamed(survey, node) for node in survey.nodes)
