@@ -569,7 +569,8 @@ MOVED: dict[str, dict[str, str]] = {
     "language": {"language": "Told=Translated"},
     "language.catalogue": {"language.catalogue": "Entry=Translation"},
     "language.help": {"cli.help": "CONTEXT KEEP MOST help_is_told=install_help_formatter"},
-    "language.reader": {"language.reader": "Reader=Translator"},
+    "language.layout": {"_legacy.language": "LEAST labelled"},
+    "language.reader": {"language.reader": "Reader=Translator", "language.translator": "chinese"},
     "manual": {"_legacy.cli": "all_entries completion page", "cli.manpage": "Entry=ManualEntry SHELLS entries"},
     "model": {"model": "Telling=ReportingTransport"},
     "new_inventory": {
@@ -645,7 +646,7 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "report.fitting": {"report.fit": "BESIDES Cut WHOLE fitting left_out of_findings"},
     "report.judged": {
-        "report.diagnosis": "choice_lines joined print_diagnosis print_finding print_judged print_question"
+        "report.diagnosis": "choice_lines joined=merged print_diagnosis print_finding print_judged print_question"
     },
     "report.last_word": {"_legacy.screens": "last_word", "report.confirmation": "NAMED restore_word"},
     "report.lines": {"report.events": "LinedEvents Lines SCHEMA"},

@@ -36,6 +36,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from fleetrecover.language import _, formatted
+
 
 class FleetRecoverError(Exception):
     """The base of all errors. `code` is the process's exit code."""
@@ -67,8 +69,8 @@ class FormatError(InputError):
     """
 
     def __init__(self, message: str, *, source: str = "", offset: int | None = None, hint: str | None = None) -> None:
-        place = source if offset is None else f"{source or 'input'} at offset {offset}"
-        super().__init__(f"{place}: {message}" if place else message, hint=hint)
+        place = source if offset is None else _("{source} at offset {offset}", source=source or "input", offset=offset)
+        super().__init__(formatted("{}: {}", place, message) if place else message, hint=hint)
         self.source = source
         self.offset = offset
         self.reason = message
@@ -133,7 +135,7 @@ class RemoteError(FleetRecoverError):
     code = 12
 
     def __init__(self, host: str, message: str, *, hint: str | None = None) -> None:
-        super().__init__(f"{host}: {message}", hint=hint)
+        super().__init__(formatted("{}: {}", host, message), hint=hint)
         self.host = host
         self.reason = message
 
@@ -217,7 +219,7 @@ class OddAnswer(RemoteError, FormatError):
         return cls(host, prefix + error.message, source=asked or error.source, hint=error.hint)
 
 
-AGAIN = "check the nodes with `fleetrecover survey`, then run the same command again to resume"
+AGAIN = _("check the nodes with `fleetrecover survey`, then run the same command again to resume")
 
 
 @contextmanager
@@ -227,5 +229,6 @@ def changing(hint: str = AGAIN) -> Iterator[None]:
         yield
     except RemoteError as error:
         raise StoppedPartWay(
-            f"stopped part-way: {error.message}", hint=f"{error.hint}; {hint}" if error.hint else hint
+            _("stopped part-way: {error}", error=error.message),
+            hint=formatted("{}; {}", error.hint, hint) if error.hint else hint,
         ) from error

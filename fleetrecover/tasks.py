@@ -18,7 +18,7 @@ from fleetrecover import of_locale
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
 from fleetrecover.errors import Degraded, QuorumLost
-from fleetrecover.language import speak, told
+from fleetrecover.language import _, speak, told
 from fleetrecover.remote.fab import as_task, list_tasks_in_order
 
 Text = str | None
@@ -29,7 +29,7 @@ def program(inventory: Text, *words: str, then: str = "") -> None:
     front = ["--inventory", inventory] if inventory else []
     code = root.run([*front, *words])
     if then and code in (0, Degraded.code, QuorumLost.code):
-        print(told(f"next: `fab {then}`"), file=sys.stderr)
+        print(told(_("next: `fab {then}`", then=then)), file=sys.stderr)
     if code:
         raise SystemExit(code)
 
@@ -53,21 +53,20 @@ def step(name: str, inventory: Text, host: Text, dead: Text, survivor: Text, yes
 
 
 HELP = {
-    "inventory": "The hosts.toml. Default: as for fleetrecover.",
-    "host": "Only on this host.",
-    "dead": "Hosts that are permanently gone, separated by commas.",
-    "survivor": "Recover from this host's data, even if another has more.",
-    "yes": "Confirm with the cluster's name instead of a prompt.",
-    "container": "Use this container instead of etcd's. It may be stopped.",
-    "run": "The run's id, or its last four characters.",
+    "inventory": _("The hosts.toml. Default: as for fleetrecover."),
+    "host": _("Only on this host."),
+    "dead": _("Hosts that are permanently gone, separated by commas."),
+    "survivor": _("Recover from this host's data, even if another has more."),
+    "yes": _("Confirm with the cluster's name instead of a prompt."),
+    "container": _("Use this container instead of etcd's. It may be stopped."),
+    "run": _("The run's id, or its last four characters."),
 }
 speak(of_locale(os.environ))
 
 
 def runbook_task(body: Callable[..., None]) -> Any:
     """Make a Fabric task whose help is in the current language."""
-    number, dot, does = (body.__doc__ or "").partition(". ")
-    body.__doc__ = number + dot + told(does)
+    body.__doc__ = told(body.__doc__ or "")
     taken = inspect.signature(body).parameters
     helped = {name: told(means) for name, means in HELP.items() if name in taken}
     return as_task(body, body.__name__.replace("_", "-"), helped)

@@ -22,14 +22,13 @@ ROOT = Path(__file__).parents[1]
 sys.path.insert(0, str(ROOT))
 
 from fleetrecover import errors  # noqa: E402
-from fleetrecover.cli.group import EXAMPLES  # noqa: E402
+from fleetrecover.cli.group import EXAMPLES, first_paragraph, first_sentence  # noqa: E402
+from fleetrecover.cli.help import option_help  # noqa: E402
 from fleetrecover.cli.manpage import ManualEntry, all_entries  # noqa: E402
 from fleetrecover.cli.root import program  # noqa: E402
 from fleetrecover.diagnosis.finding import FindingType  # noqa: E402
-from fleetrecover.language.message import FIELD  # noqa: E402
-from fleetrecover.language.reader import chinese  # noqa: E402
-from fleetrecover.language.template import numbered, parse  # noqa: E402
-from tests.language.extract import Text, of_expression  # noqa: E402
+from fleetrecover.language.message import parse  # noqa: E402
+from fleetrecover.language.translator import chinese  # noqa: E402
 
 PACKAGE = ROOT / "fleetrecover"
 LANGUAGES: dict[str, Callable[[str], str]] = {"": str, ".zh": chinese().told}
@@ -176,37 +175,21 @@ ERRORS_ZH = {
 class Told:
     """What the sources say under one name."""
 
-    messages: dict[Text, None] = field(default_factory=dict)
-    advice: dict[Text, None] = field(default_factory=dict)
+    messages: dict[str, None] = field(default_factory=dict)
+    advice: dict[str, None] = field(default_factory=dict)
     severities: dict[str, None] = field(default_factory=dict)
 
 
 # --- reading the sources ---
 
 
-def shown(text: Text, say: Callable[[str], str]) -> str:
-    """A template as a person may read it: ‹name› where something else stands each time."""
-    parts = []
-    for part in parse(text.template).parts:
-        if isinstance(part, str):
-            parts.append(part)
-        elif part.words:
-            parts.append(next((word for word in part.words if word.strip()), ""))
-        else:
-            parts.append(f"‹{_called(text.holds[part.number])}›")
-    return say("".join(parts)).replace("|", "\\|").replace("\n", " ").replace("<", "&lt;")
+def shown(template: str, say: Callable[[str], str]) -> str:
+    """Return a translated template with ‹name› in place of each field."""
+    parts = (part if isinstance(part, str) else f"‹{part.name.replace('_', ' ')}›" for part in parse(say(template)))
+    return "".join(parts).replace("|", "\\|").replace("\n", " ").replace("<", "&lt;")
 
 
-def _called(expression: str) -> str:
-    words = [
-        word
-        for word in re.findall(r"[a-z_]+", expression)
-        if word not in ("join", "name", "quote", "for", "in", "self")
-    ]
-    return words[-1].strip("_").replace("_", " ") if words else "name"
-
-
-def calls() -> Iterator[tuple[str, ast.Call, Callable[[ast.expr], list[Text]]]]:
+def calls() -> Iterator[tuple[str, ast.Call, Callable[[ast.expr], list[str]]]]:
     """Every call in the package: who is called, the call, and what gives the texts of an argument, also by way of a name."""
     for path in sorted(PACKAGE.rglob("*.py")):
         tree = ast.parse(path.read_text(encoding="utf-8"))
@@ -228,12 +211,16 @@ def _given(nodes: Iterable[ast.AST]) -> dict[str, list[ast.expr]]:
     return found
 
 
-def _texts(given: dict[str, list[ast.expr]], value: ast.expr, depth: int = 0) -> list[Text]:
+def _texts(given: dict[str, list[ast.expr]], value: ast.expr, depth: int = 0) -> list[str]:
     if isinstance(value, ast.Name) and depth < 2:
         return [text for each in given.get(value.id, ()) for text in _texts(given, each, depth + 1)]
     if isinstance(value, ast.IfExp):
         return [*_texts(given, value.body, depth), *_texts(given, value.orelse, depth)]
-    return list(of_expression(value, ""))
+    if isinstance(value, ast.Call) and getattr(value.func, "id", "") in ("_", "ngettext"):
+        return [ast.literal_eval(value.args[0])]
+    if isinstance(value, ast.BinOp):
+        return _texts(given, value.left, depth)
+    return []
 
 
 def findings() -> dict[str, Told]:
@@ -251,12 +238,10 @@ def findings() -> dict[str, Told]:
     return dict(sorted(found.items()))
 
 
-def _template_of(text: str) -> list[Text]:
-    """Return a template with named fields in the numbered form of all other texts."""
-    return [
-        Text(numbered(each.template)[0], "", tuple(name for name, _ in FIELD.findall(each.template)))
-        for each in of_expression(ast.Constant(text, lineno=0), "")
-    ]
+def _template_of(template: str) -> list[str]:
+    """Return the template in a list, or an empty list if it has no words of its own."""
+    words = "".join(part for part in parse(template) if isinstance(part, str))
+    return [template] if re.search("[a-z]", words) else []
 
 
 def raised() -> dict[str, Told]:
@@ -274,7 +259,7 @@ def raised() -> dict[str, Told]:
 # --- writing the pages ---
 
 
-def items(texts: dict[Text, None], say: Callable[[str], str]) -> list[str]:
+def items(texts: dict[str, None], say: Callable[[str], str]) -> list[str]:
     """One line a text."""
     return [f"- {line}" for line in dict.fromkeys(shown(text, say) for text in texts)]
 
@@ -283,10 +268,7 @@ def command_page(entry: ManualEntry, ending: str, say: Callable[[str], str]) -> 
     """What `--help` says of a command."""
     words = WORDS[ending]
     name = f"fleetrecover {entry.path}".strip()
-    told = " ".join(
-        say(part) + ("" if part.endswith(".") or ending else ".")
-        for part in re.split(r"(?<=\.)\s+", " ".join(entry.help.split()))
-    )
+    told = " ".join(say(" ".join(paragraph.split())) for paragraph in entry.help.split("\n\n"))
     lines = [
         f"# {name}",
         "",
@@ -303,7 +285,7 @@ def command_page(entry: ManualEntry, ending: str, say: Callable[[str], str]) -> 
     ]
     lines += [f"| {words['name']} | {words['meaning']} |", "|---|---|"]
     lines += [
-        f"| `{written.replace('|', chr(92) + '|')}` | {say(help_.strip()).replace('|', chr(92) + '|')} |"
+        f"| `{written.replace('|', chr(92) + '|')}` | {say(option_help(help_)).replace('|', chr(92) + '|')} |"
         for written, help_ in entry.options
     ]
     if examples := EXAMPLES.get(entry.path):
@@ -340,8 +322,7 @@ def commands(base: Path) -> None:
         for entry in found:
             link = entry.path.replace(" ", "-")
             write(base, link, ending, command_page(entry, ending, say))
-            first = re.split(r"(?<=\.)\s+", " ".join(entry.help.split()))[0]
-            rows.append((link, f"`{entry.path}`", say(first)))
+            rows.append((link, f"`{entry.path}`", first_sentence(say(first_paragraph(entry.help)))))
         write(base, "index", ending, table(WORDS[ending], WORDS[ending]["commands"], "", rows))
 
 
@@ -393,7 +374,7 @@ def finding_pages(base: Path) -> None:
         words = WORDS[ending]
         rows = []
         for code, told in found.items():
-            severities = ", ".join(chinese().word(each.lower()) if ending else each.lower() for each in told.severities)
+            severities = ", ".join(say(each.lower()) for each in told.severities)
             lines = [f"# {code}", ""] + ([f"{words['severity']}: {severities}", ""] if severities else [])
             said = items(told.messages, say)
             lines += [f"## {words['what']}", "", *(said or [words["none"]]), "", f"## {words['do']}", ""]

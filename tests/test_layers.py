@@ -19,7 +19,7 @@ PACKAGE = ROOT / "fleetrecover"
 LAYERS = (
     *("__main__", "tasks", "_legacy", "cli", "report", "lab", "flows", "snapshots", "apply", "survey", "records"),
     *("inventory", "remote", "checks", "planning", "diagnosis", "survivor", "cluster", "steps", "runtime", "commands"),
-    *("facts", "systemd", "docker", "etcd", "model", "language", "util", "limits", "bounds", "errors", "__init__"),
+    *("facts", "systemd", "docker", "etcd", "model", "util", "limits", "bounds", "errors", "language", "__init__"),
     "_compat",
 )
 """From top to bottom. A layer imports only from itself and from those after it."""

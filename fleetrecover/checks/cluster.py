@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable
 from fleetrecover.checks.base import Check, Observed
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.result import Verdict
+from fleetrecover.language import _
 
 CODE = "verdict"
 NOT_HEALTHY = FindingType(CODE, Severity.ERROR, "{verdict}: {why}")
@@ -28,4 +29,4 @@ def rest(others: Collection[Check]) -> Check:
             )
         return found
 
-    return Check("cluster", "the cluster itself", find)
+    return Check("cluster", _("the cluster itself"), find)

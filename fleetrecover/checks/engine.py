@@ -7,12 +7,13 @@ from collections.abc import Iterator
 from fleetrecover.checks.base import Check, Observed, told
 from fleetrecover.cluster.instances import called, noun_for, own_container
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, codes_of
+from fleetrecover.language import N_, _
 
 NOT_REPRODUCIBLE = FindingType(
     "container-unread",
     Severity.WARNING,
-    "{node}: {instance} has a setting that could not be reproduced: {problem}",
-    "recreate the {noun} without that setting; until then, a recovery that has to recreate it leaves the node out",
+    N_("{node}: {instance} has a setting that could not be reproduced: {problem}"),
+    N_("recreate the {noun} without that setting; until then, a recovery that has to recreate it leaves the node out"),
     check="engine",
 )
 
@@ -31,4 +32,4 @@ def find(observed: Observed) -> Iterator[Finding]:
             )
 
 
-CHECK = Check("engine", "container runtime and container", find, CODES)
+CHECK = Check("engine", _("container runtime and container"), find, CODES)

@@ -8,27 +8,28 @@ from fleetrecover.checks.base import Check, Observed
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, codes_of
 from fleetrecover.diagnosis.suggestions import OnHost
+from fleetrecover.language import N_, _, joined
 from fleetrecover.runtime import runtime_of
 
 IMAGE_MISSING = FindingType(
     "image-missing",
     Severity.ERROR,
-    "{node} does not have the image {image}, which is needed to recreate its etcd",
+    N_("{node} does not have the image {image}, which is needed to recreate its etcd"),
     "`{pull}`",
     check="image",
 )
 
 IMAGE_ON_OTHER_HOST = IMAGE_MISSING.variant(
     IMAGE_MISSING.message,
-    "`{pull}`; otherwise a recovery has to copy it from {donor}, which takes time",
+    N_("`{pull}`; otherwise a recovery has to copy it from {donor}, which takes time"),
     severity=Severity.WARNING,
 )
 
 IMAGE_DIFFERS = FindingType(
     "image-differs",
     Severity.INFO,
-    "the image {image} differs between hosts: {versions}",
-    "pull it again on all hosts, or pin it by digest",
+    N_("the image {image} differs between hosts: {versions}"),
+    N_("pull it again on all hosts, or pin it by digest"),
     check="image",
 )
 
@@ -66,8 +67,14 @@ def _differing(observed: Observed) -> Iterator[Finding]:
             if found := images.get(image):
                 hosts.setdefault(found, []).append(name)
         if len(hosts) > 1:
-            sides = " and ".join(f"{identifier[:19]} on {', '.join(names)}" for identifier, names in hosts.items())
+            sides = joined(
+                _(" and "),
+                (
+                    _("{identifier} on {names}", identifier=identifier[:19], names=", ".join(names))
+                    for identifier, names in hosts.items()
+                ),
+            )
             yield IMAGE_DIFFERS.on(None, image=image, versions=sides)
 
 
-CHECK = Check("image", "etcd's image on all hosts", find, CODES)
+CHECK = Check("image", _("etcd's image on all hosts"), find, CODES)

@@ -8,6 +8,7 @@ from fleetrecover.checks.base import of_codes
 from fleetrecover.diagnosis import kubernetes
 from fleetrecover.diagnosis.finding import codes_of, ranked
 from fleetrecover.diagnosis.result import Verdict
+from fleetrecover.language import _
 from fleetrecover.planning.conclusion import Conclusion
 
 CHECK = of_codes(kubernetes.CHECK, "Kubernetes API servers", *codes_of(kubernetes.CHECK))
@@ -22,9 +23,11 @@ def with_kubernetes(conclusion: Conclusion, health: kubernetes.KubernetesHealth)
     failed = [check for check in health.checks if not check.ok]
     if not failed or diagnosis.verdict is not Verdict.HEALTHY:
         return replace(conclusion, diagnosis=diagnosis, judgement=judgement)
-    why = f"etcd is healthy, but Kubernetes needs attention ({', '.join(check.name for check in failed)})"
+    why = _(
+        "etcd is healthy, but Kubernetes needs attention ({check})", check=", ".join(check.name for check in failed)
+    )
     diagnosis = replace(diagnosis, verdict=Verdict.DEGRADED, why=why)
-    return replace(conclusion, diagnosis=diagnosis, judgement=judgement, next=f"Next: {failed[0].cure}.")
+    return replace(conclusion, diagnosis=diagnosis, judgement=judgement, next=_("Next: {cure}.", cure=failed[0].cure))
 
 
 def is_applicable(conclusion: Conclusion) -> bool:

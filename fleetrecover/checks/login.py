@@ -8,13 +8,16 @@ from fleetrecover.checks.base import Check, Observed, told
 from fleetrecover.diagnosis.advice import missing_permission, permission_advice_for
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, codes_of
 from fleetrecover.diagnosis.rules.instances import DATA_UNWRITABLE
+from fleetrecover.language import N_, _
 
 LACKS_PERMISSION = DATA_UNWRITABLE.variant("{node}: {problem}", severity=Severity.WARNING)
 
 ROOT_THROUGH_RUNTIME = FindingType(
     "through-engine",
     Severity.INFO,
-    "{node}: the login user becomes root through `{cli} run`, which works only while the container runtime responds",
+    N_(
+        "{node}: the login user becomes root through `{cli} run`, which works only while the container runtime responds"
+    ),
     check="login",
 )
 
@@ -35,4 +38,4 @@ def find(observed: Observed) -> Iterator[Finding]:
             yield ROOT_THROUGH_RUNTIME.on(node.name, cli=node.through)
 
 
-CHECK = Check("login", "login, sudo and permissions", find, CODES)
+CHECK = Check("login", _("login, sudo and permissions"), find, CODES)

@@ -6,35 +6,39 @@ from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, Observed
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, codes_of
+from fleetrecover.language import N_, _, joined
 from fleetrecover.util.timestamps import seconds
 
 OLDEST = 25 * 3600.0
 """The greatest acceptable age in seconds. RKE takes a snapshot every 12 h by default, and a nightly job every 24 h."""
-ADVICE = "`fleetrecover snapshot save` takes one now, `fleetrecover snapshot schedule --every 12h --keep 6` takes them regularly"
+ADVICE = _(
+    "`fleetrecover snapshot save` takes one now, `fleetrecover snapshot schedule --every 12h --keep 6` takes them "
+    "regularly"
+)
 SCHEDULE_LATE = FindingType(
     "snapshot-late",
     Severity.WARNING,
-    "{node}: snapshot schedule: {problem}",
-    "see `fleetrecover snapshot status`",
+    N_("{node}: snapshot schedule: {problem}"),
+    N_("see `fleetrecover snapshot status`"),
     check="snapshots",
 )
 
 SNAPSHOTS_UNREADABLE = FindingType(
     "snapshots-unread",
     Severity.WARNING,
-    "cannot list the snapshots: {problem}",
-    "see `fleetrecover snapshot list`",
+    N_("cannot list the snapshots: {problem}"),
+    N_("see `fleetrecover snapshot list`"),
     check="snapshots",
 )
 
 NO_SNAPSHOT = FindingType(
-    "no-snapshot", Severity.WARNING, "no host has a snapshot in {directory}", ADVICE, check="snapshots"
+    "no-snapshot", Severity.WARNING, N_("no host has a snapshot in {directory}"), ADVICE, check="snapshots"
 )
 
 NO_VALID_SNAPSHOT = FindingType(
     "snapshot-unproven",
     Severity.WARNING,
-    "no host's latest snapshot has a valid checksum: {names}",
+    N_("no host's latest snapshot has a valid checksum: {names}"),
     ADVICE,
     check="snapshots",
 )
@@ -42,7 +46,7 @@ NO_VALID_SNAPSHOT = FindingType(
 SNAPSHOT_OLD = FindingType(
     "snapshot-old",
     Severity.WARNING,
-    "the latest intact snapshot, {name} on {host}, is {hours:,.0f} h old",
+    N_("the latest intact snapshot, {name} on {host}, is {hours:,.0f} h old"),
     ADVICE,
     check="snapshots",
 )
@@ -64,7 +68,9 @@ def find(observed: Observed) -> Iterator[Finding]:
         return
     valid = [seen for seen in files if seen.whole]
     if not valid:
-        yield NO_VALID_SNAPSHOT.on(None, names=", ".join(sorted({f"{seen.name} on {seen.node}" for seen in files})))
+        yield NO_VALID_SNAPSHOT.on(
+            None, names=joined(", ", sorted({_("{seen} on {node}", seen=seen.name, node=seen.node) for seen in files}))
+        )
         return
     newest = max(valid, key=lambda seen: seen.taken or 0.0)
     age = (seconds(observed.survey.taken_at) or 0.0) - (newest.taken or 0.0)
@@ -72,4 +78,4 @@ def find(observed: Observed) -> Iterator[Finding]:
         yield SNAPSHOT_OLD.on(None, name=newest.name, host=newest.node, hours=age / 3600)
 
 
-CHECK = Check("snapshots", "a snapshot to fall back on", find, CODES)
+CHECK = Check("snapshots", _("a snapshot to fall back on"), find, CODES)

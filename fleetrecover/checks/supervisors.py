@@ -10,6 +10,7 @@ from fleetrecover.cluster.supervisors import cannot_hold, supervised_elsewhere
 from fleetrecover.diagnosis.finding import Finding, Severity, codes_of
 from fleetrecover.diagnosis.rules.instances import SUPERVISORS_UNKNOWN
 from fleetrecover.diagnosis.rules.supervisors import MANAGED_BY
+from fleetrecover.language import _
 
 BY = frozenset(managed.code for managed in MANAGED_BY.values())
 
@@ -30,4 +31,4 @@ def find(observed: Observed) -> Iterator[Finding]:
         yield replace(found, severity=Severity.WARNING) if stops else found
 
 
-CHECK = Check("managers", "supervisors that start etcd", find, CODES)
+CHECK = Check("managers", _("supervisors that start etcd"), find, CODES)

@@ -9,23 +9,24 @@ from fleetrecover.checks.base import Check, Observed, of_codes
 from fleetrecover.checks.without import Without
 from fleetrecover.diagnosis.finding import Finding, Severity, ranked
 from fleetrecover.diagnosis.result import Verdict
+from fleetrecover.language import _
 
-ALARMS = of_codes("alarms", "alarms and authentication")
-
-
-AUTOSTART = of_codes("autostart", "restart policies and second containers")
+ALARMS = of_codes("alarms", _("alarms and authentication"))
 
 
-CERTIFICATES = of_codes("certificates", "certificates and their files")
+AUTOSTART = of_codes("autostart", _("restart policies and second containers"))
+
+
+CERTIFICATES = of_codes("certificates", _("certificates and their files"))
 
 
 CLOCK = of_codes("clock", "clocks")
 
 
-PORTS = of_codes("ports", "peer ports between the hosts")
+PORTS = of_codes("ports", _("peer ports between the hosts"))
 
 
-SPACE = of_codes("space", "space for a copy of the data")
+SPACE = of_codes("space", _("space for a copy of the data"))
 
 
 _OF_HOSTS = (

@@ -8,13 +8,14 @@ from fleetrecover.checks.base import Check, Observed, told
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.versions import running_version, unknown_flags
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, codes_of
+from fleetrecover.language import N_, NN_, _
 from fleetrecover.util.text import version_text
 
 FLAGS_REMOVED = FindingType(
     "flags-go",
     Severity.INFO,
-    "etcd {following} rejects {flags}, which {hosts} {one:uses|use}",
-    "before the upgrade, remove those flags (--experimental-X became --X or --feature-gates=X=true)",
+    NN_("etcd {following} rejects {flags}, which {hosts} uses", "etcd {following} rejects {flags}, which {hosts} use"),
+    N_("before the upgrade, remove those flags (--experimental-X became --X or --feature-gates=X=true)"),
     check="upgrade",
 )
 
@@ -41,11 +42,11 @@ def find(observed: Observed) -> Iterator[Finding]:
     for flags, names in hosts.items():
         yield FLAGS_REMOVED.on(
             None,
+            len(names),
             following=version_text(following),
             flags=", ".join(f"--{flag}" for flag in flags),
             hosts=", ".join(names),
-            one=len(names) == 1,
         )
 
 
-CHECK = Check("upgrade", "ready for the next version of etcd", find, CODES)
+CHECK = Check("upgrade", _("ready for the next version of etcd"), find, CODES)

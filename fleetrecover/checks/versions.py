@@ -6,12 +6,13 @@ from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, Observed
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, codes_of
+from fleetrecover.language import N_, _, joined
 
 VERSIONS_DIFFER = FindingType(
     "versions-differ",
     Severity.WARNING,
-    "the members run different versions of etcd: {versions}",
-    "finish the upgrade: an older etcd may reject data that a newer one has written",
+    N_("the members run different versions of etcd: {versions}"),
+    N_("finish the upgrade: an older etcd may reject data that a newer one has written"),
     check="versions",
 )
 
@@ -25,8 +26,14 @@ def find(observed: Observed) -> Iterator[Finding]:
         if node.status is not None and node.status.version:
             hosts.setdefault(node.status.version, []).append(node.name)
     if len(hosts) > 1:
-        versions = "; ".join(f"{version} on {', '.join(names)}" for version, names in sorted(hosts.items()))
+        versions = joined(
+            "; ",
+            (
+                _("{version} on {names}", version=version, names=", ".join(names))
+                for version, names in sorted(hosts.items())
+            ),
+        )
         yield VERSIONS_DIFFER.on(None, versions=versions)
 
 
-CHECK = Check("versions", "one version of etcd", find, CODES)
+CHECK = Check("versions", _("one version of etcd"), find, CODES)

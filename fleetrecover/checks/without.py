@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from fleetrecover.cluster.members import ClusterMember, logs_needed, quorum
 from fleetrecover.errors import InputError
 from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.language import _, counted, joined, ngettext
 from fleetrecover.planning.conclusion import Conclusion
-from fleetrecover.util.text import counted
 
 
 @dataclass(frozen=True)
@@ -43,19 +43,52 @@ class Without:
     def sentence(self) -> str:
         """The answer in words."""
         if not self.allowed:
-            return f"{self.host} must not be taken down now: {'; '.join(self.reasons)}."
-        spare = "none of them may fail meanwhile" if not self.spare else f"{self.spare} of them may fail meanwhile"
-        of = f"{counted(self.left, 'healthy voter')} of {self.voters} {'is' if self.left == 1 else 'are'} left"
-        back = "it would be provably complete" if self.provable else "it could not be proven complete"
-        recovery = f"A recovery without {self.host} would have {counted(self.logs, 'WAL')}: {back}"
-        return f"{self.host} may be taken down: {of}, {self.quorum} make a quorum, and {spare}. {recovery}."
+            return _(
+                "{host} must not be taken down now: {reasons}.", host=self.host, reasons=joined("; ", self.reasons)
+            )
+        spare = (
+            _("none of them may fail meanwhile")
+            if not self.spare
+            else _("{spare} of them may fail meanwhile", spare=self.spare)
+        )
+        of = ngettext(
+            "{voters} of {other_voters} is left",
+            "{voters} of {other_voters} are left",
+            self.left,
+            voters=counted(self.left, "healthy voter"),
+            other_voters=self.voters,
+        )
+        recovery = (
+            _(
+                "A recovery without {host} would have {wals}: it would be provably complete",
+                host=self.host,
+                wals=counted(self.logs, "WAL"),
+            )
+            if self.provable
+            else _(
+                "A recovery without {host} would have {wals}: it could not be proven complete",
+                host=self.host,
+                wals=counted(self.logs, "WAL"),
+            )
+        )
+        return _(
+            "{host} may be taken down: {of}, {quorum} make a quorum, and {spare}. {recovery}.",
+            host=self.host,
+            of=of,
+            quorum=self.quorum,
+            spare=spare,
+            recovery=recovery,
+        )
 
 
 def without(survey: Survey, conclusion: Conclusion, host: str) -> Without:
     """Decide whether a host may be taken down. Raises InputError if it is not in the inventory."""
     names = [node.name for node in survey.nodes]
     if host not in names:
-        raise InputError(f"--without {host}: there is no such host in the inventory", hint=f"hosts: {', '.join(names)}")
+        raise InputError(
+            _("--without {host}: there is no such host in the inventory", host=host),
+            hint=_("hosts: {names}", names=", ".join(names)),
+        )
     voters = conclusion.diagnosis.voters
     others = [seat for seat in voters if seat.host != host]
     healthy = [seat for seat in others if seat.host is not None and survey.node(seat.host).healthy]
@@ -84,9 +117,17 @@ def _reasons(
 ) -> tuple[str, ...]:
     """Return the reasons against taking the host down, or () if there are none."""
     if not voters or not survey.healthy:
-        return ("the cluster has no quorum now",)
+        return (_("the cluster has no quorum now"),)
     enough = quorum(len(voters))
     if any(seat.host == host for seat in voters) and len(healthy) < enough:
-        verb = "is" if len(healthy) == 1 else "are"
-        return (f"{counted(len(healthy), 'healthy voter')} of {len(voters)} {verb} left, and {enough} make a quorum",)
+        return (
+            ngettext(
+                "{voters} of {count} is left, and {enough} make a quorum",
+                "{voters} of {count} are left, and {enough} make a quorum",
+                len(healthy),
+                voters=counted(len(healthy), "healthy voter"),
+                count=len(voters),
+                enough=enough,
+            ),
+        )
     return ()

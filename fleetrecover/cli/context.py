@@ -12,11 +12,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from fleetrecover.errors import Refused
-from fleetrecover.language import told
+from fleetrecover.language import _, counted, told
 from fleetrecover.report.events import LinedEvents, Lines
 from fleetrecover.report.waits import PatientTransport, Waits
 from fleetrecover.util.signals import sweep
-from fleetrecover.util.text import counted, dumps, visible
+from fleetrecover.util.text import dumps, visible
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -127,7 +127,7 @@ def open_fleet(only: str | None = None) -> Iterator[tuple[Fleet, Transport]]:
     fleet = load_fleet(settings.inventory)
     names = [host.name for host in fleet.hosts if only in (None, host.name)]
     if names:
-        say_wait(f"querying {counted(len(names), 'node')}: {', '.join(names)} …")
+        say_wait(_("querying {nodes}: {names} …", nodes=counted(len(names), "node"), names=", ".join(names)))
     with connected(fleet, names) as transport:
         yield fleet, transport
 
@@ -195,15 +195,17 @@ def ask(cluster: str, yes: str | None) -> None:
     """Raise Refused unless the cluster's name was given."""
     if yes is not None:
         if yes != cluster:
-            raise Refused(f"--yes {yes}: the cluster is named {cluster}; nothing was changed")
+            raise Refused(
+                _("--yes {yes}: the cluster is named {cluster}; nothing was changed", yes=yes, cluster=cluster)
+            )
         return
     if not sys.stdin.isatty():
         raise Refused(
-            "confirmation needed, but stdin is not a terminal; nothing was changed",
-            hint=f"run the same command with --yes {cluster}",
+            _("confirmation needed, but stdin is not a terminal; nothing was changed"),
+            hint=_("run the same command with --yes {cluster}", cluster=cluster),
         )
     # Bypass the console: after an interruption it would print its buffered text again.
-    asked = told(f'\nType "{visible(cluster)}" to continue: ')
+    asked = told(_('\nType "{cluster}" to continue: ', cluster=visible(cluster)))
     print(asked, end="", file=sys.stderr)
     sys.stderr.flush()
     try:
@@ -216,4 +218,4 @@ def ask(cluster: str, yes: str | None) -> None:
     if settings.waits.view is not None:
         settings.waits.view.answered()
     if answer.strip() != cluster:
-        raise Refused("not confirmed; nothing was changed")
+        raise Refused(_("not confirmed; nothing was changed"))

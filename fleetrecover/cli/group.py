@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from functools import cached_property
 from importlib import import_module
 from typing import Any
@@ -10,6 +11,7 @@ import typer
 from typer.core import TyperGroup
 
 from fleetrecover.errors import Interrupted
+from fleetrecover.language import told
 
 
 class CommandGroup(TyperGroup):
@@ -44,7 +46,7 @@ class CommandGroup(TyperGroup):
         for name in self.list_commands(ctx):
             command = self.get_command(ctx, name)
             if command is not None and not command.hidden:
-                rows.append((name, first_sentence(command.help or "")))
+                rows.append((name, first_sentence(told(first_paragraph(command.help or "")))))
         if rows:
             with formatter.section("Commands"):
                 formatter.write_dl(rows)
@@ -70,8 +72,8 @@ EXAMPLES: dict[str, tuple[str, ...]] = {
 
 def epilog(path: str) -> str:
     """Return the examples that end a command's help. `path` is the program's name followed by the command's."""
-    told = EXAMPLES.get(path.partition(" ")[2], ())
-    return "\b\nExamples:\n" + "\n".join(f"  fleetrecover {each}" for each in told) if told else ""
+    examples = EXAMPLES.get(path.partition(" ")[2], ())
+    return "\b\nExamples:\n" + "\n".join(f"  fleetrecover {each}" for each in examples) if examples else ""
 
 
 def spared(option: Any) -> Any:
@@ -116,6 +118,9 @@ def first_sentence(text: str) -> str:
     >>> first_sentence("The main job: bring the\\ncluster back. The same command again resumes.")
     'The main job: bring the cluster back.'
     """
-    words = " ".join(text.partition("\n\n")[0].split())
-    head, found, _ = words.partition(". ")
-    return head + ("." if found else "")
+    return re.split(r"(?<=\.) |(?<=。)", first_paragraph(text))[0]
+
+
+def first_paragraph(text: str) -> str:
+    """Return the first paragraph of a command's help, on one line."""
+    return " ".join(text.partition("\n\n")[0].split())

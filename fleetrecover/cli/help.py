@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from functools import cache
 from typing import Any
@@ -9,7 +10,7 @@ from typing import Any
 import typer
 from rich.cells import cell_len
 
-from fleetrecover.language import spoken
+from fleetrecover.language import N_, _, formatted, joined, spoken, term, told
 from fleetrecover.language.layout import wide_lines
 
 # Typer 0.29 vendors Click and earlier versions import it, so reach Click's class through one that both export.
@@ -18,6 +19,27 @@ KEEP = "\b"
 """Click's marker for a paragraph that must not be rewrapped."""
 MOST = 30
 """The width of the option column. A longer option has its help on the next line."""
+PARSER_TEXTS = (
+    N_("Arguments"),
+    N_("Options"),
+    N_("Commands"),
+    N_("Examples:"),
+    N_("Show this message and exit."),
+    N_("required"),
+)
+"""The texts that the parser writes as plain strings, listed here for the catalogue."""
+
+
+def option_help(text: str) -> str:
+    """Return the help of an option as a message, with the notes in brackets that the parser appends to it."""
+    body, *notes = re.split(r"\s*\[([^\[\]]+)\]$", " ".join(text.split()))
+    if not notes:
+        return body
+    parts = [
+        _("default: {value}", value=note.removeprefix("default: ")) if note.startswith("default: ") else term(note)
+        for note in notes[0].split("; ")
+    ]
+    return formatted("{} [{}]", term(body), joined("; ", parts)) if body else formatted("[{}]", joined("; ", parts))
 
 
 @cache
@@ -29,16 +51,13 @@ def install_help_formatter() -> None:
         """Writes English as Click does. In another language it translates, and measures terminal cells."""
 
         def write_usage(self, prog: str, args: str = "", prefix: str | None = None) -> None:
-            reader = spoken()
-            super().write_usage(prog, args, prefix if reader is None else f"{reader.word('Usage')}: ")
+            super().write_usage(prog, args, prefix if spoken() is None else told(_("Usage: ")))
 
         def write_heading(self, heading: str) -> None:
-            reader = spoken()
-            super().write_heading(heading if reader is None else reader.word(heading))
+            super().write_heading(told(heading))
 
         def write_text(self, text: str) -> None:
-            reader = spoken()
-            if reader is None:
+            if spoken() is None:
                 super().write_text(text)
                 return
             indent = " " * self.current_indent
@@ -46,27 +65,29 @@ def install_help_formatter() -> None:
             for part in text.split("\n\n"):
                 if part.lstrip("\n").startswith(KEEP):
                     lines = part.strip("\n").split("\n")[1:]
-                    parts.append("\n".join(indent + reader.told(line) for line in lines))
+                    parts.append("\n".join(indent + told(line) for line in lines))
                 else:
-                    parts.append("\n".join(wide_lines(reader.told(" ".join(part.split())), self.width, indent, indent)))
+                    parts.append("\n".join(wide_lines(told(" ".join(part.split())), self.width, indent, indent)))
             self.write("\n\n".join(parts) + "\n")
 
         def write_dl(self, rows: Sequence[tuple[str, str]], col_max: int = MOST, col_spacing: int = 2) -> None:
-            reader = spoken()
-            if reader is None:
+            if spoken() is None:
                 super().write_dl(rows, col_max, col_spacing)
                 return
             rows = list(rows)
             column = (
-                min(max((cell_len(first) for first, _ in rows), default=0), col_max) + col_spacing + self.current_indent
+                min(max((cell_len(first) for first, __ in rows), default=0), col_max)
+                + col_spacing
+                + self.current_indent
             )
             for first, second in rows:
                 head = " " * self.current_indent + first
                 if cell_len(head) > column - col_spacing:
                     self.write(head + "\n")
                     head = ""
-                told = reader.told(" ".join(second.split()))
-                lines = wide_lines(told, self.width, head + " " * (column - cell_len(head)), " " * column)
+                lines = wide_lines(
+                    told(option_help(second)), self.width, head + " " * (column - cell_len(head)), " " * column
+                )
                 self.write("\n".join(line.rstrip() for line in lines) + "\n")
 
     CONTEXT.formatter_class = Formatter

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from types import FrameType
 
 from fleetrecover.errors import Interrupted
+from fleetrecover.language import _, joined
 from fleetrecover.report.waits import Wait, Waits
 
 READS = frozenset(
@@ -33,7 +34,7 @@ class Interruption:
         if not self.pressed:
             self.pressed = True
             self.steps = self.waits.steps()
-            held = "interrupted; unlocking the nodes (press Ctrl-C again to exit now)\n"
+            held = _("interrupted; unlocking the nodes (press Ctrl-C again to exit now)\n")
             cleared = self.waits.view.leave() if self.waits.view is not None else ""
             # Use neither the console nor a lock, because a signal handler can interrupt any code.
             os.write(2, (f"{cleared}\n" + (held if self.waits.run else "")).encode())
@@ -66,26 +67,39 @@ def listening(waits: Waits) -> Iterator[Interruption]:
 def told(command: str, steps: tuple[Wait, ...], ended: int, run: str, *, undoable: bool = True) -> Interrupted:
     """Return the error for an interruption of `run`, with `steps` in progress and `ended` steps completed."""
     if steps:
-        what = "; ".join(f"{wait.node}: {wait.step}" for wait in steps)
+        what = joined("; ", (f"{wait.node}: {wait.step}" for wait in steps))
         where = ", ".join(dict.fromkeys(wait.node for wait in steps))
-        message = (
-            f"interrupted in the middle of {what}. It may still run on {where}, and the next command will wait for it"
+        message = _(
+            "interrupted in the middle of {subject}. It may still run on {location}, and the next command will wait "
+            "for it",
+            subject=what,
+            location=where,
         )
         return Interrupted(message, hint=_next(command, run, undoable=undoable))
     if ended:
         return Interrupted(
-            f"interrupted between two steps of run {run}; the finished steps remain in effect",
+            _("interrupted between two steps of run {run}; the finished steps remain in effect", run=run),
             hint=_next(command, run, undoable=undoable),
         )
     if command in READS | ASKS:
-        return Interrupted("interrupted; nothing was changed", hint=None)
-    return Interrupted("interrupted", hint="run the same command again to resume")
+        return Interrupted(_("interrupted; nothing was changed"), hint=None)
+    return Interrupted("interrupted", hint=_("run the same command again to resume"))
 
 
 def _next(command: str, run: str, *, undoable: bool) -> str:
     if command in ("undo", "clean"):
-        return f"`fleetrecover {command} {run}` resumes it"
+        return _("`fleetrecover {command} {run}` resumes it", command=command, run=run)
     if command == "drill":  # the drill's lab has already been removed
-        return "`fleetrecover drill` starts again"
-    again = "run the same command again to resume" if command == "restore" else "`fleetrecover recover` resumes it"
-    return f"{again}, `fleetrecover undo {run}` rolls it back" if undoable else again
+        return _("`fleetrecover drill` starts again")
+    again = (
+        _("run the same command again to resume") if command == "restore" else _("`fleetrecover recover` resumes it")
+    )
+    return (
+        (
+            _("run the same command again to resume, `fleetrecover undo {run}` rolls it back", run=run)
+            if command == "restore"
+            else _("`fleetrecover recover` resumes it, `fleetrecover undo {run}` rolls it back", run=run)
+        )
+        if undoable
+        else again
+    )

@@ -11,6 +11,7 @@ from fleetrecover.cli.context import print_json, say, settings
 from fleetrecover.errors import UsageError
 from fleetrecover.flows import offline
 from fleetrecover.flows.session import new_run
+from fleetrecover.language import _
 from fleetrecover.util.clock import now
 
 if TYPE_CHECKING:
@@ -32,9 +33,14 @@ def save(fleet: Fleet, transport: Transport, target: Path, *, redact: bool) -> S
         found, called = offline.redacted(found)
     write_private(target, offline.text_of(found, redacted=redact))
     for name, other in called.items():
-        prose(settings.err, f"in the file, {name} is named {other}")
+        prose(settings.err, _("in the file, {name} is named {other}", name=name, other=other))
     prose(
-        settings.err, f"saved to {target}. On another machine, run `fleetrecover diagnose --from {quote(target.name)}`"
+        settings.err,
+        _(
+            "saved to {target}. On another machine, run `fleetrecover diagnose --from {target_name}`",
+            target=target,
+            target_name=quote(target.name),
+        ),
     )
     return found.survey
 
@@ -49,7 +55,7 @@ def diagnose_file(origin: Path, wish: RecoverOptions) -> int:
     if settings.json:
         print_json(diagnosis_document(found, told.diagnosis))
     else:
-        say(f"state at {found.taken_at}, from {origin}")
+        say(_("state at {taken_at}, from {origin}", taken_at=found.taken_at, origin=origin))
         again = f"fleetrecover diagnose --from {quote(str(origin))}"
         print_diagnosis(settings.out, found, told.diagnosis, whole=settings.verbose, again=again)
     return told.exit_code
@@ -59,7 +65,7 @@ def plan_file(origin: Path, wish: RecoverOptions) -> tuple[Survey, Diagnosis, Pl
     """Return the plan for a saved survey. Raises UsageError for `--work-dir`, which needs access to the node."""
     if wish.work_dir is not None:
         raise UsageError(
-            "--work-dir must be checked on its node, but --from connects to no node", hint="leave one of them out"
+            _("--work-dir must be checked on its node, but --from connects to no node"), hint=_("leave one of them out")
         )
     _refuse_salvage(wish)
     return offline.plan_of(offline.read(origin), wish, run=new_run(), started=now())
@@ -68,5 +74,6 @@ def plan_file(origin: Path, wish: RecoverOptions) -> tuple[Survey, Diagnosis, Pl
 def _refuse_salvage(wish: RecoverOptions) -> None:
     if wish.base is not None or wish.accept_damage:
         raise UsageError(
-            "--base and --accept-damage need the members' files, which a saved survey lacks", hint="leave --from out"
+            _("--base and --accept-damage need the members' files, which a saved survey lacks"),
+            hint=_("leave --from out"),
         )

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from fleetrecover.errors import UsageError
+from fleetrecover.language import _
 
 if TYPE_CHECKING:
     from fleetrecover.cluster.options import RecoverOptions
@@ -16,7 +17,7 @@ if TYPE_CHECKING:
 
 Dead = Annotated[
     list[str] | None,
-    typer.Option("--dead", metavar="NAME", help="Declare a host permanently gone. Repeat it, or write a,b."),
+    typer.Option("--dead", metavar="NAME", help=_("Declare a host permanently gone. Repeat it, or write a,b.")),
 ]
 KubernetesVersion = Annotated[
     str,
@@ -24,29 +25,29 @@ KubernetesVersion = Annotated[
         "--kubernetes-version",
         metavar="VERSION",
         show_default=False,
-        help="Run a real API server and controller manager: 1.34.3 or 1.20.3.",
+        help=_("Run a real API server and controller manager: 1.34.3 or 1.20.3."),
     ),
 ]
 Survivor = Annotated[
     str | None,
-    typer.Option("--survivor", metavar="NAME", help="Recover from this host. Shows what that loses before it asks."),
+    typer.Option("--survivor", metavar="NAME", help=_("Recover from this host. Shows what that loses before it asks.")),
 ]
 Binaries = Annotated[
     Path | None,
-    typer.Option("--etcd-binaries", metavar="DIR", help="Use the etcd and etcdctl in DIR instead of --etcd."),
+    typer.Option("--etcd-binaries", metavar="DIR", help=_("Use the etcd and etcdctl in DIR instead of --etcd.")),
 ]
 Interactive = Annotated[
-    bool, typer.Option("--interactive", help="Recover an undisclosed failure yourself, and get a score.")
+    bool, typer.Option("--interactive", help=_("Recover an undisclosed failure yourself, and get a score."))
 ]
 Seed = Annotated[
-    int | None, typer.Option("--seed", metavar="N", help="With --interactive: repeat the same kind of failure.")
+    int | None, typer.Option("--seed", metavar="N", help=_("With --interactive: repeat the same kind of failure."))
 ]
 WorkDir = Annotated[
     str | None,
     typer.Option(
         "--work-dir",
         metavar="DIR",
-        help="Back up the survivor's data here, on another filesystem of its host, if there is no space for a copy.",
+        help=_("Back up the survivor's data here, on another filesystem of its host, if there is no space for a copy."),
     ),
 ]
 Method = Annotated[
@@ -54,39 +55,47 @@ Method = Annotated[
     typer.Option(
         "--method",
         metavar="METHOD",
-        help="How to recover from quorum loss: reset (start the survivor alone, then add the others), reseed (give "
-        "every host the survivor's data and start them all), or auto.",
+        help=_(
+            "How to recover from quorum loss: reset (start the survivor alone, then add the others), reseed (give "
+            "every host the survivor's data and start them all), or auto."
+        ),
     ),
 ]
 WritableFirst = Annotated[
     bool,
     typer.Option(
         "--writable-first",
-        help="With reseed: start as soon as a quorum has the data, and copy it to the other members afterwards.",
+        help=_("With reseed: start as soon as a quorum has the data, and copy it to the other members afterwards."),
     ),
 ]
 KeepRevision = Annotated[
     bool,
     typer.Option(
         "--keep-revision",
-        help="Do not raise the revision when writes may be missing. Watchers then miss writes until you restart them.",
+        help=_(
+            "Do not raise the revision when writes may be missing. Watchers then miss writes until you restart them."
+        ),
     ),
 ]
 BaseFile = Annotated[
     str | None,
     typer.Option(
-        "--base", metavar="FILE", help="A local snapshot or s3://BUCKET/KEY, to replay a damaged member's WAL on."
+        "--base", metavar="FILE", help=_("A local snapshot or s3://BUCKET/KEY, to replay a damaged member's WAL on.")
     ),
 ]
 AcceptDamage = Annotated[
     bool,
-    typer.Option("--accept-damage", help="If no intact copy exists, keep what can be read. The loss is shown first."),
+    typer.Option(
+        "--accept-damage", help=_("If no intact copy exists, keep what can be read. The loss is shown first.")
+    ),
 ]
 From = Annotated[
     Path | None,
-    typer.Option("--from", metavar="FILE", help="Use a file from `survey --save` instead of connecting to the nodes."),
+    typer.Option(
+        "--from", metavar="FILE", help=_("Use a file from `survey --save` instead of connecting to the nodes.")
+    ),
 ]
-Yes = Annotated[str | None, typer.Option("--yes", metavar="CLUSTER", help="Confirm with the cluster's name.")]
+Yes = Annotated[str | None, typer.Option("--yes", metavar="CLUSTER", help=_("Confirm with the cluster's name."))]
 
 
 def recover_options(
@@ -106,12 +115,15 @@ def recover_options(
     from fleetrecover.planning.methods.registry import METHODS
 
     if method not in METHODS:
-        raise UsageError(f"--method {method}: unknown method", hint=f"one of: {', '.join(METHODS)}")
+        raise UsageError(
+            _("--method {method}: unknown method", method=method),
+            hint=_("one of: {methods}", methods=", ".join(METHODS)),
+        )
     if work_dir is not None and not work_dir.startswith("/"):
-        raise UsageError(f"--work-dir {work_dir}: must be an absolute path on the node")
+        raise UsageError(_("--work-dir {work_dir}: must be an absolute path on the node", work_dir=work_dir))
     if writable_first and (method == RESET or work_dir is not None):
         other = "--work-dir" if work_dir is not None else f"--method {method}"
-        raise UsageError(f"--writable-first applies to a reseed, but {other} selects a reset")
+        raise UsageError(_("--writable-first applies to a reseed, but {other} selects a reset", other=other))
     names = frozenset(name.strip() for word in dead or () for name in word.split(",") if name.strip() or not word)
     return RecoverOptions(
         names,

@@ -21,13 +21,13 @@ from fleetrecover.cli.group import CommandGroup, part
 from fleetrecover.cli.interrupt import Interruption, listening
 from fleetrecover.cli.subcommands import check, drill, hosts, init, manual, recovery, runs, support, tools
 from fleetrecover.errors import FleetRecoverError, InputError, Interrupted, UsageError
-from fleetrecover.language import LANGUAGES, of_words, speak, spoken
+from fleetrecover.language import LANGUAGES, _, formatted, of_words, speak, spoken
 from fleetrecover.util.signals import Terminated, heed_signals
 
 app = typer.Typer(
     name="fleetrecover",
     cls=CommandGroup,
-    help="Recover an etcd cluster from permanent quorum loss, and report exactly what may have been lost.",
+    help=_("Recover an etcd cluster from permanent quorum loss, and report exactly what may have been lost."),
     no_args_is_help=True,
     add_completion=False,
     rich_markup_mode=None,
@@ -49,32 +49,36 @@ def options(
         typer.Option(
             "--inventory",
             metavar="FILE",
-            help="Default: $FLEETRECOVER_INVENTORY, or hosts.toml in ./, ~/.config/fleetrecover or /etc/fleetrecover.",
+            help=_(
+                "Default: $FLEETRECOVER_INVENTORY, or hosts.toml in ./, ~/.config/fleetrecover or /etc/fleetrecover."
+            ),
         ),
     ] = None,
     as_json: Annotated[
-        bool, typer.Option("--json", help="Print one JSON document on stdout, and nothing else.")
+        bool, typer.Option("--json", help=_("Print one JSON document on stdout, and nothing else."))
     ] = False,
-    verbose: Annotated[bool, typer.Option("--verbose", "-v", help="Show every step, finding, path and id.")] = False,
+    verbose: Annotated[bool, typer.Option("--verbose", "-v", help=_("Show every step, finding, path and id."))] = False,
     no_color: Annotated[
-        bool, typer.Option("--no-color", help="Disable colours. Setting $NO_COLOR does the same.")
+        bool, typer.Option("--no-color", help=_("Disable colours. Setting $NO_COLOR does the same."))
     ] = False,
     log: Annotated[
-        Path | None, typer.Option("--log", metavar="FILE", help="Append events to FILE, as JSON lines.")
+        Path | None, typer.Option("--log", metavar="FILE", help=_("Append events to FILE, as JSON lines."))
     ] = None,
     events: Annotated[
         int | None,
         typer.Option(
-            "--events", metavar="FD", help="Stream the same events to an open file descriptor, such as 3 with `3>FILE`."
+            "--events",
+            metavar="FD",
+            help=_("Stream the same events to an open file descriptor, such as 3 with `3>FILE`."),
         ),
     ] = None,
     lang: Annotated[
         str | None,
-        typer.Option("--lang", metavar="en|zh", help="Language of the messages. Default: from the locale."),
+        typer.Option("--lang", metavar="en|zh", help=_("Language of the messages. Default: from the locale.")),
     ] = None,
     version: Annotated[
         bool,
-        typer.Option("--version", "-V", help="Show the version and exit.", is_eager=True, callback=_version),
+        typer.Option("--version", "-V", help=_("Show the version and exit."), is_eager=True, callback=_version),
     ] = False,
 ) -> None:
     """Recover an etcd cluster from permanent quorum loss, and report exactly what may have been lost.
@@ -83,7 +87,10 @@ def options(
     """
     settings.inventory, settings.json, settings.verbose, settings.no_color = inventory, as_json, verbose, no_color
     if lang not in (None, *LANGUAGES):
-        raise UsageError(f"--lang {lang}: unsupported language", hint=f"one of: {', '.join(LANGUAGES)}")
+        raise UsageError(
+            _("--lang {lang}: unsupported language", lang=lang),
+            hint=_("one of: {languages}", languages=", ".join(LANGUAGES)),
+        )
     if log is not None:
         settings.lines.to_file(log)
     if events is not None:
@@ -143,10 +150,10 @@ for _commands in (
 ):
     app.add_typer(_commands)
 app.add_typer(
-    part("fleetrecover.cli.subcommands.snapshot", "List, save, restore and schedule snapshots."),
+    part("fleetrecover.cli.subcommands.snapshot", _("List, save, restore and schedule snapshots.")),
     name="snapshot",
 )
-app.add_typer(part("fleetrecover.cli.subcommands.lab", "Manage a local practice cluster."), name="lab")
+app.add_typer(part("fleetrecover.cli.subcommands.lab", _("Manage a local practice cluster.")), name="lab")
 
 
 def program() -> Any:
@@ -190,7 +197,7 @@ def _run(words: Sequence[str], heard: Interruption) -> int:
     except Terminated as ended:
         with suppress(OSError):  # the terminal may have been hung up
             told = heard.error(settings.command)
-            told.message = f"{ended}: {told.message}"
+            told.message = formatted("{}: {}", ended, told.message)
             told.code = ended.code
             fail(told)
         return ended.code
@@ -200,7 +207,7 @@ def _run(words: Sequence[str], heard: Interruption) -> int:
         if type(error).__name__ == "NoArgsIsHelpError":  # print the help as it is, not as an error
             print(error.format_message(), file=sys.stderr)
             return UsageError.code
-        return fail(UsageError(error.format_message(), hint="see `fleetrecover --help`"))
+        return fail(UsageError(error.format_message(), hint=_("see `fleetrecover --help`")))
 
 
 def command_of(words: Sequence[str]) -> str:
@@ -223,7 +230,7 @@ def fail(error: FleetRecoverError) -> int:
         print_json(error_document(error))
     from fleetrecover.report.tables import prose
 
-    prose(settings.err, f"fleetrecover: {error.message}", then="  ")
+    prose(settings.err, formatted("fleetrecover: {}", error.message), then="  ")
     if error.hint:
         prose(settings.err, error.hint, first="  → ")
     return error.code

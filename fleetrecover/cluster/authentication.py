@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
+from fleetrecover.language import _
 from fleetrecover.model import Fleet
 
 
@@ -14,10 +15,12 @@ def missing_rights(fleet: Fleet, admins: Collection[str], users: Mapping[str, st
     that each host's etcdctl acts as without a password.
     """
     if fleet.etcd.user:
-        return "" if fleet.etcd.user in admins else f"{fleet.etcd.user} is not a user with the root role"
+        return "" if fleet.etcd.user in admins else _("{user} is not a user with the root role", user=fleet.etcd.user)
     denied = [host for host, user in users.items() if user not in admins]
     if users and not denied:
         return ""
     if denied and len(denied) < len(users):
-        return f"the client certificate on {', '.join(denied)} is not that of a user with the root role"
-    return "no user was given"
+        return _(
+            "the client certificate on {denied} is not that of a user with the root role", denied=", ".join(denied)
+        )
+    return _("no user was given")

@@ -14,11 +14,12 @@ from cryptography.x509.oid import NameOID
 
 from fleetrecover.commands.evidence import CertificateBytes
 from fleetrecover.facts import Certificate, FileFault, NodeFacts
+from fleetrecover.language import _
 
 _FAULTS = {
-    "missing": "is missing",
-    "empty": "is empty",
-    "directory": "is a directory, and should be a file",
+    "missing": _("is missing"),
+    "empty": _("is empty"),
+    "directory": _("is a directory, and should be a file"),
 }
 
 
@@ -28,16 +29,16 @@ def read_certificate(found: CertificateBytes, now: datetime) -> Certificate:
     faults = _faults(found)
     if not found.cert or any(fault.path == path for fault in faults):
         if found.states[0] == "hidden":
-            return replace(_unread(found, "the login user may not read it", faults), hidden=True)
+            return replace(_unread(found, _("the login user may not read it"), faults), hidden=True)
         if found.states[0] == "foreign":
-            return _unread(found, "holds no certificate in PEM", faults)
-        return _unread(found, "the file is not there, or cannot be read", faults)
+            return _unread(found, _("holds no certificate in PEM"), faults)
+        return _unread(found, _("the file is not there, or cannot be read"), faults)
     try:
         cert = x509.load_pem_x509_certificate(found.cert)
         names = _names(cert)
         public = cert.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
     except (ValueError, UnsupportedAlgorithm) as error:
-        return _unread(found, f"no certificate in PEM: {error}", faults)
+        return _unread(found, _("no certificate in PEM: {error}", error=error), faults)
     common = cert.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
     digest = hashlib.sha256(public).hexdigest()
     issuers = _issuers(cert, found.ca) if found.ca else None
@@ -59,7 +60,7 @@ def read_certificate(found: CertificateBytes, now: datetime) -> Certificate:
 
 def _faults(found: CertificateBytes) -> tuple[FileFault, ...]:
     """Return the faults of the files themselves. Files that the login user may not read are skipped."""
-    wanted = "holds no certificate in PEM", "holds no private key in PEM", "holds no certificate in PEM"
+    wanted = _("holds no certificate in PEM"), _("holds no private key in PEM"), _("holds no certificate in PEM")
     paths = found.files.cert, found.files.key, found.files.ca
     faults = [
         (path, foreign if state == "foreign" else _FAULTS.get(state))
@@ -92,7 +93,7 @@ def files_missing(node: NodeFacts) -> tuple[FileFault, ...]:
     """
     found = [fault for each in node.certificates for fault in each.faults]
     found += [
-        FileFault(each.key or each.path, f"does not belong to the certificate {each.path}")
+        FileFault(each.key or each.path, _("does not belong to the certificate {path}", path=each.path))
         for each in node.certificates
         if each.key_matches is False
     ]

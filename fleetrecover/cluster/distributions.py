@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.facts import NodeFacts, Server, Survey
+from fleetrecover.language import _
 
 
 def server_of(survey: Survey, node: NodeFacts) -> Server | None:
@@ -42,7 +43,10 @@ def missing_token(survey: Survey, node: NodeFacts, survivor: NodeFacts) -> str:
     if own.token_source == "disk" and not foreign_bootstrap(survey, node, survivor):
         return ""
     program = own.program
-    return (
-        f"{node.name} does not have this cluster's token, so {program} would not start on the recovered data: set `token:` in "
-        f"/etc/rancher/{program}/config.yaml there (a server of this cluster has it in {own.directory}/token)"
+    return _(
+        "{node} does not have this cluster's token, so {program} would not start on the recovered data: set `token:` "
+        "in /etc/rancher/{program}/config.yaml there (a server of this cluster has it in {directory}/token)",
+        node=node.name,
+        program=program,
+        directory=own.directory,
     )

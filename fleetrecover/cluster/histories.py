@@ -23,6 +23,7 @@ from fleetrecover.cluster.run_data import read_from_backup
 from fleetrecover.cluster.runs import ActiveRun, run_of
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.language import _, formatted, joined, ngettext
 from fleetrecover.util.timestamps import iso
 
 
@@ -132,20 +133,31 @@ class History:
 
     def told(self, *, cluster: bool = False) -> str:
         """Describe the history in one clause."""
-        parts = [f"{self.names} (available)" if self.serves else self.names]
-        name = f" of cluster {hex_id(self.cluster)}" if cluster and self.cluster is not None else ""
-        floor = "" if self.exact else "at least "
-        revision = "unknown" if self.revision is None else f"{floor}{self.revision:,}"
-        parts.append(f"{name}: revision {revision}")
+        parts = [_("{names} (available)", names=self.names) if self.serves else self.names]
+        name = (
+            _(" of cluster {member_id}", member_id=hex_id(self.cluster)) if cluster and self.cluster is not None else ""
+        )
+        revision = (
+            _("unknown")
+            if self.revision is None
+            else f"{self.revision:,}"
+            if self.exact
+            else _("at least {revision:,}", revision=self.revision)
+        )
+        parts.append(formatted("{}: revision {}", name, revision))
         if any(node.log or node.status for node in self.nodes):
-            parts.append(f", last index {self.index:,}, committed up to {self.commit:,}")
+            parts.append(_(", last index {index:,}, committed up to {commit:,}", index=self.index, commit=self.commit))
         else:
-            parts.append(", no readable WAL")
+            parts.append(_(", no readable WAL"))
         if self.writes:
-            parts.append(f", {self.writes:,} {'write' if self.writes == 1 else 'writes'} in the WAL")
-        parts.append(", empty: nothing was ever written there" if self.empty else "")
-        parts.append(f", created {iso(self.made)}" if self.made is not None else "")
-        return "".join(parts)
+            parts.append(
+                ngettext(
+                    ", {writes:,} write in the WAL", ", {writes:,} writes in the WAL", self.writes, writes=self.writes
+                )
+            )
+        parts.append(_(", empty: nothing was ever written there") if self.empty else "")
+        parts.append(_(", created {time}", time=iso(self.made)) if self.made is not None else "")
+        return joined("", parts)
 
 
 def ahead_of_cluster(survey: Survey, spare: Collection[str] = ()) -> tuple[NodeFacts, ...]:

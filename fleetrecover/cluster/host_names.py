@@ -7,6 +7,7 @@ from dataclasses import replace
 from hashlib import blake2b
 
 from fleetrecover.facts import NodeFacts, RunDir, Survey
+from fleetrecover.language import _
 from fleetrecover.model import Fleet
 
 _Names = Mapping[tuple[str, str, str], str]
@@ -31,11 +32,11 @@ def with_local_host_names(survey: Survey) -> Survey:
         (run, manifest.naming, manifest.host): node.name for node, run, manifest in others if manifest.naming != mine
     }
     now |= _survivors(survey)
-    if all(was == name for (*_, was), name in now.items() if was):
+    if all(was == name for (*__, was), name in now.items() if was):
         return survey
     taken = {(run, naming, name) for (run, naming, was), name in now.items() if was != name} - now.keys()
     # An unreachable host may have been recorded under a name that now belongs to another host.
-    now |= {(run, naming, name): f"{name} of run {run}" for run, naming, name in taken}
+    now |= {(run, naming, name): _("{name} of run {run}", name=name, run=run) for run, naming, name in taken}
     nodes = [
         replace(node, keeps=tuple(_translate_names(node, run_dir, now) for run_dir in node.keeps))
         for node in survey.nodes

@@ -21,6 +21,7 @@ from fleetrecover.cluster.runs import Run, run_of, runs_of
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import RESET, KeptData, NodeFacts, Restored, RunDir, Survey
+from fleetrecover.language import _, formatted
 from fleetrecover.util.timestamps import seconds
 
 
@@ -44,8 +45,14 @@ class BackupLead:
     @property
     def told(self) -> str:
         """The count with its unit, for a message."""
-        number, what = self.count, "revision" if self.revisions else "log entry"
-        return f"{number} {what}" if number == 1 else f"{number} {'revisions' if self.revisions else 'log entries'}"
+        number, _what = self.count, "revision" if self.revisions else _("log entry")
+        return (
+            (_("{number} revision", number=number) if self.revisions else _("{number} log entry", number=number))
+            if number == 1
+            else _("{number} revisions", number=number)
+            if self.revisions
+            else _("{number} log entries", number=number)
+        )
 
 
 def ahead_of_serving(survey: Survey, run: str, *, originals_only: bool = False) -> BackupLead:
@@ -57,9 +64,9 @@ def ahead_of_serving(survey: Survey, run: str, *, originals_only: bool = False) 
             continue
         found = _compare_backup(survey, run, data)
         if found.order is Order.UNKNOWN:
-            unknown.append(f"{node.name}: {data.part}: {found.reason}")
+            unknown.append(formatted("{}: {}: {}", node.name, data.part, found.reason))
         elif (found.revisions, found.entries) > (best.revisions, best.entries):
-            best = BackupLead(found.revisions, found.entries, f"{data.part} on {node.name}")
+            best = BackupLead(found.revisions, found.entries, _("{part} on {node}", part=data.part, node=node.name))
     return replace(best, unknown=tuple(unknown))
 
 
@@ -67,7 +74,7 @@ def _compare_backup(survey: Survey, run: str, data: KeptData) -> Comparison:
     """Compare one backup of a run with the serving cluster. An UNKNOWN result has a reason."""
     serving = survey.serving
     if not data.known:
-        return Comparison(Order.UNKNOWN, reason=data.problem or "it was not probed")
+        return Comparison(Order.UNKNOWN, reason=data.problem or _("it was not probed"))
     if serving and data.cluster_id not in (None, serving[0].cluster_id):
         return compare_across_restores(survey, data)
     shared = _shared_history(survey, run, data) if serving else Replica.at(index=0, revision=0)
@@ -107,12 +114,18 @@ def _shared_history(survey: Survey, run: str, data: KeptData) -> Replica | Compa
         after_backup = fork.run > run or missed_reseed or (fork.run == run and not _left_by_join(data))
         if fork is own or (fork.stands and after_backup):
             if fork.lacks(term):
-                reason = f"run {fork.run} recovered from another member, and this data had advanced without that member"
+                reason = _(
+                    "run {run} recovered from another member, and this data had advanced without that member",
+                    run=fork.run,
+                )
                 return Comparison(Order.UNKNOWN, reason=reason)
             # Writes made after the fork reuse the same revisions and indexes, and replace nothing that was lost there.
             revision, commit = min(revision, fork.revision), min(commit, fork.index or commit)
     if data.differs is not None and data.differs <= revision:  # a fork that no recorded reset explains
-        return Comparison(Order.UNKNOWN, reason=f"the running cluster has a different write at revision {data.differs}")
+        return Comparison(
+            Order.UNKNOWN,
+            reason=_("the running cluster has a different write at revision {differs}", differs=data.differs),
+        )
     return Replica.at(index=commit, revision=revision)
 
 
@@ -123,12 +136,12 @@ def _why_incomparable(survey: Survey, run: str, data: KeptData, own: ForkPoint |
     if _removed_by_undo(data) and own is None and run_of(survey, run).planned_reset:
         unrecorded.append(run)
     if unrecorded:
-        return f"the data that run {min(unrecorded)} recovered from is no longer known"
+        return _("the data that run {unrecorded} recovered from is no longer known", unrecorded=min(unrecorded))
     if own is None and _overwritten(survey, data):
-        return "the running cluster has different data at this copy's last write"
+        return _("the running cluster has different data at this copy's last write")
     since = rebootstrapped_since(survey)
     if since is not None or (term or 0) > max(status.raft_term for status in survey.serving):
-        return f"the running cluster was bootstrapped again under the same IDs after run {since or run}"
+        return _("the running cluster was bootstrapped again under the same IDs after run {since}", since=since or run)
     return None
 
 
@@ -320,7 +333,7 @@ def compare_across_restores(survey: Survey, data: KeptData) -> Comparison:
             return _without_skipped(survey, data, own_writes)
         backup, voters = Replica.at(index=origin.index, revision=origin.revision), frozenset(origin.voters)
     if voters not in carried:
-        return Comparison(Order.UNKNOWN, reason="it belongs to a different cluster than the running one")
+        return Comparison(Order.UNKNOWN, reason=_("it belongs to a different cluster than the running one"))
     revision, index = carried[voters]
     lead = compare(backup, Replica.at(index=index, revision=revision), by=by)
     return _without_skipped(survey, data, lead) if backup.revision == data.revision else lead

@@ -8,9 +8,10 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 
 from fleetrecover import bounds
+from fleetrecover.language import _
 
 REGISTRY = "/registry/"
-OTHER = "other objects"
+OTHER = _("other objects")
 """The kind under which objects are counted once there are `bounds.LOSS_GROUPS` groups."""
 
 _KINDS = {

@@ -10,6 +10,7 @@ from urllib.parse import urlsplit
 
 from fleetrecover.etcd.membership import Configuration, Member, hex_id
 from fleetrecover.facts import LiveMember, NodeFacts, Survey
+from fleetrecover.language import _
 
 PEER_PORT = 2380
 
@@ -52,12 +53,12 @@ class ClusterMember:
     @property
     def called(self) -> str:
         """The label, starting with the word "member"."""
-        return f"member {self.host or self.name}" if self.host or self.name else self.by_id
+        return _("member {host}", host=self.host or self.name) if self.host or self.name else self.by_id
 
     @property
     def by_id(self) -> str:
         """The unambiguous label, by id."""
-        return f"member {self.id:x}"
+        return _("member {id:x}", id=self.id)
 
     def among(self, names: frozenset[str]) -> bool:
         """Return whether `names`, the resolved arguments of `--dead`, include this member."""

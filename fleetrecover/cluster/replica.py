@@ -14,6 +14,7 @@ from enum import Enum, Flag, auto
 from fleetrecover.cluster.logs import has_no_writes
 from fleetrecover.etcd.log import Log, compare_logs
 from fleetrecover.facts import EtcdStatus, KeptData, NodeFacts, Survey
+from fleetrecover.language import _
 
 EMPTY_REVISION = 1
 """The revision of a store to which nothing was ever written."""
@@ -320,8 +321,10 @@ def rebootstrapped(survey: Survey) -> dict[str, str]:
         # An empty log that agrees with the others may belong to a member that was cut off early, and that one still votes.
         other = next((each for each in with_data if have_diverged(node, each)), None)
         if other is not None:
-            found[node.name] = (
-                f"{node.name} was wiped and has bootstrapped a new, empty cluster, while {other.name} has data"
+            found[node.name] = _(
+                "{node} was wiped and has bootstrapped a new, empty cluster, while {other} has data",
+                node=node.name,
+                other=other.name,
             )
     return found
 
@@ -332,10 +335,17 @@ def without_database(node: NodeFacts) -> str:
     if replica.db_fault is None or node.log is None:
         return ""
     what = {
-        DbFault.CORRUPT: f"its database is damaged ({node.db_problem.message if node.db_problem else ''})",
-        DbFault.MISSING: "there is no database",
-        DbFault.OUTDATED: f"its database has only applied entry {replica.applied}",
+        DbFault.CORRUPT: _(
+            "its database is damaged ({message})", message=node.db_problem.message if node.db_problem else ""
+        ),
+        DbFault.MISSING: _("there is no database"),
+        DbFault.OUTDATED: _("its database has only applied entry {applied}", applied=replica.applied),
     }[replica.db_fault]
     if start := node.log.snapshot.index:
-        return f"etcd cannot start on {node.name}'s data: its WAL begins with the snapshot at {start}, and {what}"
-    return f"etcd cannot start on {node.name}'s data: it has a WAL, but {what}"
+        return _(
+            "etcd cannot start on {node}'s data: its WAL begins with the snapshot at {start}, and {subject}",
+            node=node.name,
+            start=start,
+            subject=what,
+        )
+    return _("etcd cannot start on {node}'s data: it has a WAL, but {subject}", node=node.name, subject=what)

@@ -12,6 +12,7 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.run_data import pins_survivor
 from fleetrecover.errors import Undetermined
 from fleetrecover.facts import RESET, RESTORE, NodeFacts, RunDir, RunManifest, Survey
+from fleetrecover.language import _, joined
 from fleetrecover.util.run_names import LAST, match_run
 
 
@@ -207,9 +208,10 @@ def find_run(survey: Survey, wanted: str) -> str:
     Raises InputError if there is no single match, and Undetermined if no node is reachable.
     """
     if not any(node.reachable for node in survey.nodes):
-        problems = "; ".join(node.problem.message for node in survey.nodes if node.problem)
+        problems = joined("; ", (node.problem.message for node in survey.nodes if node.problem))
         raise Undetermined(
-            f"no node can be reached: {problems}; nothing was changed", hint="`fleetrecover diagnose` says more"
+            _("no node can be reached: {problems}; nothing was changed", problems=problems),
+            hint=_("`fleetrecover diagnose` says more"),
         )
     runs = [run for run in runs_of(survey) if wanted != LAST or (run.manifests and not run.undone_anywhere)]
     return match_run(wanted, {run.id for run in runs}, where=NODES)
@@ -220,7 +222,7 @@ def closed_runs(survey: Survey) -> tuple[str, ...]:
     return tuple(run.id for run in runs_of(survey) if any(run_dir.pin and run_dir.closed for _, run_dir in run.dirs))
 
 
-NODES = "on any node that can be reached"
+NODES = _("on any node that can be reached")
 
 
 def kind_of(keeps: Iterable[RunDir]) -> str:

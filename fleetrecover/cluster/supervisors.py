@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from fleetrecover.cluster.instances import own_name
 from fleetrecover.commands.units import SETTINGS, can_be_named
 from fleetrecover.facts import Container, NodeFacts, Supervisor, SupervisorKind, Survey
+from fleetrecover.language import _
 from fleetrecover.runtime import Manager, lines_about, managers_of, remakes, starts_a_program
 
 
@@ -20,15 +21,17 @@ def cannot_hold(node: NodeFacts, starter: Supervisor) -> str:
     root = node.data.keep_root if node.data is not None else ""
     forced = [c.name for c in node.theirs if c.forced and remakes(starter, c.given_name)]
     if not starter.service:
-        return "systemd does not report its type"
+        return _("systemd does not report its type")
     if not starter.lasting:
-        return "it is generated or transient, so it disappears when it is stopped"
+        return _("it is generated or transient, so it disappears when it is stopped")
     if not starter.settings:
-        return f"the login user may not write in {SETTINGS}"
+        return _("the login user may not write in {settings}", settings=SETTINGS)
     if not can_be_named(root):
-        return f"the path {root!r} cannot be written in a unit file"
+        return _("the path {root!r} cannot be written in a unit file", root=root)
     if forced:
-        return f"its command that creates {forced[0]} has --force-new-cluster: remove the flag there first"
+        return _(
+            "its command that creates {forced} has --force-new-cluster: remove the flag there first", forced=forced[0]
+        )
     return ""
 
 

@@ -22,6 +22,7 @@ from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import join, quote, synced
 from fleetrecover.errors import FormatError
 from fleetrecover.facts import RUN_LABEL
+from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 from fleetrecover.util.parsing import json_object
 
@@ -189,7 +190,7 @@ def record_containers(cli: str, paths: RunPaths, container_ids: Sequence[str], d
             f"mv {temporary} {target}",
             synced(paths.root),
         ],
-        undo="nothing to undo",
+        undo=_("nothing to undo"),
     )
 
 
@@ -255,7 +256,12 @@ def fence(cli: str, container_id: str, name: str, kept_name: str, *, paused: boo
             f'[ "${{3#/}}" = {quote(kept_name)} ] || {cli} rename {cid} {quote(kept_name)}',
         ],
         timeout=limits.CONTAINER,
-        undo=f"{cli} rename {kept_name} {name}, restore its restart policy, and start it if it was running",
+        undo=_(
+            "{cli} rename {kept_name} {name}, restore its restart policy, and start it if it was running",
+            cli=cli,
+            kept_name=kept_name,
+            name=name,
+        ),
     )
 
 
@@ -318,7 +324,7 @@ def make_container(name: str, argv: Sequence[str], env_file: Sequence[str], show
     script = f"printf '%s\\n' {lines} | {command}" if env_file else f"{command} </dev/null"
     visible = " ".join(quote(word) for word in shown)
     return Action(
-        Command(name, f"set -eu\n{script}\n", timeout=limits.RUN, shown=visible), undo="the container is removed"
+        Command(name, f"set -eu\n{script}\n", timeout=limits.RUN, shown=visible), undo=_("the container is removed")
     )
 
 
@@ -342,7 +348,7 @@ def load_image(cli: str, reference: str, image_id: str) -> Action:
             f"{cli} inspect --type image {quote(reference)} >/dev/null",
         ],
         timeout=limits.IMAGE,
-        undo="the image stays",
+        undo=_("the image stays"),
     )
 
 
@@ -362,7 +368,7 @@ def remove_container(cli: str, name: str, run_label: str, run: str) -> Action:
             f'{cli} rm "$its" >/dev/null',
         ],
         timeout=limits.CONTAINER,
-        undo="the run created this container and can create it again",
+        undo=_("the run created this container and can create it again"),
     )
 
 
@@ -409,7 +415,7 @@ def start_original(cli: str, container_id: str, name: str, restart_policy: str) 
             f'if [ "$4" = true ]; then {cli} restart -t 30 {cid} >/dev/null; else {_started(cli, cid)}; fi',
         ],
         timeout=limits.START_REBUILT,
-        undo="stop and rename the container again",
+        undo=_("stop and rename the container again"),
     )
 
 
@@ -465,5 +471,5 @@ def remove_kept_container(cli: str, container_id: str, kept_name: str) -> Action
             f'[ "${{said#/}}" = {quote(f"{kept_name} false")} ] || exit {STILL_RUNNING}',
             f"{cli} rm {cid} >/dev/null",
         ],
-        undo="cannot be undone",
+        undo=_("cannot be undone"),
     )

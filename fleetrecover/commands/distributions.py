@@ -13,6 +13,7 @@ from fleetrecover.commands.codes import DIFFERS
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import quote, synced
 from fleetrecover.errors import FormatError
+from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 
 ETCD = "db/etcd"
@@ -44,9 +45,9 @@ done
     def parse(result: Result) -> tuple[tuple[str, bytes], ...]:
         lines = (line.partition(" ") for line in result.text.splitlines())
         try:
-            return tuple((name, base64.b64decode(packed, validate=True)) for packed, _, name in lines)
+            return tuple((name, base64.b64decode(packed, validate=True)) for packed, __, name in lines)
         except ValueError:
-            raise FormatError("the answer is not base64", source=path) from None
+            raise FormatError(_("the answer is not base64"), source=path) from None
 
     return Probe(Command("server-configuration", script, timeout=limits.PEEK), parse)
 
@@ -93,7 +94,7 @@ def keep_bootstrap(paths: RunPaths, data: str, server: str) -> Action:
             f"rm -rf -- {BOOTSTRAP}",
             synced(server),
         ],
-        undo=f"server/tls, cred and token are copied back from {paths.at(KEPT)}",
+        undo=_("server/tls, cred and token are copied back from {position}", position=paths.at(KEPT)),
         shown=f"mv {quote(server)}/{{tls,cred,token}} {kept}/   (they are another cluster's)",
     )
 

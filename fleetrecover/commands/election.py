@@ -16,6 +16,7 @@ from fleetrecover.commands.base import Action
 from fleetrecover.commands.evidence import CertificateFiles
 from fleetrecover.commands.shell import printf, quote
 from fleetrecover.etcd.messages import ANY_TERM, timeout_now
+from fleetrecover.language import _
 
 TRIES = 60
 """How often the member's peer connections are checked, 50 ms apart."""
@@ -85,7 +86,7 @@ def call(candidate: ElectionCandidate) -> Action:
     shown = f"a member's message to {candidate.url}: stand for election now"
     if candidate.term != ANY_TERM:
         shown += f", in term {candidate.term}"
-    return Action.of("call-election", lines, timeout=limits.CALLED, shown=shown, undo="an election changes no data")
+    return Action.of("call-election", lines, timeout=limits.CALLED, shown=shown, undo=_("an election changes no data"))
 
 
 keep_old_names(__name__)

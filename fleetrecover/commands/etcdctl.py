@@ -19,6 +19,7 @@ from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.shell import join, printf, quote
 from fleetrecover.etcd import etcdctl as answers
 from fleetrecover.etcd.membership import Member, hex_id
+from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 
 UNHEALTHY = "unhealthy cluster"
@@ -30,7 +31,7 @@ PASSING = (
     "too many learner members",
     "leader changed",
     "request timed out",
-    "no leader",
+    _("no leader"),
     "context deadline exceeded",
 )
 """Transient errors, after which a retry can succeed (etcdserver/errors.go, 3.3 to 3.5)."""
@@ -354,14 +355,14 @@ class Etcdctl:
         words = ["member", "add", name, f"--peer-urls={','.join(peer_urls)}", *(["--learner"] if learner else [])]
         return Action(
             self.change("member-add", words),
-            undo="member remove, while it has not started",
+            undo=_("member remove, while it has not started"),
         )
 
     def remove(self, member_id: int) -> Action:
         """Remove a member."""
         return Action(
             self.change("member-remove", ["member", "remove", hex_id(member_id)], json=False),
-            undo="add it again, as a new member",
+            undo=_("add it again, as a new member"),
         )
 
     def update(self, member_id: int, peer_urls: Sequence[str]) -> Action:
@@ -369,13 +370,13 @@ class Etcdctl:
         words = ["member", "update", hex_id(member_id), f"--peer-urls={','.join(peer_urls)}"]
         return Action(
             self.change("member-update", words, json=False),
-            undo="member update with the previous URLs",
+            undo=_("member update with the previous URLs"),
         )
 
     def disarm(self) -> Action:
         """Disarm every alarm."""
         return Action(
-            self.change("alarm-disarm", ["alarm", "disarm"], json=False), undo="etcd raises it again by itself"
+            self.change("alarm-disarm", ["alarm", "disarm"], json=False), undo=_("etcd raises it again by itself")
         )
 
     def promote(self, member_id: int) -> Action:

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from fleetrecover.errors import FormatError
+from fleetrecover.language import _
 from fleetrecover.util.parsing import load_json
 
 
@@ -13,7 +14,7 @@ def inspected(text: str, source: str) -> tuple[Mapping[str, Any], ...]:
     """Parse `inspect` documents of containers or images and check their field types. Raises FormatError."""
     value = load_json(text, source)
     if not isinstance(value, list) or not all(isinstance(each, dict) for each in value):
-        raise FormatError("not a JSON list of objects", source=source)
+        raise FormatError(_("not a JSON list of objects"), source=source)
     for each in value:
         _check_shape(each, source)
     return tuple(value)
@@ -29,9 +30,12 @@ _SHAPE: Mapping[str, type] = {
 def _check_shape(document: Mapping[str, Any], source: str) -> None:
     for key, kind in _SHAPE.items():
         if document.get(key) is not None and not isinstance(document[key], kind):
-            raise FormatError(f"{key} is not what `inspect` gives: {str(document[key])[:80]!r}", source=source)
+            raise FormatError(
+                _("{key} is not what `inspect` gives: {document!r}", key=key, document=str(document[key])[:80]),
+                source=source,
+            )
     if not isinstance((document.get("Config") or {}).get("Labels") or {}, dict):
-        raise FormatError("Labels is not what `inspect` gives", source=source)
+        raise FormatError(_("Labels is not what `inspect` gives"), source=source)
 
 
 def restart_policy(inspect: Mapping[str, Any]) -> str:

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from fleetrecover import bounds, limits
 from fleetrecover.commands.base import Probe
+from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 
 MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
@@ -138,7 +139,7 @@ def _parse(result: Result) -> ApiServer:
 
 def _readiness(values: dict[str, str]) -> tuple[bool | None, str]:
     if values.get("running") == "no":
-        return False, "it is not running"
+        return False, _("it is not running")
     if "unknown" in values:
         return None, values["unknown"]
     code, status = int(values["curl"]), int(values["status"] or 0)

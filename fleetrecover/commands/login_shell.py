@@ -26,6 +26,8 @@ from fleetrecover.commands.base import Probe
 from fleetrecover.commands.environment import HELPER_LABEL, LOGIN, NO_ENGINE, THROUGH
 from fleetrecover.commands.shell import quote
 from fleetrecover.errors import FormatError
+from fleetrecover.language import N_, _
+from fleetrecover.language.message import Message
 from fleetrecover.model import Command, Result
 
 _DIRECTORIES = "/bin /sbin /usr /lib /lib32 /lib64 /libx32"
@@ -100,7 +102,7 @@ def through_engine(cli: str, offer: RootAccess) -> LoginShell:
 
 def not_enough(cli: str, why: str) -> str:
     """Return the message for a helper container that did not provide root."""
-    return _NOT_ENOUGH.format(cli=cli) + why
+    return _("being in the group of `{cli}` is not enough there: {reason}", cli=cli, reason=why)
 
 
 def without_root(why: str) -> LoginShell:
@@ -133,12 +135,11 @@ for image in $used $(@CLI@ images -q --no-trunc); do
 done
 echo problem=image
 """
-_NOT_ENOUGH = "being in the group of `{cli}` is not enough there: "
 _PROBLEMS = {
-    "engine": "access to `{cli}` would be enough, but it is not responding there",
-    "denied": "access to `{cli}` would be enough (join the docker group and log in again)",
-    "nsenter": _NOT_ENOUGH + "the host has no `nsenter`",
-    "image": _NOT_ENOUGH + "`{cli}` has no image",
+    "engine": N_("access to `{cli}` would be enough, but it is not responding there"),
+    "denied": N_("access to `{cli}` would be enough (join the docker group and log in again)"),
+    "nsenter": N_("being in the group of `{cli}` is not enough there: the host has no `nsenter`"),
+    "image": N_("being in the group of `{cli}` is not enough there: `{cli}` has no image"),
 }
 
 
@@ -155,12 +156,12 @@ def engine_offer(cli: str) -> Probe[RootAccess]:
             return RootAccess(root=True)
         problem = values.get("problem", "")
         if problem in _PROBLEMS:
-            return RootAccess(problem=_PROBLEMS[problem].format(cli=cli), passing=problem == "engine")
+            return RootAccess(problem=Message(_PROBLEMS[problem], cli=cli), passing=problem == "engine")
         image, nsenter = values.get("image", ""), values.get("nsenter", "")
         if not re.fullmatch(r"(sha256:)?[0-9a-f]{12,64}", image):
-            raise FormatError(f"{image[:80]!r} is not the id of an image", source="engine-offer")
+            raise FormatError(_("{image!r} is not the id of an image", image=image[:80]), source="engine-offer")
         if not re.fullmatch(r"/(usr|bin|sbin)/[A-Za-z0-9._/-]+", nsenter):
-            raise FormatError(f"{nsenter[:80]!r} is not where nsenter is", source="engine-offer")
+            raise FormatError(_("{nsenter!r} is not where nsenter is", nsenter=nsenter[:80]), source="engine-offer")
         return RootAccess(image=image, nsenter=nsenter)
 
     return Probe(Command("engine-offer", script, timeout=limits.ENGINE), parse)

@@ -26,6 +26,7 @@ from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import join, printf, quote, synced
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL
+from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 
 MANIFESTS = "/etc/kubernetes/manifests"
@@ -356,7 +357,7 @@ def record(paths: RunPaths, ids: Sequence[str], data: str) -> Action:
             f"mv {new} {target}",
             synced(paths.root),
         ],
-        undo="nothing to undo",
+        undo=_("nothing to undo"),
     )
 
 
@@ -379,7 +380,7 @@ def fence(identity: str, name: str, keep_as: str) -> Action:
             "done",
         ],
         timeout=limits.CONTAINER + limits.STOP_GRACE,
-        undo=f"the manifest {file_of(name)} is moved back",
+        undo=_("the manifest {file} is moved back", file=file_of(name)),
         shown=f"mv {_THERE.format(file_of(name))} {_ASIDE.format(file_of(keep_as))}   (and where the kubelet does not end etcd "
         "then: systemctl stop kubelet; kill ITS-PROCESS; systemctl start kubelet)",
     )
@@ -399,7 +400,7 @@ def place(identity: str, name: str, *, start: bool) -> Action:
             "start_pod" if start else 'pods | while read -r _ pid; do end "$pid"; done',
         ],
         timeout=limits.START_REBUILT,
-        undo="move the manifest out of the kubelet's directory again",
+        undo=_("move the manifest out of the kubelet's directory again"),
         shown=f"mv {_ASIDE.format(file_of(name) + '…')} {_THERE.format(file_of(name))}; "
         f"systemctl {'start' if start else 'stop'} kubelet",
     )
@@ -429,7 +430,7 @@ def write_manifest(name: str, text: str, shown: str) -> Action:
             "start_pod",
         ],
         timeout=limits.START_REBUILT,
-        undo="the manifest is removed",
+        undo=_("the manifest is removed"),
         shown=shown,
     )
 
@@ -464,7 +465,7 @@ def run(
             f'fi || {{ code=$?; drop {quote(name)}; rm -f "$a"/{quote(file_of(name))} "$l"; exit "$code"; }}',
         ],
         timeout=limits.RUN,
-        undo="the container is removed",
+        undo=_("the container is removed"),
         shown=shown,
     )
 
@@ -520,7 +521,7 @@ def remove(name: str, run: str) -> Action:
             "done",
         ],
         timeout=limits.CONTAINER + limits.STOP_GRACE,
-        undo="the run created this container and can create it again",
+        undo=_("the run created this container and can create it again"),
         shown=f"kill ITS-PROCESS; remove the container {name}",
     )
 
@@ -534,7 +535,7 @@ def remove_kept(identity: str, name: str) -> Action:
             f'[ "$f" = "$a"/{quote(file_of(name))} ] || exit {STILL_RUNNING}',
             'rm -f "$f"',
         ],
-        undo="cannot be undone",
+        undo=_("cannot be undone"),
     )
 
 
@@ -551,7 +552,7 @@ def remove_trials(keep_root: str, prefix: str) -> Action:
             f"rm -rf -- {quote(keep_root)}/{prefix}*",
         ],
         timeout=limits.REMOVE,
-        undo="only temporary copies are removed",
+        undo=_("only temporary copies are removed"),
     )
 
 
@@ -596,6 +597,6 @@ def load_image(reference: str) -> Action:
             "fi",
         ],
         timeout=limits.IMAGE,
-        undo="the image stays",
+        undo=_("the image stays"),
         shown="ctr -n k8s.io images import -   (with CRI-O: podman load)",
     )

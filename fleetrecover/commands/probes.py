@@ -22,6 +22,7 @@ from fleetrecover.commands.shell import quote
 from fleetrecover.commands.space import free_kib
 from fleetrecover.errors import FormatError
 from fleetrecover.facts import RESEED, RESET, DataDir, Lease, Proof, Restored, RunDir, RunManifest, WorkDir
+from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 from fleetrecover.util.parsing import LARGEST, json_object, moment, understood, unzipped
 
@@ -326,7 +327,9 @@ def parse_listing(path: str, text: str) -> DataListing:
     single, several, keeps = _gathered(text)
     real = single.get("real", "")  # always printed first, so output without it is invalid, not empty
     if not real.startswith("/"):
-        raise FormatError(f"the node gave {real!r} for the real path of {path}", source="data listing")
+        raise FormatError(
+            _("the node gave {real!r} for the real path of {path}", real=real, path=path), source="data listing"
+        )
     files, apart, astray = (tuple(map(_wal_file, several[key])) for key in ("file", "walfile", "astray"))
     return DataListing(
         data=_data_dir(path, real, single, several),
@@ -648,13 +651,13 @@ def _unpack(path: str, result: Result) -> bytes:
         size_word, end_word, encoding = header.decode("ascii").split()
         size, end = int(size_word), int(end_word)
     except ValueError as error:
-        raise FormatError("the node sent no header", source=path) from error
+        raise FormatError(_("the node sent no header"), source=path) from error
     if not 0 <= end <= size <= bounds.SEGMENT:
-        raise FormatError(f"sizes {end} of {size} are not those of a WAL segment", source=path)
+        raise FormatError(_("sizes {end} of {size} are not those of a WAL segment", end=end, size=size), source=path)
     if encoding == "gzip":
         body = unzipped(body, end, path)
     if len(body) != end:
-        raise FormatError(f"{len(body)} bytes came, {end} were announced", source=path)
+        raise FormatError(_("{count} bytes came, {end} were announced", count=len(body), end=end), source=path)
     return body
 
 
@@ -668,11 +671,18 @@ def ranges(path: str, wanted: Sequence[tuple[int, int]]) -> Probe[list[bytes]]:
     def parse(result: Result) -> list[bytes]:
         rows = result.text.splitlines()
         if len(rows) != len(wanted):
-            raise FormatError(f"{len(rows)} pieces came, {len(wanted)} were asked for", source=path)
-        return [unzipped(bytes.fromhex(row), size, path) for row, (_, size) in zip(rows, wanted, strict=True)]
+            raise FormatError(
+                _(
+                    "{rows_count} pieces came, {wanted_count} were asked for",
+                    rows_count=len(rows),
+                    wanted_count=len(wanted),
+                ),
+                source=path,
+            )
+        return [unzipped(bytes.fromhex(row), size, path) for row, (__, size) in zip(rows, wanted, strict=True)]
 
     # Allow for hexadecimal, and for gzip's overhead on incompressible data.
-    most = bounds.MIB + sum(2 * (size + size // 1000 + 64) for _, size in wanted)
+    most = bounds.MIB + sum(2 * (size + size // 1000 + 64) for __, size in wanted)
     return Probe(Command("ranges", f"[ -r {quote(path)} ] || exit 1\n{lines}", timeout=limits.PAGES, most=most), parse)
 
 
@@ -725,9 +735,9 @@ def _number(text: str) -> float:
     try:
         value = float(text)
     except ValueError as error:
-        raise FormatError(f"{text[:80]!r} is not a number", source="a node's answer") from error
+        raise FormatError(_("{text!r} is not a number", text=text[:80]), source="a node's answer") from error
     if not abs(value) <= LARGEST:  # also rejects NaN
-        raise FormatError(f"{text[:80]!r} is not a number", source="a node's answer")
+        raise FormatError(_("{text!r} is not a number", text=text[:80]), source="a node's answer")
     return value
 
 

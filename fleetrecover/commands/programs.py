@@ -7,6 +7,7 @@ import posixpath
 from fleetrecover import bounds, limits
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.shell import quote
+from fleetrecover.language import _
 from fleetrecover.model import Command
 
 NAMES = ("etcd", "etcdctl", "etcdutl")
@@ -39,7 +40,7 @@ def save(reference: str) -> Command:
 
 def load(reference: str) -> Action:
     """Unpack the binaries from standard input. Fail instead of overwriting an installed etcd of another version."""
-    program, _ = _parts(reference)
+    program, __ = _parts(reference)
     home = posixpath.dirname(program)
     work = quote(f"{home}/.fleetrecover-new")
     return Action.of(
@@ -55,6 +56,6 @@ def load(reference: str) -> Action:
             f"rm -rf -- {work}",
         ],
         timeout=limits.IMAGE,
-        undo="the programs stay",
+        undo=_("the programs stay"),
         shown=f"tar -x -C {home}",
     )

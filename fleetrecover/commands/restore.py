@@ -19,6 +19,7 @@ from fleetrecover.commands.space import unless_free
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.config import variable
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
+from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 from fleetrecover.util.parsing import load_json
 
@@ -64,7 +65,7 @@ def restore_tool(cli: str, image: str) -> Probe[RestoreTool]:
     def parse(result: Result) -> RestoreTool:
         found = dict(line.partition("=")[::2] for line in result.text.splitlines())
         if found.get("tool") not in ("etcdutl", "etcdctl"):
-            raise FormatError("the image has neither etcdutl nor etcdctl that can restore", source=image)
+            raise FormatError(_("the image has neither etcdutl nor etcdctl that can restore"), source=image)
         return RestoreTool(found["tool"], "bumps" in found, found.get("version", "").strip())
 
     return Probe(Command("restore-tool", script, timeout=limits.TOOL), parse)
@@ -138,7 +139,7 @@ def restore_into(
             SYNC.format(quote(paths.root)),
         ],
         timeout=2 * limits.for_bytes(size, limits.RUN),
-        undo=f"rm -rf {target} (made from the snapshot)",
+        undo=_("rm -rf {target} (made from the snapshot)", target=target),
     )
 
 
@@ -188,7 +189,7 @@ def boot_proof(cli: str, image: str, paths: RunPaths, container: str, environmen
         *trial_flags(TRIAL_MOUNT, environment),
     ]
     return snapshot_action(
-        "boot-trial", [f"{join(words)} >/dev/null"], timeout=limits.CONTAINER, undo="the container is removed"
+        "boot-trial", [f"{join(words)} >/dev/null"], timeout=limits.CONTAINER, undo=_("the container is removed")
     )
 
 
@@ -198,7 +199,7 @@ def remove_part(paths: RunPaths, *parts: str) -> Action:
         "remove-part",
         [f"rm -rf -- {quote(paths.at(part))}" for part in parts],
         timeout=limits.REMOVE,
-        undo="restore it from the snapshot again",
+        undo=_("restore it from the snapshot again"),
     )
 
 
@@ -206,7 +207,10 @@ def write_note(paths: RunPaths, name: str, value: Mapping[str, object]) -> Actio
     """Write a small JSON file of the run beside `run.json`."""
     content = json.dumps(value, sort_keys=True, indent=1).encode() + b"\n"
     return snapshot_action(
-        f"write-{name}", [write_file(paths.at(name), content, 0o600)], shown=f"write {paths.at(name)}", undo="a record"
+        f"write-{name}",
+        [write_file(paths.at(name), content, 0o600)],
+        shown=_("write {position}", position=paths.at(name)),
+        undo="a record",
     )
 
 
@@ -267,7 +271,7 @@ def restore_state(paths: RunPaths) -> Probe[RestoreState]:
 def _object(text: str) -> Mapping[str, Any]:
     value = load_json(text, "restore.json")
     if not isinstance(value, dict):
-        raise FormatError("not a JSON object", source="restore.json")
+        raise FormatError(_("not a JSON object"), source="restore.json")
     return value
 
 
@@ -287,7 +291,7 @@ def adopt_restored(paths: RunPaths, data: str) -> Action:
             f": > {quote(paths.at('adopted'))}",
             SYNC.format(quote(data)),
         ],
-        undo=f"mv {quote(member)} away, then the original back",
+        undo=_("mv {member} away, then the original back", member=quote(member)),
     )
 
 
@@ -364,5 +368,5 @@ def start_neighbours(cli: str, names: Sequence[str]) -> Action:
         "start-neighbours",
         lines or [":"],
         timeout=limits.NEIGHBOUR + limits.NEIGHBOUR * len(names),
-        undo="they are stopped again",
+        undo=_("they are stopped again"),
     )

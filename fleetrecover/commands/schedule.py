@@ -14,6 +14,7 @@ from fleetrecover.commands.restore import ON_HOST
 from fleetrecover.commands.shell import join, quote, write_file
 from fleetrecover.commands.space import free_kib
 from fleetrecover.errors import FormatError
+from fleetrecover.language import _
 from fleetrecover.model import Command
 from fleetrecover.util.parsing import whole
 
@@ -353,14 +354,16 @@ def schedule_status(paths: SchedulePaths) -> Probe[ScheduleStatus]:
 def _status(text: str) -> ScheduleStatus:
     found: dict[str, str] = {}
     for line in text.splitlines():
-        key, _, value = line.partition("=")
+        key, __, value = line.partition("=")
         found.setdefault(key, value)
 
     def number(key: str) -> int:
         try:
             return whole(found.get(key) or "0")
         except ValueError as error:
-            raise FormatError(f"{key}={found[key]!r} is no number", source="schedule") from error
+            raise FormatError(
+                _("{key}={found!r} is no number", key=key, found=found[key]), source="schedule"
+            ) from error
 
     return ScheduleStatus(
         installed="installed" in found,

@@ -29,6 +29,7 @@ from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.restore import Dependent
 from fleetrecover.commands.shell import quote, synced
 from fleetrecover.commands.units import DOES_NOT_START, RUNS_ON, SETTINGS
+from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 
 RECORDS = "/var/lib/fleetrecover/services"
@@ -414,7 +415,7 @@ def start_neighbours(names: Sequence[str]) -> Action:
         "start-neighbours",
         *(f"systemctl start -- {quote(name)}.service" for name in names),
         timeout=limits.NEIGHBOUR + limits.NEIGHBOUR * len(names),
-        undo="they are stopped again",
+        undo=_("they are stopped again"),
     )
 
 
@@ -442,7 +443,7 @@ def record(paths: RunPaths, ids: Sequence[str], data: str) -> Action:
         f"if {there}; then rm -f {quote(paths.no_data)}; else : >{quote(paths.no_data)}; fi",
         f"mv {target}.new {target}",
         synced(paths.root),
-        undo="nothing to undo",
+        undo=_("nothing to undo"),
         shown=f"write down what {', '.join(ids) or 'none'} was to {paths.containers}",
     )
 
@@ -477,7 +478,7 @@ def start_own(identity: str, name: str, *, start: bool = True, held: bool = Fals
         'if [ "$(now "${i%%+*}")" != "$i" ]; then lend "$i"; fi',
         *(['runs "$i" || begin "${i%%+*}"'] if start else []),
         *(['if [ "$(policy "$i")" != no ]; then hold "${i%%+*}"; reload; fi'] if held else []),
-        undo="stop and fence the service again",
+        undo=_("stop and fence the service again"),
         shown=f"rm {SETTINGS}/{unit}.d/{HELD}; systemctl daemon-reload" + (f"; systemctl start {unit}" * start),
     )
 
@@ -496,7 +497,9 @@ def by_name(verb: str, name: str) -> Action:
 def rename(identity: str, was: str, name: str) -> Action:
     """Give an instance, which may be running, its original name."""
     shown = f"note that {identity} is {name} again, was {was}"
-    return _action("give-name-back", f"call {quote(identity)} {quote(name)}", undo=f"it is {was} again", shown=shown)
+    return _action(
+        "give-name-back", f"call {quote(identity)} {quote(name)}", undo=_("it is {was} again", was=was), shown=shown
+    )
 
 
 def autostart(name: str, policy: str) -> Action:
@@ -522,7 +525,7 @@ def remove(name: str, run: str) -> Action:
         '[ -n "$i" ] || exit 0',
         f'[ "$(cat "$r/$i/run" 2>/dev/null)" = {quote(run)} ] || exit {NAME_TAKEN}',
         'drop "$i"',
-        undo="the run created this service and can create it again",
+        undo=_("the run created this service and can create it again"),
         shown=f"systemctl stop {quote(name)}; remove what run {run} has written for it",
     )
 
@@ -548,7 +551,7 @@ def remove_trials(keep_root: str) -> Action:
         "done",
         f"rm -rf -- {quote(keep_root)}/trial-*",
         timeout=limits.REMOVE,
-        undo="only temporary copies are removed",
+        undo=_("only temporary copies are removed"),
     )
 
 
@@ -578,7 +581,7 @@ def launch(name: str, *, files: dict[str, str], alone: bool, unit: str, shown: s
         'lend "$i"',
         'begin "${i%%+*}"',
         timeout=limits.RUN,
-        undo="stop the service and remove its files",
+        undo=_("stop the service and remove its files"),
         shown=shown,
     )
 

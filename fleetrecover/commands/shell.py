@@ -12,6 +12,7 @@ import shlex
 from collections.abc import Iterable
 
 from fleetrecover.errors import InputError
+from fleetrecover.language import _
 
 # Some shells limit the length of a line. This keeps each `printf` line at about 8 kB.
 _OCTAL_LINE = 2048
@@ -62,7 +63,7 @@ def write_file(path: str, data: bytes, mode: int = 0o600) -> str:
     replaced. Only the file and its directory are flushed, if the node's `sync` supports that (coreutils 8.24).
     """
     if not 0 <= mode <= 0o7777:
-        raise InputError(f"{mode:o} is not a file mode", hint="give an octal mode such as 0o600")
+        raise InputError(_("{mode:o} is not a file mode", mode=mode), hint=_("give an octal mode such as 0o600"))
     # A path that begins with a dash would be read as an option; ./ in front of it means the same file.
     path = f"./{path}" if path.startswith("-") else path
     target, above = quote(path), quote(posixpath.dirname(path) or ".")
@@ -79,13 +80,13 @@ def write_file(path: str, data: bytes, mode: int = 0o600) -> str:
 def _refuse(text: str) -> None:
     if not text.isascii() and re.search("[\ud800-\udfff]", text):
         raise InputError(
-            f"half of a surrogate pair cannot be put on a shell's command line: {text!r}",
-            hint="look where this value comes from: no name, path or setting that was read as UTF-8 holds one",
+            _("half of a surrogate pair cannot be put on a shell's command line: {text!r}", text=text),
+            hint=_("look where this value comes from: no name, path or setting that was read as UTF-8 holds one"),
         )
     if "\0" in text:
         raise InputError(
-            f"a NUL byte cannot be put on a shell's command line: {text!r}",
-            hint="look where this value comes from: a name, path or setting never holds a NUL byte",
+            _("a NUL byte cannot be put on a shell's command line: {text!r}", text=text),
+            hint=_("look where this value comes from: a name, path or setting never holds a NUL byte"),
         )
 
 

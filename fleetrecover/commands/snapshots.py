@@ -20,6 +20,7 @@ from fleetrecover.commands.shell import quote
 from fleetrecover.commands.space import free_kib, kib_for, unless_free
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.snapshot import TRAILER, has_trailer
+from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 from fleetrecover.util.parsing import moment, whole
 
@@ -105,14 +106,14 @@ def parse_listing(text: str) -> SnapshotDirectory:
     single: dict[str, str] = {}
     files: list[SnapshotFile] = []
     for line in text.splitlines():
-        key, _, value = line.partition("=")
+        key, __, value = line.partition("=")
         if key == "file":
             files.append(_file(single.get("real", ""), value))
         else:
             single.setdefault(key, value)
     real = single.get("real", "")
     if not real.startswith("/"):
-        raise FormatError(f"the node gave {real!r} for the snapshot directory", source="snapshot listing")
+        raise FormatError(_("the node gave {real!r} for the snapshot directory", real=real), source="snapshot listing")
     return SnapshotDirectory(
         real,
         "exists" in single,
@@ -133,7 +134,7 @@ def _file(real: str, value: str) -> SnapshotFile:
         head = bytes.fromhex(words[4]) if len(words) > 4 else b""
         size, mtime, ok = whole(words[1]), moment(float(words[2])), words[3] == "1"
     except (ValueError, IndexError) as error:
-        raise FormatError(f"not a file's line: {value[:80]!r}", source="snapshot listing") from error
+        raise FormatError(_("not a file's line: {value!r}", value=value[:80]), source="snapshot listing") from error
     return SnapshotFile(posixpath.join(real, name), name, size, mtime, head, ok)
 
 
@@ -164,7 +165,7 @@ def digest(path: str, size: int, *, checksum: bool = True) -> Probe[Digest]:
     def parse(result: Result) -> Digest:
         lines = (result.text + "\n").splitlines()
         if not lines or len(lines[0]) != 64:
-            raise FormatError(f"no hash came: {result.error_text[-200:]}", source=path)
+            raise FormatError(_("no hash came: {error_text}", error_text=result.error_text[-200:]), source=path)
         return Digest(lines[0].strip(), lines[1].strip() if len(lines) > 1 else "")
 
     return Probe(Command("snapshot-digest", script, timeout=limits.for_bytes(size)), parse)
@@ -241,7 +242,7 @@ def _save(save: str, leftover: str, work: str, *, need: int, source: str) -> Act
         f"mv {part} {quote(work)}",
     ]
     return snapshot_action(
-        "snapshot-save", lines, timeout=2 * limits.for_bytes(need, limits.CONTAINER), undo="the file is removed"
+        "snapshot-save", lines, timeout=2 * limits.for_bytes(need, limits.CONTAINER), undo=_("the file is removed")
     )
 
 
@@ -250,7 +251,7 @@ def remove_file(path: str) -> Action:
     return snapshot_action(
         "remove-file",
         [f"rm -f -- {quote(path)} {quote(path + '.part')}"],
-        undo="only a file created by fleetrecover is removed",
+        undo=_("only a file created by fleetrecover is removed"),
     )
 
 
@@ -290,7 +291,7 @@ def receive(path: str, size: int, sha256: str) -> Action:
 
 def prune_files(paths: Sequence[str]) -> Action:
     """Remove snapshots that the retention policy has selected."""
-    return snapshot_action("prune", [f"rm -f -- {quote(path)}" for path in paths] or [":"], undo="cannot be undone")
+    return snapshot_action("prune", [f"rm -f -- {quote(path)}" for path in paths] or [":"], undo=_("cannot be undone"))
 
 
 REFUSALS: Mapping[int, str] = {

@@ -13,6 +13,7 @@ from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import copied, quote
 from fleetrecover.commands.space import kib_for, unless_free
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
+from fleetrecover.language import _
 from fleetrecover.model import Command
 
 TRIAL_PREFIX = "trial-"
@@ -70,4 +71,4 @@ def remove_trials(cli: str, keep_root: str) -> Action:
             "",
         ]
     )
-    return Action(Command("trial-remove", script, timeout=limits.REMOVE), undo="only temporary copies are removed")
+    return Action(Command("trial-remove", script, timeout=limits.REMOVE), undo=_("only temporary copies are removed"))

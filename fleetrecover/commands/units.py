@@ -18,6 +18,7 @@ from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import quote
 from fleetrecover.facts import ROLE_LABEL, Role
+from fleetrecover.language import _
 from fleetrecover.model import Command
 
 SETTINGS = "/etc/systemd/system"
@@ -125,7 +126,7 @@ def stop_unit(cli: str, paths: RunPaths, unit: str, name: str, containers: Seque
     container has `name`).
     """
     docker = quote(cli)
-    leaving = "|".join(quote(container) for container, aside, _ in containers if aside == name) or "none"
+    leaving = "|".join(quote(container) for container, aside, __ in containers if aside == name) or "none"
     lines: list[str] = [
         f"systemctl show -p DropInPaths -- {quote(unit)} | grep -qF {quote(drop_in(unit))} || exit {NOT_HELD}",
         f"[ -e {quote(paths.at('fenced'))} ] || exit {NOT_HELD}",
@@ -149,12 +150,12 @@ def stop_unit(cli: str, paths: RunPaths, unit: str, name: str, containers: Seque
         "  sleep 1",
         "done",
     ]
-    shown = [f"{cli} rename {cid} {aside}; {cli} stop -t 30 {cid}" for cid, aside, _ in containers]
+    shown = [f"{cli} rename {cid} {aside}; {cli} stop -t 30 {cid}" for cid, aside, __ in containers]
     return _action(
         "stop-unit",
         lines,
         timeout=limits.CONTAINER + limits.UNIT_MORE * max(1, len(containers)),
-        undo=f"systemctl start {unit} when the unit is released, if it was running",
+        undo=_("systemctl start {unit} when the unit is released, if it was running", unit=unit),
         shown="; ".join([*shown, f"systemctl stop {unit}"]),
     )
 
@@ -195,6 +196,6 @@ def release_unit(cli: str, paths: RunPaths, unit: str, name: str, *, remakes: bo
             "systemctl daemon-reload",
         ],
         timeout=limits.UNIT_RELEASE,
-        undo=f"write {target} again, as before",
+        undo=_("write {target} again, as before", target=target),
         shown=f"rm {paths.at('fenced')}; systemctl start {unit}, where it ran before; rm {target}; systemctl daemon-reload",
     )

@@ -15,6 +15,7 @@ from fleetrecover.diagnosis.suggestions import OnHost, Rerun, suggest
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import DataDir, NodeFacts, Supervisor, Survey
+from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Fleet, Host
 from fleetrecover.runtime import kind_of, named_by_unit, runtime_of
 
@@ -22,28 +23,46 @@ from fleetrecover.runtime import kind_of, named_by_unit, runtime_of
 def no_container(survey: Survey, node: NodeFacts, *, needed: bool = True) -> str:
     """Return the advice for a node without an etcd container. `needed` means that the recovery waits for one."""
     name = wanted_name(survey.fleet, node)
-    key = "unit" if named_by_unit(survey.fleet, node.host) else "container"
-    advice = f"if it has another name there, set [etcd] {key} in the inventory (now {name!r})"
+    advice = (
+        _("if it has another name there, set [etcd] unit in the inventory (now {name!r})", name=name)
+        if named_by_unit(survey.fleet, node.host)
+        else _("if it has another name there, set [etcd] container in the inventory (now {name!r})", name=name)
+    )
     unit = next(recreating_units(node, name), None)
     if unit is not None:  # a quadlet's container exists only while its unit runs
         start = f"systemctl start {quote(unit.name)}"
-        return f"the unit {unit.name} creates it: `{on_host(survey.fleet, node.host, start)}`"
+        return _(
+            "the unit {unit} creates it: `{on_host}`", unit=unit.name, on_host=on_host(survey.fleet, node.host, start)
+        )
     model = model_for(survey, node)
     if model is not None and not needed:
         return suggest(
             "{rename}; if it was removed, `{recover}` creates one like {host}'s", rename=advice, host=model.name
         )
     if model is None:
-        return advice + (
-            "; if it was removed, recreate it with the tool that created it (RKE: `rke up`), which keeps "
-            f"{node.name}'s data"
+        return _(
+            "{advice}; if it was removed, recreate it with the tool that created it (RKE: `rke up`), which keeps "
+            "{node}'s data",
+            advice=advice,
+            node=node.name,
         )
     prints, own = f"fleetrecover run-config {quote(node.name)}", own_container(survey, model)
-    like = f"one like {model.name}'s, with {node.name}'s own name and addresses"
+    like = _("one like {model}'s, with {node}'s own name and addresses", model=model.name, node=node.name)
     rt = runtime_of(survey.fleet, node.host)
     if own is None or own.spec is None or runtime_of(survey.fleet, model.host) != rt or rt.created(own.spec) is None:
-        return f"{advice}; if it was removed, create {like}: `{prints}` prints the command"
-    return f"{advice}; if it was removed, `{prints} | {on_host(survey.fleet, node.host, 'sh')}` creates {like}"
+        return _(
+            "{advice}; if it was removed, create {like}: `{prints}` prints the command",
+            advice=advice,
+            like=like,
+            prints=prints,
+        )
+    return _(
+        "{advice}; if it was removed, `{prints} | {on_host}` creates {like}",
+        advice=advice,
+        prints=prints,
+        on_host=on_host(survey.fleet, node.host, "sh"),
+        like=like,
+    )
 
 
 def model_for(survey: Survey, node: NodeFacts) -> NodeFacts | None:
@@ -59,19 +78,24 @@ _LONG = "--command-timeout=10m"
 
 def alarm_advice(survey: Survey, node: NodeFacts, kinds: Iterable[str]) -> str:
     """Return the commands that clear alarms of these kinds ("NOSPACE", "CORRUPT"), run through a node's etcd."""
-    return "; ".join(_against(survey, node, kind) for kind in dict.fromkeys(kinds))
+    return joined("; ", (_against(survey, node, kind) for kind in dict.fromkeys(kinds)))
 
 
 def _against(survey: Survey, node: NodeFacts, kind: str) -> str:
     if kind == "NOSPACE" and node.status is not None:
         compact = f"compact {node.status.revision}"
         line = by_etcdctl(survey, node, compact, f"{_LONG} defrag --cluster", "alarm disarm")
-        return f"etcd rejects writes until you free space: `{line}`. If the alarm returns, raise --quota-backend-bytes"
+        return _(
+            "etcd rejects writes until you free space: `{line}`. If the alarm returns, raise --quota-backend-bytes",
+            line=line,
+        )
     if kind == "CORRUPT" and survey.same_content:
-        return "`fleetrecover recover` disarms it"
+        return _("`fleetrecover recover` disarms it")
     if kind == "CORRUPT":
         disarm = by_etcdctl(survey, node, "alarm disarm")
-        return f"`fleetrecover verify` shows which member differs and how to replace it; then `{disarm}`"
+        return _(
+            "`fleetrecover verify` shows which member differs and how to replace it; then `{disarm}`", disarm=disarm
+        )
     return f"`{by_etcdctl(survey, node, 'alarm list')}`"
 
 
@@ -115,7 +139,7 @@ def to_give_url(survey: Survey, node: NodeFacts, member: int, urls: Iterable[str
     """Return the advice that points a member's peer URLs at host `of`, run through `node`."""
     given = ",".join(url.replace(host_of_url(url), of.address) for url in urls)
     line = by_etcdctl(survey, node, f"member update {hex_id(member)} --peer-urls={given}")
-    return f"if the other members reach it at that address: `{line}`"
+    return _("if the other members reach it at that address: `{line}`", line=line)
 
 
 def to_stop(survey: Survey, node: NodeFacts, *, for_good: bool = False) -> str:
@@ -143,7 +167,7 @@ def to_restore(survey: Survey, node: NodeFacts, *options: str, where: str = "") 
 def undo_first_advice(node: NodeFacts) -> str:
     """Return the undo that must come first if an open run has moved the node's data to its backup, or ""."""
     keep = evidence_backup(node)
-    return f"`fleetrecover undo {keep.run}` restores its backup; then " if keep is not None else ""
+    return _("`fleetrecover undo {run}` restores its backup; then ", run=keep.run) if keep is not None else ""
 
 
 def set_aside(data: DataDir | None, suffix: str) -> str:
@@ -169,13 +193,14 @@ def permission_advice(who: str, name: str = "", engine: str = "") -> str:
     tried.
     """
     user = who.partition(" ")[0] or "USER"
-    there = f" on {name}" if name else " on the node"
-    add = (
+    there = _(" on {name}", name=name) if name else _(" on the node")
+    add = _(
         'log in as root (`user = "root"` under [ssh] in hosts.toml), or set `sudo = true` there and allow '
-        f"passwordless sudo with the line `{user} ALL=(root) NOPASSWD: ALL` in "
-        f"/etc/sudoers.d/fleetrecover{there}"
+        "passwordless sudo with the line `{user} ALL=(root) NOPASSWD: ALL` in /etc/sudoers.d/fleetrecover{existing}",
+        user=user,
+        existing=there,
     )
-    return f"{add}; {engine}" if engine else add
+    return formatted("{}; {}", add, engine) if engine else add
 
 
 def permission_advice_for(node: NodeFacts) -> str:
@@ -191,14 +216,22 @@ def missing_permission(data: DataDir | None, *, write: bool = True) -> str:
     if data is None or not data.who or data.who.endswith(ROOT):
         return ""
     if data.forbidden:
-        return f"the login user {data.who} may not read {data.forbidden}"
+        return _("the login user {user} may not read {forbidden}", user=data.who, forbidden=data.forbidden)
     if data.foreign:
-        return f"the login user {data.who} may not list {data.foreign}, which belongs to another user"
-    return f"the login user {data.who} may not write in {data.unwritable}" if write and data.unwritable else ""
+        return _(
+            "the login user {user} may not list {foreign}, which belongs to another user",
+            user=data.who,
+            foreign=data.foreign,
+        )
+    return (
+        _("the login user {user} may not write in {unwritable}", user=data.who, unwritable=data.unwritable)
+        if write and data.unwritable
+        else ""
+    )
 
 
 def refuse_without_rights(
-    nodes: Iterable[NodeFacts], undone: str = "nothing was changed", *, write: bool = True
+    nodes: Iterable[NodeFacts], undone: str = _("nothing was changed"), *, write: bool = True
 ) -> None:
     """Raise Refused if a login may not read (or `write`) a node's data, naming each node, user and directory.
 
@@ -213,27 +246,38 @@ def refuse_without_rights(
     refuse(told, undone)
 
 
-def refuse(told: Mapping[str, tuple[str, str, str]], undone: str = "nothing was changed") -> None:
+def refuse(told: Mapping[str, tuple[str, str, str]], undone: str = _("nothing was changed")) -> None:
     """Raise Refused unless `told` is empty.
 
     It maps each node to its login user, what that user may not do, and why the container runtime does not make it root.
     """
     if told:
-        who, _, engine = next(iter(told.values()))
-        message = "; ".join(f"{name}: {why}" for name, (_, why, _) in told.items())
-        raise Refused(f"{message}; {undone}", hint=permission_advice(who, ", ".join(told), engine))
+        who, __, engine = next(iter(told.values()))
+        message = joined("; ", (formatted("{}: {}", name, why) for name, (__, why, __) in told.items()))
+        raise Refused(formatted("{}; {}", message, undone), hint=permission_advice(who, joined(", ", told), engine))
 
 
 def engine_advice(survey: Survey, node: NodeFacts) -> str:
     """Return the advice for a reachable host whose container runtime does not respond."""
     unit = next((each for each in own_units(node) if each.active), None)
     if unit is not None and kind_of(survey.fleet, node.host) != "systemd":
-        return f"{node.name} runs etcd as the unit {unit.name}, not in a container: {by_unit(node, unit)}"
+        return _(
+            "{node} runs etcd as the unit {unit}, not in a container: {by_unit}",
+            node=node.name,
+            unit=unit.name,
+            by_unit=by_unit(node, unit),
+        )
     said = (node.cli_problem.message if node.cli_problem else "").lower()
     hand = runtime_of(survey.fleet, node.host).hand
-    return f"{node.name}: {hand.when_mute(said, lambda command: on_host(survey.fleet, node.host, command))}"
+    return formatted(
+        "{}: {}", node.name, hand.when_mute(said, lambda command: on_host(survey.fleet, node.host, command))
+    )
 
 
 def by_unit(node: NodeFacts, starter: Supervisor) -> str:
     """Return the inventory settings for a host whose etcd is run by a systemd unit."""
-    return f'set runtime = "systemd", unit = "{starter.name}" in the [[hosts]] table of {node.name} in hosts.toml'
+    return _(
+        'set runtime = "systemd", unit = "{starter}" in the [[hosts]] table of {node} in hosts.toml',
+        starter=starter.name,
+        node=node.name,
+    )

@@ -17,7 +17,7 @@ from fleetrecover.commands.shell import join
 from fleetrecover.diagnosis.advice import no_container, on_host, on_hosts, set_aside, to_restore, undo_first_advice
 from fleetrecover.diagnosis.suggestions import Rerun, recover_from, suggest
 from fleetrecover.facts import RESEED, NodeFacts, Survey
-from fleetrecover.language.message import joined
+from fleetrecover.language import N_, _, joined
 from fleetrecover.runtime import runtime_of
 
 
@@ -29,8 +29,11 @@ def backup_advice(survey: Survey, wanted: Collection[str] | None = None) -> str:
         names = ", ".join(node.name for node, keep in there if keep.original)
         if names:
             # Later runs on the same nodes have to be undone first.
-            since = later_runs(survey, run, [node.name for node, _ in there])
-            first = "".join(f"`fleetrecover undo {younger}`, then " for younger in sorted(since, reverse=True))
+            since = later_runs(survey, run, [node.name for node, __ in there])
+            first = joined(
+                "",
+                (_("`fleetrecover undo {younger}`, then ", younger=younger) for younger in sorted(since, reverse=True)),
+            )
             return suggest(
                 "{first}`fleetrecover undo {run}` restores the backup of {names}; then `{recover}`",
                 first=first,
@@ -55,8 +58,11 @@ def way_back(survey: Survey, run: str, found: BackupLead) -> str:
     """The command that brings kept data back into service. `undo` restores only the original data, and only once."""
     node, data = next((n, d) for n, d in backups_of(survey, run) if f"{d.part} on {n.name}" == found.where)
     if is_original(data):
-        return f"`fleetrecover undo {run}` restores it"
-    return f"{to_restore(survey, node, '--replace-living', where=data.part)} replaces the cluster's data with it"
+        return _("`fleetrecover undo {run}` restores it", run=run)
+    return _(
+        "{restore_command} replaces the cluster's data with it",
+        restore_command=to_restore(survey, node, "--replace-living", where=data.part),
+    )
 
 
 def without_survivor(survey: Survey, dead: frozenset[str], run: ActiveRun) -> str:
@@ -70,16 +76,27 @@ def without_survivor(survey: Survey, dead: frozenset[str], run: ActiveRun) -> st
         return suggest("`fleetrecover undo {run}` finishes the undo on the other hosts; then `{recover}`", run=run.run)
     if not given and (gone or any(node.name == run.survivor and not node.accessible for node in survey.nodes)):
         undo = undo_without(run.run, run.survivor)
-        return undo if gone else f"bring {run.survivor} back; or, if it is gone for good: {undo}"
+        return (
+            undo
+            if gone
+            else _("bring {survivor} back; or, if it is gone for good: {undo}", survivor=run.survivor, undo=undo)
+        )
     if not given:
-        return f"bring {run.survivor} back, or `fleetrecover undo {run.run}` and start again with another survivor"
+        return _(
+            "bring {survivor} back, or `fleetrecover undo {run}` and start again with another survivor",
+            survivor=run.survivor,
+            run=run.run,
+        )
     names = ", ".join(node.name for node in given)
     if run.survivor not in dead and not gone:
-        return (
-            f"bring {run.survivor} back; or, if it is gone for good and powered off, `fleetrecover recover "
-            f"--dead {quote(run.survivor)}` recovers from the copy of its data on {names}"
+        return _(
+            "bring {run_survivor} back; or, if it is gone for good and powered off, `fleetrecover recover --dead "
+            "{other_run_survivor}` recovers from the copy of its data on {names}",
+            run_survivor=run.survivor,
+            other_run_survivor=quote(run.survivor),
+            names=names,
         )
-    moves = ", ".join(_put_in_place(survey, node, run.run) for node in given if has_staged_seed(node, run.run))
+    moves = joined(", ", (_put_in_place(survey, node, run.run) for node in given if has_staged_seed(node, run.run)))
     return suggest(
         "its data is already staged on {names}. Install it: {moves}; then `{recover}`", names=names, moves=moves
     )
@@ -87,9 +104,11 @@ def without_survivor(survey: Survey, dead: frozenset[str], run: ActiveRun) -> st
 
 def undo_without(run: str, survivor: str) -> str:
     """Return the advice that undoes a run whose survivor is unreachable, and says what is lost."""
-    return (
-        f"`fleetrecover undo {run} --accept-loss unknown` restores the data of the other hosts, and loses any "
-        f"writes that only {survivor} had"
+    return _(
+        "`fleetrecover undo {run} --accept-loss unknown` restores the data of the other hosts, and loses any writes "
+        "that only {survivor} had",
+        run=run,
+        survivor=survivor,
     )
 
 
@@ -98,7 +117,13 @@ def _put_in_place(survey: Survey, node: NodeFacts, run: str) -> str:
     assert keep is not None and data is not None
     work = posixpath.join(keep.path, "work")
     if data.wal:
-        return f"on {node.name} move {work}/member to {data.real}, and the contents of its `wal` to {data.wal}"
+        return _(
+            "on {node} move {work}/member to {real}, and the contents of its `wal` to {wal}",
+            node=node.name,
+            work=work,
+            real=data.real,
+            wal=data.wal,
+        )
     line = f"mv {quote(work)}/member {quote(data.real)}/member && rmdir {quote(work)}"
     return f"`{on_host(survey.fleet, node.host, line)}`"
 
@@ -121,7 +146,9 @@ def keep_or_switch_advice(survey: Survey, serving: History, sides: Sequence[Hist
         for side in sides
         if side is not serving
     }
-    back = "; ".join(f"to recover from {names}: {lines}" for names, lines in leaves.items())
+    back = joined(
+        "; ", (_("to recover from {names}: {lines}", names=names, lines=lines) for names, lines in leaves.items())
+    )
     return suggest(
         "choose one side (the other is backed up): {stay}; {switch}, then `{recover}`", stay=keeps, switch=back
     )
@@ -157,15 +184,17 @@ def continue_from_advice(survey: Survey, sides: Sequence[History], able: Sequenc
         leaves = from_database(survey, side) or _leaves(survey, [other for other in sides if other is not side])
         ways.append(
             suggest(
-                "to recover from {names}{ahead: (ahead)|}: {steps}",
+                N_("to recover from {names} (ahead): {steps}")
+                if side is best
+                else N_("to recover from {names}: {steps}"),
                 names=side.names,
-                ahead=side is best,
                 steps=leaves + _first_made(survey, side),
             )
         )
     return suggest(
-        "{several:choose one side (the other is backed up): |}{ways}; then `{recover}`",
-        several=len(ways) > 1,
+        N_("choose one side (the other is backed up): {ways}; then `{recover}`")
+        if len(ways) > 1
+        else N_("{ways}; then `{recover}`"),
         ways=joined("; ", ways),
     )
 
@@ -194,7 +223,7 @@ def _leaves(survey: Survey, others: Sequence[History]) -> str:
     """Return the commands that take these sides out of the way."""
     for keep in (run_using_data(node) for side in others for node in side.nodes):
         if keep is not None and keep.pin is not None and keep.pin.kind != Remedy.REPAIR and not keep.stale:
-            return f"`fleetrecover undo {keep.run}` (that run recovers from the other side), and check again"
+            return _("`fleetrecover undo {run}` (that run recovers from the other side), and check again", run=keep.run)
     return _each(survey, others, "given-up")
 
 
@@ -204,7 +233,11 @@ def _then(survey: Survey, full: History) -> str:
     names = {node.name for node in full.nodes}
     first = ""
     if pinned is not None and pinned.pin is not None and pinned.pin.survivor not in {*names, ""}:
-        first = f"`fleetrecover undo {pinned.run}` rolls back the recovery from {pinned.pin.survivor}; "
+        first = _(
+            "`fleetrecover undo {run}` rolls back the recovery from {survivor}; ",
+            run=pinned.run,
+            survivor=pinned.pin.survivor,
+        )
     if any(node.log is not None and node.log.node_id in node.log.configuration_at_end.voters for node in full.nodes):
         return suggest("{first}then `{recover}` recovers from the data of {names}", first=first, names=full.names)
     return suggest(

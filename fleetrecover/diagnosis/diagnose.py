@@ -30,6 +30,7 @@ from fleetrecover.diagnosis.rules.runs import RunNamed, interrupted_undo_finding
 from fleetrecover.diagnosis.rules.versions import version_barriers
 from fleetrecover.diagnosis.suggestions import with_dead
 from fleetrecover.facts import Survey
+from fleetrecover.language import N_, _
 
 
 def diagnose(survey: Survey, wish: RecoverOptions) -> Diagnosis:
@@ -126,16 +127,18 @@ def barriers(survey: Survey, run: RunNamed | None) -> Iterator[Finding]:
 OTHER_CLUSTER_NAME = FindingType(
     "other-name",
     Severity.ERROR,
-    "run {run} is still open on these nodes for the cluster {theirs}, but this inventory calls the cluster {ours}",
-    'if it is the same cluster, set cluster = "{cluster}" in hosts.toml and run the same command again to '
-    "finish the run{or_undo}",
+    N_("run {run} is still open on these nodes for the cluster {theirs}, but this inventory calls the cluster {ours}"),
+    N_(
+        'if it is the same cluster, set cluster = "{cluster}" in hosts.toml and run the same command again to '
+        "finish the run{or_undo}"
+    ),
     degrades=False,
     forbids=("reset", "repair", "start", "finish"),
 )
 
 
 def _other_name(survey: Survey, run: RunNamed) -> Finding:
-    or_undo = f"; or `fleetrecover undo {run.run}` rolls it back" if can_undo(survey, run.run) else ""
+    or_undo = _("; or `fleetrecover undo {run}` rolls it back", run=run.run) if can_undo(survey, run.run) else ""
     return OTHER_CLUSTER_NAME.on(
         None,
         run=run.run,

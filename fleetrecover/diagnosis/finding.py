@@ -8,7 +8,8 @@ from enum import StrEnum
 
 from fleetrecover.diagnosis.suggestions import suggest
 from fleetrecover.facts import Survey
-from fleetrecover.language.message import Message
+from fleetrecover.language import _
+from fleetrecover.language.message import Message, PluralTemplate, ngettext
 
 
 class Severity(StrEnum):
@@ -45,7 +46,7 @@ _TYPES: dict[str, FindingType] = {}
 class FindingType:
     """A kind of finding: its code, its text and its consequences. Declare it once, beside the rule that raises it.
 
-    `message` and `advice` are templates with named fields (see `language.message`). `{node}` and `{recover}` are always set.
+    `message` and `advice` are templates with named fields, marked with `N_`. `{node}` and `{recover}` are always set.
     """
 
     code: str
@@ -71,7 +72,9 @@ class FindingType:
     def __post_init__(self) -> None:
         """Register the code. Raises ValueError if another type has it."""
         if self.primary and _TYPES.setdefault(self.code, self) != self:
-            raise ValueError(f"finding code {self.code!r} is declared twice; use variant() for another wording")
+            raise ValueError(
+                _("finding code {code!r} is declared twice; use variant() for another wording", code=self.code)
+            )
 
     def variant(
         self, message: str, advice: str | None = None, *, severity: Severity | None = None, waits: bool | None = None
@@ -87,15 +90,27 @@ class FindingType:
         )
 
     def on(
-        self, node: str | None, /, *, severity: Severity | None = None, advice: str | None = None, **fields: object
+        self,
+        node: str | None,
+        number: int = 1,
+        /,
+        *,
+        severity: Severity | None = None,
+        advice: str | None = None,
+        **fields: object,
     ) -> Finding:
         """Return a finding about a node, or about the whole cluster if `node` is None.
 
+        `number` selects the singular or plural of a message that was declared with `NN_`.
         Pass `severity` or `advice` where they depend on the state of the cluster. Build such advice with `suggest`.
         """
         fields = {"node": node, **fields}
         advice = suggest(self.advice, **fields) if advice is None else advice
-        return Finding(severity or self.severity, node, self.code, Message(self.message, **fields), advice, self.waits)
+        if isinstance(self.message, PluralTemplate):
+            message = ngettext(self.message, self.message.plural, number, **fields)
+        else:
+            message = Message(self.message, **fields)
+        return Finding(severity or self.severity, node, self.code, message, advice, self.waits)
 
 
 def type_of(code: str) -> FindingType:

@@ -10,47 +10,52 @@ from fleetrecover.commands.kubernetes import MANIFEST, ApiServer
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.verification import CheckResult
 from fleetrecover.facts import LiveMember, NodeFacts, Survey
+from fleetrecover.language import N_, _, joined
 
 CHECK = "kubernetes"
-READY, LISTS, SERVERS = "API server ready", "API server lists", "--etcd-servers"
+READY, LISTS, SERVERS = _("API server ready"), _("API server lists"), "--etcd-servers"
 """The names of the three checks of `verify`."""
 LOOPBACK = frozenset({"127.0.0.1", "localhost", "::1"})
 
 NOT_READY = FindingType(
     "api-server-not-ready",
     Severity.WARNING,
-    "the API server on {node} is not ready: {reason}",
-    "read the log of kube-apiserver on {node}; it can take a minute to reconnect after a recovery",
+    N_("the API server on {node} is not ready: {reason}"),
+    N_("read the log of kube-apiserver on {node}; it can take a minute to reconnect after a recovery"),
     check=CHECK,
 )
 AHEAD = FindingType(
     "api-server-ahead",
     Severity.ERROR,
-    "the API server on {node} serves lists at version {version}, but etcd is at revision {revision}",
-    "restart kube-apiserver on {node}, then every kubelet, controller and operator that watches it",
+    N_("the API server on {node} serves lists at version {version}, but etcd is at revision {revision}"),
+    N_("restart kube-apiserver on {node}, then every kubelet, controller and operator that watches it"),
     check=CHECK,
 )
 STALE = FindingType(
     "etcd-servers-stale",
     Severity.WARNING,
-    "--etcd-servers of the API server on {node} is {given}, but the members are {members}",
-    "set --etcd-servers={members} for kube-apiserver on {node} and restart it",
+    N_("--etcd-servers of the API server on {node} is {given}, but the members are {members}"),
+    N_("set --etcd-servers={members} for kube-apiserver on {node} and restart it"),
     check=CHECK,
 )
 _STALE_BY_INSTALLER = {
     "rke": STALE.variant(
         STALE.message,
-        "in cluster.yml give the role etcd to exactly the nodes {addresses}, then run `rke up` "
-        "(in Rancher, edit the cluster's nodes); the flag becomes --etcd-servers={members}",
+        N_(
+            "in cluster.yml give the role etcd to exactly the nodes {addresses}, then run `rke up` (in Rancher, edit "
+            "the cluster's nodes); the flag becomes --etcd-servers={members}"
+        ),
     ),
     "kubeadm": STALE.variant(
         STALE.message,
-        "set --etcd-servers={members} in {manifest} on {node}, and the same URLs as etcd.external.endpoints with "
-        "`kubectl -n kube-system edit configmap kubeadm-config`, so that an upgrade keeps them",
+        N_(
+            "set --etcd-servers={members} in {manifest} on {node}, and the same URLs as etcd.external.endpoints with "
+            "`kubectl -n kube-system edit configmap kubeadm-config`, so that an upgrade keeps them"
+        ),
     ),
 }
 NOT_QUERIED = FindingType(
-    "api-server-unknown", Severity.INFO, "the API server on {node} could not be queried: {reason}", check=CHECK
+    "api-server-unknown", Severity.INFO, N_("the API server on {node} could not be queried: {reason}"), check=CHECK
 )
 
 
@@ -90,24 +95,31 @@ def judge_kubernetes(survey: Survey, plane: ControlPlane, *, just_recovered: boo
     unlisted = [name for name, each in servers.items() if each.list_version is None or plane.revision is None]
     flagless = [name for name, each in servers.items() if not each.etcd_servers]
     waiting, down = (down, []) if just_recovered else ([], down)
-    later = ["run `fleetrecover verify` in a minute"] if waiting else []
+    later = [_("run `fleetrecover verify` in a minute")] if waiting else []
     checks = (
-        _check(READY, down, [*(each.message for each in (*waiting, *unknown)), *later], f"on {', '.join(servers)}"),
-        _check(LISTS, ahead, _not_read(unlisted), f"not ahead of etcd's revision {plane.revision}"),
-        _check(SERVERS, stale, _not_read(flagless), "names the current members"),
+        _check(
+            READY,
+            down,
+            [*(each.message for each in (*waiting, *unknown)), *later],
+            _("on {servers}", servers=", ".join(servers)),
+        ),
+        _check(
+            LISTS, ahead, _not_read(unlisted), _("not ahead of etcd's revision {revision}", revision=plane.revision)
+        ),
+        _check(SERVERS, stale, _not_read(flagless), _("names the current members")),
     )
     return KubernetesHealth(checks, (*ahead, *stale, *down, *unknown))
 
 
 def _not_read(hosts: Sequence[str]) -> list[str]:
-    return [f"could not be checked on {', '.join(hosts)}"] if hosts else []
+    return [_("could not be checked on {hosts}", hosts=", ".join(hosts))] if hosts else []
 
 
 def _check(name: str, failed: Sequence[Finding], unknown: Sequence[str], passed: str) -> CheckResult:
     if failed:
         cures = dict.fromkeys(each.advice for each in failed)
-        return CheckResult(name, False, "; ".join(each.message for each in failed), "; ".join(cures))
-    return CheckResult(name, True, "; ".join(unknown) or passed, unknown=bool(unknown))
+        return CheckResult(name, False, joined("; ", (each.message for each in failed)), joined("; ", cures))
+    return CheckResult(name, True, joined("; ", unknown) or passed, unknown=bool(unknown))
 
 
 def _uses(survey: Survey, host: str, server: ApiServer, members: Sequence[LiveMember]) -> bool:

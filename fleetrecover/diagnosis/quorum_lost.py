@@ -45,13 +45,12 @@ from fleetrecover.diagnosis.rules.runs import restore_open, run_finding
 from fleetrecover.diagnosis.rules.versions import recheck_for_survivor
 from fleetrecover.diagnosis.suggestions import suggest
 from fleetrecover.facts import IN_CONTAINER, RESEED, NodeFacts, Survey
-from fleetrecover.language.message import joined
+from fleetrecover.language import N_, _, counted, joined, ngettext
 from fleetrecover.survivor.accounting import accountable, running_voters, unaccounted, unqueried_quorum
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
 from fleetrecover.survivor.evidence import candidates_of, choose, discount_earlier_runs, known_members
 from fleetrecover.survivor.startable import startable
-from fleetrecover.util.text import counted
 
 
 def without_quorum(survey: Survey, wish: RecoverOptions, found: list[Finding], run: ActiveRun | None) -> Diagnosis:
@@ -149,16 +148,19 @@ def _with_choice(
         return stuck
     voters = voting(known)
     remedy = Remedy.RESET
-    all_of = f"all {len(voters)} voters are" if len(voters) != 1 else "its only voter is"
-    why = f"no member has a leader, and {all_of} accounted for"
+    all_of = _("all {count} voters are", count=len(voters)) if len(voters) != 1 else _("its only voter is")
+    why = _("no member has a leader, and {voters} accounted for", voters=all_of)
     if run is not None and run.kind == Remedy.REPAIR:
-        why = f"quorum was lost during the repair by run {run.run}"
+        why = _("quorum was lost during the repair by run {run}", run=run.run)
     if wish.survivor is None and can_elect(survey, known, ready):
         remedy = Remedy.START
-        have = "has" if len(ready) == 1 else "have"
-        why = (
-            f"{len(ready)} of {counted(len(voters), 'voter')} {have} intact data and can simply be started: "
-            f"{', '.join(ready)}"
+        why = ngettext(
+            "{count} of {voters} has intact data and can simply be started: {ready}",
+            "{count} of {voters} have intact data and can simply be started: {ready}",
+            len(ready),
+            count=len(ready),
+            voters=counted(len(voters), "voter"),
+            ready=", ".join(ready),
         )
     # A new member gets the WAL, so it would never get writes that are only in the survivor's database.
     lacking = unlogged_finding([survey.node(choice.survivor)]) if remedy is Remedy.RESET else None
@@ -182,8 +184,8 @@ def _with_choice(
 SURVIVOR_IN_BACKUP = FindingType(
     "set-aside",
     Severity.ERROR,
-    "the recovery needs {node}'s data, which run {run} has moved to a backup",
-    "`fleetrecover undo {run}` restores it; then `{recover}` recovers from it",
+    N_("the recovery needs {node}'s data, which run {run} has moved to a backup"),
+    N_("`fleetrecover undo {run}` restores it; then `{recover}` recovers from it"),
 )
 
 
@@ -211,14 +213,14 @@ def _nobody_finding(choice: NoChoice, other: Choice | NoChoice | None, by_hand: 
 
     `other` is the choice that would be made without `--survivor`. `by_hand` is the advice for salvaging data, or "".
     """
-    advice = (
-        "`fleetrecover snapshot list` shows what can be restored. To see what is left of a member's data, "
-        "copy it to this machine and run `fleetrecover inspect DIR`"
+    advice = _(
+        "`fleetrecover snapshot list` shows what can be restored. To see what is left of a member's data, copy it to "
+        "this machine and run `fleetrecover inspect DIR`"
     )
     if by_hand and not choice.contradiction:
         advice = joined("; ", (by_hand, advice))
     if isinstance(other, Choice):
-        advice = f"leave --survivor out: {other.survivor} would be the survivor"
+        advice = _("leave --survivor out: {survivor} would be the survivor", survivor=other.survivor)
     return (DIVERGED if choice.contradiction else NO_SURVIVOR).on(None, problem=choice.reason, advice=advice)
 
 
@@ -275,7 +277,7 @@ def resume(
     grown = post_reset_membership(survey, wish.dead, run.run, run.survivor)
     if grown is not None and not grown.enough:
         return _blocked_by_voters(survey, grown.away, known, choice if isinstance(choice, Choice) else None, found, run)
-    why = f"run {run.run} is in progress, with survivor {run.survivor}"
+    why = _("run {run} is in progress, with survivor {survivor}", run=run.run, survivor=run.survivor)
     return Diagnosis(
         Verdict.QUORUM_LOST,
         Remedy.RESET,
@@ -290,22 +292,38 @@ def resume(
 def _pin_problem(survey: Survey, wish: RecoverOptions, run: ActiveRun) -> str:
     """Return why a run cannot resume from its survivor, or "" if it can."""
     if all(node.name != run.survivor for node in survey.nodes):
-        return f"run {run.run} has chosen {run.survivor}, which is not in this inventory"
+        return _("run {run} has chosen {survivor}, which is not in this inventory", run=run.run, survivor=run.survivor)
     if not survey.node(run.survivor).accessible:
-        return f"run {run.run} has chosen {run.survivor} and moved data, but {run.survivor} is unreachable"
+        return _(
+            "run {run} has chosen {survivor} and moved data, but {survivor} is unreachable",
+            run=run.run,
+            survivor=run.survivor,
+        )
     if wish.survivor not in (None, run.survivor):
-        return (
-            f"run {run.run} has chosen {run.survivor} and moved data, so the survivor cannot change to {wish.survivor}"
+        return _(
+            "run {run} has chosen {run_survivor} and moved data, so the survivor cannot change to {requested}",
+            run=run.run,
+            run_survivor=run.survivor,
+            requested=wish.survivor,
         )
     if survivor_lost_after_undo(survey, run):
-        return (
-            f"run {run.run} is still open on other hosts, and its survivor {run.survivor} lost its data after the "
-            "undo there"
+        return _(
+            "run {run} is still open on other hosts, and its survivor {survivor} lost its data after the undo there",
+            run=run.run,
+            survivor=run.survivor,
         )
     if survivor_replaced(survey, run):
-        return f"run {run.run} has chosen {run.survivor} and moved data, but the data on {run.survivor} is gone"
+        return _(
+            "run {run} has chosen {survivor} and moved data, but the data on {survivor} is gone",
+            run=run.run,
+            survivor=run.survivor,
+        )
     if run.survivor in wish.dead:
-        return f"run {run.run} has chosen {run.survivor} and moved data, so {run.survivor} cannot be --dead now"
+        return _(
+            "run {run} has chosen {survivor} and moved data, so {survivor} cannot be --dead now",
+            run=run.run,
+            survivor=run.survivor,
+        )
     return ""
 
 
@@ -320,19 +338,27 @@ def _blocked_by_voters(
     """Block the run because voters that it has added are unreachable, and the survivor has no quorum without them."""
     # A reachable host may have the same name as a missing member, which is then named by its ID.
     labels = [seat.label if survey.at_hand(seat.label) is None else seat.by_id for seat in away]
-    names = ", ".join(labels)
-    so = f"there is no quorum without {names}, added as a voter after {run.survivor} was reset"
+    names = joined(", ", labels)
+    so = _(
+        "there is no quorum without {names}, added as a voter after {survivor} was reset",
+        names=names,
+        survivor=run.survivor,
+    )
     if run.method == RESEED:
-        so = f"there is no quorum without {names}, reseeded from {run.survivor} as a voter"
+        so = _(
+            "there is no quorum without {names}, reseeded from {survivor} as a voter",
+            names=names,
+            survivor=run.survivor,
+        )
     cause = unaccounted_finding(survey, labels, away, so)
-    kept = f"{cause.advice}; writes since the {run.method} are preserved"
+    kept = _("{advice}; writes since the {method} are preserved", advice=cause.advice, method=run.method)
     return blocked(replace(cause, node=None, advice=kept), known, choice, found, run)
 
 
 def _pinned_choice(run: ActiveRun) -> Choice:
     return Choice(
         survivor=run.survivor,
-        why=f"chosen by run {run.run}, which has already moved data",
+        why=_("chosen by run {run}, which has already moved data", run=run.run),
         proof=ProofKind.BEST,
         logs_needed=0,
         logs_read=0,

@@ -25,8 +25,8 @@ from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.rules.reachability import unreachable_member_finding
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Container, Proof, Role, Survey
+from fleetrecover.language import _, counted, formatted, joined, ngettext
 from fleetrecover.runtime import runtime_of
-from fleetrecover.util.text import counted
 
 
 @dataclass(frozen=True)
@@ -122,11 +122,15 @@ def _revision(survey: Survey) -> int:
 def _unreadable_backups(survey: Survey) -> list[CheckResult]:
     """Report data and backups that the login may not read. That is not a fault of the cluster, so it does not fail."""
     told = [
-        f"{node.name}: {why}"
+        formatted("{}: {}", node.name, why)
         for node in survey.nodes
         if node.reachable and (why := missing_permission(node.data, write=False))
     ]
-    return [CheckResult("kept by runs", True, f"not checked: {'; '.join(told)}", unknown=True)] if told else []
+    return (
+        [CheckResult(_("kept by runs"), True, _("not checked: {details}", details=joined("; ", told)), unknown=True)]
+        if told
+        else []
+    )
 
 
 def _members(survey: Survey, expected: Expectation) -> CheckResult:
@@ -141,15 +145,17 @@ def _members(survey: Survey, expected: Expectation) -> CheckResult:
     odd = [s.label for s in known if s.learner or not s.name or (s.host is None and s not in elsewhere)]
     odd += [str(seat.host) for seat in known if seat.host in expected.left_out]
     if not known:
-        return CheckResult("members", False, "no healthy member returned a member list")
+        return CheckResult("members", False, _("no healthy member returned a member list"))
     if missing or odd:
-        told = [f"not voting: {', '.join(missing)}"] if missing else []
-        told += [f"unexpected or not a voter: {', '.join(odd)}"] if odd else []
-        return CheckResult("members", False, "; ".join(told))
+        told = [_("not voting: {missing}", missing=", ".join(missing))] if missing else []
+        told += [_("unexpected or not a voter: {unexpected}", unexpected=", ".join(odd))] if odd else []
+        return CheckResult("members", False, joined("; ", told))
     return CheckResult(
         "members",
         True,
-        f"{len(known)} members, all started, all voters" if len(known) != 1 else "1 member, started, a voter",
+        _("{count} members, all started, all voters", count=len(known))
+        if len(known) != 1
+        else _("1 member, started, a voter"),
     )
 
 
@@ -157,15 +163,20 @@ def _in_place(survey: Survey) -> CheckResult:
     """Check that each member runs on the host that its peer URL names, so that the others can reach it."""
     known = live_seats(survey, survey.healthy)
     told = [
-        f"{one.host} runs member {one.seat.name or hex_id(one.seat.id)} of {', '.join(one.seat.peer_urls)}"
+        _(
+            "{host} runs member {member} of {peer_urls}",
+            host=one.host,
+            member=one.seat.name or hex_id(one.seat.id),
+            peer_urls=", ".join(one.seat.peer_urls),
+        )
         for one in misplaced(survey, known)
     ]
     if not known:
-        return CheckResult("members in place", True, "no member list is available", unknown=True)
+        return CheckResult(_("members in place"), True, _("no member list is available"), unknown=True)
     return CheckResult(
-        "members in place",
+        _("members in place"),
         not told,
-        "each member runs at its peer URL".join(told) or "each runs where its peer URL points",
+        joined("; ", told) or _("each runs where its peer URL points"),
     )
 
 
@@ -173,9 +184,13 @@ def _healthy(survey: Survey, expected: Expectation) -> CheckResult:
     ill = [name for name in expected.hosts if not survey.node(name).healthy]
     if ill:
         away = [name for name in ill if not survey.node(name).accessible]
-        told = f" ({_not_reached(away)})" if away else ""
-        return CheckResult("healthy", False, f"no linearizable read on {', '.join(ill)}{told}")
-    return CheckResult("healthy", True, f"linearizable read succeeded on {counted(len(expected.hosts), 'member')}")
+        told = formatted(" ({})", _not_reached(away)) if away else ""
+        return CheckResult(
+            "healthy", False, _("no linearizable read on {unhealthy}{details}", unhealthy=", ".join(ill), details=told)
+        )
+    return CheckResult(
+        "healthy", True, _("linearizable read succeeded on {members}", members=counted(len(expected.hosts), "member"))
+    )
 
 
 def _one_cluster(survey: Survey, expected: Expectation) -> CheckResult:
@@ -183,8 +198,12 @@ def _one_cluster(survey: Survey, expected: Expectation) -> CheckResult:
     leaders = {node.status.leader_id for node in survey.nodes if node.status and node.name in expected.hosts} - {0}
     if len(found) != 1 or len(leaders) != 1:
         ids = ", ".join(f"{cluster:x}" for cluster in sorted(found)) or "none"
-        return CheckResult("one cluster", False, f"cluster ids {ids}; {counted(len(leaders), 'leader')} reported")
-    return CheckResult("one cluster", True, f"cluster id {next(iter(found)):x}, one leader")
+        return CheckResult(
+            _("one cluster"),
+            False,
+            _("cluster ids {ids}; {leaders} reported", ids=ids, leaders=counted(len(leaders), "leader")),
+        )
+    return CheckResult(_("one cluster"), True, _("cluster id {found:x}, one leader", found=next(iter(found))))
 
 
 def _equal(hashes: Hashes | None) -> bool | None:
@@ -199,82 +218,149 @@ def _hash(survey: Survey, hashes: Hashes | None) -> CheckResult:
     equal = _equal(hashes)
     if hashes is not None and hashes.behind:
         others = [name for name in hashes.found if name not in hashes.behind]
-        verb, has = ("lacks" if len(hashes.behind) == 1 else "lack"), ("has" if len(others) == 1 else "have")
-        lacking = f"{', '.join(hashes.behind)} {verb} revision {hashes.revision}, which {', '.join(others)} {has}"
+        lacking = ngettext(
+            "{behind} lacks revision {revision}, which {others}",
+            "{behind} lack revision {revision}, which {others}",
+            len(hashes.behind),
+            behind=", ".join(hashes.behind),
+            revision=hashes.revision,
+            others=ngettext("{hosts} has", "{hosts} have", len(others), hosts=", ".join(others)),
+        )
         cure = save_and_restore_advice(serves=True)
-        return CheckResult("same content", False, f"{lacking}, and replication will not deliver it", cure)
+        return CheckResult(
+            _("same content"), False, _("{lacking}, and replication will not deliver it", lacking=lacking), cure
+        )
     if hashes is None or equal is None:
         missing = ", ".join(name for name, value in (hashes.found if hashes else {}).items() if value is None)
         return CheckResult(
-            "same content", False, f"no hash available{' from ' + missing if missing else ''}", unknown=True
+            _("same content"),
+            False,
+            _("no hash available{missing}", missing=_(" from {missing}", missing=missing) if missing else ""),
+            unknown=True,
         )
     values = {value for value in hashes.found.values() if value is not None}
     if not equal:
         told = ", ".join(f"{name}: {value}" for name, value in hashes.found.items())
-        cure = f"`fleetrecover verify` checks again; if they still differ, {_hash_mismatch_advice(survey, hashes)}"
-        return CheckResult("same content", False, f"the hashes at revision {hashes.revision} differ: {told}", cure)
+        cure = _(
+            "`fleetrecover verify` checks again; if they still differ, {advice}",
+            advice=_hash_mismatch_advice(survey, hashes),
+        )
+        return CheckResult(
+            _("same content"),
+            False,
+            _("the hashes at revision {revision} differ: {details}", revision=hashes.revision, details=told),
+            cure,
+        )
     return CheckResult(
-        "same content",
+        _("same content"),
         True,
-        f"hash {next(iter(values))[0]} at revision {hashes.revision} on {counted(len(hashes.found), 'member')}",
+        _(
+            "hash {values} at revision {revision} on {members}",
+            values=next(iter(values))[0],
+            revision=hashes.revision,
+            members=counted(len(hashes.found), "member"),
+        ),
     )
 
 
 def _hash_mismatch_advice(survey: Survey, hashes: Hashes) -> str:
     """Return the advice for members whose content differs: replace the odd one, or restore all if no majority agrees."""
-    [(most, count), *_] = Counter(hashes.found.values()).most_common(1)
+    [(most, count), *__] = Counter(hashes.found.values()).most_common(1)
     if 2 * count <= len(hashes.found):
         return save_and_restore_advice(serves=True)
     node = survey.node(next(name for name, value in hashes.found.items() if value != most))
     line = on_host(survey.fleet, node.host, move_away(survey, node, "differs"))
-    return f"`{line}`, then `fleetrecover recover` adds {node.name} as a new member"
+    return _("`{line}`, then `fleetrecover recover` adds {node} as a new member", line=line, node=node.name)
 
 
 def _not_behind(survey: Survey, hashes: Hashes | None, expected: Expectation) -> CheckResult:
     revision = _revision(survey)
     proof, before = expected.proof, expected.before
     if revision == 0:
-        return CheckResult("revision", False, "no healthy member reported a revision", unknown=True)
+        return CheckResult("revision", False, _("no healthy member reported a revision"), unknown=True)
     # A bump must not hide that a disk had more than the cluster has now.
     bump = proof.bump if proof is not None and before is not None and before.revision < proof.served <= revision else 0
     if before is not None and revision - bump < before.revision:
-        return CheckResult("revision", False, f"revision {revision - bump}; {before.host} had {before.revision}")
+        return CheckResult(
+            "revision",
+            False,
+            _(
+                "revision {revision}; {host} had {before_revision}",
+                revision=revision - bump,
+                host=before.host,
+                before_revision=before.revision,
+            ),
+        )
     if proof is not None and revision < proof.served:
-        return CheckResult("revision", False, f"revision {revision}; the survivor had {proof.served}")
+        return CheckResult(
+            "revision",
+            False,
+            _("revision {revision}; the survivor had {served}", revision=revision, served=proof.served),
+        )
     if proof is not None:
         return _matches_proof(revision, proof, hashes.then if hashes else None)
-    told = f", not behind the {before.revision} that {before.host} had" if before is not None else ""
-    return CheckResult("revision", True, f"revision {revision}{told}")
+    told = (
+        _(", not behind the {revision} that {host} had", revision=before.revision, host=before.host)
+        if before is not None
+        else ""
+    )
+    return CheckResult("revision", True, formatted("revision {}{}", revision, told))
 
 
 def _matches_proof(revision: int, proof: Proof, then: tuple[int, int] | None) -> CheckResult:
     """Compare with the survivor's hash, since all members could agree on other content. A compaction prevents that."""
     if then is None or then[1] != proof.compact_revision or not proof.hash:
-        return CheckResult("revision", True, f"revision {revision}, not behind the survivor's {proof.served}")
+        return CheckResult(
+            "revision",
+            True,
+            _("revision {revision}, not behind the survivor's {served}", revision=revision, served=proof.served),
+        )
     if then[0] != proof.hash:
         return CheckResult(
-            "revision", False, f"the hash at revision {proof.served} is {then[0]}; the survivor's was {proof.hash}"
+            "revision",
+            False,
+            _(
+                "the hash at revision {served} is {then}; the survivor's was {hash}",
+                served=proof.served,
+                then=then[0],
+                hash=proof.hash,
+            ),
         )
-    return CheckResult("revision", True, f"revision {revision}; the hash at {proof.served} matches the survivor's")
+    return CheckResult(
+        "revision",
+        True,
+        _("revision {revision}; the hash at {served} matches the survivor's", revision=revision, served=proof.served),
+    )
 
 
 def _returned(survey: Survey, expected: Expectation) -> CheckResult:
     """Check that there is no split brain, and that no removed member could start on its old data."""
-    name = "no returned member"
+    name = _("no returned member")
     sides = split_brain(survey)
     if sides:
-        told = " against ".join(", ".join(side) for side in sides)
-        return CheckResult(name, False, f"SPLIT BRAIN: healthy members report different member lists: {told}")
+        told = joined(_(" against "), (", ".join(side) for side in sides))
+        return CheckResult(
+            name, False, _("SPLIT BRAIN: healthy members report different member lists: {details}", details=told)
+        )
     seated = {seat.host for seat in live_seats(survey, survey.healthy)}
     back = [
         node.name for node in survey.nodes if node.name not in seated and node.has_member and may_start(survey, node)
     ]
     if seated and back:
-        loud = "; together they may form the OLD quorum" if len(back) >= quorum(len(survey.nodes)) else ""
-        return CheckResult(name, False, f"a {noun_for(survey)} could start on old data: {', '.join(back)}{loud}")
+        return CheckResult(
+            name,
+            False,
+            _(
+                "a {noun} could start on old data: {returned}; together they may form the OLD quorum",
+                noun=noun_for(survey),
+                returned=", ".join(back),
+            )
+            if len(back) >= quorum(len(survey.nodes))
+            else _("a {noun} could start on old data: {returned}", noun=noun_for(survey), returned=", ".join(back)),
+        )
     if not seated:
-        return replace(_none_found(survey, name, "no member list is available"), unknown=True)
-    return _none_found(survey, name, "no removed member could start on old data")
+        return replace(_none_found(survey, name, _("no member list is available")), unknown=True)
+    return _none_found(survey, name, _("no removed member could start on old data"))
 
 
 def _alarms(survey: Survey) -> CheckResult:
@@ -282,27 +368,34 @@ def _alarms(survey: Survey) -> CheckResult:
     alarmed = next((node for node in survey.nodes if node.alarms), None)
     cure = alarm_advice(survey, alarmed, [alarm.partition(" ")[0] for alarm in raised]) if alarmed is not None else ""
     if raised:
-        return CheckResult("no alarm", False, ", ".join(raised), cure)
+        return CheckResult(_("no alarm"), False, ", ".join(raised), cure)
     if all(node.alarms is None for node in survey.nodes):
-        return replace(_none_found(survey, "no alarm", "no member could be queried"), unknown=True)
-    return _none_found(survey, "no alarm", "none raised")
+        return replace(_none_found(survey, _("no alarm"), _("no member could be queried")), unknown=True)
+    return _none_found(survey, _("no alarm"), _("none raised"))
 
 
 def _none_found(survey: Survey, name: str, detail: str) -> CheckResult:
     """A check that found no fault. It is unknown if a host or its container runtime was unreachable."""
     away = [node.name for node in survey.nodes if not node.accessible]
-    return CheckResult(name, True, f"{detail}; {_not_reached(away)}" if away else detail, unknown=bool(away))
+    return CheckResult(
+        name, True, formatted("{}; {}", detail, _not_reached(away)) if away else detail, unknown=bool(away)
+    )
 
 
 def _not_reached(names: Sequence[str]) -> str:
-    return f"{', '.join(names)} unreachable"
+    return _("{names} unreachable", names=", ".join(names))
 
 
 def _no_force(survey: Survey) -> CheckResult:
-    forced = [f"{c.name} on {node.name}" for node in survey.nodes for c in node.containers if _can_force(c)]
+    forced = [
+        _("{name} on {node}", name=c.name, node=node.name)
+        for node in survey.nodes
+        for c in node.containers
+        if _can_force(c)
+    ]
     if forced:
-        return CheckResult("no force flag", False, ", ".join(forced))
-    return _none_found(survey, "no force flag", f"not set on any {noun_for(survey)} that could start")
+        return CheckResult(_("no force flag"), False, joined(", ", forced))
+    return _none_found(survey, _("no force flag"), _("not set on any {noun} that could start", noun=noun_for(survey)))
 
 
 def _can_force(container: Container) -> bool:
@@ -319,14 +412,21 @@ def _policies(survey: Survey, expected: Expectation) -> CheckResult:
         if not node.accessible:
             away.append(host)
         elif container is None:
-            wrong.append(f"{host} has no {noun_for(survey, node)} {name}")
+            wrong.append(_("{host} has no {noun} {name}", host=host, noun=noun_for(survey, node), name=name))
         elif wanted is not None and container.restart_policy != wanted:
-            wrong.append(f"{host}: {container.restart_policy}, was {wanted}")
+            wrong.append(
+                _(
+                    "{host}: {restart_policy}, was {wanted}",
+                    host=host,
+                    restart_policy=container.restart_policy,
+                    wanted=wanted,
+                )
+            )
         elif container.restart_policy in ("no", "") and not recreated_by_unit(node, container):
             none.append(host)
     told = _describe_policies(
         {host: named_container(survey, survey.node(host)) for host in expected.hosts},
-        f"there is no etcd {noun_for(survey)}",
+        _("there is no etcd {noun}", noun=noun_for(survey)),
     )
     if none:
         lines = [
@@ -334,15 +434,17 @@ def _policies(survey: Survey, expected: Expectation) -> CheckResult:
             for node in map(survey.node, none)
         ]
         command = ", ".join(f"`{line}`" for line in on_hosts(survey.fleet, lines))
-        told += (
-            f"; as before, etcd has no restart policy on {', '.join(none)} and will not start after a reboot "
-            f"(unless something else starts it, run {command})"
+        told += _(
+            "; as before, etcd has no restart policy on {none} and will not start after a reboot (unless something "
+            "else starts it, run {command})",
+            none=", ".join(none),
+            command=command,
         )
     # A host that was merely unreachable may be fine, so no fix is suggested for it.
     unknown = bool(away) and not wrong
-    cure = "`fleetrecover diagnose` shows why it is unreachable" if unknown else ""
+    cure = _("`fleetrecover diagnose` shows why it is unreachable") if unknown else ""
     wrong += [_not_reached(away)] if away else []
-    return CheckResult("restart policies", not wrong, "; ".join(wrong) or told, cure, unknown)
+    return CheckResult(_("restart policies"), not wrong, joined("; ", wrong) or told, cure, unknown)
 
 
 def _describe_policies(found: Mapping[str, Container | None], none: str) -> str:
@@ -351,7 +453,12 @@ def _describe_policies(found: Mapping[str, Container | None], none: str) -> str:
     for host, container in found.items():
         if container is not None:
             hosts.setdefault(container.restart_policy or "no", []).append(host)
-    return "; ".join(f"{policy} on {', '.join(names)}" for policy, names in hosts.items()) or none
+    return (
+        joined(
+            "; ", (_("{policy} on {names}", policy=policy, names=", ".join(names)) for policy, names in hosts.items())
+        )
+        or none
+    )
 
 
 def _containers(survey: Survey, expected: Expectation) -> CheckResult:
@@ -361,23 +468,31 @@ def _containers(survey: Survey, expected: Expectation) -> CheckResult:
         name = own_name(survey, node)
         for container in node.containers:
             if container.role is Role.QUARANTINE:
-                odd.append(f"{node.name}: {container.name} is left over from a reset")
+                odd.append(_("{node}: {container} is left over from a reset", node=node.name, container=container.name))
             elif container.name != name and container.restart_policy not in ("no", ""):
                 odd.append(
-                    f"{node.name}: {container.name} would start beside {name} (restart {container.restart_policy})"
+                    _(
+                        "{node}: {container} would start beside {name} (restart {restart_policy})",
+                        node=node.name,
+                        container=container.name,
+                        name=name,
+                        restart_policy=container.restart_policy,
+                    )
                 )
                 acts.append(on_host(survey.fleet, node.host, hand.no_autostart(container.name)))
             elif container.name != name and container.running and node.name in expected.hosts:
-                odd.append(f"{node.name}: {container.name} runs beside {name}")
+                odd.append(
+                    _("{node}: {container} runs beside {name}", node=node.name, container=container.name, name=name)
+                )
                 acts.append(on_host(survey.fleet, node.host, hand.stop(container.name)))
     if not odd:
-        return _none_found(survey, "no second container", "no other etcd would start")
+        return _none_found(survey, _("no second container"), _("no other etcd would start"))
     typed = ", ".join(f"`{act}`" for act in acts)
     return CheckResult(
-        "no second container",
+        _("no second container"),
         False,
-        f"check that nothing needs it, then {typed}".join(odd),
-        f"after a look at it, {typed}" if acts else "",
+        joined("; ", odd),
+        _("check that nothing needs it, then {commands}", commands=typed) if acts else "",
     )
 
 

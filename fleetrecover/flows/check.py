@@ -20,6 +20,7 @@ from fleetrecover.errors import FleetRecoverError, InputError, RemoteError
 from fleetrecover.facts import Survey
 from fleetrecover.flows.observe import concluded, survey_for
 from fleetrecover.inventory.loader import load_fleet
+from fleetrecover.language import _, joined
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.conclusion import Conclusion
 from fleetrecover.remote import look_at
@@ -40,7 +41,10 @@ def check(fleet: Fleet, transport: Transport, without: str | None = None) -> Che
     """Check one cluster. Raises InputError if `without` is not one of its hosts."""
     if without is not None and without not in {host.name for host in fleet.hosts}:
         names = ", ".join(host.name for host in fleet.hosts)
-        raise InputError(f"--without {without}: there is no such host in the inventory", hint=f"hosts: {names}")
+        raise InputError(
+            _("--without {host}: there is no such host in the inventory", host=without),
+            hint=_("hosts: {names}", names=names),
+        )
     survey, wish = survey_for(fleet, transport, RecoverOptions())
     conclusion = concluded(survey, diagnose(survey, wish), transport, wish)
     observed = observe(fleet, transport, survey, conclusion)
@@ -52,7 +56,7 @@ def observe(fleet: Fleet, transport: Transport, survey: Survey, conclusion: Conc
     bare = Observed(survey, conclusion)
     there = reachable(fleet, survey)
     images = _images(there, transport, survey, wanted_images(bare))
-    snapshots, problem = _snapshots(there, transport) if there.hosts else ((), "no host was reached")
+    snapshots, problem = _snapshots(there, transport) if there.hosts else ((), _("no host was reached"))
     return Observed(survey, conclusion, images, snapshots, problem)
 
 
@@ -82,7 +86,7 @@ def _snapshots(fleet: Fleet, transport: Transport) -> tuple[tuple[SnapshotSeen, 
     seen = _newest(found)
     rows = [replace(seen.get(h.name, SnapshotSeen(h.name)), late=late.get(h.name, "")) for h in fleet.hosts]
     rows += [row for place, row in seen.items() if place.startswith(S3)]
-    unread = "; ".join(why for _, why in found.problems)
+    unread = joined("; ", (why for _, why in found.problems))
     return tuple(rows), bucket_problem(found) if seen else unread
 
 
@@ -112,7 +116,7 @@ class ClusterRow:
 def check_many(
     directory: Path,
     reach: Callable[[Fleet], Transport],
-    keep: Callable[[CheckReport], None] = lambda _: None,
+    keep: Callable[[CheckReport], None] = lambda __: None,
     *,
     at_once: int = AT_ONCE,
 ) -> list[ClusterRow]:
@@ -123,10 +127,10 @@ def check_many(
     an unexpected exception becomes that cluster's row. Raises InputError if there is no inventory.
     """
     if not directory.is_dir():
-        raise InputError(f"--all {directory}: there is no such directory")
+        raise InputError(_("--all {directory}: there is no such directory", directory=directory))
     paths = sorted(path for path in directory.iterdir() if path.suffix.lower() == ".toml")
     if not paths:
-        raise InputError(f"--all {directory}: there is no inventory (*.toml) in it")
+        raise InputError(_("--all {directory}: there is no inventory (*.toml) in it", directory=directory))
     todo: queue.SimpleQueue[Path] = queue.SimpleQueue()
     done: queue.SimpleQueue[tuple[Path, ClusterRow | BaseException]] = queue.SimpleQueue()
     twice = _named_twice(paths)
@@ -166,7 +170,12 @@ def _named_twice(paths: Sequence[Path]) -> dict[Path, ClusterRow]:
             continue  # `_one` reports this error in the inventory's row
         first = names.setdefault(fleet.cluster, path)
         if first != path:
-            error = f"{path}: the cluster name {fleet.cluster!r} is also used by {first}: give each its own `cluster`"
+            error = _(
+                "{path}: the cluster name {cluster!r} is also used by {first}: give each its own `cluster`",
+                path=path,
+                cluster=fleet.cluster,
+                first=first,
+            )
             found[path] = ClusterRow(str(path), path.stem, len(fleet.hosts), InputError.code, error=error)
     return found
 
@@ -201,7 +210,7 @@ def _one(
     except FleetRecoverError as error:
         return ClusterRow(str(path), cluster, hosts, error.code, error=error.message)
     except Exception as error:  # a bug must not lose the other clusters' rows
-        told = f"internal error: {type(error).__name__}: {error}"
+        told = _("internal error: {kind}: {error}", kind=type(error).__name__, error=error)
         return ClusterRow(str(path), cluster, hosts, FleetRecoverError.code, error=told)
     with lock:
         keep(report)

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Fleet, Host
 from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.fanout import fan_out
@@ -56,38 +57,51 @@ def lines(fleet: Fleet, reached: Sequence[tuple[Host, Target]]) -> list[str]:
     """Return the text output, with a paragraph for each host."""
     found: list[str] = []
     for host, target in reached:
-        alias = f", as {target.alias}" if target.alias else ""
+        alias = _(", as {alias}", alias=target.alias) if target.alias else ""
         found += [
-            f"{host.name}: {target.place}",
-            f"  through    {_through(target)}",
-            f"  keys       {_keys(target)}",
-            f"  host keys  {', '.join(_paths(target.known_hosts)) or 'none are known'}{alias}",
-            f"  runs as    {_rights(fleet, host, target)}",
+            formatted("{}: {}", host.name, target.place),
+            _("  through    {through}", through=_through(target)),
+            _("  keys       {keys}", keys=_keys(target)),
+            _(
+                "  host keys  {paths}{alias}",
+                paths=", ".join(_paths(target.known_hosts)) or _("none are known"),
+                alias=alias,
+            ),
+            _("  runs as    {permissions}", permissions=_rights(fleet, host, target)),
         ]
-    by = "ssh(1)" if fleet.ssh.client == "openssh" else "Paramiko; bulk data by ssh(1)"
-    return [*found, f"SSH client: {by}"]
+    return [
+        *found,
+        _("SSH client: ssh(1)") if fleet.ssh.client == "openssh" else _("SSH client: Paramiko; bulk data by ssh(1)"),
+    ]
 
 
 def _through(target: Target) -> str:
     if target.proxy_command is not None:
         return target.proxy_command
-    return " → ".join(gateway.place for gateway in target.gateways) or "directly"
+    return joined(" → ", (gateway.place for gateway in target.gateways)) or "directly"
 
 
 def _rights(fleet: Fleet, host: Host, target: Target) -> str:
     """Describe the user that scripts run as, as far as that is known without connecting."""
     if fleet.ssh.sudo:
-        return "root, via sudo -n"
+        return _("root, via sudo -n")
     if target.user == "root":
         return "root"
     if (cli := fleet.root_engine(host)) is None:
         return f"{target.user}'s"
-    return f"{target.user}; root via {cli}, if {target.user} may use it"
+    return _("{user}; root via {cli}, if {user} may use it", user=target.user, cli=cli)
 
 
 def _keys(target: Target) -> str:
-    own = [*_paths(target.keys), *(f"{path} (certificate)" for path in target.certificates)]
+    own = [*_paths(target.keys), *(_("{path} (certificate)", path=path) for path in target.certificates)]
     if target.agent is not None:
-        others = "" if target.only_keys else ", including its other keys"
-        own.append(f"agent {target.agent}{others}" if own else f"agent {target.agent}")
-    return ", ".join(own) or "none"
+        own.append(
+            (
+                _("agent {agent}", agent=target.agent)
+                if target.only_keys
+                else _("agent {agent}, including its other keys", agent=target.agent)
+            )
+            if own
+            else _("agent {agent}", agent=target.agent)
+        )
+    return joined(", ", own) or "none"

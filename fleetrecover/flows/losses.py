@@ -23,6 +23,7 @@ from fleetrecover.commands.etcdctl import KEY_PAGE
 from fleetrecover.errors import FleetRecoverError, FormatError
 from fleetrecover.etcd import bbolt, snapshot
 from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.language import _, counted
 from fleetrecover.model import Transport
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.transfer import fetch
@@ -30,7 +31,6 @@ from fleetrecover.survey.collect import running_container
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survivor.choice import Choice
 from fleetrecover.util.signals import scratch
-from fleetrecover.util.text import counted
 
 _DIFFERENCES = """
     SELECT key, CASE WHEN target.revision IS NULL THEN 'removed' ELSE 'reverted' END
@@ -64,7 +64,11 @@ class _SnapshotFile:
 def losses_of_restore(survey: Survey, transport: Transport, name: str, file: Path) -> Losses | None:
     """Compare the most recent data of the cluster with the snapshot in `file`. None if no member has data."""
     source = _latest(survey.nodes)
-    return None if source is None else _compare(survey, transport, source, _SnapshotFile(f"snapshot {name}", file))
+    return (
+        None
+        if source is None
+        else _compare(survey, transport, source, _SnapshotFile(_("snapshot {name}", name=name), file))
+    )
 
 
 def losses_of_undo(survey: Survey, transport: Transport, run: str) -> Losses | None:
@@ -72,7 +76,9 @@ def losses_of_undo(survey: Survey, transport: Transport, run: str) -> Losses | N
     backups = [
         (
             data.revision,
-            _MemberData(f"the backup on {node.name}", node, _database(f"{data.part}/member"), data.written or 0),
+            _MemberData(
+                _("the backup on {node}", node=node.name), node, _database(f"{data.part}/member"), data.written or 0
+            ),
         )
         for node in survey.nodes
         if (keep := node.keep(run)) is not None
@@ -144,7 +150,7 @@ def _compare(survey: Survey, transport: Transport, source: _MemberData, target: 
     except FleetRecoverError as error:
         return Losses(source.label, label, problem=error.message)
     except (OSError, OverflowError, sqlite3.Error) as error:
-        return Losses(source.label, label, problem=f"the keys could not be compared: {error}")
+        return Losses(source.label, label, problem=_("the keys could not be compared: {error}", error=error))
 
 
 @dataclass(frozen=True)
@@ -167,7 +173,13 @@ class _Loader:
         if data.last_write <= applied:
             return ()
         entries = counted(data.last_write - applied, "WAL entry")
-        return (f"The list does not cover {entries} that {data.label} has not applied to its database.",)
+        return (
+            _(
+                "The list does not cover {entries} that {data} has not applied to its database.",
+                entries=entries,
+                data=data.label,
+            ),
+        )
 
     def load_file(self, table: str, file: Path, label: str) -> int:
         """Return the index of the last entry that the database has applied."""
@@ -181,7 +193,9 @@ class _Loader:
         self.index.execute(f"CREATE TABLE {table} (key BLOB PRIMARY KEY, revision INTEGER) WITHOUT ROWID")
         self.index.executemany(f"INSERT OR REPLACE INTO {table} VALUES (?, ?)", islice(pending, bounds.COMPARED_KEYS))
         if next(pending, None) is not None:
-            raise FormatError(f"it has more than {bounds.COMPARED_KEYS:,} keys", source=label)
+            raise FormatError(
+                _("it has more than {compared_keys:,} keys", compared_keys=bounds.COMPARED_KEYS), source=label
+            )
 
     def _live_keys(self, node: NodeFacts) -> Iterator[tuple[bytes, int]]:
         container = running_container(self.survey.fleet, node)
@@ -194,13 +208,16 @@ class _Loader:
             if len(keys) < KEY_PAGE:
                 return
             if keys[-1][0] <= last:
-                raise FormatError("its binary keys cannot be listed in pages", source=node.name)
+                raise FormatError(_("its binary keys cannot be listed in pages"), source=node.name)
             last, revision = keys[-1][0], revision or current
 
     def _download(self, node: NodeFacts, path: str) -> None:
         reader = NodeReader(node.host, self.transport)
         size = reader.read(commands.file_size(path))
         if size > bounds.COMPARED_DATABASE:
-            raise FormatError(f"it is larger than {bounds.COMPARED_DATABASE >> 30} GiB", source=f"{node.name}:{path}")
+            raise FormatError(
+                _("it is larger than {compared_database} GiB", compared_database=bounds.COMPARED_DATABASE >> 30),
+                source=f"{node.name}:{path}",
+            )
         digest = reader.read(commands.digest(path, size, checksum=False)).body
         fetch(node.host, self.transport, path, size, digest, self.copy)

@@ -16,6 +16,7 @@ from fleetrecover.diagnosis.advice import on_host
 from fleetrecover.errors import FormatError, InputError, Refused, RemoteError, Undetermined
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.inventory.rke_state import etcd_settings
+from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.new_hosts import Made, OldMember, data_places, from_rke_settings, from_templates
 from fleetrecover.remote import look_at
@@ -64,11 +65,16 @@ class DefinitionFinder:
     def _check_rke(self, settings: RkeEtcd, targets: Sequence[NodeFacts]) -> None:
         if services := [node.name for node in targets if named_by_unit(self.fleet, node.host)]:
             raise Refused(
-                f"RKE runs etcd in a container, but the inventory has a service on {', '.join(services)}; nothing was changed",
-                hint="install etcd's unit on one of the hosts, then run the same command again",
+                _(
+                    "RKE runs etcd in a container, but the inventory has a service on {services}; nothing was changed",
+                    services=", ".join(services),
+                ),
+                hint=_("install etcd's unit on one of the hosts, then run the same command again"),
             )
         if not settings.image:
-            raise Refused("RKE's configuration names no etcd image; nothing was changed", hint="add --image IMAGE")
+            raise Refused(
+                _("RKE's configuration names no etcd image; nothing was changed"), hint=_("add --image IMAGE")
+            )
 
     def _given(self) -> Source | None:
         if self.like is None:
@@ -76,12 +82,12 @@ class DefinitionFinder:
         try:
             document = load_json(read_bytes(self.like, bounds.JSON), str(self.like))
         except OSError as error:
-            raise InputError(f"--like {self.like}: {error.strerror or error}") from error
+            raise InputError(formatted("--like {}: {}", self.like, error.strerror or error)) from error
         if (settings := etcd_settings(document, str(self.like))) is not None:
             return settings
         found = runtime_of(self.fleet).recorded(document, str(self.like))
         if found is None:
-            raise InputError(f"--like {self.like}: it lists no container")
+            raise InputError(_("--like {like}: it lists no container", like=self.like))
         return (OldMember(*found),)
 
     def _left_by_a_run(self, survey: Survey) -> Source | None:
@@ -94,19 +100,28 @@ class DefinitionFinder:
                 data = NodeReader(node.host, self.transport).read(probes.file_bytes(path, bounds.JSON))
                 found = runtime_of(self.fleet, node.host).recorded(load_json(data, path), path)
             except (FormatError, Refused) as error:
-                bad.append(f"{node.name}:{path}: {error.message}")
+                bad.append(formatted("{}:{}: {}", node.name, path, error.message))
                 continue
             if found is not None:
                 self.events.note(
-                    f"no node has an etcd {noun_for(survey)}: its command is taken from {node.name}:{path}, "
-                    f"as run {keep.run} found it"
+                    _(
+                        "no node has an etcd {noun}: its command is taken from {node}:{path}, as run {run} found it",
+                        noun=noun_for(survey),
+                        node=node.name,
+                        path=path,
+                        run=keep.run,
+                    )
                 )
                 return (OldMember(*found),)
         if bad:
             raise Refused(
-                f"no node has an etcd {noun_for(survey)}, and what runs have kept of one will not do: {'; '.join(bad)}; "
-                "nothing was changed",
-                hint="copy one here, mend it, and give it as --like FILE",
+                _(
+                    "no node has an etcd {noun}, and what runs have kept of one will not do: {bad}; nothing was "
+                    "changed",
+                    noun=noun_for(survey),
+                    bad=joined("; ", bad),
+                ),
+                hint=_("copy one here, mend it, and give it as --like FILE"),
             )
         return None
 
@@ -114,34 +129,48 @@ class DefinitionFinder:
         """Use our own record, or else RKE's state file, or else RKE's standard container if `--image` was given."""
         noun, problem = noun_for(survey), attached.problem
         try:
-            stored = definitions.parse(attached.members, "the snapshot")
+            stored = definitions.parse(attached.members, _("the snapshot"))
             if members := [each for each in stored if each.runtime == kind_of(self.fleet)]:
-                self.events.note(f"no host has an etcd {noun}; using the definitions stored with the snapshot")
+                self.events.note(
+                    _("no host has an etcd {noun}; using the definitions stored with the snapshot", noun=noun)
+                )
                 if omitted := dict.fromkeys(name for each in members for name in each.omitted):
-                    self.events.note(f"not stored because they may hold secrets, so not restored: {', '.join(omitted)}")
+                    self.events.note(
+                        _(
+                            "not stored because they may hold secrets, so not restored: {omitted}",
+                            omitted=", ".join(omitted),
+                        )
+                    )
                 return tuple(OldMember(each.definition, each.hostname, each.host) for each in members)
             if stored:
-                problem = f"the snapshot's members ran under {stored[0].runtime}, not {kind_of(self.fleet)}"
-            source = "the snapshot's RKE state file"
+                problem = _(
+                    "the snapshot's members ran under {runtime}, not {kind}",
+                    runtime=stored[0].runtime,
+                    kind=kind_of(self.fleet),
+                )
+            source = _("the snapshot's RKE state file")
             if attached.rke_state and (settings := etcd_settings(load_json(attached.rke_state, source), source)):
-                self.events.note(f"no host has an etcd {noun}; using the RKE state file in the snapshot")
+                self.events.note(_("no host has an etcd {noun}; using the RKE state file in the snapshot", noun=noun))
                 return settings
         except FormatError as error:
             problem = error.message
-        problem = problem or "the snapshot does not say how its members were started"
+        problem = problem or _("the snapshot does not say how its members were started")
         if self.image:
-            self.events.note(f"{problem}; using RKE1's standard container")
+            self.events.note(_("{problem}; using RKE1's standard container", problem=problem))
             return RkeEtcd(self.image)
         raise Refused(
-            f"no host has an etcd {noun}, and {problem}; nothing was changed",
-            hint="for RKE1, add --like cluster.rkestate, or --image IMAGE for its standard container. Otherwise give "
-            f"{runtime_of(self.fleet).hand.definition()} as --like FILE",
+            _("no host has an etcd {noun}, and {problem}; nothing was changed", noun=noun, problem=problem),
+            hint=_(
+                "for RKE1, add --like cluster.rkestate, or --image IMAGE for its standard container. Otherwise give "
+                "{definition} as --like FILE",
+                definition=runtime_of(self.fleet).hand.definition(),
+            ),
         )
 
 
 def check_ready(survey: Survey, transport: Transport, made: Mapping[str, Made]) -> None:
     """Raise Refused that names, for each host, every missing file and an image that no host could supply."""
-    images = sorted({definition.image for definition, _ in made.values()})
+    images = sorted({definition.image for definition, __ in made.values()})
     places = data_places(survey, made)
 
     def look(host: Host) -> tuple[tuple[str, ...], set[str]]:
@@ -152,12 +181,14 @@ def check_ready(survey: Survey, transport: Transport, made: Mapping[str, Made]) 
     found: dict[str, tuple[tuple[str, ...], set[str]]] = {}
     for name, value in look_at([survey.node(name).host for name in made], look).items():
         if isinstance(value, RemoteError):
-            raise Undetermined(f"{value.message}; nothing was changed", hint="run the same command again") from value
+            raise Undetermined(
+                _("{message}; nothing was changed", message=value.message), hint=_("run the same command again")
+            ) from value
         found[name] = value
-    lacking = set(images).difference(*(there for _, there in found.values()))
+    lacking = set(images).difference(*(there for __, there in found.values()))
     missing = {
-        name: [*files, *(f"the image {image}" for image in lacking & {made[name][0].image})]
-        for name, (files, _) in found.items()
+        name: [*files, *(_("the image {image}", image=image) for image in lacking & {made[name][0].image})]
+        for name, (files, __) in found.items()
     }
     if not any(missing.values()):
         return
@@ -167,14 +198,17 @@ def check_ready(survey: Survey, transport: Transport, made: Mapping[str, Made]) 
     )
     steps = [
         *(
-            ["install the files (each certificate must name its host's address)"]
-            if any(f for f, _ in found.values())
+            [_("install the files (each certificate must name its host's address)")]
+            if any(f for f, __ in found.values())
             else []
         ),
-        *(f"run `{pull}` (the image is copied to the other hosts)" for pull in pulls),
+        *(_("run `{pull}` (the image is copied to the other hosts)", pull=pull) for pull in pulls),
     ]
-    listed = "; ".join(f"{name} lacks {', '.join(items)}" for name, items in missing.items() if items)
+    listed = joined(
+        "; ",
+        (_("{name} lacks {items}", name=name, items=joined(", ", items)) for name, items in missing.items() if items),
+    )
     raise Refused(
-        f"etcd could not start on the new hosts: {listed}; nothing was changed",
-        hint=f"{' and '.join(steps)}, then run the same command again",
+        _("etcd could not start on the new hosts: {listed}; nothing was changed", listed=listed),
+        hint=_("{steps}, then run the same command again", steps=joined(_(" and "), steps)),
     )

@@ -32,6 +32,7 @@ from fleetrecover.flows.losses import losses_of_choice
 from fleetrecover.flows.observe import RecoverEnvironment, concluded, look
 from fleetrecover.flows.salvage import assemble
 from fleetrecover.flows.session import Flow, NothingToDo, Observation, RunHandle, carry_out, hold_nodes
+from fleetrecover.language import _, counted, formatted, joined
 from fleetrecover.planning.agreement import check_agreement
 from fleetrecover.planning.conclusion import (
     LEFT_OUT,
@@ -54,7 +55,7 @@ from fleetrecover.survey.kubernetes import query_control_plane
 from fleetrecover.survey.reader import ReadCache
 from fleetrecover.survey.verify import foretell, reads_all, verify
 from fleetrecover.survivor.choice import Choice, ProofKind
-from fleetrecover.util.text import by_host, counted
+from fleetrecover.util.text import by_host
 
 
 def recover(means: RecoverEnvironment, wish: RecoverOptions, *, agreed: SavedPlan | None = None) -> RecoveryReport:
@@ -68,7 +69,7 @@ def recover(means: RecoverEnvironment, wish: RecoverOptions, *, agreed: SavedPla
     return carry_out(_Recover(means, wish, agreed), means)
 
 
-SAVED_WITHOUT_BUMP = (
+SAVED_WITHOUT_BUMP = _(
     "The saved plan does not raise the revision, and runs as saved. Watchers may miss writes until you restart them. "
     "To raise the revision, run `fleetrecover recover` without --plan."
 )
@@ -149,14 +150,18 @@ def refuse_other(survey: Survey, plan: Plan, agreed: SavedPlan) -> None:
     """Raise Refused unless the current plan is the saved plan."""
     done = [node.name for node in survey.nodes for keep in node.keeps if keep.run == agreed.run and not keep.stale]
     if plan.run != agreed.run or (done and not plan.resumed):
-        why = f"the saved plan's run {agreed.run} is already closed on {', '.join(done)}"
+        why = _("the saved plan's run {run} is already closed on {done}", run=agreed.run, done=", ".join(done))
         if not done:
-            why = f"the saved plan belongs to run {agreed.run}, but run {plan.run} is in progress"
-        raise Refused(f"{why}; nothing was changed", hint="make a new plan: fleetrecover plan")
+            why = _(
+                "the saved plan belongs to run {agreed_run}, but run {plan_run} is in progress",
+                agreed_run=agreed.run,
+                plan_run=plan.run,
+            )
+        raise Refused(_("{message}; nothing was changed", message=why), hint=_("make a new plan: fleetrecover plan"))
     if agreed.fingerprint != (first_fingerprint if agreed.first_format else fingerprint)(survey, plan):
         raise Refused(
-            "the cluster or the options have changed since that plan was made; nothing was changed",
-            hint="make a new plan: fleetrecover plan",
+            _("the cluster or the options have changed since that plan was made; nothing was changed"),
+            hint=_("make a new plan: fleetrecover plan"),
         )
 
 
@@ -170,12 +175,19 @@ def refuse_behind(survey: Survey, again: Survey) -> None:
     now = (max((said.commit for said in serving), default=0), max((said.revision for said in serving), default=0))
     # A real cluster's commit index and revision never decrease.
     if now[0] < before[0] or now[1] < before[1]:
-        whose = f" in {best.name}'s WAL" if best else ""
+        whose = _(" in {best}'s WAL", best=best.name) if best else ""
         raise Undetermined(
-            f"the live cluster is at index {now[0]}, revision {now[1]}, but index {before[0]}, revision "
-            f"{before[1]} was seen a moment ago{whose}. Wiped members may have bootstrapped a new cluster; "
-            "nothing was changed",
-            hint="stop etcd on those members before more is written there; `fleetrecover diagnose` shows both sides",
+            _(
+                "the live cluster is at index {now}, revision {other_now}, but index {before}, revision "
+                "{other_before} was seen a moment ago{whose}. Wiped members may have bootstrapped a new cluster; "
+                "nothing was changed",
+                now=now[0],
+                other_now=now[1],
+                before=before[0],
+                other_before=before[1],
+                whose=whose,
+            ),
+            hint=_("stop etcd on those members before more is written there; `fleetrecover diagnose` shows both sides"),
         )
 
 
@@ -184,8 +196,11 @@ def refuse_changed(survey: Survey, plan: Plan, again: Survey, fresh: Plan) -> No
     changed = differences(basis(survey, plan), basis(again, fresh))
     if changed:
         raise Refused(
-            f"the cluster changed while you reviewed the plan: {'; '.join(changed)}; nothing was changed",
-            hint="run the same command again",
+            _(
+                "the cluster changed while you reviewed the plan: {changed}; nothing was changed",
+                changed=joined("; ", changed),
+            ),
+            hint=_("run the same command again"),
         )
 
 
@@ -194,7 +209,7 @@ def nothing_to_do(means: RecoverEnvironment, survey: Survey, diagnosis: Diagnosi
     found = concluded(survey, diagnosis, means.transport)
     if found.verdict is not Verdict.HEALTHY:
         away = [finding.message for finding in found.diagnosis.findings if finding.code == LEFT_OUT]
-        raise Degraded("; ".join([found.diagnosis.why, *away, "nothing was done"]), hint=by_hand(found))
+        raise Degraded(joined("; ", [found.diagnosis.why, *away, _("nothing was done")]), hint=by_hand(found))
     revision = max((node.status.revision for node in survey.nodes if node.status), default=0)
     return RecoveryReport("", "healthy", diagnosis.remedy, None, revision, revision, None, None, None)
 
@@ -206,7 +221,9 @@ def drop_dead_holds(means: RecoverEnvironment, survey: Survey) -> None:
         return
     try:
         with hold_nodes(means, left, left[0].hold.run if left[0].hold else ""):
-            means.events.note(f"removed the stale lock of a dead run on {', '.join(node.name for node in left)}")
+            means.events.note(
+                _("removed the stale lock of a dead run on {nodes}", nodes=", ".join(node.name for node in left))
+            )
     except Held as error:
         means.events.note(error.message)
 
@@ -279,8 +296,11 @@ class _Run:
             survey, diagnosis, fresh = self.look_on(plan)
             if fresh is None or (fresh.remedy, fresh.survivor) != (plan.remedy, plan.survivor) or fresh.stage(HOLD):
                 raise StoppedPartWay(
-                    f"the plan changed after the units were blocked ({diagnosis.why}); nothing was stopped or moved",
-                    hint="run the same command again",
+                    _(
+                        "the plan changed after the units were blocked ({reason}); nothing was stopped or moved",
+                        reason=diagnosis.why,
+                    ),
+                    hint=_("run the same command again"),
                 )
         except Exception:
             let_go(applier, held)
@@ -302,7 +322,7 @@ class _Run:
         except (Undetermined, Refused) as error:
             said = error.message.removesuffix("; nothing was changed")
             raise StoppedPartWay(
-                f"run {plan.run} has started but cannot continue: {said}; nothing was lost",
+                _("run {run} has started but cannot continue: {details}; nothing was lost", run=plan.run, details=said),
                 hint=go_on_or_back(error.hint, plan.run, undoable=plan.undoable),
             ) from error
 
@@ -376,7 +396,7 @@ class _Run:
         self, survey: Survey, plan: Plan, hosts: tuple[str, ...], away: dict[str, str]
     ) -> tuple[Survey, Verification]:
         """Verify that `hosts` are healthy members, and that those in `away` are not members."""
-        self.means.events.note("verifying the cluster")
+        self.means.events.note(_("verifying the cluster"))
         logs = reads_all(survey, plan)
         foretell(self.means.memory, survey, () if logs else hosts)
 
@@ -420,23 +440,26 @@ def as_closed(survey: Survey, run: str) -> Survey:
 def judged(report: RecoveryReport) -> RecoveryReport:
     """Return the report of a complete recovery. Otherwise raise an error with the current state and the next command."""
     judgement = report.judgement
-    bad = "; ".join(f"{c.name}: {c.detail}" for c in (judgement.checks if judgement else ()) if not c.ok)
+    bad = joined(
+        "; ", (formatted("{}: {}", c.name, c.detail) for c in (judgement.checks if judgement else ()) if not c.ok)
+    )
     if report.outcome == "partial":
         rest = by_host(report.left_out)
         count = len(judgement.members) if judgement else 0
         stands = (
-            f"the cluster is available again with {counted(count, 'member')}"
+            _("the cluster is available again with {members}", members=counted(count, "member"))
             if count
-            else "the cluster is not available yet"
+            else _("the cluster is not available yet")
         )
         error: FleetRecoverError = StoppedPartWay(
-            f"{stands}, {worth(report.survivor)}; still to do: {rest}" + (f" (failed checks: {bad})" if bad else ""),
+            _("{state}, {proof_kind}; still to do: {rest}", state=stands, proof_kind=worth(report.survivor), rest=rest)
+            + (_(" (failed checks: {bad})", bad=bad) if bad else ""),
             hint=report.again,
         )
     elif judgement is not None and not judgement.ok and report.outcome != "recovered":  # else only Kubernetes failed
-        again = "`fleetrecover verify` checks again; run the same command again to finish any missing steps"
+        again = _("`fleetrecover verify` checks again; run the same command again to finish any missing steps")
         cure = next((check.cure for check in judgement.checks if not check.ok and check.cure), again)
-        error = CheckFailed(f"all steps completed, but the final check failed: {bad}", hint=cure)
+        error = CheckFailed(_("all steps completed, but the final check failed: {bad}", bad=bad), hint=cure)
     else:
         return report
     error.report = report  # type: ignore[attr-defined]
@@ -448,17 +471,21 @@ def go_on_or_back(hint: str | None, run: str, *, undoable: bool = True) -> str:
 
     If `hint` names a command, that is the way to resume: repeating the same command would be refused again.
     """
-    back = f"; `fleetrecover undo {run}` rolls the run back" if undoable else ""
+    back = _("; `fleetrecover undo {run}` rolls the run back", run=run) if undoable else ""
     if hint and ("fleetrecover " in hint or "same command" in hint):
-        return f"{hint}{back}"
-    return f"{hint + '; ' if hint else ''}fix that, then run the same command again to resume{back}"
+        return formatted("{}{}", hint, back)
+    return _(
+        "{hint}fix that, then run the same command again to resume{returned}",
+        hint=hint + "; " if hint else "",
+        returned=back,
+    )
 
 
 def worth(choice: Choice | None) -> str:
     """Describe the recovered data. Claim no loss only if that is proven or no survivor had to be chosen."""
     if choice is None or choice.proof is ProofKind.COMPLETE:
-        return "and nothing was lost"
-    return f"with {choice.survivor}'s data (best available). The original data is backed up"
+        return _("and nothing was lost")
+    return _("with {survivor}'s data (best available). The original data is backed up", survivor=choice.survivor)
 
 
 def since(told: Conclusion) -> int:
@@ -477,14 +504,14 @@ def once_more(seen: Survey, members: Sequence[ClusterMember], dead: frozenset[st
     silent = [node.name for node in seen.nodes if not ssh_responds(node) and node.name not in kept]
     left = any(ssh_responds(node) for node in seen.nodes)
     then = Again("recover" if seen.healthy else "diagnose", dead)
-    return f"{RecoveryReport.again}{then.if_gone(silent) if left else ''}"
+    return formatted("{}{}", RecoveryReport.again, then.if_gone(silent) if left else "")
 
 
 def rest_to_do(told: Conclusion) -> str:
     """Describe what is left to do after a successful recovery, with the next command."""
     if told.missing:
         return reduced_cluster_advice(told.missing, len(told.judgement.members) + len(told.missing))
-    return f"{told.diagnosis.why}. {told.next}"
+    return formatted("{}. {}", told.diagnosis.why, told.next)
 
 
 def noting(closing: Stage, proof: Proof | None) -> Stage:

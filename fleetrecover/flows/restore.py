@@ -55,6 +55,7 @@ from fleetrecover.flows.losses import losses_of_restore
 from fleetrecover.flows.new_hosts import DefinitionFinder, check_ready
 from fleetrecover.flows.salvage import more_than_a_restore, with_crash_loops
 from fleetrecover.flows.session import CHANGED, Flow, Observation, RunHandle, carry_out, new_run, unless_held
+from fleetrecover.language import _, counted, formatted, joined
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning import restore as r
 from fleetrecover.planning.new_hosts import Made, data_places
@@ -78,7 +79,7 @@ from fleetrecover.survey.reader import NodeReader, ReadCache
 from fleetrecover.survey.verify import verify
 from fleetrecover.util.clock import now
 from fleetrecover.util.signals import scratch
-from fleetrecover.util.text import by_host, counted
+from fleetrecover.util.text import by_host
 
 
 @dataclass(frozen=True)
@@ -151,7 +152,7 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
 
     def compare(self, agreed: Observation[RestorePlan], fresh: Observation[RestorePlan]) -> None:
         if r.fingerprint(fresh.survey, fresh.plan) != r.fingerprint(agreed.survey, agreed.plan):
-            raise Refused(CHANGED, hint="run the same command again")
+            raise Refused(CHANGED, hint=_("run the same command again"))
 
     def begun(self, seen: Observation[RestorePlan]) -> Mapping[str, Any]:
         plan = seen.plan
@@ -180,17 +181,23 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
     def judged(self, result: RestoreReport) -> RestoreReport:
         """Return the report of a complete restore. Otherwise raise an error with the current state and the next command."""
         if not result.judgement.ok:
-            bad = "; ".join(f"{check.name}: {check.detail}" for check in result.judgement.checks if not check.ok)
+            bad = joined(
+                "; ",
+                (formatted("{}: {}", check.name, check.detail) for check in result.judgement.checks if not check.ok),
+            )
             raise CheckFailed(
-                f"the snapshot was restored, but the final check failed: {bad}",
-                hint="`fleetrecover verify` checks again; run the same command again to finish any missing steps",
+                _("the snapshot was restored, but the final check failed: {bad}", bad=bad),
+                hint=_("`fleetrecover verify` checks again; run the same command again to finish any missing steps"),
             )
         if result.failures:
             rest = by_host({name: error.message for name, error in result.failures.items()})
             raise StoppedPartWay(
-                f"the cluster is available again with {counted(len(result.judgement.members), 'member')}; "
-                f"still to do: {rest}",
-                hint="fix that, then run the same command again",
+                _(
+                    "the cluster is available again with {members}; still to do: {rest}",
+                    members=counted(len(result.judgement.members), "member"),
+                    rest=rest,
+                ),
+                hint=_("fix that, then run the same command again"),
             )
         return result
 
@@ -272,10 +279,12 @@ class _Looker:
         """Raise Refused if the snapshot has authentication enabled and we could not verify the restored cluster."""
         if self.file is None or not self.file.content.auth:
             return
-        definitions = own_definitions(survey) | {host: made for host, (made, _) in situation.definitions.items()}
+        definitions = own_definitions(survey) | {host: made for host, (made, __) in situation.definitions.items()}
         users = etcd_users(survey.fleet, self.means.transport, definitions)
         if problem := missing_rights(survey.fleet, self.file.content.admins, users):
-            message = f"the snapshot has etcd's authentication enabled, and {problem}; nothing was changed"
+            message = _(
+                "the snapshot has etcd's authentication enabled, and {problem}; nothing was changed", problem=problem
+            )
             raise Refused(message, hint=AUTH_ENABLED.advice)
 
     def states(self, survey: Survey, run: str) -> dict[str, RestoreState]:
@@ -341,7 +350,7 @@ class _Looker:
             fleet, transport, self.wanted.local, progress=progress, downloads=DOWNLOADS if by_hash else 0
         )
         if problem := bucket_problem(found):
-            self.means.events.note(f"the bucket is not searched: {problem}")
+            self.means.events.note(_("the bucket is not searched: {problem}", problem=problem))
         name = named_by_path(found, self.wanted.snapshot, fleet.etcd.snapshots)
         noted = str(note["identity"]) if note is not None and note.get("snapshot") == name else None
         row = select(found, noted if noted and any(row.first.identity == noted for row in found.rows) else name)
@@ -383,8 +392,15 @@ class _Looker:
             if giver is None:
                 get = runtime_of(survey.fleet, name).hand.get_image(image)
                 raise Refused(
-                    f"the snapshot cannot be restored on {name}: no node has the image {image}; nothing was changed",
-                    hint=f"`{on_host(survey.fleet, survey.node(name).host, get)}`, then run the same command again",
+                    _(
+                        "the snapshot cannot be restored on {name}: no node has the image {image}; nothing was changed",
+                        name=name,
+                        image=image,
+                    ),
+                    hint=_(
+                        "`{on_host}`, then run the same command again",
+                        on_host=on_host(survey.fleet, survey.node(name).host, get),
+                    ),
                 )
             givers[name] = (giver, there[giver][image])
         asked = {name: (givers[name][0] if name in givers else name, image) for name, image in wanted.items()}
@@ -412,8 +428,8 @@ class _Looker:
         tools = {name: answers[giver][image] for name, (giver, image) in asked.items()}
         bad = {name: tool for name, tool in tools.items() if not isinstance(tool, RestoreTool)}
         if bad:
-            told = "; ".join(f"{name}: {why}" for name, why in bad.items())
-            raise Refused(f"the snapshot cannot be restored there: {told}; nothing was changed")
+            told = joined("; ", (formatted("{}: {}", name, why) for name, why in bad.items()))
+            raise Refused(_("the snapshot cannot be restored there: {details}; nothing was changed", details=told))
         return {name: tool for name, tool in tools.items() if isinstance(tool, RestoreTool)}
 
     def image(self, survey: Survey, situation: RestoreInputs, node: NodeFacts) -> str:
@@ -448,7 +464,9 @@ def _good(found: Mapping[str, Any]) -> dict[str, Any]:
     """Return every host's value. Raises Undetermined if a node has failed since the survey, as its state is then unknown."""
     for value in found.values():
         if isinstance(value, RemoteError):
-            raise Undetermined(f"{value.message}; nothing was changed", hint="run the same command again") from value
+            raise Undetermined(
+                _("{message}; nothing was changed", message=value.message), hint=_("run the same command again")
+            ) from value
     return dict(found)
 
 
@@ -487,7 +505,7 @@ class _Run:
             survey, plan = self.after_hold(self.applier(survey), held, plan)
         applier = self.applier(survey)
         self.apply(applier, plan, held)
-        self.means.events.note("verifying the cluster")
+        self.means.events.note(_("verifying the cluster"))
         trial = self.trial(survey, plan)
         judgement = self.verify(plan, trial)
         whole = self.means.clock()
@@ -514,8 +532,8 @@ class _Run:
             survey, fresh = self.looker.look(plan.run, plan.token)
             if fresh.targets != plan.targets or fresh.stage(HOLD) is not None:
                 raise StoppedPartWay(
-                    "the plan changed after the units were blocked; nothing was stopped or moved",
-                    hint="run the same command again",
+                    _("the plan changed after the units were blocked; nothing was stopped or moved"),
+                    hint=_("run the same command again"),
                 )
         except Exception:
             let_go(applier, held)

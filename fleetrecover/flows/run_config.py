@@ -13,6 +13,7 @@ from fleetrecover.cluster.instances import ambiguous_instances, own_of
 from fleetrecover.diagnosis.advice import model_for
 from fleetrecover.errors import InputError, RemoteError
 from fleetrecover.facts import KEPT_INFIX, NodeFacts
+from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.planner import definition_like
 from fleetrecover.runtime import Defined, runtime_of, wanted_name
@@ -46,7 +47,9 @@ def read_config(fleet: Fleet, transport: Transport, host: str, container: str | 
         target = fleet.host(host)
     except KeyError:
         known = ", ".join(each.name for each in fleet.hosts)
-        raise InputError(f"there is no host {host} in the inventory", hint=f"hosts: {known}") from None
+        raise InputError(
+            _("there is no host {host} in the inventory", host=host), hint=_("hosts: {known}", known=known)
+        ) from None
     reader, rt = NodeReader(target, transport), runtime_of(fleet, target)
     try:
         found = _defined(fleet, reader, container)
@@ -91,9 +94,16 @@ def _defined(fleet: Fleet, reader: NodeReader, container: str | None) -> Defined
         found = rt.defined(name, reader.read) if name is not None else None
     if found is None:
         names = _others(fleet, reader)
-        hint = f"candidates: {', '.join(sorted(names))}" if names else f"see `{rt.hand.list()}` there"
+        hint = (
+            _("candidates: {names}", names=", ".join(sorted(names)))
+            if names
+            else _("see `{list}` there", list=rt.hand.list())
+        )
         kind = _Bare if container is None and names == () else InputError
-        raise kind(f"there is no container {container or wanted} on {reader.host.name}", hint=hint)
+        raise kind(
+            _("there is no container {container} on {host}", container=container or wanted, host=reader.host.name),
+            hint=hint,
+        )
     return found
 
 

@@ -27,6 +27,7 @@ from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.errors import Refused, Undetermined, changing
 from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.language import _
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.records.documents import losses_field
 from fleetrecover.records.journal import Journal
@@ -34,7 +35,7 @@ from fleetrecover.survey.reader import ReadCache
 
 P = TypeVar("P")
 R = TypeVar("R")
-CHANGED = "the cluster changed while you reviewed the plan; nothing was changed"
+CHANGED = _("the cluster changed while you reviewed the plan; nothing was changed")
 """The error message for a second survey that differs from the first."""
 
 
@@ -152,7 +153,7 @@ def carry_out(flow: Flow[P, R], means: Environment) -> R:
         # The nodes can change until they are locked, so the confirmed plan is checked against a survey taken under the
         # lock.
         if not (just_seen() and held.at_once):
-            means.events.note("re-checking nodes")
+            means.events.note(_("re-checking nodes"))
             fresh = flow.look(agreed)
         if isinstance(fresh, NothingToDo):
             return fresh.result

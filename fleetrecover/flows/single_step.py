@@ -18,6 +18,7 @@ from fleetrecover.errors import FleetRecoverError, Refused, StoppedPartWay, Usag
 from fleetrecover.facts import RESEED
 from fleetrecover.flows.observe import RecoverEnvironment, look
 from fleetrecover.flows.session import CHANGED, Flow, Observation, RunHandle, carry_out
+from fleetrecover.language import _, formatted
 from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.documents import diagnosis_document, plan_document
@@ -36,9 +37,9 @@ def do_next(
     must come first, this one has nothing left to do, or the nodes changed meanwhile.
     """
     if task not in TASKS:
-        raise UsageError(f"unknown task: {task}", hint=f"one of: {', '.join(TASKS)}")
+        raise UsageError(_("unknown task: {task}", task=task), hint=_("one of: {tasks}", tasks=", ".join(TASKS)))
     if host is not None and host not in {each.name for each in means.fleet.hosts}:
-        raise UsageError(f"there is no host {host} in the inventory")
+        raise UsageError(_("there is no host {host} in the inventory", host=host))
     return carry_out(_OneTask(means, wish, task, host), means)
 
 
@@ -57,19 +58,25 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
         survey, diagnosis, plan = look(self.means, self.wish, run=agreed.run if agreed else None)
         if plan is None:
             if agreed is not None:
-                raise Refused(CHANGED, hint="run the same command again")
-            raise Refused(f"nothing to do: {diagnosis.why}")
+                raise Refused(CHANGED, hint=_("run the same command again"))
+            raise Refused(_("nothing to do: {reason}", reason=diagnosis.why))
         if plan.method is not None and plan.method.name == RESEED:
             # A reseed must install nothing until every host is staged, whatever fails meanwhile.
             raise Refused(
-                f"run {plan.run} is a reseed, which cannot be run step by step; nothing was changed",
-                hint="`fleetrecover recover` resumes it. Single steps only work for a reset",
+                _("run {run} is a reseed, which cannot be run step by step; nothing was changed", run=plan.run),
+                hint=_("`fleetrecover recover` resumes it. Single steps only work for a reset"),
             )
         chosen, first = ready(plan, self.task, self.host)
         if not chosen and agreed is None:
             raise Refused(
-                f"cannot run {self.task}{f' on {self.host}' if self.host else ''} now",
-                hint=f"first run {first}" if first else "the plan has no such step left: see `fab plan`",
+                _(
+                    "cannot run {task}{host} now",
+                    task=self.task,
+                    host=_(" on {host}", host=self.host) if self.host else "",
+                ),
+                hint=_("first run {first}", first=first)
+                if first
+                else _("the plan has no such step left: see `fab plan`"),
             )
         return Observation(survey, plan.run, (diagnosis, plan))
 
@@ -78,7 +85,7 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
 
     def compare(self, agreed: Observation[tuple[Diagnosis, Plan]], fresh: Observation[tuple[Diagnosis, Plan]]) -> None:
         if fingerprint(fresh.survey, fresh.plan[1]) != fingerprint(agreed.survey, agreed.plan[1]):
-            raise Refused(CHANGED, hint="run the same command again")
+            raise Refused(CHANGED, hint=_("run the same command again"))
 
     def begun(self, seen: Observation[tuple[Diagnosis, Plan]]) -> Mapping[str, Any]:
         diagnosis, plan = seen.plan
@@ -106,7 +113,7 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
         return tuple(applier.step(step) for step in chosen)
 
     def ended(self, result: tuple[StepResult, ...]) -> Mapping[str, Any]:
-        return {"outcome": "stopped" if any(outcome.error for outcome in result) else "step done"}
+        return {"outcome": "stopped" if any(outcome.error for outcome in result) else _("step done")}
 
     def judged(self, result: tuple[StepResult, ...]) -> tuple[StepResult, ...]:
         for outcome in result:
@@ -120,9 +127,9 @@ def stopped(task: str, node: str, error: FleetRecoverError) -> FleetRecoverError
     if error.code != FleetRecoverError.code:
         return error
     return StoppedPartWay(
-        f"{task} on {node}: {error.message}",
-        hint=(f"{error.hint}; " if error.hint else "")
-        + "nothing was lost, and the original data is preserved; run the same task again to resume",
+        _("{task} on {node}: {error}", task=task, node=node, error=error.message),
+        hint=(formatted("{}; ", error.hint) if error.hint else "")
+        + _("nothing was lost, and the original data is preserved; run the same task again to resume"),
     )
 
 
@@ -167,12 +174,15 @@ def named(done: Sequence[s.Step]) -> list[str]:
 def by_hand(step: s.Step) -> str:
     """Return the command that runs a step, with the step's name: a `fab` task, or else `fleetrecover recover`."""
     typed = f"`fab {step.tasks[0]}`" if step.tasks else "`fleetrecover recover`"
-    return f"{typed} ({step.words}, on {step.node})"
+    return _("{commands} ({text}, on {node})", commands=typed, text=step.words, node=step.node)
 
 
 def what_next(plan: Plan, done: Sequence[s.Step]) -> str:
     """Return the next command after these steps of the plan are done."""
     left = [step for step in plan.steps if all(step is not each for each in done)]
     if left:
-        return f"next: {by_hand(next((step for step in left if not isinstance(step, s.OwnAffair)), left[0]))}"
-    return "every step is done; next: `fleetrecover recover` verifies the cluster and finishes the run"
+        return _(
+            "next: {by_hand}",
+            by_hand=by_hand(next((step for step in left if not isinstance(step, s.OwnAffair)), left[0])),
+        )
+    return _("every step is done; next: `fleetrecover recover` verifies the cluster and finishes the run")

@@ -29,6 +29,7 @@ from fleetrecover.errors import FleetRecoverError, Refused, RemoteError
 from fleetrecover.etcd.wal import raise_commit
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.flows.session import hold_nodes, recorded
+from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import fan_out
 from fleetrecover.survey.wal import read_remote_log
@@ -84,10 +85,10 @@ def try_all(
 ) -> list[Trial]:
     """Try all candidates in parallel. Raises Refused if the cluster has quorum, and Held if another run is active."""
     if diagnosis.verdict in (Verdict.HEALTHY, Verdict.DEGRADED):
-        raise Refused("the cluster has quorum, so there is no survivor to choose and nothing to test")
+        raise Refused(_("the cluster has quorum, so there is no survivor to choose and nothing to test"))
     chosen = candidates(survey, diagnosis)
     if not chosen:
-        raise Refused("nothing to test: no node has both a voter's intact WAL and a container")
+        raise Refused(_("nothing to test: no node has both a voter's intact WAL and a container"))
     run, cluster = TRIAL_PREFIX + secrets.token_hex(4), survey.fleet.cluster
     begun = {"candidates": [node.name for node in chosen]}
     with (
@@ -125,7 +126,7 @@ def _boot(applier: Driver, node: NodeFacts, step: s.Step) -> tuple[int, int, int
     """Copy the data, advance its commit index, boot it, and return (revision, keys, hash, compact revision)."""
     own = own_of(applier.survey.fleet, node)
     if own is None or own.spec is None or node.log is None or node.data is None:
-        raise Refused(f"{node.name}: cannot work out how its etcd is started")
+        raise Refused(_("{node}: cannot work out how its etcd is started", node=node.name))
     member = node.log_path or posixpath.join(node.data.real, "member")
     size = max([node.data.size, *(keep.bytes for keep in node.keeps)])
     applier.act(step, copy_for_trial(step.paths, member, step.data, need=size, wal=node.log_wal))

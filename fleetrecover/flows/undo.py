@@ -32,6 +32,7 @@ from fleetrecover.errors import (
 from fleetrecover.facts import RESTORE, Survey
 from fleetrecover.flows.losses import losses_of_undo
 from fleetrecover.flows.session import Flow, NothingToDo, Observation, RunHandle, carry_out, unless_held
+from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning import undo as u
 from fleetrecover.planning.clean import AcceptedLoss, CleanPlan, check_kept, make_clean
@@ -111,8 +112,8 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
     def compare(self, agreed: Observation[u.UndoPlan], fresh: Observation[u.UndoPlan]) -> None:
         if not _same(agreed.plan, fresh.plan):
             raise Refused(
-                "the cluster changed while you reviewed the plan; nothing was changed",
-                hint="run the same command again",
+                _("the cluster changed while you reviewed the plan; nothing was changed"),
+                hint=_("run the same command again"),
             )
 
     def begun(self, seen: Observation[u.UndoPlan]) -> Mapping[str, Any]:
@@ -137,8 +138,12 @@ def _run_meant(survey: Survey, wanted: str) -> str:
         if known or not away:
             raise
         raise Undetermined(
-            f"{error.message}; not inspected: {', '.join(away)}; nothing was changed",
-            hint="`fleetrecover survey` shows why; then run the same command again",
+            _(
+                "{error}; not inspected: {unreachable}; nothing was changed",
+                error=error.message,
+                unreachable=", ".join(away),
+            ),
+            hint=_("`fleetrecover survey` shows why; then run the same command again"),
         ) from error
 
 
@@ -155,7 +160,7 @@ def _plan(means: UndoEnvironment, survey: Survey, run: str) -> u.UndoPlan:
         for name, found in look_at([node.host for node in nodes.values()], one).items():
             if isinstance(found, RemoteError):
                 raise Undetermined(
-                    f"{found.message}; nothing was changed", hint="run the same command again"
+                    _("{message}; nothing was changed", message=found.message), hint=_("run the same command again")
                 ) from found
             states[name] = found
     return u.make_undo(survey, run, states)
@@ -165,18 +170,39 @@ def _refuse_blind(plan: u.UndoPlan, accepted: AcceptedLoss) -> None:
     """Refuse to take data with unknown client writes out of service, unless `--accept-loss unknown` was given."""
     if plan.hides and not accepted.unknown:
         raise Refused(
-            f"{plan.hides}: the undo of run {plan.run} would leave it behind; nothing was changed",
-            hint=f"{plan.instead}; to accept the loss: fleetrecover undo {plan.run} --accept-loss unknown",
+            _(
+                "{hides}: the undo of run {run} would leave it behind; nothing was changed",
+                hides=plan.hides,
+                run=plan.run,
+            ),
+            hint=_(
+                "{instead}; to accept the loss: fleetrecover undo {run} --accept-loss unknown",
+                instead=plan.instead,
+                run=plan.run,
+            ),
         )
     if plan.blind and not accepted.unknown:
-        where = f" ({'; '.join(f'{name}: {why}' for name, why in plan.away.items())})" if plan.away else ""
+        where = (
+            formatted(" ({})", joined("; ", (formatted("{}: {}", name, why) for name, why in plan.away.items())))
+            if plan.away
+            else ""
+        )
         raise Refused(
-            f"cannot tell what clients have written since run {plan.run}{where}, and the undo would discard "
-            "those writes; nothing was changed",
+            _(
+                "cannot tell what clients have written since run {run}{location}, and the undo would discard those "
+                "writes; nothing was changed",
+                run=plan.run,
+                location=where,
+            ),
             hint=(
-                f"bring {plan.survivor or 'all nodes'} back and run the same command again; or, " if plan.away else ""
+                _(
+                    "bring {survivor} back and run the same command again; or, ",
+                    survivor=plan.survivor or _("all nodes"),
+                )
+                if plan.away
+                else ""
             )
-            + f"to accept any loss: fleetrecover undo {plan.run} --accept-loss unknown",
+            + _("to accept any loss: fleetrecover undo {run} --accept-loss unknown", run=plan.run),
         )
 
 
@@ -193,14 +219,18 @@ def _same(agreed: u.UndoPlan, fresh: u.UndoPlan) -> bool:
 
 def _rest(plan: u.UndoPlan) -> str:
     """Return the hint for nodes that are not undone yet, including what to do if one is gone for good."""
-    again = f"fix that, then run the same command again: fleetrecover undo {plan.run}"
+    again = _("fix that, then run the same command again: fleetrecover undo {run}", run=plan.run)
     return again + Again("recover", frozenset()).if_gone(plan.silent)
 
 
 def _nothing_left(plan: u.UndoPlan) -> UndoReport:
     if plan.away:
         raise StoppedPartWay(
-            f"run {plan.run} is undone on every reachable node; still to do: " + by_host(plan.away),
+            _(
+                "run {run} is undone on every reachable node; still to do: {hosts}",
+                run=plan.run,
+                hosts=by_host(plan.away),
+            ),
             hint=_rest(plan),
         )
     return UndoReport(plan.run, "nothing", ())
@@ -212,20 +242,27 @@ def _judge_undo(
     away = dict(plan.away) | {name: error.message for name, error in failed.items()}
     if away:
         raise StoppedPartWay(
-            (
-                f"run {plan.run} is undone on {', '.join(n for n in plan.nodes if n not in away) or 'no node'}; "
-                "still to do: "
-            )
-            + by_host(away),
+            _(
+                "run {run} is undone on {nodes}; still to do: {hosts}",
+                run=plan.run,
+                nodes=", ".join(n for n in plan.nodes if n not in away) or _("no node"),
+                hosts=by_host(away),
+            ),
             hint=_rest(plan),
         )
     wrong = u.remains(take_survey(means.fleet, means.transport, logs=False), plan.run, plan.held_back)
     if wrong:
         raise CheckFailed(
-            f"all steps completed, but the nodes differ from their state before the run: {'; '.join(wrong)}",
-            hint="see `fleetrecover survey`",
+            _(
+                "all steps completed, but the nodes differ from their state before the run: {wrong}",
+                wrong=joined("; ", wrong),
+            ),
+            hint=_("see `fleetrecover survey`"),
         )
-    told = tuple(f"{node}: {name} is not started: {why}" for (node, name), why in plan.held_back.items())
+    told = tuple(
+        _("{node}: {name} is not started: {reason}", node=node, name=name, reason=why)
+        for (node, name), why in plan.held_back.items()
+    )
     told += plan.losses
     return UndoReport(plan.run, "undone", plan.nodes, 0, plan.written_since, tuple(worker.outcomes), told)
 
@@ -257,8 +294,8 @@ class _Clean(Flow[CleanPlan, UndoReport]):
     def compare(self, agreed: Observation[CleanPlan], fresh: Observation[CleanPlan]) -> None:
         if set(fresh.plan.frees) != set(agreed.plan.frees):
             raise Refused(
-                "the cluster changed while you reviewed the plan; nothing was removed",
-                hint="run the same command again",
+                _("the cluster changed while you reviewed the plan; nothing was removed"),
+                hint=_("run the same command again"),
             )
 
     def begun(self, seen: Observation[CleanPlan]) -> Mapping[str, Any]:
@@ -269,8 +306,11 @@ class _Clean(Flow[CleanPlan, UndoReport]):
         failed = worker.run_past_failures(seen.plan.stages)
         if failed:
             raise StoppedPartWay(
-                "not everything was removed: " + "; ".join(error.message for error in failed.values()),
-                hint=f"fix that, then run the same command again: fleetrecover clean {seen.run}",
+                _(
+                    "not everything was removed: {error}",
+                    error=joined("; ", (error.message for error in failed.values())),
+                ),
+                hint=_("fix that, then run the same command again: fleetrecover clean {run}", run=seen.run),
             )
         return UndoReport(seen.run, "cleaned", tuple(seen.plan.frees), seen.plan.bytes, None, tuple(worker.outcomes))
 
@@ -281,15 +321,20 @@ class _Clean(Flow[CleanPlan, UndoReport]):
 def _look_to_clean(means: UndoEnvironment, wanted: str, accepted: AcceptedLoss) -> tuple[Survey, str, CleanPlan]:
     """Survey the cluster and the run's backups. Raises Refused if they may still be needed."""
     survey, judgement = verify(means.fleet, means.transport, None, take_survey(means.fleet, means.transport))
-    refuse_without_rights(survey.nodes, "nothing was removed")
+    refuse_without_rights(survey.nodes, _("nothing was removed"))
     with unless_held(means, survey):
         run = _run_meant(survey, wanted)
         plan = make_clean(survey, run)
         if not judgement.ok:
-            bad = "; ".join(f"{check.name}: {check.detail}" for check in judgement.checks if not check.ok)
+            bad = joined(
+                "; ", (formatted("{}: {}", check.name, check.detail) for check in judgement.checks if not check.ok)
+            )
             raise Refused(
-                f"the cluster is not healthy, so the backups may still be needed; nothing was removed ({bad})",
-                hint="see `fleetrecover verify`",
+                _(
+                    "the cluster is not healthy, so the backups may still be needed; nothing was removed ({bad})",
+                    bad=bad,
+                ),
+                hint=_("see `fleetrecover verify`"),
             )
         survey = look_at_kept(survey, means.transport, run)
         check_kept(survey, run, accepted)

@@ -1,8 +1,7 @@
 """Translate what the operator reads. JSON, the journal and logs stay in English.
 
-Text is translated when it is printed, by `told`. A `Message` is looked up by its template, and any other text is
-matched against the catalogue. In English no catalogue is loaded, and every function returns its
-argument.
+`_` and `ngettext` return English text that remembers its template and fields. `told` translates it where it is shown.
+In English no catalogue is loaded, and `told` returns its argument.
 """
 
 from __future__ import annotations
@@ -12,21 +11,34 @@ from typing import TYPE_CHECKING
 
 from fleetrecover import of_locale
 from fleetrecover._compat import keep_old_names
+from fleetrecover.language.message import N_, NN_, Translated, _, counted, formatted, joined, ngettext, padded, term
 
 if TYPE_CHECKING:
-    from fleetrecover.language.reader import Translator
+    from fleetrecover.language.translator import Translator
+
+__all__ = [
+    "LANGUAGES",
+    "NN_",
+    "N_",
+    "Translated",
+    "_",
+    "counted",
+    "formatted",
+    "joined",
+    "ngettext",
+    "of_words",
+    "padded",
+    "speak",
+    "spoken",
+    "term",
+    "told",
+]
 
 LANGUAGES = ("en", "zh")
 
 
-class Translated(str):
-    """Text that is already in the operator's language."""
-
-    __slots__ = ()
-
-
 class _Current:
-    reader: Translator | None = None
+    translator: Translator | None = None
 
 
 def of_words(words: Sequence[str], environment: Mapping[str, str]) -> str:
@@ -46,22 +58,22 @@ def of_words(words: Sequence[str], environment: Mapping[str, str]) -> str:
 def speak(language: str) -> None:
     """Set the language of help, messages and reports."""
     if language != "zh":
-        _Current.reader = None
+        _Current.translator = None
         return
-    from fleetrecover.language.reader import chinese  # noqa: PLC0415 - English loads no catalogue
+    from fleetrecover.language.translator import chinese  # noqa: PLC0415 - English loads no catalogue
 
-    _Current.reader = chinese()
+    _Current.translator = chinese()
 
 
 def spoken() -> Translator | None:
     """Return the current translator, or None for English."""
-    return _Current.reader
+    return _Current.translator
 
 
 def told(text: str) -> str:
     """Translate a text into the current language. Text without a catalogue entry stays in English."""
-    reader = _Current.reader
-    return text if reader is None or isinstance(text, Translated) else reader.told(text)
+    translator = _Current.translator
+    return text if translator is None else translator.told(text)
 
 
 keep_old_names(__name__)

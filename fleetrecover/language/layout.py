@@ -1,4 +1,4 @@
-"""Tables, labels and line breaks for a script whose characters are two columns wide and whose words have no spaces."""
+"""Tables and line breaks for a script whose characters are two columns wide and whose words have no spaces."""
 
 from __future__ import annotations
 
@@ -9,13 +9,11 @@ from typing import Any
 
 from rich.cells import cell_len
 
-from fleetrecover.language import spoken
+from fleetrecover._compat import keep_old_names
+from fleetrecover.language import spoken, told
 
 NAMES = frozenset({"NODE", "node", "host", "name", "run", "cluster", "snapshot", "file"})
 """The titles of the columns that hold names, which are never translated."""
-
-LEAST = 8
-"""A label narrower than this is part of its sentence."""
 
 CLOSING = "，。；：）、！？”』」》…"
 """Characters that must not start a line."""
@@ -27,29 +25,18 @@ PIECE = re.compile(rf"[{OPENING}]*(?:`[^`]*`|[^\s\u2e80-\u9fff\uff00-\uffef“�
 
 def tabled(columns: Sequence[Any], rows: Sequence[Any]) -> tuple[Sequence[Any], Sequence[Any]]:
     """Translate a table's columns and rows. Their types are in report/tables.py, which this layer cannot import."""
-    reader = spoken()
-    if reader is None:
+    if spoken() is None:
         return columns, rows
     named = {at for at, column in enumerate(columns) if column.title in NAMES}
     said = [
         replace(
             row,
-            cells=tuple(cell if at in named else reader.word(cell) for at, cell in enumerate(row.cells)),
-            note=reader.told(row.note),
+            cells=tuple(cell if at in named else told(cell) for at, cell in enumerate(row.cells)),
+            note=told(row.note),
         )
         for row in rows
     ]
-    return [replace(column, title=reader.word(column.title)) for column in columns], said
-
-
-def labelled(text: str, width: int) -> str:
-    """Translate a text whose first `width` columns may be a padded label, and keep the label's width."""
-    reader = spoken()
-    if reader is None:
-        return text
-    if width >= LEAST and text[width - 1 : width] == " " and text[width - 2 : width - 1] in (" ", ":"):
-        return reader.labelled(text, width)
-    return reader.told(text)
+    return [replace(column, title=told(column.title)) for column in columns], said
 
 
 def wide(text: str) -> bool:
@@ -78,3 +65,6 @@ def wide_lines(text: str, width: int, first: str, then: str) -> list[str]:
             line += gap + piece
             begun = True
     return [*lines, line.rstrip() if begun else line]
+
+
+keep_old_names(__name__)

@@ -1,38 +1,55 @@
-"""A string that remembers the template and the fields it was rendered from."""
+"""Messages: English strings that remember their template and fields, so that they can be translated where they are shown.
+
+`_`, `ngettext` and `N_` mark a template for the catalogue, as in gettext. Templates have the syntax of `str.format`.
+An f-string or `str.join` turns a message into plain English: combine messages with `+`, `joined` or `formatted`.
+"""
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
-
-FIELD = re.compile(r"(?<![{$])\{([a-z_][a-z_0-9]*)(?::([^{}]*))?\}")
-"""A named field in a template: `{node}`, `{size:,.0f}` with a format, or `{one:is|are}` with two wordings."""
+from functools import lru_cache
+from string import Formatter
+from typing import Any, NamedTuple, Self
 
 
 class Message(str):
-    """English text that can be translated by its template, and whose fields can be inspected without parsing it.
+    """English text with the template and the fields that it was rendered from.
 
-    A field with two wordings takes a bool: true selects the first. Fields that the template does not name are dropped.
-
-    >>> Message("{hosts} {one:is|are} {size:,} MB behind", hosts="etcd2", one=True, size=1200)
+    >>> Message("{host} is {size:,} MB behind", host="etcd2", size=1200)
     'etcd2 is 1,200 MB behind'
-
-    `+` and `joined` keep the fields. An f-string or `str.join` returns plain text without them.
     """
 
     template: str
+    """The message id. For a message with a plural, this is the singular."""
     fields: Mapping[str, object]
+    number: int | None = None
+    """The number that selects the plural form, or None if the message has no plural."""
+    plural: str = ""
+    removed_prefix: str = ""
+    removed_suffix: str = ""
 
-    def __new__(cls, template: str, /, **fields: object) -> Message:
-        """Render the template. Raises KeyError if it names a field that was not given."""
-        self = super().__new__(cls, FIELD.sub(lambda field: _render(field, fields), template))
-        self.template = template
-        self.fields = {name: fields[name] for name, _ in FIELD.findall(template)}
+    def __new__(cls, template: str, /, **fields: object) -> Self:
+        """Render the template. Fields that it does not name are dropped. Raises KeyError if one is missing."""
+        return cls.of(template.format_map(fields), template, {name: fields[name] for name in field_names(template)})
+
+    @classmethod
+    def of(cls, text: str, template: str, fields: Mapping[str, object], more: Mapping[str, Any] | None = None) -> Self:
+        """Return a message whose English text is already rendered. `more` sets the other attributes."""
+        self = str.__new__(cls, text)
+        vars(self).update(more or {}, template=template, fields=fields)
         return self
 
-    def __getnewargs_ex__(self) -> tuple[tuple[str], Mapping[str, object]]:
-        """Let `copy` and `pickle` render it again."""
-        return (self.template,), self.fields
+    def __reduce__(self) -> tuple[Any, ...]:
+        """Let `copy` and `pickle` keep the fields."""
+        return self.of, (str.__str__(self), self.template, self.fields, vars(self))
+
+    def __deepcopy__(self, memo: object) -> Self:
+        """Return the message itself, because it is immutable."""
+        return self
+
+    def __str__(self) -> str:
+        """Return the message itself, so that `str(error)` can still be translated."""
+        return self
 
     def __add__(self, other: str) -> str:
         """Append text and keep the fields of both."""
@@ -42,22 +59,126 @@ class Message(str):
         """Prepend text and keep the fields of both."""
         return joined("", (other, self)) if other else self
 
-    def rendered_fields(self) -> list[str]:
-        """Return the text of each field, in the order of the template."""
-        return [_render(field, self.fields) for field in FIELD.finditer(self.template)]
+    def removeprefix(self, prefix: str, /) -> Self:
+        """Remove a prefix that is the same in every language, such as `etcd1: `, and keep the fields."""
+        if not prefix or not self.startswith(prefix):
+            return self
+        more = vars(self) | {"removed_prefix": self.removed_prefix + prefix}
+        return self.of(self[len(prefix) :], self.template, self.fields, more)
+
+    def removesuffix(self, suffix: str, /) -> Self:
+        """Remove a message from the end, and keep the fields. Its translation is removed from the translation."""
+        if not suffix or not self.endswith(suffix):
+            return self
+        more = vars(self) | {"removed_suffix": suffix + self.removed_suffix}
+        return self.of(self[: -len(suffix)], self.template, self.fields, more)
 
 
-def _render(field: re.Match[str], fields: Mapping[str, object]) -> str:
-    value, spec = fields[field[1]], field[2] or ""
-    if "|" in spec:
-        return spec.split("|")[0 if value else 1]
-    return value if isinstance(value, str) and not spec else format(value, spec)
+class Translated(str):
+    """Text that is already in the operator's language."""
+
+    __slots__ = ()
 
 
-def joined(separator: str, parts: Iterable[str]) -> Message:
-    """Join texts like `str.join`, and keep their fields."""
-    fields = {f"part{index}": part for index, part in enumerate(parts)}
-    return Message(separator.join(f"{{{name}}}" for name in fields), **fields)
+def _(template: str, /, **fields: object) -> str:
+    """Return a message, and mark its template for the catalogue."""
+    return Message(template, **fields)
+
+
+def ngettext(singular: str, plural: str, number: int, /, **fields: object) -> str:
+    """Return a message whose wording depends on a number, and mark both templates for the catalogue.
+
+    >>> ngettext("{hosts} is down", "{hosts} are down", 2, hosts="n1, n2")
+    'n1, n2 are down'
+    """
+    text = (singular if number == 1 else plural).format_map(fields)
+    named = {name: fields[name] for name in (*field_names(singular), *field_names(plural))}
+    return Message.of(text, singular, named, {"number": number, "plural": plural})
+
+
+def counted(number: int, noun: str, plural: str = "") -> str:
+    """Return a number with its noun in the singular or plural. A noun that is written out is added to the catalogue.
+
+    >>> counted(1, "entry"), counted(2, "entry"), counted(1234, "key")
+    ('1 entry', '2 entries', '1,234 keys')
+    """
+    many = plural or (noun[:-1] + "ies" if noun.endswith("y") and noun[-2:-1] not in "aeiou" else noun + "s")
+    singular_template, plural_template = (f"{{count:,}} {each}" for each in (noun, many))
+    return ngettext(singular_template, plural_template, number, count=number)
+
+
+def N_(template: str) -> str:  # noqa: N802 - gettext's name for it
+    """Mark a template for the catalogue, where its fields are only given later."""
+    return template
+
+
+class PluralTemplate(str):
+    """The singular of a template, which also has its plural."""
+
+    plural: str
+
+
+def NN_(singular: str, plural: str) -> PluralTemplate:  # noqa: N802 - gettext's name for it
+    """Mark a singular and a plural template for the catalogue, where the fields are only given later."""
+    template = PluralTemplate(singular)
+    template.plural = plural
+    return template
+
+
+def term(code: object) -> str:
+    """Return a stored code, such as a verdict, as a message. `terms.py` lists the codes that have a translation."""
+    return code if isinstance(code, Message) else Message(str(code).replace("{", "{{").replace("}", "}}"))
+
+
+def formatted(layout: str, /, *parts: object) -> str:
+    """Put messages into a layout that has no words of its own, like `str.format`.
+
+    >>> formatted("{}: {}", "etcd1", _("no leader"))
+    'etcd1: no leader'
+    """
+    return Message.of(layout.format(*parts), layout, {str(index): part for index, part in enumerate(parts)})
+
+
+def padded(text: str, width: int) -> str:
+    """Pad a message to a number of terminal columns, in whichever language it is shown."""
+    return formatted(f"{{:{width or ''}}}", text)
+
+
+def joined(separator: str, parts: Iterable[str]) -> str:
+    """Join messages like `str.join`."""
+    pieces = [piece for part in parts for piece in (separator, part)][1:] if separator else list(parts)
+    return formatted("{}" * len(pieces), *pieces)
+
+
+class Placeholder(NamedTuple):
+    """A replacement field of a template, such as `{size:,}` or `{name!r}`."""
+
+    name: str
+    spec: str
+    conversion: str | None
+
+    def render(self, value: object) -> str:
+        """Format a value as `str.format` does."""
+        return format(Formatter().convert_field(value, self.conversion), self.spec)
+
+
+@lru_cache(maxsize=4096)
+def parse(template: str) -> tuple[str | Placeholder, ...]:
+    """Split a template into its text and its placeholders. A placeholder without a name is named by its position."""
+    parts: list[str | Placeholder] = []
+    position = 0
+    for text, name, spec, conversion in Formatter().parse(template):
+        if text:
+            parts.append(text)
+        if name is not None:
+            parts.append(Placeholder(name or str(position), spec or "", conversion))
+            position += 1
+    return tuple(parts)
+
+
+def field_names(template: str) -> list[str]:
+    """Return the names of a template's fields, in order."""
+    return [part.name for part in parse(template) if isinstance(part, Placeholder)]
 
 
 def field_values(text: object) -> Iterator[object]:
@@ -68,11 +189,14 @@ def field_values(text: object) -> Iterator[object]:
 
 
 def map_fields(text: str, change: Callable[[object], object]) -> str:
-    """Render a message again with `change` applied to every field, at any depth. Plain text is returned as it is."""
+    """Render a message again with `change` applied to every field, at any depth. Plain text is returned unchanged."""
     if not isinstance(text, Message):
         return text
     fields = {
         name: map_fields(value, change) if isinstance(value, Message) else change(value)
         for name, value in text.fields.items()
     }
-    return Message(text.template, **fields)
+    parts = parse(text.template if text.number in (None, 1) else text.plural)
+    english = "".join(part if isinstance(part, str) else part.render(fields[part.name]) for part in parts)
+    english = english.removeprefix(text.removed_prefix).removesuffix(text.removed_suffix)
+    return Message.of(english, text.template, fields, vars(text))

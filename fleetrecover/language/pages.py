@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from xml.etree.ElementTree import Element
 
-from fleetrecover.language import spoken
+from fleetrecover.language import spoken, told
 
 VERBATIM = frozenset({"pre", "code", "style"})
 """The tags that hold commands or styles."""
@@ -12,11 +12,10 @@ VERBATIM = frozenset({"pre", "code", "style"})
 
 def told_page(page: Element) -> Element:
     """Translate the texts of a page in place, and return the page."""
-    reader = spoken()
-    if reader is None:
+    if spoken() is None:
         return page
     page.set("lang", "zh")
     for each in page.iter():
         if each.text and each.tag not in VERBATIM:
-            each.text = reader.word(each.text) if each.tag in ("th", "h1", "h2", "h3") else reader.told(each.text)
+            each.text = told(each.text)
     return page

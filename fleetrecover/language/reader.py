@@ -16,9 +16,9 @@ from rich.cells import cell_len
 
 from fleetrecover._compat import keep_old_names
 from fleetrecover.language.catalogue import Translation, catalogue
-from fleetrecover.language.message import FIELD, Message
 from fleetrecover.language.template import (
     ANY,
+    FIELD,
     KEPT,
     MARKUP,
     NUMBER,
@@ -147,7 +147,7 @@ class Translator:
         """Translate a text. Leading and trailing spaces are adjusted so that columns stay aligned."""
         if len(text) > LONGEST or not WORD.search(text) or len(SEPARATOR.findall(text)) > PARTS:
             return text
-        said = self._looked_up(text) or "\n".join(self._line(line) for line in text.split("\n"))
+        said = "\n".join(self._line(line) for line in text.split("\n"))
         said = _paired(said)
         return said if _same_facts(text, said) else text
 
@@ -171,13 +171,6 @@ class Translator:
     def word(self, text: str) -> str:
         """Translate a title or a table cell."""
         return self._words.get(text) or self.told(text)
-
-    def _looked_up(self, text: str) -> str | None:
-        """Translate a `Message` by its own template. Return None for plain text, or if English would remain."""
-        if not isinstance(text, Message) or (entry := self._by_key.get(lookup_key(text.template))) is None:
-            return None
-        reading = self._said(*entry, text.rendered_fields(), text)
-        return reading[1] if reading is not None and not reading[0] else None
 
     def _line(self, line: str) -> str:
         bare = line.strip(" ")
@@ -248,8 +241,7 @@ class Translator:
                     return
 
     def _field(self, value: str) -> Reading:
-        said = self._looked_up(value)
-        return self._best(value) if said is None else (0, said)
+        return self._best(value)
 
     def _said(self, template: Template, translation: str, values: Sequence[str], text: str) -> Reading | None:
         """Fill a translation with the values that the template has in `text`. Return None if they do not fit."""
@@ -362,9 +354,9 @@ def _same_facts(text: str, said: str) -> bool:
 
 
 @cache
-def chinese() -> Translator:
+def sentences() -> Translator:
     """Return the translator for Chinese."""
-    return Translator(catalogue("zh"))
+    return Translator(catalogue("sentences"))
 
 
 keep_old_names(__name__)

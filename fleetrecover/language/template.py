@@ -12,8 +12,7 @@ from collections import defaultdict
 from dataclasses import dataclass
 from functools import cache, cached_property
 
-from fleetrecover.language.message import FIELD
-
+FIELD = re.compile(r"(?<![{$])\{([a-z_][a-z_0-9]*)(?::([^{}]*))?\}")
 PLACE = re.compile(r"\{(\d+)(?::([^{}]*))?\}")
 WORD = re.compile(r"[A-Za-z]+")
 ANY, NUMBER, KEPT = "", "#", "="

@@ -16,11 +16,16 @@ from typing import Any
 
 from fleetrecover import bounds
 from fleetrecover.errors import InputError
+from fleetrecover.language import _, spoken
+from fleetrecover.language.stored import templates_of, with_templates
 from fleetrecover.util.clock import now
 from fleetrecover.util.documents import OverLimit, parse_json
 from fleetrecover.util.files import read_bytes
 from fleetrecover.util.run_names import match_run
 from fleetrecover.util.text import dumps
+
+TEMPLATES = "templates"
+"""The optional key of an event that lets `report` translate its messages. `read_events` does not return it."""
 
 
 def state_directory() -> Path:
@@ -53,7 +58,10 @@ class Journal:
 
     def write(self, event: str, **fields: Any) -> None:
         """Append one event. `fields` must be JSON-serializable."""
-        line = dumps({"at": now(), "run": self.run, "event": event, **fields})
+        templates = templates_of(fields)
+        line = dumps(
+            {"at": now(), "run": self.run, "event": event, **fields, **({TEMPLATES: templates} if templates else {})}
+        )
         with self._lock:
             os.write(self._fd, line.encode() + b"\n")
         os.fsync(self._fd)  # outside the lock, so that the lanes of all nodes share one flush
@@ -84,8 +92,13 @@ class PastRun:
     def told(self) -> str:
         """The outcome for display, with the member count if there were fewer members than hosts."""
         if self.members is None or self.members[0] == self.members[1]:
-            return self.outcome or "did not finish"
-        return f"{self.outcome or 'did not finish'} ({self.members[0]} of {self.members[1]})"
+            return self.outcome or _("did not finish")
+        return _(
+            "{outcome} ({members} of {other_members})",
+            outcome=self.outcome or _("did not finish"),
+            members=self.members[0],
+            other_members=self.members[1],
+        )
 
 
 def read_events(path: Path) -> list[dict[str, Any]]:
@@ -94,20 +107,23 @@ def read_events(path: Path) -> list[dict[str, Any]]:
     try:
         lines = read_bytes(path, bounds.SAVED_FILE).decode("utf-8", "replace").split("\n")
     except OSError as error:
-        raise InputError(f"{path}: the journal cannot be read: {error.strerror}") from error
+        raise InputError(_("{path}: the journal cannot be read: {reason}", path=path, reason=error.strerror)) from error
     for number, line in enumerate(lines, 1):
         if not line.strip():
             continue
         try:
             event = parse_json(line)
         except OverLimit as error:
-            raise InputError(f"{path}, line {number}: {error}") from error
+            raise InputError(_("{path}, line {number}: {error}", path=path, number=number, error=error)) from error
         except ValueError as error:
             if number >= len(lines) - 1:
                 break
-            raise InputError(f"{path}, line {number}: not JSON: {error}") from error
+            raise InputError(
+                _("{path}, line {number}: not JSON: {error}", path=path, number=number, error=error)
+            ) from error
         if isinstance(event, dict):
-            events.append(event)
+            templates = event.pop(TEMPLATES, None)
+            events.append(with_templates(event, templates) if templates and spoken() else event)
     return events
 
 

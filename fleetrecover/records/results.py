@@ -9,6 +9,7 @@ from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.errors import FleetRecoverError
+from fleetrecover.language import _
 from fleetrecover.planning.conclusion import Excluded
 from fleetrecover.planning.plan import RevisionChange
 from fleetrecover.survivor.choice import Choice
@@ -60,7 +61,7 @@ class RecoveryReport:
     next: str = ""
     method: str | None = None
     excluded: tuple[Excluded, ...] = ()
-    again: str = "fix that, then run the same command again"
+    again: str = _("fix that, then run the same command again")
     losses: Losses | None = None
     revision: RevisionChange | None = None
 

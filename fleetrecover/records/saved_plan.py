@@ -11,6 +11,7 @@ from typing import Any
 
 from fleetrecover import bounds
 from fleetrecover.errors import InputError, Refused
+from fleetrecover.language import _
 from fleetrecover.util.documents import parse_json
 from fleetrecover.util.files import read_text
 from fleetrecover.util.text import dumps
@@ -51,15 +52,15 @@ def plan_text(document: Mapping[str, Any]) -> str:
 
 def read_plan(path: Path) -> SavedPlan:
     """Read a plan saved by `plan -o`. Raises InputError if it is not a plan, and Refused if it was edited."""
-    again = "make one: fleetrecover plan -o FILE"
+    again = _("make one: fleetrecover plan -o FILE")
     try:
         document = parse_json(read_text(path, bounds.SAVED_FILE, hint=again))
     except ValueError as error:
-        raise InputError(f"{path}: not a saved plan: {error}", hint=again) from error
+        raise InputError(_("{path}: not a saved plan: {error}", path=path, error=error), hint=again) from error
     values = document if isinstance(document, dict) else {}
     run, found = values.get("run"), values.get("fingerprint")
     if not isinstance(run, str) or not isinstance(found, str):
-        raise InputError(f"{path}: not a saved plan: it has no run or no fingerprint", hint=again)
+        raise InputError(_("{path}: not a saved plan: it has no run or no fingerprint", path=path), hint=again)
     if values.keys() == FIRST_FORMAT:
         # reset was the only method for a lost quorum
         return SavedPlan(
@@ -67,9 +68,12 @@ def read_plan(path: Path) -> SavedPlan:
         )
     if values.get("digest") != digest(values):
         raise Refused(
-            f"{path} was edited after `fleetrecover plan -o` wrote it, and an edited plan cannot be run; "
-            "nothing was changed",
-            hint=f"{again}; to change the plan, use --survivor, --dead, --method or --work-dir",
+            _(
+                "{path} was edited after `fleetrecover plan -o` wrote it, and an edited plan cannot be run; nothing "
+                "was changed",
+                path=path,
+            ),
+            hint=_("{again}; to change the plan, use --survivor, --dead, --method or --work-dir", again=again),
         )
     method = values.get("method")
     keep = "revision" not in values or values["revision"] == {"action": "kept", "bump": 0}

@@ -12,14 +12,14 @@ from rich.console import Console
 from fleetrecover.checks.table import Checked, CheckReport
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.flows.check import ClusterRow
+from fleetrecover.language import _, counted, formatted, joined, term
 from fleetrecover.records.documents import finding_document
-from fleetrecover.report.diagnosis import joined
+from fleetrecover.report.diagnosis import merged
 from fleetrecover.report.fit import Cut, fitting
 from fleetrecover.report.outcomes import MARKS
 from fleetrecover.report.tables import Column, Row, print_table, prose
-from fleetrecover.util.text import counted
 
-_MARK = {Severity.ERROR: ("BAD ", "red"), Severity.WARNING: ("BAD ", "yellow"), Severity.INFO: ("note", "")}
+_MARK = {Severity.ERROR: ("BAD ", "red"), Severity.WARNING: ("BAD ", "yellow"), Severity.INFO: (_("note"), "")}
 
 
 def print_check(out: Console, report: CheckReport, *, whole: bool = False) -> None:
@@ -37,11 +37,11 @@ def print_check(out: Console, report: CheckReport, *, whole: bool = False) -> No
                 _print_checked(to, each)
         quiet = [each for each in report.checked if not each.findings]
         if quiet and not seen:
-            titles = ", ".join(each.check.title for each in quiet)
-            prose(to, f"Unknown, because no host was reachable: {titles}", then=" " * 4)
-        for status in ("unknown", "ok") if seen and together else ():
-            if titles := ", ".join(each.check.title for each in quiet if each.status == status):
-                prose(to, titles, first=f"{status:4} ", then=" " * 5)
+            titles = joined(", ", (each.check.title for each in quiet))
+            prose(to, _("Unknown, because no host was reachable: {titles}", titles=titles), then=" " * 4)
+        for status in (_("unknown"), _("ok")) if seen and together else ():
+            if titles := joined(", ", (each.check.title for each in quiet if each.status == status)):
+                prose(to, titles, first=formatted("{:4} ", term(status)), then=" " * 5)
         if report.without is not None:
             prose(to, report.without.sentence, style="" if report.without.allowed else "bold red")
         prose(to, summary(report), style="" if report.ok else "bold")
@@ -50,9 +50,18 @@ def print_check(out: Console, report: CheckReport, *, whole: bool = False) -> No
 
 
 def _print_checked(out: Console, each: Checked) -> None:
-    unseen = f" (not checked on {', '.join(each.unseen)})" if each.status == "unknown" and not each.blind else ""
-    prose(out, f"{MARKS[each.status]:4} {each.check.title}{unseen}", then=" " * 5, style="bold" if each.bad else "")
-    findings = joined(each.findings)
+    unseen = (
+        _(" (not checked on {unseen})", unseen=", ".join(each.unseen))
+        if each.status == "unknown" and not each.blind
+        else ""
+    )
+    prose(
+        out,
+        formatted("{:4} {}{}", MARKS[each.status], each.check.title, unseen),
+        then=" " * 5,
+        style="bold" if each.bad else "",
+    )
+    findings = merged(each.findings)
     for found, after in zip_longest(findings, findings[1:]):
         mark, style = _MARK[found.severity]
         prose(out, found.message, first=f"    {mark} ", then=" " * 9, style=style)
@@ -64,8 +73,13 @@ def summary(report: CheckReport) -> str:
     """Return the result in one line."""
     failed = sum(1 for each in report.checked if not each.ok)
     if not failed:
-        return f"Cluster is {report.verdict.value}. No check failed."
-    return f"Cluster is {report.verdict.value}. {failed} of {len(report.checked)} checks failed."
+        return _("Cluster is {verdict}. No check failed.", verdict=term(report.verdict.value))
+    return _(
+        "Cluster is {verdict}. {failed} of {count} checks failed.",
+        verdict=term(report.verdict.value),
+        failed=failed,
+        count=len(report.checked),
+    )
 
 
 def check_document(report: CheckReport) -> dict[str, Any]:
@@ -96,17 +110,17 @@ def check_document(report: CheckReport) -> dict[str, Any]:
 
 def print_clusters(out: Console, rows: Sequence[ClusterRow]) -> None:
     """Print one row per cluster, and the number that passed."""
-    columns = (Column("cluster"), Column("verdict"), Column("errors", 1), Column("warnings", 1), Column("first", 2))
+    columns = (Column(_("cluster")), Column("verdict"), Column("errors", 1), Column("warnings", 1), Column("first", 2))
     table = [
         Row(
-            (row.cluster, row.verdict or "not checked", str(row.errors), str(row.warnings), row.error or row.first),
+            (row.cluster, row.verdict or _("not checked"), str(row.errors), str(row.warnings), row.error or row.first),
             {1: "red"} if row.exit_code else {},
         )
         for row in rows
     ]
     print_table(out, columns, table)
     well = sum(row.exit_code == 0 for row in rows)
-    prose(out, f"{well} of {counted(len(rows), 'cluster')} passed")
+    prose(out, _("{healthy} of {clusters} passed", healthy=well, clusters=counted(len(rows), "cluster")))
 
 
 def clusters_document(rows: Sequence[ClusterRow]) -> dict[str, Any]:

@@ -10,6 +10,7 @@ from fleetrecover.cluster.bumps import without_bumps
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.facts import RESEED, Survey
+from fleetrecover.language import _, counted, formatted, joined, term
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.restore_inputs import RestorePlan
 from fleetrecover.report.data_loss import data_loss
@@ -19,7 +20,6 @@ from fleetrecover.report.revision import revision_summary
 from fleetrecover.report.tables import prose
 from fleetrecover.steps import AdoptSeed, Fence, StopNeighbours, StopUnit
 from fleetrecover.util.run_names import short_id
-from fleetrecover.util.text import counted
 
 NAMED = 3
 """The maximum number of names listed. For more, only the count is shown."""
@@ -28,7 +28,13 @@ NAMED = 3
 def print_summary(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
     """Print the plan in one line, and then its consequences."""
     verdict = diagnosis.verdict
-    headline = f"Cluster {survey.fleet.cluster}: {verdict.value}. Plan {short_id(plan.run)}: {_goal(plan)}."
+    headline = _(
+        "Cluster {cluster}: {verdict}. Plan {run}: {goal}.",
+        cluster=survey.fleet.cluster,
+        verdict=term(verdict.value),
+        run=short_id(plan.run),
+        goal=_goal(plan),
+    )
     prose(out, headline, then="  ", style=f"bold {COLOURS[verdict]}")
     for label, lines in consequences(survey, diagnosis, plan):
         print_labelled(out, label, lines)
@@ -37,44 +43,49 @@ def print_summary(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan
 def consequences(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> list[tuple[str, list[str]]]:
     """Return the labelled lines of the summary."""
     return [
-        ("Data loss", data_loss(survey, diagnosis)),
+        (_("Data loss"), data_loss(survey, diagnosis)),
         *((label, [text]) for label, text in prompt_rows(plan.lost_objects)),
         *([("Revision", [revision_summary(plan.revision)])] if plan.revision is not None else []),
-        ("Downtime", [_downtime(survey, plan)]),
-        ("Changes", [_changes(plan)]),
-        *(("Left out", [f"{name}: {why.removeprefix(f'{name}: ')}"]) for name, why in plan.left_out.items()),
-        *(("Note", [note]) for note in plan.notes),
-        ("Rollback", [_rollback(plan)]),
+        (_("Downtime"), [_downtime(survey, plan)]),
+        (_("Changes"), [_changes(plan)]),
+        *(
+            (_("Left out"), [formatted("{}: {}", name, why.removeprefix(f"{name}: "))])
+            for name, why in plan.left_out.items()
+        ),
+        *((_("Note"), [note]) for note in plan.notes),
+        (_("Rollback"), [_rollback(plan)]),
     ]
 
 
 def _goal(plan: Plan) -> str:
     if plan.resumed:
-        return "resume the unfinished run"
+        return _("resume the unfinished run")
     if plan.method is not None and plan.method.name == RESEED:
         hosts = sorted({step.node for step in plan.steps if isinstance(step, AdoptSeed)})
-        return f"reseed {_names(hosts, 'member')} from {plan.survivor}"
+        return _("reseed {hosts} from {survivor}", hosts=_names(hosts, "member"), survivor=plan.survivor)
     if plan.method is not None:
         return (
-            f"reset {plan.survivor}, then add {_names(plan.joins, 'member')}"
+            _("reset {survivor}, then add {joins}", survivor=plan.survivor, joins=_names(plan.joins, "member"))
             if plan.joins
             else f"reset {plan.survivor}"
         )
-    return {Remedy.START: "start the members", Remedy.FINISH: "finish the run"}.get(plan.remedy, "repair the cluster")
+    return {Remedy.START: _("start the members"), Remedy.FINISH: _("finish the run")}.get(
+        plan.remedy, _("repair the cluster")
+    )
 
 
 def _changes(plan: Plan) -> str:
     if plan.method is None or plan.resumed:
-        return "; ".join(stage.title for stage in (*plan.stages, *([plan.closing] if plan.closing else [])))
+        return joined("; ", (stage.title for stage in (*plan.stages, *([plan.closing] if plan.closing else []))))
     if plan.method.name == RESEED:
-        return f"stop etcd, back up its data, install the data of {plan.survivor}, start etcd"
-    return f"stop etcd, back up its data, reset a copy on {plan.survivor}, start etcd"
+        return _("stop etcd, back up its data, install the data of {survivor}, start etcd", survivor=plan.survivor)
+    return _("stop etcd, back up its data, reset a copy on {survivor}, start etcd", survivor=plan.survivor)
 
 
 def _rollback(plan: Plan) -> str:
     if not plan.undoable:
-        return "not possible once there is a quorum (no data is deleted)"
-    return f"`fleetrecover undo {short_id(plan.run)}` (discards writes made after the recovery)"
+        return _("not possible once there is a quorum (no data is deleted)")
+    return _("`fleetrecover undo {run}` (discards writes made after the recovery)", run=short_id(plan.run))
 
 
 def _downtime(survey: Survey, plan: Plan | RestorePlan) -> str:
@@ -82,11 +93,11 @@ def _downtime(survey: Survey, plan: Plan | RestorePlan) -> str:
     fenced = {step.node for step in steps if isinstance(step, Fence | StopUnit)}
     serving = [node.name for node in survey.healthy if node.name in fenced]
     dependents = sorted({name for step in steps if isinstance(step, StopNeighbours) for name in step.names})
-    stopped = [f"etcd is stopped on {_names(serving, 'host')}"] if serving else []
-    stopped += [f"{_names(dependents, 'container')} will be restarted"] if dependents else []
+    stopped = [_("etcd is stopped on {serving}", serving=_names(serving, "host"))] if serving else []
+    stopped += [_("{dependents} will be restarted", dependents=_names(dependents, "container"))] if dependents else []
     if stopped:
-        return "; ".join(stopped)
-    return "none (the cluster stays available)" if survey.healthy else "none added (the cluster is already down)"
+        return joined("; ", stopped)
+    return _("none (the cluster stays available)") if survey.healthy else _("none added (the cluster is already down)")
 
 
 def restore_word(survey: Survey, plan: RestorePlan) -> tuple[tuple[str, str], ...]:
@@ -96,15 +107,24 @@ def restore_word(survey: Survey, plan: RestorePlan) -> tuple[tuple[str, str], ..
     known += [node.db.revision for node in survey.nodes if node.db is not None]
     # In a resumed restore, some nodes may already have the restored data, so their revisions prove nothing.
     behind = 0 if plan.resumed else without_bumps(max(known, default=0) - chosen.revision)
-    lost = f"all writes after revision {chosen.revision}"
+    lost = _("all writes after revision {revision}", revision=chosen.revision)
     return (
         (
-            "Restored",
-            f"{chosen.name} from {chosen.source}, revision {chosen.revision}, on {_names(plan.targets, 'host')}",
+            _("Restored"),
+            _(
+                "{chosen} from {source}, revision {revision}, on {targets}",
+                chosen=chosen.name,
+                source=chosen.source,
+                revision=chosen.revision,
+                targets=_names(plan.targets, "host"),
+            ),
         ),
-        ("Data loss", lost + (f": {counted(behind, 'revision')} at least" if behind > 0 else "")),
+        (
+            _("Data loss"),
+            lost + (_(": {revisions} at least", revisions=counted(behind, "revision")) if behind > 0 else ""),
+        ),
         *prompt_rows(plan.lost_objects),
-        ("Downtime", _downtime(survey, plan)),
+        (_("Downtime"), _downtime(survey, plan)),
     )
 
 

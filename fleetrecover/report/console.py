@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from rich.console import Console
-from rich.markup import escape
 
 from fleetrecover._compat import keep_old_names
 from fleetrecover.cluster.instances import called, own_container, own_name
@@ -18,7 +17,7 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.supervisors import unit_findings
 from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.facts import Certificate, NodeFacts, Survey
-from fleetrecover.language import Translated
+from fleetrecover.language import _, counted, formatted, joined, padded, term
 from fleetrecover.model import Fleet
 from fleetrecover.planning.conclusion import Conclusion, non_voters, what_next
 from fleetrecover.planning.plan import Plan
@@ -32,21 +31,21 @@ from fleetrecover.report.overview import UNREACHABLE, print_labelled
 from fleetrecover.report.progress import StageProgress
 from fleetrecover.report.revision import revision_details, revision_warning
 from fleetrecover.report.tables import Column, Row, print_table, prose
+from fleetrecover.report.terminal import escaped
 from fleetrecover.report.timeline import Timeline
 from fleetrecover.report.waits import Waits
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import Stage, Step
 from fleetrecover.steps.labels import headline, limit_of, limit_text, name_of
 from fleetrecover.util.run_names import short_id
-from fleetrecover.util.text import counted
 
 _COLUMNS = (
-    Column("node"),
+    Column(_("node")),
     Column("container", 1),
     Column("etcd", 1),
-    Column("log: term, index (commit)", 2),
+    Column(_("log: term, index (commit)"), 2),
     Column("revision", 2),
-    Column("data", 3, droppable=True),
+    Column(_("data"), 3, droppable=True),
 )
 
 
@@ -54,7 +53,7 @@ def print_survey(out: Console, survey: Survey, *, full: bool = True, narrow: boo
     """Print one row per node. `full` adds the details that otherwise only findings show; `narrow` keeps a row to one
     line.
     """
-    out.print(f"Cluster {escape(survey.fleet.cluster)}", soft_wrap=True)
+    out.print(_("Cluster {cluster}", cluster=escaped(survey.fleet.cluster)), soft_wrap=True)
     rows = [Row(_row(survey, node), note=_more(survey, node) if full else "") for node in survey.nodes]
     nouns = {runtime_of(survey.fleet, host).hand.noun for host in survey.fleet.hosts}
     runs = nouns.pop() if len(nouns) == 1 else "container"
@@ -65,43 +64,52 @@ def print_survey(out: Console, survey: Survey, *, full: bool = True, narrow: boo
         if full and node.data is not None and missing_permission(node.data):
             lacks.setdefault((node.data.who, node.data.no_engine), []).append(node.name)
     for (who, engine), names in lacks.items():
-        prose(out, f"→ {permission_advice(who, ', '.join(names), engine)}")
+        prose(out, formatted("→ {}", permission_advice(who, ", ".join(names), engine)))
 
 
-_UNREAD = {"missing": "none", "forbidden": "no permission", "in-container": "in the container"}
+_UNREAD = {"missing": _("none"), "forbidden": _("no permission"), "in-container": _("in the container")}
 
 
 def _row(survey: Survey, node: NodeFacts) -> tuple[str, ...]:
     if not node.reachable:
-        return (node.name, UNREACHABLE.get(node.problem.kind if node.problem else "", "unreachable"), "", "", "", "")
+        return (node.name, UNREACHABLE.get(node.problem.kind if node.problem else "", _("unreachable")), "", "", "", "")
     status, revision = node.status, node.status.revision if node.status else node.db.revision if node.db else None
-    etcd = "not running"
+    etcd = _("not running")
     if status is not None:
         role = "leader" if status.leader else "learner" if status.is_learner else "follower"
-        etcd = f"{status.version}, {role if node.healthy else 'no leader'}"
+        etcd = formatted("{}, {}", status.version, role if node.healthy else _("no leader"))
     elif node.up:
-        etcd = "not responding"
-    log = "" if node.log_problem is None else _UNREAD.get(node.log_problem.kind, "damaged")
+        etcd = _("not responding")
+    log = "" if node.log_problem is None else _UNREAD.get(node.log_problem.kind, _("damaged"))
     if node.log is not None:
         log = f"{node.log.last.term}, {node.log.last.index} ({node.log.commit})"
     data = ""
     if node.data is not None:
-        free = f"{node.data.free / 1e9:,.1f} GB free"
-        data = f"{node.data.size / 1e6:,.0f} MB, {free}" if node.data.has_member else f"none, {free}"
-        data = f"no permission, {free}" if node.data.forbidden else data
+        free = _("{free:,.1f} GB free", free=node.data.free / 1e9)
+        data = (
+            formatted("{:,.0f} MB, {}", node.data.size / 1e6, free)
+            if node.data.has_member
+            else _("none, {free}", free=free)
+        )
+        data = _("no permission, {free}", free=free) if node.data.forbidden else data
     return (node.name, _container(survey, node), etcd, log, "" if revision is None else str(revision), data)
 
 
 def _container(survey: Survey, node: NodeFacts) -> str:
     """Describe the state and restart policy of the node's own container, with its name if it was renamed."""
     if node.cli_version is None:
-        return "runtime not responding"
+        return _("runtime not responding")
     name = own_name(survey, node)
     found = node.named(name) or own_container(survey, node)
     if found is None:
-        return "none"
+        return _("none")
     called = "" if found.name == name else f"{found.name}: "
-    return f"{called}{found.state}, restart {found.restart_policy or 'no'}"
+    return _(
+        "{called}{state}, restart {restart_policy}",
+        called=called,
+        state=found.state,
+        restart_policy=found.restart_policy or _("no"),
+    )
 
 
 def _more(survey: Survey, node: NodeFacts) -> str:
@@ -111,29 +119,34 @@ def _more(survey: Survey, node: NodeFacts) -> str:
     words = [
         problem.message for problem in (node.cli_problem, node.log_problem) if problem and problem.kind != "missing"
     ]
-    words += [f"{called(survey, node, container)} {manager.what}" for container, manager in supervised_elsewhere(node)]
+    words += [
+        formatted("{} {}", called(survey, node, container), manager.what)
+        for container, manager in supervised_elsewhere(node)
+    ]
     words += [finding.message.removeprefix(f"{node.name}: ") for finding in unit_findings(survey, node)]
     words += _stands_on(node)
-    kept = [f"{keep.run}{'' if keep.closed else ' (open)'}" for keep in node.keeps]
-    return "; ".join([*words, *([f"backups of {', '.join(kept)}"] if kept else [])])
+    kept = [(keep.run if keep.closed else _("{run} (open)", run=keep.run)) for keep in node.keeps]
+    return joined("; ", [*words, *([_("backups of {kept}", kept=", ".join(kept))] if kept else [])])
 
 
 def _stands_on(node: NodeFacts) -> list[str]:
     """Summarize the clock, certificates and peer ports. Findings report their problems in full."""
-    words = [f"root through {node.through}"] if node.through else []
-    words += [f"clock {node.clock_offset:+.1f} s"] if node.clock_offset else []
+    words = [_("root through {through}", through=node.through)] if node.through else []
+    words += [_("clock {clock_offset:+.1f} s", clock_offset=node.clock_offset)] if node.clock_offset else []
     ends = [found.not_after for found in node.certificates if found.not_after]
     bad = sum(1 for c in node.certificates if _bad(c))
     hidden = sum(1 for c in node.certificates if c.hidden)
     if hidden:
-        words.append(f"{counted(hidden, 'certificate')} not readable")
+        words.append(_("{certificates} not readable", certificates=counted(hidden, "certificate")))
     if bad:
-        words.append(f"{bad} of {counted(len(node.certificates), 'certificate')} bad")
+        words.append(
+            _("{bad} of {certificates} bad", bad=bad, certificates=counted(len(node.certificates), "certificate"))
+        )
     elif ends:
-        words.append(f"certificates valid until {min(ends)[:10]}")
+        words.append(_("certificates valid until {ends}", ends=min(ends)[:10]))
     if node.ports:
         silent = sorted(port.name for port in node.ports if port.answer == "silent")
-        words.append(f"no answer from {', '.join(silent)}" if silent else "peer hosts reachable")
+        words.append(_("no answer from {silent}", silent=", ".join(silent)) if silent else _("peer hosts reachable"))
     return words
 
 
@@ -144,40 +157,44 @@ def _bad(found: Certificate) -> bool:
 
 def print_plan(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *, commands: bool = True) -> None:
     """Print every step with its commands, its checks and how it is undone."""
-    out.print(f"\n[bold]Plan {escape(plan.run)}[/]{' (resumes that run)' if plan.resumed else ''}")
+    out.print(
+        _("\n[bold]Plan {run}[/] (resumes that run)", run=escaped(plan.run))
+        if plan.resumed
+        else _("\n[bold]Plan {run}[/]", run=escaped(plan.run))
+    )
     if plan.method is not None:
-        prose(out, f"Method: {plan.method.name}: {plan.method.why}.")
+        prose(out, _("Method: {method}: {reason}.", method=plan.method.name, reason=plan.method.why))
     if plan.revision is not None:
-        prose(out, f"Revision: {revision_details(plan.revision)}")
+        prose(out, "Revision: " + revision_details(plan.revision))
     stages = [*plan.stages, *([plan.closing] if plan.closing else [])]
     if commands:
         print_stages(out, stages)
-        out.print("\n[bold]The commands[/]")
+        out.print(_("\n[bold]The commands[/]"))
     number = 0
     for part in stages:
         print_stage_title(out, part)
         for step in part.steps:
             number += 1
             title, said = headline(step, survey.fleet)
-            prose(out, f"{step.node}: {title}", first=f" {number:3}. ", then=" " * 6)
+            prose(out, formatted("{}: {}", step.node, title), first=f" {number:3}. ", then=" " * 6)
             if not commands:
                 continue
             for command in said.commands:
                 for line in command.splitlines():
-                    out.print(f"        [dim]{escape(line)}[/]", soft_wrap=True)
-            for word, told in (("before", said.before), ("after", said.after), ("undo", said.undo)):
+                    out.print(f"        [dim]{escaped(line)}[/]", soft_wrap=True)
+            for word, told in ((_("before"), said.before), (_("after"), said.after), (_("undo"), said.undo)):
                 if told:
-                    prose(out, told, first=f"        {word + ':':7} ", then=" " * 16)
+                    prose(out, told, first=formatted("        {:7} ", word + ":"), then=" " * 16)
     for name, why in plan.left_out.items():
-        prose(out, f"Left out: {name}: {_unprefixed(name, why)}")
+        prose(out, _("Left out: {name}: {reason}", name=name, reason=_unprefixed(name, why)))
     for note in plan.notes:
-        prose(out, f"Note: {note}")
+        prose(out, _("Note: {note}", note=note))
     print_all(out, plan.lost_objects)
 
 
 def print_nothing_to_do(out: Console, survey: Survey, diagnosis: Diagnosis) -> None:
     """Print why there is no plan, and what is left for the operator if the cluster is not healthy."""
-    prose(out, f"Nothing to do: {diagnosis.why}.", then="  ")
+    prose(out, _("Nothing to do: {reason}.", reason=diagnosis.why), then="  ")
     if diagnosis.verdict is not Verdict.HEALTHY:
         prose(out, what_next(diagnosis, non_voters(survey), len(survey.nodes)), then="  ")
 
@@ -185,7 +202,7 @@ def print_nothing_to_do(out: Console, survey: Survey, diagnosis: Diagnosis) -> N
 def print_stage_title(out: Console, part: Stage) -> None:
     """Print the heading above a stage's steps."""
     out.print()
-    prose(out, part.title + (" (at the same time)" if len(part.lanes) > 1 else ""), style="bold")
+    prose(out, part.title + (_(" (at the same time)") if len(part.lanes) > 1 else ""), style="bold")
 
 
 def print_lines(out: Console, words: Sequence[tuple[str, str]]) -> None:
@@ -197,7 +214,7 @@ def print_lines(out: Console, words: Sequence[tuple[str, str]]) -> None:
 
 def print_steps(out: Console, title: str, steps: Sequence[Step], fleet: Fleet) -> None:
     """Print some steps of a plan, each with its description."""
-    out.print(f"\n[bold]{escape(title)}[/]")
+    out.print(formatted("\n[bold]{}[/]", escaped(title)))
     for step in steps:
         prose(out, f"{step.node}: {headline(step, fleet)[0]}", first="   ", then=" " * 7)
 
@@ -219,9 +236,9 @@ def _print_commands(out: Console, steps: Sequence[Step], fleet: Fleet) -> None:
     """Print each step with its commands."""
     for step in steps:
         title, said = headline(step, fleet)
-        prose(out, f"{step.node}: {title}", first="   ", then=" " * 7)
+        prose(out, formatted("{}: {}", step.node, title), first="   ", then=" " * 7)
         for line in (line for command in said.commands for line in command.splitlines()):
-            out.print(f"      [dim]{escape(line)}[/]", soft_wrap=True)
+            out.print(f"      [dim]{escaped(line)}[/]", soft_wrap=True)
 
 
 def print_stage(out: Console, part: Stage, first: str) -> None:
@@ -231,11 +248,15 @@ def print_stage(out: Console, part: Stage, first: str) -> None:
         for name in dict.fromkeys(step.node for step in lane):
             verbs = tuple(dict.fromkeys(name_of(step) for step in lane if step.node == name))
             lanes.setdefault(verbs, []).append(name)
-    told = "; ".join(
-        ", ".join(dict.fromkeys(names)) + ("" if [part.title.lower()] == [*verbs] else f": {' → '.join(verbs)}")
-        for verbs, names in lanes.items()
+    told = joined(
+        "; ",
+        (
+            ", ".join(dict.fromkeys(names))
+            + ("" if [part.title.lower()] == [*verbs] else formatted(": {}", joined(" → ", verbs)))
+            for verbs, names in lanes.items()
+        ),
     )
-    prose(out, f"{part.title}: {told}", first=first, then=" " * (len(first) + 2))
+    prose(out, formatted("{}: {}", part.title, told), first=first, then=" " * (len(first) + 2))
 
 
 def print_judgement(out: Console, judgement: Verification, *, brief: bool = False, recovers: bool = True) -> None:
@@ -250,9 +271,9 @@ def print_judgement(out: Console, judgement: Verification, *, brief: bool = Fals
                 "" if check.ok else check.cure or (advice_for(check.name) if recovers else without_recover(check.name))
             )
             _print_check(out, MARKS[check.status], check.name, check.detail, cure)
-    for status in ("unknown", "ok") if brief else ():
-        if names := [check.name for check in judgement.checks if check.ok and check.status == status]:
-            prose(out, ", ".join(names), first=f"{status:>7} ", then=" " * 8)
+    for status in (_("unknown"), _("ok")) if brief else ():
+        if names := [term(check.name) for check in judgement.checks if check.ok and check.status == status]:
+            prose(out, joined(", ", names), first=formatted("{:>7} ", term(status)), then=" " * 8)
 
 
 def print_verified(out: Console, told: Conclusion, *, whole: bool = False) -> None:
@@ -261,7 +282,7 @@ def print_verified(out: Console, told: Conclusion, *, whole: bool = False) -> No
 
     def show(to: Console, cut: Cut) -> None:
         print_judgement(to, told.judgement, brief=cut.nodes, recovers=recovers)
-        prose(to, f"{told.verdict.value}: {told.diagnosis.why}")
+        prose(to, formatted("{}: {}", term(told.verdict.value), told.diagnosis.why))
         prose(to, told.next)
 
     fitting(out, show, iter(()) if whole else iter((Cut(nodes=True),)))
@@ -269,7 +290,13 @@ def print_verified(out: Console, told: Conclusion, *, whole: bool = False) -> No
 
 def _print_check(out: Console, mark: str, name: str, detail: str, cure: str) -> None:
     style = {"ok": "", "unknown": "yellow"}.get(mark, "red")
-    prose(out, f"{name:19} {detail}", first=f"{mark:>7} ", then=" " * 28, style=style)
+    prose(
+        out,
+        formatted("{:19} {}", term(name), detail),
+        first=formatted("{:>7} ", term(mark)),
+        then=" " * 28,
+        style=style,
+    )
     if cure:
         prose(out, cure, first=" " * 26 + "→ ", then=" " * 28)
 
@@ -277,29 +304,47 @@ def _print_check(out: Console, mark: str, name: str, detail: str, cure: str) -> 
 def print_report(out: Console, report: RecoveryReport, *, whole: bool = False) -> None:
     """Print the result of a recovery. `whole` lists the checks that passed, too."""
     if report.outcome == "healthy":
-        out.print(f"Nothing to do: the cluster is healthy, at revision {report.revision_after}.")
+        out.print(
+            _(
+                "Nothing to do: the cluster is healthy, at revision {revision_after}.",
+                revision_after=report.revision_after,
+            )
+        )
         return
     if report.judgement is not None:
         _print_verification(out, report.judgement, whole=whole)
     out.print()
     prose(out, _result(report), then="  ", style="bold")
     if whole and report.seconds_to_writable is not None:
-        out.print(f"Writable after {report.seconds_to_writable} s, complete after {report.seconds_to_whole} s.")
+        out.print(
+            _(
+                "Writable after {seconds_to_writable} s, complete after {seconds} s.",
+                seconds_to_writable=report.seconds_to_writable,
+                seconds=report.seconds_to_whole,
+            )
+        )
     for line in after_recovery(report.survivor if report.remedy is Remedy.RESET else None):
         prose(out, line, then="  ")
     if warning := revision_warning(report.revision):
         prose(out, warning, then="  ", style="bold yellow")
     run = short_id(report.run)
-    prose(out, f"{'Report:':17}`fleetrecover report {run} --html report.html`", then=" " * 17)
+    prose(out, padded(_("Report:"), 17) + f"`fleetrecover report {run} --html report.html`", then=" " * 17)
     if report.outcome == "recovered" and report.keeps:
-        prose(out, f"{'Delete backups:':17}`fleetrecover clean {run}`", then=" " * 17)
+        prose(out, padded(_("Delete backups:"), 17) + f"`fleetrecover clean {run}`", then=" " * 17)
     if report.next:
         prose(out, report.next, then="  ", style="bold yellow")
 
 
 def _print_verification(out: Console, verification: Verification, *, whole: bool) -> None:
     passed = [check for check in verification.checks if check.status == "ok"]
-    prose(out, f"Verify: {len(passed)} of {len(verification.checks)} checks passed")
+    prose(
+        out,
+        _(
+            "Verify: {passed_count} of {checks_count} checks passed",
+            passed_count=len(passed),
+            checks_count=len(verification.checks),
+        ),
+    )
     print_judgement(
         out,
         verification
@@ -311,20 +356,30 @@ def _print_verification(out: Console, verification: Verification, *, whole: bool
 def _result(report: RecoveryReport) -> str:
     members = report.hosts - len(report.missing)
     if report.outcome != "recovered" or report.judgement is None:
-        return f"Run {report.run}: {outcome_name(report.outcome)}{shortfall(members, len(report.missing))}"
-    hashes = ", hashes match" if report.judgement.hash_equal else ""
-    raised = " (raised)" if report.revision is not None and report.revision.bump else ""
-    return (
-        f"Recovered: {members} of {report.hosts} members healthy at revision {report.revision_after}{raised}{hashes}."
+        return _(
+            "Run {run}: {outcome}{shortfall}",
+            run=report.run,
+            outcome=outcome_name(report.outcome),
+            shortfall=shortfall(members, len(report.missing)),
+        )
+    hashes = _(", hashes match") if report.judgement.hash_equal else ""
+    raised = _(" (raised)") if report.revision is not None and report.revision.bump else ""
+    return _(
+        "Recovered: {members} of {hosts} members healthy at revision {revision_after}{raised}{hashes}.",
+        members=members,
+        hosts=report.hosts,
+        revision_after=report.revision_after,
+        raised=raised,
+        hashes=hashes,
     )
 
 
 def print_facts(out: Console, title: str, rows: Sequence[tuple[str, str]]) -> None:
     """Print names and values, one pair per line."""
     width = max((len(name) for name, _ in rows), default=0)
-    out.print(f"\n[bold]{escape(title)}[/]")
+    out.print(formatted("\n[bold]{}[/]", escaped(title)))
     for name, value in rows:
-        prose(out, f"{name:{width}}  {value}", first="  ", then=" " * (width + 4))
+        prose(out, formatted("{}  {}", padded(name, width), value), first="  ", then=" " * (width + 4))
 
 
 def _unprefixed(node: str, message: str) -> str:
@@ -352,7 +407,7 @@ class ConsoleEvents:
         """Start counting the steps of a stage."""
         self._waits.stage_begins(stage)
         if self.verbose:
-            self._say(f"[bold]{escape(stage.title)}[/]")
+            self._say(formatted("[bold]{}[/]", escaped(stage.title)))
         else:
             self._stage = StageProgress(stage, self._waits.plan)
 
@@ -360,11 +415,11 @@ class ConsoleEvents:
         """Note that a step has started. Without `verbose` it is shown only if it takes long."""
         most = limit_of(step, self.fleet)
         name, limit = name_of(step), limit_text(most)
-        key = self._waits.begin(step.node, f"{name}, {limit}", step=name, run=step.paths.run, limit=most)
+        key = self._waits.begin(step.node, formatted("{}, {}", name, limit), step=name, run=step.paths.run, limit=most)
         with self._lock:
             self._keys[id(step)] = key
         if self.verbose:
-            self._say(f"   … {escape(step.node)}: {name}, {limit}")
+            self._say(f"   … {escaped(step.node)}: {name}, {limit}")
 
     def step_ends(self, step: Step, outcome: StepResult) -> None:
         """Print a failure at once, and a stage's line when its last step has ended."""
@@ -378,12 +433,14 @@ class ConsoleEvents:
             self._waits.end(key, failed=outcome.error is not None)
         name = name_of(step)
         if outcome.error is not None:
-            self._tell("✗", f"{step.node}: {name}: {_unprefixed(step.node, outcome.error.message)}", "red")
+            self._tell(
+                "✗", formatted("{}: {}: {}", step.node, name, _unprefixed(step.node, outcome.error.message)), "red"
+            )
         elif not counted_in_stage:
-            detail = f": {outcome.detail}" if outcome.detail else ""
-            self._tell("✓", f"{step.node}: {name} ({outcome.seconds:.1f} s){detail}", "green")
+            detail = formatted(": {}", outcome.detail) if outcome.detail else ""
+            self._tell("✓", formatted("{}: {} ({:.1f} s){}", step.node, name, outcome.seconds, detail), "green")
         if finished is not None:
-            self._say(Translated(escape(finished.line())))
+            self._say(escaped(finished.line()))
 
     def note(self, message: str) -> None:
         """Print a message."""
@@ -399,41 +456,62 @@ class ConsoleEvents:
 
 def print_story(out: Console, story: Timeline) -> None:
     """Print a past run, step by step."""
+    outcome = escaped(outcome_name(story.outcome) + story.shortfall)
     out.print(
-        f"[bold]Run {escape(story.run)}[/] of cluster {escape(story.cluster)}: {escape(outcome_name(story.outcome))}"
-        + story.shortfall
+        _(
+            "[bold]Run {run}[/] of cluster {cluster}: {outcome}",
+            run=escaped(story.run),
+            cluster=escaped(story.cluster),
+            outcome=outcome,
+        )
     )
     for session in story.sessions:
+        command = session.command or _("(no beginning)")
         out.print(
-            f"\n[bold]{escape(session.command or '(no beginning)')}[/], {session.begun} to {session.ended or '…'}"
+            _(
+                "\n[bold]{command}[/], {begun} to {ended}",
+                command=escaped(command),
+                begun=session.begun,
+                ended=session.ended or "…",
+            )
         )
         found = session.diagnosis
         if found:
-            prose(out, f"found: {found.get('verdict')}: {found.get('why')}", first="  ")
+            prose(
+                out,
+                _("found: {verdict}: {reason}", verdict=term(found.get("verdict")), reason=found.get("why")),
+                first="  ",
+            )
             choice = found.get("survivor") or {}
             if choice:
-                prose(out, f"survivor: {choice.get('name')}: {choice.get('why')}", first="  ")
-                read = f"{choice.get('logs_read')} of {choice.get('logs_needed')} logs needed"
-                prose(out, f"proof: {choice.get('proof')}, {read}", first="  ")
+                prose(
+                    out, _("survivor: {name}: {reason}", name=choice.get("name"), reason=choice.get("why")), first="  "
+                )
+                read = _(
+                    "{logs_read} of {logs_needed} logs needed",
+                    logs_read=choice.get("logs_read"),
+                    logs_needed=choice.get("logs_needed"),
+                )
+                prose(out, _("proof: {proof}, {read}", proof=term(choice.get("proof")), read=read), first="  ")
         print_objects(out, session.losses)
         stage = None
         for act in session.acts:
             if act.stage != stage:
                 stage = act.stage
-                out.print(f"  [bold]{escape(act.stage)}[/]")
+                out.print(f"  [bold]{escaped(act.stage)}[/]")
             sign = ("✓", "green") if act.ended and act.error is None else ("✗", "red")
             took = "" if act.seconds is None else f" ({act.seconds:.1f} s)"
-            told = f"{act.node}: {name_of(act.step)}{took}: {act.result}"
+            told = formatted("{}: {}{}: {}", act.node, name_of(act.step), took, act.result)
             prose(out, told, first=f"   {sign[0]} ", then=" " * 7, sign=sign)
             for doubt in act.doubts:
-                prose(out, f"result was temporarily unknown: {doubt}", first=" " * 7, then=" " * 9)
+                prose(out, _("result was temporarily unknown: {doubt}", doubt=doubt), first=" " * 7, then=" " * 9)
         for check in session.report.get("checks") or ():
             name = str(check.get("name"))
             cure = "" if check.get("ok") else advice_for(name)
             _print_check(out, check_mark(check), name, str(check.get("detail")), cure)
         if session.error:
-            prose(out, f"ended with: {session.error}", first="  ")
-        out.print(f"  outcome: {escape(outcome_name(session.told))}")
+            prose(out, _("ended with: {error}", error=session.error), first="  ")
+        out.print(_("  outcome: {outcome}", outcome=escaped(outcome_name(session.told))))
 
 
 keep_old_names(__name__)

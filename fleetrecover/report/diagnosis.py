@@ -13,6 +13,8 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.facts import Survey
+from fleetrecover.language import _, counted, formatted, ngettext, term
+from fleetrecover.language.message import Message, map_fields
 from fleetrecover.planning.conclusion import non_voters, what_next
 from fleetrecover.planning.plan import Plan
 from fleetrecover.report.confirmation import print_summary
@@ -21,7 +23,6 @@ from fleetrecover.report.fit import WHOLE, Cut, fitting, left_out, of_findings
 from fleetrecover.report.overview import COLOURS, print_choice, print_hosts, print_verdict, shows_choice
 from fleetrecover.report.tables import prose
 from fleetrecover.survivor.choice import CONDITION, Choice, ProofKind
-from fleetrecover.util.text import counted
 
 
 def print_diagnosis(
@@ -46,7 +47,7 @@ def print_diagnosis(
             if findings or shows_choice(diagnosis):
                 to.print()
             print_choice(to, survey, diagnosis)
-            _print_findings(to, diagnosis, findings, cut, f"{again}{diagnosis.options} -v")
+            _print_findings(to, diagnosis, findings, cut, formatted("{}{} -v", again, diagnosis.options))
         to.print()
         prose(to, _next(survey, diagnosis, findings), then="  ")
 
@@ -61,7 +62,8 @@ def _next(survey: Survey, diagnosis: Diagnosis, findings: Sequence[Finding]) -> 
     """Return the next command, without repeating advice that a finding has given."""
     text = what_next(diagnosis, non_voters(survey), len(survey.nodes))
     shown = {finding.advice for finding in [*findings, *_cause(diagnosis)] if finding.advice}
-    return next((text.replace(f" → {act}", " (see above)") for act in shown if f" → {act}" in text), text)
+    repeated = next((advice for advice in shown if text.endswith(f" → {advice}")), None)
+    return text if repeated is None else text.removesuffix(formatted(" → {}", repeated)) + _(" (see above)")
 
 
 def print_judged(out: Console, survey: Survey, diagnosis: Diagnosis, findings: Sequence[Finding], cut: Cut) -> None:
@@ -69,7 +71,12 @@ def print_judged(out: Console, survey: Survey, diagnosis: Diagnosis, findings: S
     if not cut.nodes:
         print_survey(out, survey, full=False, narrow=cut.columns)
         out.print()
-    prose(out, f"{diagnosis.verdict.value}: {diagnosis.why}", then="  ", style=f"bold {COLOURS[diagnosis.verdict]}")
+    prose(
+        out,
+        formatted("{}: {}", term(diagnosis.verdict.value), diagnosis.why),
+        then="  ",
+        style=f"bold {COLOURS[diagnosis.verdict]}",
+    )
     _print_cause(out, diagnosis)
     if diagnosis.choice is not None and diagnosis.verdict in (Verdict.QUORUM_LOST, Verdict.UNDETERMINED):
         lines = choice_lines(diagnosis.choice, diagnosis.remedy)
@@ -90,7 +97,11 @@ def _print_findings(out: Console, diagnosis: Diagnosis, findings: Sequence[Findi
         repeated = after is not None and after.advice == finding.advice
         print_finding(out, finding, advise=not repeated and finding.advice not in given)
     if hidden:
-        prose(out, f"{left_out(hidden)} hidden. To see all: `{show_all}`", then="  ")
+        prose(
+            out,
+            _("{left_out} hidden. To see all: `{show_all}`", left_out=left_out(hidden), show_all=show_all),
+            then="  ",
+        )
 
 
 def _beside_data_loss(diagnosis: Diagnosis) -> list[Finding]:
@@ -109,7 +120,7 @@ def _listed(diagnosis: Diagnosis) -> list[Finding]:
     """Return the findings that add something to the verdict."""
     told = {cause.message for cause in _cause(diagnosis)}
     found = [each for each in diagnosis.findings if each.message not in told and not _said(each, diagnosis.why)]
-    return joined(found)
+    return merged(found)
 
 
 def _said(finding: Finding, why: str) -> bool:
@@ -117,7 +128,7 @@ def _said(finding: Finding, why: str) -> bool:
     return not finding.advice and finding.message.removeprefix(f"{finding.node}: ") in why
 
 
-def joined(findings: Sequence[Finding]) -> list[Finding]:
+def merged(findings: Sequence[Finding]) -> list[Finding]:
     """Merge findings that differ only in the node's name, and drop duplicates.
 
     A finding without advice is merged into one with the same message and advice, since a blocking cause appears as
@@ -149,7 +160,16 @@ def _together(same: Sequence[Finding]) -> Finding:
     first, names = same[0], ", ".join(finding.node or "" for finding in same)
     if first.node is None or len(same) == 1 or not first.message.startswith(_OF_ONE.format(first.node)):
         return first
-    message, advice = (_named(text, first.node, names) for text in (first.message, first.advice))
+    node = first.node
+
+    def renamed(value: object) -> object:
+        text = _named(str(value), node, names)
+        return value if text == str(value) else text
+
+    message, advice = (
+        map_fields(text, renamed) if isinstance(text, Message) else _named(text, node, names)
+        for text in (first.message, first.advice)
+    )
     return replace(first, message=message, advice=advice)
 
 
@@ -162,42 +182,62 @@ def print_finding(out: Console, finding: Finding, *, advise: bool = True) -> Non
     """Print one finding, followed by its advice if `advise` is set."""
     named = finding.node and finding.message.startswith((finding.node, f"member {finding.node} "))
     where = f"{finding.node}: " if finding.node and not named else ""
-    prose(out, where + finding.message, first=f"  {finding.severity.value:7} ", then=" " * 10)
+    prose(out, where + finding.message, first=formatted("  {:7} ", term(finding.severity.value)), then=" " * 10)
     if finding.advice and advise:
         prose(out, finding.advice, first="          → ", then=" " * 12)
 
 
 def choice_lines(choice: Choice, remedy: Remedy) -> list[str]:
     """Return the lines on the survivor, the reason and the proof. The word "survivor" is used only for a reset."""
-    who = "Survivor" if remedy is Remedy.RESET else "Latest WAL"
-    lines = [f"{who}: {choice.survivor}: {choice.why}."]
+    lines = [
+        _("Survivor: {survivor}: {reason}.", survivor=choice.survivor, reason=choice.why)
+        if remedy is Remedy.RESET
+        else _("Latest WAL: {survivor}: {reason}.", survivor=choice.survivor, reason=choice.why)
+    ]
     if choice.proof is ProofKind.COMPLETE:
+        read = ngettext("{count:,} log was read", "{count:,} logs were read", choice.logs_read, count=choice.logs_read)
         lines.append(
-            f"Provably complete: {counted(choice.logs_read, 'log')} {'was' if choice.logs_read == 1 else 'were'} read and "
-            f"{choice.logs_needed} {'is' if choice.logs_needed == 1 else 'are'} enough for {counted(choice.voters, 'voter')}, "
-            f"so every acknowledged write is in the chosen one ({CONDITION})."
+            formatted(
+                "Provably complete: {} and {} {} enough for {}, so every acknowledged write is in the chosen one ({}).",
+                read,
+                choice.logs_needed,
+                "is" if choice.logs_needed == 1 else "are",
+                counted(choice.voters, "voter"),
+                CONDITION,
+            )
         )
     elif choice.logs_needed:  # 0 for a resumed run, which chose earlier
-        lines.append(f"Best available, not proven complete: {_logs_read(choice)}.")
+        lines.append(_("Best available, not proven complete: {logs_read}.", logs_read=_logs_read(choice)))
         if choice.missing:
-            them = "it" if len(choice.missing) == 1 else "them"
-            lines[-1] += f" Writes that only {', '.join(choice.missing)} held, if there are any, are lost with {them}."
+            lines[-1] += ngettext(
+                " Writes that only {missing} held, if there are any, are lost with it.",
+                " Writes that only {missing} held, if there are any, are lost with them.",
+                len(choice.missing),
+                missing=", ".join(choice.missing),
+            )
     if choice.uncertain:
-        many = choice.uncertain != 1
-        lines[-1] += (
-            f" {counted(choice.uncertain, 'entry')} above the commit index may have been acknowledged; "
-            f"{'they are' if many else 'it is'} kept."
+        lines[-1] += ngettext(
+            " {entries} above the commit index may have been acknowledged; it is kept.",
+            " {entries} above the commit index may have been acknowledged; they are kept.",
+            choice.uncertain,
+            entries=counted(choice.uncertain, "entry"),
         )
     if choice.loses:
-        lines.append(f"Your choice loses data: {choice.loses}.")
-    return [*lines, *(f"Doubt: {doubt}." for doubt in choice.doubts)]
+        lines.append(_("Your choice loses data: {loses}.", loses=choice.loses))
+    return [*lines, *(_("Doubt: {doubt}.", doubt=doubt) for doubt in choice.doubts)]
 
 
 def _logs_read(choice: Choice) -> str:
     """Describe how many logs were read. If they were enough, say that the doubt has another cause."""
     if choice.logs_read < choice.logs_needed:
-        return f"{choice.logs_read} of the {counted(choice.logs_needed, 'log')} needed could be read"
-    return f"enough WALs were readable ({choice.logs_needed}), but their contents leave a doubt"
+        return _(
+            "{logs_read} of the {logs} needed could be read",
+            logs_read=choice.logs_read,
+            logs=counted(choice.logs_needed, "log"),
+        )
+    return _(
+        "enough WALs were readable ({logs_needed}), but their contents leave a doubt", logs_needed=choice.logs_needed
+    )
 
 
 def print_question(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *, whole: bool = False) -> None:

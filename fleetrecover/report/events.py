@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 from fleetrecover import limits
 from fleetrecover.errors import InputError, UsageError
+from fleetrecover.language import _
 from fleetrecover.util.text import dumps
 
 if TYPE_CHECKING:
@@ -44,14 +45,14 @@ class Lines:
         try:
             fd = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o600)
         except OSError as error:
-            raise InputError(f"--log {path}: {error.strerror}", hint="name a file that you may write") from error
+            raise InputError(f"--log {path}: {error.strerror}", hint=_("name a file that you may write")) from error
         self._targets[fd] = f"--log {path}"
 
     def to_descriptor(self, fd: int) -> None:
         """Write to an inherited descriptor, which is made non-blocking. Raises UsageError."""
         hint = "open one for it: fleetrecover --events 3 … 3>events.jsonl"
         if fd < 3:
-            raise UsageError(f"--events {fd}: that descriptor is used for normal output", hint=hint)
+            raise UsageError(_("--events {fd}: that descriptor is used for normal output", fd=fd), hint=hint)
         try:
             os.write(fd, b"")
             os.set_blocking(fd, False)
@@ -74,7 +75,7 @@ class Lines:
                 if problem:
                     del self._targets[fd]
                     os.close(fd)
-                    lost.append(f"{name}: {problem}; nothing more is written there")
+                    lost.append(_("{name}: {problem}; nothing more is written there", name=name, problem=problem))
         for each in lost:
             self._complain(each)
 

@@ -11,8 +11,7 @@ from rich.console import Console
 from rich.text import Text
 
 from fleetrecover.diagnosis.finding import Finding, Severity
-from fleetrecover.language import told
-from fleetrecover.util.text import counted
+from fleetrecover.language import counted, joined, told
 
 BESIDES = 3
 """Screen rows reserved for the "asking" line before the output and the prompt after it."""
@@ -73,4 +72,4 @@ def left_out(findings: Sequence[Finding]) -> str:
     '1 warning, 1 note'
     """
     kinds = Counter(finding.severity for finding in findings)
-    return told(", ".join(counted(kinds[kind], noun) for kind, noun in _NOUNS.items() if kinds[kind]))
+    return told(joined(", ", (counted(kinds[kind], noun) for kind, noun in _NOUNS.items() if kinds[kind])))

@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 from xml.etree.ElementTree import Element, SubElement, tostring
 
+from fleetrecover.language import _, counted, formatted, joined, term
 from fleetrecover.language.pages import told_page
 from fleetrecover.report import losses
 from fleetrecover.report.outcomes import check_mark, outcome_name
@@ -16,7 +17,7 @@ from fleetrecover.report.summary import kept, summary
 from fleetrecover.report.svg import before_and_after, timeline
 from fleetrecover.report.timeline import Session, StepRecord, Timeline
 from fleetrecover.steps.labels import name_of
-from fleetrecover.util.text import counted, visible
+from fleetrecover.util.text import visible
 
 STYLE = """
 :root { color-scheme: light dark; --ink: #1c2024; --paper: #ffffff; --soft: #545b64; --rule: #dde1e6; --good: #1a7f37;
@@ -49,7 +50,7 @@ svg text { fill: var(--ink); } svg .name { font-weight: 600; } .grid { stroke: v
   .scroll { overflow: visible; } .members { max-width: 100%; height: auto; } }
 """
 
-GOOD = ("recovered", "healthy", "undone", "cleaned", "restored", "tried", "step done")
+GOOD = ("recovered", "healthy", "undone", "cleaned", "restored", "tried", _("step done"))
 
 
 def render(story: Timeline) -> str:
@@ -58,10 +59,10 @@ def render(story: Timeline) -> str:
     head = SubElement(page, "head")
     SubElement(head, "meta", charset="utf-8")
     SubElement(head, "meta", name="viewport", content="width=device-width, initial-scale=1")
-    SubElement(head, "title").text = f"{story.cluster}: run {story.run}"
+    SubElement(head, "title").text = _("{cluster}: run {run}", cluster=story.cluster, run=story.run)
     SubElement(head, "style").text = STYLE
     body = SubElement(page, "body")
-    SubElement(body, "h1").text = f"Cluster {story.cluster}, run {story.run}"
+    SubElement(body, "h1").text = _("Cluster {cluster}, run {run}", cluster=story.cluster, run=story.run)
     lead = SubElement(body, "p", {"class": "lead"})
     lead.text = "Outcome: "
     style = "bad" if story.outcome not in GOOD else "doubt" if story.shortfall else "ok"
@@ -77,32 +78,32 @@ def _summary(body: Element, story: Timeline) -> None:
     _facts(body, [(title, text) for title, text in summary(story) if title != "outcome"])
     before_and_after(body, story)
     if any(session.acts for session in story.sessions):
-        SubElement(body, "h2").text = "Timeline"
+        SubElement(body, "h2").text = _("Timeline")
         key = SubElement(body, "p")
-        key.text = (
+        key.text = _(
             "A lane for each node, a bar for each step: hatched where it waits, red where it failed or has no result."
         )
         if len(story.sessions) > 1:
-            key.text += " A dashed line begins each further session; the pauses between them are cut."
+            key.text += _(" A dashed line begins each further session; the pauses between them are cut.")
         timeline(body, story)
     lying = kept(story)
     if lying:
-        SubElement(body, "h2").text = "Backups"
-        _table(body, ("node", "what"), lying)
+        SubElement(body, "h2").text = _("Backups")
+        _table(body, (_("node"), "what"), lying)
 
 
 def _session(body: Element, session: Session, number: int, of: int) -> None:
-    title = f"fleetrecover {session.command}" if session.command else "Incomplete session"
-    SubElement(body, "h2").text = title + (f" (session {number} of {of})" if of > 1 else "")
+    title = f"fleetrecover {session.command}" if session.command else _("Incomplete session")
+    SubElement(body, "h2").text = title + (_(" (session {number} of {of})", number=number, of=of) if of > 1 else "")
     _facts(
         body,
         [
-            ("begun", session.begun),
-            ("ended", session.ended or session.told),
-            ("outcome", outcome_name(session.outcome or "")),
-            ("declared dead", ", ".join(session.dead)),
-            ("survivor", session.survivor or ""),
-            ("error", session.error or ""),
+            (_("begun"), session.begun),
+            (_("ended"), session.ended or session.told),
+            (_("outcome"), outcome_name(session.outcome or "")),
+            (_("declared dead"), ", ".join(session.dead)),
+            (_("survivor"), session.survivor or ""),
+            (_("error"), session.error or ""),
             *_figures(session.report),
         ],
     )
@@ -114,11 +115,11 @@ def _session(body: Element, session: Session, number: int, of: int) -> None:
         if objects := losses.object_rows(session.losses):
             _table(body, losses.COLUMNS, objects)
     if session.report.get("checks"):
-        SubElement(body, "h3").text = "The final check"
+        SubElement(body, "h3").text = _("The final check")
         rows = [(check_mark(c), c.get("name"), c.get("detail")) for c in session.report["checks"]]
-        _table(body, ("", "check", "result"), rows)
+        _table(body, ("", "check", _("result")), rows)
     if session.acts:
-        SubElement(body, "h3").text = "What was done"
+        SubElement(body, "h3").text = _("What was done")
         _acts(body, session.acts)
 
 
@@ -126,63 +127,74 @@ def _figures(report: Mapping[str, Any]) -> list[tuple[str, str]]:
     if not report:
         return []
     named = {
-        "revision_before": "revision before",
-        "revision_after": "revision after",
-        "seconds_to_writable": "seconds until writable",
-        "seconds_to_whole": "seconds until complete",
-        "hash_equal": "equal hash on all members",
+        "revision_before": _("revision before"),
+        "revision_after": _("revision after"),
+        "seconds_to_writable": _("seconds until writable"),
+        "seconds_to_whole": _("seconds until complete"),
+        "hash_equal": _("equal hash on all members"),
     }
-    words = {True: "yes", False: "no"}
+    words = {True: _("yes"), False: _("no")}
     rows = [(title, report[key]) for key, title in named.items() if report.get(key) is not None]
     rows = [(title, words[value] if isinstance(value, bool) else str(value)) for title, value in rows]
-    return rows + [(f"left out: {name}", str(why)) for name, why in (report.get("left_out") or {}).items()]
+    return rows + [(_("left out: {name}", name=name), str(why)) for name, why in (report.get("left_out") or {}).items()]
 
 
 def _diagnosis(body: Element, found: Mapping[str, Any]) -> None:
-    SubElement(body, "h3").text = "State before the first change"
-    SubElement(body, "p").text = f"{found.get('verdict')}: {found.get('why')}"
+    SubElement(body, "h3").text = _("State before the first change")
+    SubElement(body, "p").text = formatted("{}: {}", term(found.get("verdict")), found.get("why"))
     choice = found.get("survivor")
     if choice:
         _facts(
             body,
             [
-                ("survivor", choice.get("name")),
+                (_("survivor"), choice.get("name")),
                 ("why", choice.get("why")),
                 ("proof", choice.get("proof")),
-                ("logs read", f"{choice.get('logs_read')} of {choice.get('logs_needed')} needed"),
-                ("logs missing", ", ".join(choice.get("missing") or ())),
-                ("may be missing", "; ".join(choice.get("may_miss") or ())),
-                ("doubts", "; ".join(choice.get("doubts") or ())),
-                ("what this choice loses", choice.get("loses") or ""),
+                (
+                    _("logs read"),
+                    _(
+                        "{logs_read} of {logs_needed} needed",
+                        logs_read=choice.get("logs_read"),
+                        logs_needed=choice.get("logs_needed"),
+                    ),
+                ),
+                (_("logs missing"), ", ".join(choice.get("missing") or ())),
+                (_("may be missing"), joined("; ", choice.get("may_miss") or ())),
+                ("doubts", joined("; ", choice.get("doubts") or ())),
+                (_("what this choice loses"), choice.get("loses") or ""),
             ],
         )
     _table(
         body,
-        ("node", "reached", "container", "etcd", "log: term, index (commit)", "revision"),
+        (_("node"), "reached", "container", "etcd", _("log: term, index (commit)"), "revision"),
         [_node(node) for node in found.get("nodes") or ()],
     )
     findings = found.get("findings") or ()
     if findings:
         rows = [(f.get("severity"), f.get("node") or "", f.get("message"), f.get("advice") or "") for f in findings]
-        _table(body, ("", "node", "finding", "what to do"), rows)
+        _table(body, ("", _("node"), "finding", _("what to do")), rows)
 
 
 def _node(node: Mapping[str, Any]) -> tuple[str, ...]:
     container, etcd, log = node.get("container") or {}, node.get("etcd") or {}, node.get("log") or {}
     return (
         str(node.get("name")),
-        "yes" if node.get("reachable") else f"no: {node.get('error')}",
-        f"{container.get('name')}: {container.get('state')}" if container else "none",
-        f"{etcd.get('version')}, {'healthy' if etcd.get('healthy') else 'no leader'}"
+        _("yes") if node.get("reachable") else _("no: {error}", error=node.get("error")),
+        f"{container.get('name')}: {container.get('state')}" if container else _("none"),
+        (
+            _("{version}, healthy", version=etcd.get("version"))
+            if etcd.get("healthy")
+            else _("{version}, no leader", version=etcd.get("version"))
+        )
         if etcd.get("version")
-        else "not running",
+        else _("not running"),
         f"{log.get('term')}, {log.get('index')} ({log.get('commit')})" if log else str(node.get("log_error") or ""),
         str(node.get("revision") if node.get("revision") is not None else ""),
     )
 
 
 def _acts(body: Element, acts: Sequence[StepRecord]) -> None:
-    table = _head(body, ("begun", "stage", "node", "step", "seconds", "result"))
+    table = _head(body, (_("begun"), "stage", _("node"), "step", "seconds", _("result")))
     stage = None
     for act in acts:
         row = SubElement(table, "tr")
@@ -193,7 +205,7 @@ def _acts(body: Element, acts: Sequence[StepRecord]) -> None:
         told = SubElement(row, "td", {"class": "ok" if act.ended and act.error is None else "bad"})
         told.text = act.result
         for doubt in act.doubts:
-            SubElement(told, "div", {"class": "doubt"}).text = f"result was temporarily unknown: {doubt}"
+            SubElement(told, "div", {"class": "doubt"}).text = _("result was temporarily unknown: {doubt}", doubt=doubt)
         if act.commands:
             more = SubElement(told, "details")
             SubElement(more, "summary").text = counted(len(act.commands), "command")

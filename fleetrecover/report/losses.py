@@ -8,17 +8,17 @@ from typing import Any
 from rich.console import Console
 
 from fleetrecover.cluster.losses import OTHER, Losses
+from fleetrecover.language import _, counted, formatted, joined
 from fleetrecover.records.documents import losses_document
 from fleetrecover.report.tables import prose
-from fleetrecover.util.text import counted
 
-TITLES = {"removed": "Removed", "reverted": "Reverted", "restored": "Comes back"}
+TITLES = {"removed": "Removed", "reverted": "Reverted", "restored": _("Comes back")}
 SHOWN = 4
 """The number of groups that a summary line names."""
 _DERIVED = ("pods", "replicasets", "endpoints", "endpointslices", "controllerrevisions")
 """Kinds that controllers recreate. A summary names the others first."""
 
-COLUMNS = ("effect", "kind", "namespace or prefix", "names")
+COLUMNS = ("effect", _("kind"), _("namespace or prefix"), "names")
 
 Document = Mapping[str, Any]
 
@@ -26,14 +26,14 @@ Document = Mapping[str, Any]
 def summary_rows(losses: Document) -> list[tuple[str, str]]:
     """Return a title and a line for each effect, such as ("Removed", "3 deployments, 1 secret in shop")."""
     if losses["problem"]:
-        return [("Objects", f"unknown: {losses['problem']}")]
+        return [("Objects", _("unknown: {problem}", problem=losses["problem"]))]
     rows = [
         (title, _sentence([group for group in losses["groups"] if group["effect"] == effect], total))
         for effect, title in TITLES.items()
         if (total := losses["totals"][effect])
     ]
-    rows = rows or [("Objects", "none lost, apart from heartbeats" if losses["heartbeats"] else "none lost")]
-    return rows + [("Note", note) for note in losses["notes"]]
+    rows = rows or [("Objects", _("none lost, apart from heartbeats") if losses["heartbeats"] else _("none lost"))]
+    return rows + [(_("Note"), note) for note in losses["notes"]]
 
 
 def object_rows(losses: Document) -> list[tuple[str, str, str, str]]:
@@ -41,7 +41,7 @@ def object_rows(losses: Document) -> list[tuple[str, str, str, str]]:
     rows = []
     for group in losses["groups"]:
         more = group["count"] - len(group["names"])
-        names = ", ".join([*group["names"], *([f"{more:,} not named"] if more else [])])
+        names = joined(", ", [*group["names"], *([_("{more:,} not named", more=more)] if more else [])])
         rows.append((group["effect"], group["kind"], group["namespace"] or group["prefix"] or "", names))
     return rows
 
@@ -58,7 +58,12 @@ def print_objects(out: Console, losses: Document | None) -> None:
     out.print()
     prose(out, heading(losses), style="bold")
     for effect, kind, place, names in object_rows(losses):
-        prose(out, f"{effect} {kind}{f' in {place}' if place else ''}: {names}", first="  ", then=" " * 6)
+        prose(
+            out,
+            formatted("{} {}{}: {}", effect, kind, _(" in {place}", place=place) if place else "", names),
+            first="  ",
+            then=" " * 6,
+        )
 
 
 def print_all(out: Console, losses: Losses | None) -> None:
@@ -68,7 +73,11 @@ def print_all(out: Console, losses: Losses | None) -> None:
 
 def heading(losses: Document) -> str:
     """Return the title of the full list."""
-    return f"Objects that change when the data of {losses['target']} replaces that of {losses['source']}"
+    return _(
+        "Objects that change when the data of {target} replaces that of {source}",
+        target=losses["target"],
+        source=losses["source"],
+    )
 
 
 def _sentence(groups: Sequence[Document], total: int) -> str:
@@ -76,17 +85,17 @@ def _sentence(groups: Sequence[Document], total: int) -> str:
     places: dict[str, list[str]] = {}
     for group in shown:
         place = (
-            f" in {group['namespace']}"
+            _(" in {namespace}", namespace=group["namespace"])
             if group["namespace"]
-            else f" under {group['prefix']}"
+            else _(" under {prefix}", prefix=group["prefix"])
             if group["prefix"]
             else ""
         )
         places.setdefault(place, []).append(_amount(group["count"], group["kind"]))
     parts = [", ".join(amounts) + place for place, amounts in places.items()]
     if more := total - sum(group["count"] for group in shown):
-        parts.append(f"{more:,} more (-v lists them)" if parts else counted(more, "object"))
-    return "; ".join(parts)
+        parts.append(_("{more:,} more (-v lists them)", more=more) if parts else counted(more, "object"))
+    return joined("; ", parts)
 
 
 def _amount(count: int, kind: str) -> str:

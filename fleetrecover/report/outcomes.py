@@ -6,14 +6,16 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-MARKS = {"ok": "ok", "failed": "FAIL", "unknown": "unknown"}
+from fleetrecover.language import _, term
+
+MARKS = {"ok": _("ok"), "failed": _("FAIL"), "unknown": _("unknown")}
 """The mark in front of a check, by its status."""
 _WORDS = {
-    "step done": "one step done, unfinished",
-    "stopped": "stopped part-way",
-    "undo-stopped": "undo stopped part-way",
-    "partial": "partial, unfinished",
-    "check-failed": "done, check failed",
+    _("step done"): _("one step done, unfinished"),
+    "stopped": _("stopped part-way"),
+    "undo-stopped": _("undo stopped part-way"),
+    "partial": _("partial, unfinished"),
+    "check-failed": _("done, check failed"),
 }
 
 
@@ -23,7 +25,7 @@ def outcome_name(outcome: str) -> str:
     >>> outcome_name("partial"), outcome_name("recovered")
     ('partial, unfinished', 'recovered')
     """
-    return _WORDS.get(outcome, outcome)
+    return _WORDS.get(outcome) or term(outcome)
 
 
 def shortfall(members: int, missing: int) -> str:
@@ -32,7 +34,11 @@ def shortfall(members: int, missing: int) -> str:
     >>> shortfall(1, 2), shortfall(3, 0)
     (' (1 of 3 members)', '')
     """
-    return f" ({members} of {members + missing} members)" if missing else ""
+    return (
+        _(" ({members} of {other_members} members)", members=members, other_members=members + missing)
+        if missing
+        else ""
+    )
 
 
 def check_mark(check: Mapping[str, Any]) -> str:
@@ -42,7 +48,7 @@ def check_mark(check: Mapping[str, Any]) -> str:
     'unknown'
     """
     if "status" in check:
-        return MARKS.get(str(check["status"]), "unknown")
+        return MARKS.get(str(check["status"]), _("unknown"))
     if not check.get("ok"):
         return MARKS["failed"]
-    return "unknown" if re.search("not known: |not looked at: ", str(check.get("detail"))) else "ok"
+    return _("unknown") if re.search("not known: |not looked at: ", str(check.get("detail"))) else _("ok")

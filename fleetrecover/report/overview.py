@@ -10,6 +10,7 @@ from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.language import _, formatted, joined, ngettext, padded, term
 from fleetrecover.report.data_loss import data_loss
 from fleetrecover.report.tables import Column, Row, print_table, prose
 from fleetrecover.survivor.choice import Choice
@@ -21,18 +22,18 @@ COLOURS = {
     Verdict.UNDETERMINED: "magenta",
 }
 UNREACHABLE = {
-    "unreachable": "unreachable",
-    "host-key": "host key not trusted",
-    "login": "login refused",
-    "sudo": "sudo refused",
+    "unreachable": _("unreachable"),
+    "host-key": _("host key not trusted"),
+    "login": _("login refused"),
+    "sudo": _("sudo refused"),
 }
 """What a host's row says for each kind of connection problem."""
-_WAL_PROBLEMS = {"missing": "empty", "forbidden": "no permission", "in-container": "in the container"}
+_WAL_PROBLEMS = {"missing": _("empty"), "forbidden": _("no permission"), "in-container": _("in the container")}
 _COLUMNS = (
-    Column("NODE"),
+    Column(_("NODE")),
     Column("ETCD"),
-    Column("DATA", 1),
-    *(Column(name, 2) for name in ("TERM", "INDEX", "REVISION")),
+    Column(_("DATA"), 1),
+    *(Column(name, 2) for name in (_("TERM"), _("INDEX"), "REVISION")),
 )
 LABEL = 12
 """Columns for the label of a labelled line, such as `Data loss:`."""
@@ -44,10 +45,24 @@ def print_verdict(out: Console, survey: Survey, diagnosis: Diagnosis) -> None:
     voters = diagnosis.voters
     with_data = sum(1 for voter in voters if voter.host and survey.node(voter.host).log is not None)
     if diagnosis.remedy is Remedy.RESET and diagnosis.open_run is None and with_data < diagnosis.quorum:
-        have = "has" if with_data == 1 else "have"
-        reason = f"no leader; {with_data} of {len(voters)} members {have} data, {diagnosis.quorum} are needed"
+        reason = ngettext(
+            "no leader; {with_data} of {count} members has data, {quorum} are needed",
+            "no leader; {with_data} of {count} members have data, {quorum} are needed",
+            with_data,
+            with_data=with_data,
+            count=len(voters),
+            quorum=diagnosis.quorum,
+        )
     prose(
-        out, f"Cluster {survey.fleet.cluster}: {verdict.value} ({reason})", then="  ", style=f"bold {COLOURS[verdict]}"
+        out,
+        _(
+            "Cluster {cluster}: {verdict} ({reason})",
+            cluster=survey.fleet.cluster,
+            verdict=term(verdict.value),
+            reason=reason,
+        ),
+        then="  ",
+        style=f"bold {COLOURS[verdict]}",
     )
 
 
@@ -58,16 +73,16 @@ def print_hosts(out: Console, survey: Survey) -> None:
 
 def _etcd(survey: Survey, node: NodeFacts) -> str:
     if not node.reachable:
-        return UNREACHABLE.get(node.problem.kind if node.problem else "", "unreachable")
+        return UNREACHABLE.get(node.problem.kind if node.problem else "", _("unreachable"))
     if node.status is not None:
         role = "leader" if node.status.leader else "learner" if node.status.is_learner else "follower"
-        return f"running, {role}" if node.healthy else "running, no leader"
+        return _("running, {role}", role=role) if node.healthy else _("running, no leader")
     if node.cli_version is None:
-        return "runtime not responding"
+        return _("runtime not responding")
     own = own_container(survey, node)
     if own is None:
-        return "missing"
-    return {"running": "running, not responding", "restarting": "crash-looping"}.get(own.state, own.state)
+        return _("missing")
+    return {"running": _("running, not responding"), "restarting": _("crash-looping")}.get(own.state, own.state)
 
 
 def _data(node: NodeFacts) -> tuple[str, str, str, str]:
@@ -77,8 +92,8 @@ def _data(node: NodeFacts) -> tuple[str, str, str, str]:
     if node.log is not None:
         return size, str(node.log.last.term), str(node.log.last.index), str(revision)
     problem = node.log_problem
-    state = size if problem is None else _WAL_PROBLEMS.get(problem.kind, "WAL damaged")
-    return "WAL missing" if state == "empty" and node.db else state, "-", "-", str(revision)
+    state = size if problem is None else _WAL_PROBLEMS.get(problem.kind, _("WAL damaged"))
+    return _("WAL missing") if state == "empty" and node.db else state, "-", "-", str(revision)
 
 
 def shows_choice(diagnosis: Diagnosis) -> bool:
@@ -92,27 +107,29 @@ def print_choice(out: Console, survey: Survey, diagnosis: Diagnosis) -> None:
     if choice is None or not shows_choice(diagnosis):
         return
     if diagnosis.remedy is Remedy.RESET:
-        print_labelled(out, "Survivor", [survivor_of(choice)])
-        print_labelled(out, "Data loss", data_loss(survey, diagnosis))
+        print_labelled(out, _("Survivor"), [survivor_of(choice)])
+        print_labelled(out, _("Data loss"), data_loss(survey, diagnosis))
     else:
-        print_labelled(out, "Latest WAL", [choice.survivor])
+        print_labelled(out, _("Latest WAL"), [choice.survivor])
 
 
 def survivor_of(choice: Choice) -> str:
     """Return the survivor's name, and why it was chosen."""
     if choice.overridden:
-        return f"{choice.survivor} (your choice)"
+        return _("{survivor} (your choice)", survivor=choice.survivor)
     if not choice.logs_needed:  # a run that is resumed has chosen earlier
-        return f"{choice.survivor} ({choice.why})"
+        return formatted("{} ({})", choice.survivor, choice.why)
     if choice.logs_read == 1:
-        return f"{choice.survivor} (the only readable WAL)"
-    return f"{choice.survivor} (the latest of {choice.logs_read} readable WALs)"
+        return _("{survivor} (the only readable WAL)", survivor=choice.survivor)
+    return _(
+        "{survivor} (the latest of {logs_read} readable WALs)", survivor=choice.survivor, logs_read=choice.logs_read
+    )
 
 
 def print_labelled(out: Console, label: str, lines: Sequence[str], *, style: str = "") -> None:
     """Print a label with its first line beside it, and the other lines as one paragraph below that."""
     first, *rest = lines
     width = max(LABEL, len(label) + 2)
-    prose(out, f"{label + ':':{width}}{first}", then=" " * width, style=style)
+    prose(out, padded(label + ":", width) + first, then=" " * width, style=style)
     if rest:
-        prose(out, " ".join(rest), first=" " * width, then=" " * width)
+        prose(out, joined(" ", rest), first=" " * width, then=" " * width)

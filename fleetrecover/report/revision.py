@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from fleetrecover.language import _
 from fleetrecover.planning.plan import RevisionAction, RevisionChange
 
 
@@ -9,37 +10,39 @@ def revision_summary(change: RevisionChange) -> str:
     """Return one line for the confirmation prompt."""
     match change.action:
         case RevisionAction.RAISE:
-            return f"raised by {change.bump:,}, so that watchers list again"
+            return _("raised by {bump:,}, so that watchers list again", bump=change.bump)
         case RevisionAction.NONE:
             return "unchanged"
-    return "not raised: it may fall, so watchers need a restart"
+    return _("not raised: it may fall, so watchers need a restart")
 
 
 def revision_details(change: RevisionChange) -> str:
     """Return the decision with its reason, for a plan."""
     match change.action:
         case RevisionAction.RAISE:
-            return (
-                f"raised by {change.bump:,} because acknowledged writes may be missing. Older revisions are marked "
-                "compacted, so every watcher lists again."
+            return _(
+                "raised by {bump:,} because acknowledged writes may be missing. Older revisions are marked compacted, "
+                "so every watcher lists again.",
+                bump=change.bump,
             )
         case RevisionAction.NONE:
-            return "unchanged, because the survivor is provably complete."
-    return f"not raised. {revision_warning(change)}"
+            return _("unchanged, because the survivor is provably complete.")
+    return _("not raised. {revision_warning}", revision_warning=revision_warning(change))
 
 
 def revision_warning(change: RevisionChange | None) -> str:
     """Return what the operator must do because the revision may have fallen; empty if nothing."""
     match change.action if change is not None else None:
         case RevisionAction.KEEP:
-            return (
-                "The revision may be lower than clients have seen. Watchers then miss writes and keep stale objects, without "
-                "any error. Restart kube-apiserver, then the controllers, kubelets and every other client that watches."
+            return _(
+                "The revision may be lower than clients have seen. Watchers then miss writes and keep stale objects, "
+                "without any error. Restart kube-apiserver, then the controllers, kubelets and every other client "
+                "that watches."
             )
         case RevisionAction.RESTART:
-            return (
-                "This run was started without a bump, so the revision may be lower than clients have seen. It restarts what "
-                "[kubernetes] restart names, except static pods. Restart those, the kubelets and every other client that "
-                "watches."
+            return _(
+                "This run was started without a bump, so the revision may be lower than clients have seen. It "
+                "restarts what [kubernetes] restart names, except static pods. Restart those, the kubelets and every "
+                "other client that watches."
             )
     return ""

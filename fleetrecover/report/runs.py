@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from rich.console import Console
 
+from fleetrecover.language import _
 from fleetrecover.report.outcomes import outcome_name
 from fleetrecover.report.tables import Column, Row, print_table
 
@@ -14,12 +15,12 @@ if TYPE_CHECKING:
     from fleetrecover.records.journal import PastRun
 
 _RUN_COLUMNS = (
-    Column("run"),
-    Column("command", 1),
+    Column(_("run")),
+    Column(_("command"), 1),
     Column("begun (UTC)", 2),
-    Column("outcome", 1),
-    Column("survivor", 3),
-    Column("cluster", 4),
+    Column(_("outcome"), 1),
+    Column(_("survivor"), 3),
+    Column(_("cluster"), 4),
     Column("ended (UTC)", 5, droppable=True),
 )
 
@@ -32,7 +33,7 @@ def print_runs(out: Console, runs: Sequence[PastRun]) -> None:
     ]
     print_table(out, _RUN_COLUMNS, rows)
     if not rows:
-        out.print("This bastion has no runs.")
+        out.print(_("This bastion has no runs."))
 
 
 def moment(at: str) -> str:
@@ -47,6 +48,10 @@ def moment(at: str) -> str:
 def outcome_words(run: PastRun) -> str:
     """Return a run's outcome for display."""
     if run.outcome is None:
-        return "did not end"
-    of = f" ({run.members[0]} of {run.members[1]})" if run.members and run.members[0] < run.members[1] else ""
+        return _("did not end")
+    of = (
+        _(" ({run_members} of {other_run_members})", run_members=run.members[0], other_run_members=run.members[1])
+        if run.members and run.members[0] < run.members[1]
+        else ""
+    )
     return outcome_name(run.outcome) + of

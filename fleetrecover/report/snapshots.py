@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from rich.console import Console
-from rich.markup import escape
 
+from fleetrecover.language import _, counted, joined
 from fleetrecover.records.documents import SCHEMA, checks_document, losses_field
 from fleetrecover.report.confirmation import restore_word
 from fleetrecover.report.console import print_judgement, print_lines, print_stages
@@ -16,8 +16,8 @@ from fleetrecover.report.losses import print_all
 from fleetrecover.report.outcomes import outcome_name, shortfall
 from fleetrecover.report.tables import Column, print_table, prose
 from fleetrecover.report.tables import Row as TableRow
+from fleetrecover.report.terminal import escaped
 from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState
-from fleetrecover.util.text import counted
 
 if TYPE_CHECKING:
     from fleetrecover.facts import Survey
@@ -49,22 +49,22 @@ def loss_text(row: SnapshotRow) -> str:
     parts = []
     if loss.revisions is not None:
         told = counted(abs(loss.revisions), "revision")
-        parts.append(told if loss.revisions >= 0 else f"ahead by {told}")
+        parts.append(told if loss.revisions >= 0 else _("ahead by {details}", details=told))
     if loss.minutes is not None and loss.minutes > 0:
-        parts.append(f"{loss.minutes:,.0f} min" if loss.minutes >= 1 else "under 1 min")
-    return ", ".join(parts)
+        parts.append(_("{minutes:,.0f} min", minutes=loss.minutes) if loss.minutes >= 1 else _("under 1 min"))
+    return joined(", ", parts)
 
 
 _CATALOGUE = (
-    Column("name"),
-    Column("taken (UTC)", 1),
-    Column("state", 1),
-    Column("would lose", 2),
+    Column(_("name")),
+    Column(_("taken (UTC)"), 1),
+    Column(_("state"), 1),
+    Column(_("would lose"), 2),
     Column("revision", 3),
-    Column("nodes", 3),
-    Column("database", 4),
-    Column("keys", 5),
-    Column("kind", 6),
+    Column(_("nodes"), 3),
+    Column(_("database"), 4),
+    Column(_("keys"), 5),
+    Column(_("kind"), 6),
 )
 
 
@@ -72,21 +72,23 @@ def print_catalogue(out: Console, catalogue: Catalogue) -> None:
     """Print one row per distinct snapshot, under its first name. Names are never truncated."""
     print_table(out, _CATALOGUE, [_catalogue_row(row) for row in catalogue.rows])
     if not catalogue.rows:
-        out.print("No snapshots were found.")
+        out.print(_("No snapshots were found."))
     if catalogue.best is not None and catalogue.rows:
         best = catalogue.best
-        out.print(f"Losses are against {escape(best.node)}, at revision {best.revision}.")
+        out.print(
+            _("Losses are against {node}, at revision {revision}.", node=escaped(best.node), revision=best.revision)
+        )
     for row in catalogue.rows:
         for note in row.first.notes:
-            prose(out, f"Note: {row.names[0]}: {note}")
+            prose(out, _("Note: {names}: {note}", names=row.names[0], note=note))
     for node, why in catalogue.problems:
-        out.print(f"[red]{escape(node)} could not be queried:[/] {escape(why)}")
+        out.print(_("[red]{node} could not be queried:[/] {reason}", node=escaped(node), reason=escaped(why)))
 
 
 def _catalogue_row(row: SnapshotRow) -> TableRow:
     first, also = row.first, row.names[1:]
     cells = (
-        row.names[0] + (" (newest)" if row.newest else ""),
+        row.names[0] + (_(" (newest)") if row.newest else ""),
         f"{row.time:%Y-%m-%d %H:%M:%S}",
         row.state.value,
         loss_text(row),
@@ -96,8 +98,11 @@ def _catalogue_row(row: SnapshotRow) -> TableRow:
         "" if first.keys is None else str(first.keys),
         first.kind.value if first.kind else "",
     )
-    notes = [*([first.reason] if first.reason else []), *([f"also called {', '.join(also)}"] if also else [])]
-    return TableRow(cells, {2: _COLOURS[row.state]}, "; ".join(notes))
+    notes = [
+        *([first.reason] if first.reason else []),
+        *([_("also called {also}", also=", ".join(also))] if also else []),
+    ]
+    return TableRow(cells, {2: _COLOURS[row.state]}, joined("; ", notes))
 
 
 def file_document(file: SnapshotCopy) -> dict[str, Any]:
@@ -149,20 +154,41 @@ def catalogue_document(cluster: str, catalogue: Catalogue) -> dict[str, Any]:
 
 def print_saved(out: Console, saved: SavedSnapshot) -> None:
     """Print the result of `snapshot save`."""
-    quorum = "" if saved.quorum else ", which has no quorum"
     keys = counted(saved.content.keys or 0, "key")
     prose(
         out,
-        f"{saved.name}: from {saved.source}{quorum}, revision {saved.content.revision}, {keys}, "
-        f"{size_text(saved.content.size)}, packed {size_text(saved.size)}",
+        _(
+            "{saved}: from {source}, revision {revision}, {keys}, {content_size}, packed {saved_size}",
+            saved=saved.name,
+            source=saved.source,
+            revision=saved.content.revision,
+            keys=keys,
+            content_size=size_text(saved.content.size),
+            saved_size=size_text(saved.size),
+        )
+        if saved.quorum
+        else _(
+            "{saved}: from {source}, which has no quorum, revision {revision}, {keys}, {content_size}, packed "
+            "{saved_size}",
+            saved=saved.name,
+            source=saved.source,
+            revision=saved.content.revision,
+            keys=keys,
+            content_size=size_text(saved.content.size),
+            saved_size=size_text(saved.size),
+        ),
     )
     for node, why in saved.placed.items():
-        told = f"{node}: not there: {why}" if why else f"{node}:{saved.path} (read back as written)"
+        told = (
+            _("{node}: not there: {reason}", node=node, reason=why)
+            if why
+            else _("{node}:{path} (read back as written)", node=node, path=saved.path)
+        )
         prose(out, told, first="  ")
     if saved.uploaded:
-        prose(out, f"{saved.uploaded} (read back as written)", first="  ")
+        prose(out, _("{uploaded} (read back as written)", uploaded=saved.uploaded), first="  ")
     if saved.fetched is not None:
-        prose(out, f"here: {saved.fetched}", first="  ")
+        prose(out, _("here: {fetched}", fetched=saved.fetched), first="  ")
 
 
 def saved_document(cluster: str, saved: SavedSnapshot) -> dict[str, Any]:
@@ -193,9 +219,9 @@ def print_restore_plan(out: Console, survey: Survey, plan: RestorePlan, *, comma
     def show(to: Console, cut: Cut) -> None:
         print_stages(to, stages, steps=not cut.steps, commands_of=survey.fleet if commands else None)
         for name, why in plan.left_out.items():
-            prose(to, f"Left out: {name}: {why}", first=" ")
+            prose(to, _("Left out: {name}: {reason}", name=name, reason=why), first=" ")
         for note in plan.notes:
-            prose(to, f"Note: {note}", first=" ")
+            prose(to, _("Note: {note}", note=note), first=" ")
         if commands:
             print_all(to, plan.lost_objects)
         print_lines(to, restore_word(survey, plan))
@@ -206,15 +232,34 @@ def print_restore_plan(out: Console, survey: Survey, plan: RestorePlan, *, comma
 def print_restored(out: Console, report: RestoreReport) -> None:
     """Print the result of a restore."""
     short = shortfall(len(report.judgement.members), len(report.plan.left_out))
-    out.print(f"\n[bold]Run {report.run}: {outcome_name(report.outcome)}{short}[/]")
+    out.print(
+        _("\n[bold]Run {run}: {outcome}{short}[/]", run=report.run, outcome=outcome_name(report.outcome), short=short)
+    )
     print_judgement(out, report.judgement)
     if report.trial is not None:
-        out.print(f"  in its trial the snapshot had revision {report.trial.revision}, hash {report.trial.hash}")
-    writable = f"writable after {report.seconds_to_writable} s, " if report.seconds_to_writable is not None else ""
-    out.print(f"  {writable}complete after {report.seconds_to_whole} s, revision {report.judgement.revision}")
+        out.print(
+            _(
+                "  in its trial the snapshot had revision {revision}, hash {hash}",
+                revision=report.trial.revision,
+                hash=report.trial.hash,
+            )
+        )
+    writable = (
+        _("writable after {seconds_to_writable} s, ", seconds_to_writable=report.seconds_to_writable)
+        if report.seconds_to_writable is not None
+        else ""
+    )
+    out.print(
+        _(
+            "  {writable}complete after {seconds} s, revision {revision}",
+            writable=writable,
+            seconds=report.seconds_to_whole,
+            revision=report.judgement.revision,
+        )
+    )
     prose(
         out,
-        f"Backups remain on the nodes. Delete them with: `fleetrecover clean {report.run}`",
+        _("Backups remain on the nodes. Delete them with: `fleetrecover clean {run}`", run=report.run),
         first="  ",
     )
 
@@ -257,12 +302,12 @@ def restored_document(cluster: str, report: RestoreReport) -> dict[str, Any]:
 
 
 _SCHEDULE = (
-    Column("node"),
-    Column("schedule", 1),
-    Column("run by", 5),
+    Column(_("node")),
+    Column(_("schedule"), 1),
+    Column(_("run by"), 5),
     Column("last", 2),
-    Column("newest good", 3),
-    Column("RKE's own", 4),
+    Column(_("newest good"), 3),
+    Column(_("RKE's own"), 4),
 )
 
 
@@ -275,11 +320,19 @@ def _schedule_row(row: ScheduleRow) -> TableRow:
     status = row.status
     rolling = "" if row.rolling is None else row.rolling.state
     if status is None or not status.installed:
-        return TableRow((row.node, "none" if status else "", "", "", "", rolling), note=row.problem)
-    limit = f", for {duration(status.keep_for)}" if status.keep_for else ""
-    wanted = f"every {duration(status.every)}, keep {status.keep}{limit}"
-    last = "" if status.last is None else f"{duration(status.clock - status.last)} ago: {status.outcome}"
-    good = "" if status.good is None else f"{duration(status.clock - status.good)} ago: {status.name}"
+        return TableRow((row.node, _("none") if status else "", "", "", "", rolling), note=row.problem)
+    limit = _(", for {duration}", duration=duration(status.keep_for)) if status.keep_for else ""
+    wanted = _("every {duration}, keep {keep}{limit}", duration=duration(status.every), keep=status.keep, limit=limit)
+    last = (
+        ""
+        if status.last is None
+        else _("{duration} ago: {outcome}", duration=duration(status.clock - status.last), outcome=status.outcome)
+    )
+    good = (
+        ""
+        if status.good is None
+        else _("{duration} ago: {status}", duration=duration(status.clock - status.good), status=status.name)
+    )
     return TableRow((row.node, wanted, status.means, last, good, rolling), note=row.problem)
 
 
@@ -331,18 +384,22 @@ def schedule_document(cluster: str, rows: Sequence[ScheduleRow]) -> dict[str, An
 def print_pruning(out: Console, rows: Sequence[SnapshotRow], word: str = "superfluous") -> None:
     """Print the snapshots to be deleted, before the prompt."""
     for row in rows:
-        prose(out, f"{word}: {row.names[0]} on {', '.join(row.places)}")
+        prose(out, _("{word}: {names} on {places}", word=word, names=row.names[0], places=", ".join(row.places)))
 
 
 def print_pruned(out: Console, pruning: Pruning) -> None:
     """Print the result of a prune."""
     files = sum(len(row.files) for row in pruning.rows)
     told = (
-        f"removed: {counted(len(pruning.rows), 'snapshot')}, {counted(files, 'file')}"
+        _(
+            "removed: {snapshots}, {files}",
+            snapshots=counted(len(pruning.rows), "snapshot"),
+            files=counted(files, "file"),
+        )
         if pruning.rows
-        else "nothing removed"
+        else _("nothing removed")
     )
-    prose(out, f"{told}; {counted(len(pruning.kept), 'snapshot')} kept")
+    prose(out, _("{details}; {snapshots} kept", details=told, snapshots=counted(len(pruning.kept), "snapshot")))
 
 
 def pruned_document(cluster: str, pruning: Pruning) -> dict[str, Any]:

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+from fleetrecover.language import _, joined
 from fleetrecover.report.outcomes import outcome_name
 from fleetrecover.report.timeline import Session, Timeline
 from fleetrecover.survivor.choice import CONDITION
@@ -28,10 +29,10 @@ def summary(story: Timeline) -> list[tuple[str, str]]:
     first = next((each for each in story.sessions if each.diagnosis), None)
     choice: Mapping[str, Any] = (first.diagnosis.get("survivor") or {}) if first is not None else {}
     rows = [
-        ("outcome", outcome_name(story.outcome) + story.shortfall),
-        ("survivor", f"{choice['name']}: {choice.get('why') or ''}" if choice.get("name") else ""),
-        ("what may be lost", _lost(choice, str(first.diagnosis.get("remedy") or "")) if first is not None else ""),
-        ("downtime", _outage(story)),
+        (_("outcome"), outcome_name(story.outcome) + story.shortfall),
+        (_("survivor"), f"{choice['name']}: {choice.get('why') or ''}" if choice.get("name") else ""),
+        (_("what may be lost"), _lost(choice, str(first.diagnosis.get("remedy") or "")) if first is not None else ""),
+        (_("downtime"), _outage(story)),
         ("revision", _revisions(story)),
         ("content", _content(story)),
     ]
@@ -40,17 +41,27 @@ def summary(story: Timeline) -> list[tuple[str, str]]:
 
 def _lost(choice: Mapping[str, Any], remedy: str) -> str:
     if remedy in ("start", "repair", "finish"):
-        return "nothing: no data was reset"
+        return _("nothing: no data was reset")
     if not choice:
         return ""
     loses = [str(choice["loses"])] if choice.get("loses") else []
     if choice.get("proof") == "provably-complete" and not loses:
         read, needed = choice.get("logs_read"), choice.get("logs_needed")
-        return f"nothing: provably complete, {read} logs read of {needed} needed ({CONDITION})"
+        return _(
+            "nothing: provably complete, {read} logs read of {needed} needed ({condition})",
+            read=read,
+            needed=needed,
+            condition=CONDITION,
+        )
     missing = ", ".join(choice.get("missing") or ())
-    told = [*loses, f"writes that only {missing} held" if missing else "", *(choice.get("may_miss") or ())]
-    return "best available, not proven complete: " + (
-        "; ".join(each for each in told if each) or "see the doubts below"
+    told = [
+        *loses,
+        _("writes that only {missing} held", missing=missing) if missing else "",
+        *(choice.get("may_miss") or ()),
+    ]
+    return _(
+        "best available, not proven complete: {details}",
+        details=joined("; ", (each for each in told if each)) or _("see the doubts below"),
     )
 
 
@@ -62,10 +73,15 @@ def _outage(story: Timeline) -> str:
         if begun is None or found != "quorum-lost":
             continue
         writable = next((end for each in story.sessions if (end := _writable(each)) is not None), None)
-        since = f"at {_clock(begun)}, when the run began, the cluster was down"
+        since = _("at {clock}, when the run began, the cluster was down", clock=_clock(begun))
         if writable is None:
-            return f"{since}; the journal does not show it writable again"
-        return f"{since}; writable again at {_clock(writable)}, {(writable - begun).total_seconds():,.0f} s later"
+            return _("{since}; the journal does not show it writable again", since=since)
+        return _(
+            "{since}; writable again at {clock}, {writable:,.0f} s later",
+            since=since,
+            clock=_clock(writable),
+            writable=(writable - begun).total_seconds(),
+        )
     return ""
 
 
@@ -84,14 +100,18 @@ def _revisions(story: Timeline) -> str:
     if after is None:
         return ""
     bump = (report.get("revision") or {}).get("bump")
-    return f"{after}" + (f", before {before}" if before is not None else "") + (f", raised by {bump:,}" if bump else "")
+    return (
+        f"{after}"
+        + (_(", before {before}", before=before) if before is not None else "")
+        + (_(", raised by {bump:,}", bump=bump) if bump else "")
+    )
 
 
 def _content(story: Timeline) -> str:
     equal = _last_report(story).get("hash_equal")
     if equal is None:
         return ""
-    return "the same on all members, by its hash" if equal else "NOT the same on all members"
+    return _("the same on all members, by its hash") if equal else _("NOT the same on all members")
 
 
 def _last_report(story: Timeline) -> Mapping[str, Any]:
@@ -117,17 +137,19 @@ def members(story: Timeline) -> tuple[list[tuple[str, str, bool]], list[tuple[st
     report = _last_report(story)
     voters = [str(name) for name in report.get("members") or ()]
     before = [(str(node.get("name")), *_state(node)) for node in nodes]
-    names = dict.fromkeys([*(name for name, _, _ in before), *voters])
-    after = [(name, "voter" if name in voters else "no member", name in voters) for name in names] if voters else []
+    names = dict.fromkeys([*(name for name, __, __ in before), *voters])
+    after = (
+        [(name, _("voter") if name in voters else _("no member"), name in voters) for name in names] if voters else []
+    )
     return before, after
 
 
 def _state(node: Mapping[str, Any]) -> tuple[str, bool]:
     etcd, log = node.get("etcd") or {}, node.get("log")
     if not node.get("reachable"):
-        return "unreachable", False
+        return _("unreachable"), False
     if etcd.get("healthy"):
-        return "healthy", True
+        return _("healthy"), True
     if etcd.get("version"):
-        return "no leader", False
-    return ("stopped, has data" if log else "no data", False)
+        return _("no leader"), False
+    return (_("stopped, has data") if log else _("no data"), False)

@@ -9,10 +9,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from xml.etree.ElementTree import Element, SubElement
 
+from fleetrecover.language import _, counted, formatted, joined
 from fleetrecover.report.summary import members, moment
 from fleetrecover.report.timeline import Session, StepRecord, Timeline
 from fleetrecover.steps.labels import name_of, waits
-from fleetrecover.util.text import counted
 
 LANE, NAME, BAR = 44, 14, 20
 """The heights of a lane, of its node name and of its bars. Widths are percentages, so that they scale to a phone."""
@@ -70,10 +70,13 @@ def timeline(parent: Element, story: Timeline) -> None:
     if not nodes:
         return
     height = LANE * len(nodes) + 30
-    about = (
-        f"{counted(len(bars), 'step')} on {counted(len(nodes), 'node')} in {length:,.0f} s; the table below has each"
+    about = _(
+        "{steps} on {nodes} in {length:,.0f} s; the table below has each",
+        steps=counted(len(bars), "step"),
+        nodes=counted(len(nodes), "node"),
+        length=length,
     )
-    words = {"role": "img", "aria-label": f"Timeline: {about}", "class": "timeline"}
+    words = {"role": "img", "aria-label": _("Timeline: {about}", about=about), "class": "timeline"}
     svg = SubElement(parent, "svg", {"width": "100%", "height": str(height), **words})
     _hatching(svg)
     _axis(svg, length, height)
@@ -93,8 +96,8 @@ def _bar(svg: Element, bar: Placed, lane: int, scale: float) -> None:
     width = max((bar.end - bar.start) * scale, THINNEST)
     place = {"x": f"{min(bar.start * scale, 100 - width):.2f}%", "y": str(lane * LANE + NAME + 5)}
     rect = SubElement(svg, "rect", {**place, "width": f"{width:.2f}%", "height": str(BAR), "class": f"bar {state}"})
-    seconds = "no result" if act.seconds is None else f"{act.seconds:.1f} s"
-    SubElement(rect, "title").text = f"{act.node}: {name_of(act.step)}, {seconds}: {act.result}"
+    seconds = _("no result") if act.seconds is None else f"{act.seconds:.1f} s"
+    SubElement(rect, "title").text = formatted("{}: {}, {}: {}", act.node, name_of(act.step), seconds, act.result)
 
 
 def _axis(svg: Element, length: float, height: int) -> None:
@@ -127,15 +130,15 @@ def before_and_after(parent: Element, story: Timeline) -> None:
 
 
 def _boxes(parent: Element, title: str, nodes: Sequence[tuple[str, str, bool]]) -> None:
-    about = "; ".join(f"{name}: {state}" for name, state, _ in nodes)
-    width = max(LETTER * max(len(text) for name, state, _ in nodes for text in (name, state)) + 20, 100)
+    about = joined("; ", (formatted("{}: {}", name, state) for name, state, __ in nodes))
+    width = max(LETTER * max(len(text) for name, state, __ in nodes for text in (name, state)) + 20, 100)
     whole = BESIDE + (width + 10) * len(nodes)
     svg = _svg(parent, whole, 64, "members few" if whole <= SHRINKS else "members", title, about)
     SubElement(svg, "text", {"x": "0", "y": "36"}).text = title
     for at, (name, state, well) in enumerate(nodes):
         x = BESIDE + (width + 10) * at
         box = {"x": str(x), "y": "4", "width": str(width), "height": "54"}
-        SubElement(svg, "path", {"class": "member well" if well else "member ill", "d": _box(box)})
+        SubElement(svg, "path", {"class": _("member well") if well else _("member ill"), "d": _box(box)})
         SubElement(svg, "text", {"x": str(x + 10), "y": "26", "class": "name"}).text = name
         SubElement(svg, "text", {"x": str(x + 10), "y": "46"}).text = state
 
@@ -148,5 +151,5 @@ def _box(box: dict[str, str]) -> str:
 def _svg(parent: Element, width: int, height: int, kind: str, title: str, about: str) -> Element:
     """Add an SVG with a label for screen readers. If it is too wide it scrolls, also by keyboard."""
     around = SubElement(parent, "div", {"class": "scroll", "tabindex": "0", "role": "region", "aria-label": title})
-    words = {"role": "img", "aria-label": f"{title}: {about}", "class": kind}
+    words = {"role": "img", "aria-label": formatted("{}: {}", title, about), "class": kind}
     return SubElement(around, "svg", {"viewBox": f"0 0 {width} {height}", "width": str(width), **words})

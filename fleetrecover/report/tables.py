@@ -15,8 +15,8 @@ from rich.cells import cell_len
 from rich.console import Console
 from rich.markup import escape
 
-from fleetrecover.language import Translated, told
-from fleetrecover.language.layout import labelled, tabled, wide, wide_lines
+from fleetrecover.language import Translated, formatted, joined, told
+from fleetrecover.language.layout import tabled, wide, wide_lines
 from fleetrecover.util.text import visible
 
 GAP = "  "
@@ -51,10 +51,10 @@ def print_table(out: Console, columns: Sequence[Column], rows: Sequence[Row]) ->
     widths = {at: _width(columns, shown, at) for at in first}
     if shown:
         title = escape(_line([columns[at].title for at in first], widths, first))
-        out.print(Translated(f"[bold]{title}[/]"), soft_wrap=True)
+        out.print(Translated(formatted("[bold]{}[/]", title)), soft_wrap=True)
     for row in shown:
         out.print(Translated(_marked(row, widths, first)), soft_wrap=True)
-        more = "; ".join(f"{columns[at].title} {row.cells[at]}" for at in below if row.cells[at])
+        more = joined("; ", (formatted("{} {}", columns[at].title, row.cells[at]) for at in below if row.cells[at]))
         for text in (more, row.note):
             if text:
                 prose(out, text, first=INDENT, then=INDENT)
@@ -111,7 +111,7 @@ def prose(
 
     `sign` is a substring of `first` and the style for that substring alone.
     """
-    first, text = told(first), labelled(text, len(then) - len(first))
+    first, text = told(first), told(text)
     lines = [visible(first + text)]
     if out.is_terminal:
         parts = enumerate(visible(text).split("\n"))

@@ -11,9 +11,11 @@ from collections.abc import Callable
 from typing import Any, Self
 
 from rich.console import Console
+from rich.markup import escape
 from rich.text import Text
 
-from fleetrecover.language import Translated, spoken
+from fleetrecover.language import Translated, told
+from fleetrecover.language.message import Message
 from fleetrecover.util.text import visible
 
 PLAIN_WIDTH = 160
@@ -37,10 +39,12 @@ class SafeConsole(Console):
 
     def render_str(self, text: str, **how: Any) -> Text:
         """Render a string in the current language, with control characters shown as their codes."""
-        reader = spoken()
-        if reader is not None and not isinstance(text, Translated):
-            text = reader.told(text) if how.get("markup") is False else reader.marked(text)
-        return super().render_str(visible(text), **how)
+        return super().render_str(visible(told(text)), **how)
+
+
+def escaped(text: str) -> str:
+    """Translate a message, and escape it for use inside Rich markup. A plain word, which may be a name, is only escaped."""
+    return Translated(escape(told(text) if isinstance(text, Message) or " " in text else text))
 
 
 def paged(out: Console, show: Callable[[Console], None]) -> None:

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from fleetrecover.language import _
 from fleetrecover.report.outcomes import shortfall
 
 
@@ -35,7 +36,7 @@ class StepRecord:
     def result(self) -> str:
         """The step's result as text."""
         if not self.ended:
-            return "no result: the run was interrupted here"
+            return _("no result: the run was interrupted here")
         return self.error or self.detail or "done"
 
 
@@ -60,7 +61,7 @@ class Session:
     def told(self) -> str:
         """The session's outcome as text."""
         if self.ended is None:
-            return "did not end: the program was killed or lost its machine"
+            return _("did not end: the program was killed or lost its machine")
         return self.outcome or "ended"
 
 
@@ -75,7 +76,7 @@ class Timeline:
     @property
     def outcome(self) -> str:
         """The outcome of the last session."""
-        return self.sessions[-1].told if self.sessions else "nothing is recorded"
+        return self.sessions[-1].told if self.sessions else _("nothing is recorded")
 
     @property
     def shortfall(self) -> str:

@@ -18,6 +18,7 @@ from fleetrecover.docker.spec import container_spec, host_path, mounted_at
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.config import EtcdConfig, client_endpoint
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Definition, Role
+from fleetrecover.language import _
 from fleetrecover.runtime.base import MemberIdentity
 from fleetrecover.runtime.container_facts import tls_files
 from fleetrecover.util.parsing import understood
@@ -106,7 +107,7 @@ class ContainerDefinitions:
         """Parse the etcd container from the output of `docker inspect`."""
         documents = value if isinstance(value, list) else [value]
         if not all(isinstance(each, dict) for each in documents):
-            raise FormatError("not the output of `docker inspect`", source=source)
+            raise FormatError(_("not the output of `docker inspect`"), source=source)
         if not documents:
             return None
 

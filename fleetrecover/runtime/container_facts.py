@@ -15,6 +15,7 @@ from fleetrecover.errors import FleetRecoverError, FormatError
 from fleetrecover.etcd.config import EtcdConfig, client_endpoint, config_file, etcdctl_tls
 from fleetrecover.etcd.config_file import MOST_BYTES
 from fleetrecover.facts import Container
+from fleetrecover.language import _
 from fleetrecover.runtime.base import Read
 from fleetrecover.util.parsing import understood
 
@@ -128,7 +129,7 @@ def defined_by(found: Container, spec: ContainerSpec) -> Container:
     found = replace(found, spec=spec, labels=dict(spec.labels), network=spec.network)
     try:
         config = EtcdConfig.read(spec)
-        problem = "" if not config.opaque else f"its command is not etcd itself: {config.opaque}"
+        problem = "" if not config.opaque else _("its command is not etcd itself: {opaque}", opaque=config.opaque)
         endpoint, tls = client_endpoint(config), tls_files(spec, config)
     except FleetRecoverError as error:
         return replace(found, spec_problem=error.message)

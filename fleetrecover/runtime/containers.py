@@ -31,6 +31,7 @@ from fleetrecover.docker.podman import cannot_fence, refuse_supervised
 from fleetrecover.docker.spec import ContainerSpec, container_spec
 from fleetrecover.errors import Unsupported
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Definition, Role
+from fleetrecover.language import _
 from fleetrecover.limits import STOP_GRACE
 from fleetrecover.model import Command, Result
 from fleetrecover.runtime.base import Defined, InstanceState, Listed, Read
@@ -49,16 +50,16 @@ class ContainerManualCommands:
     @property
     def noun(self) -> str:
         """The word for an instance."""
-        return "container"
+        return _("container")
 
     @property
     def engine(self) -> str:
         """The word for the runtime."""
-        return "container runtime"
+        return _("container runtime")
 
     def of_version(self, version: str) -> str:
         """Describe a container with this version of etcd."""
-        return f"a container with an image of {version}"
+        return _("a container with an image of {version}", version=version)
 
     def list(self) -> str:
         """Return the command that lists all containers."""
@@ -95,15 +96,17 @@ class ContainerManualCommands:
     def when_mute(self, said: str, typed: Callable[[str], str]) -> str:
         """Return advice for a container runtime that does not respond."""
         if "permission denied" in said:
-            return (
-                "the login user may not use the container runtime: set `sudo = true` under [ssh] in "
-                "hosts.toml, or add the user to the runtime's group on that host (`sudo usermod -aG docker "
-                "USER`, then log in again)"
+            return _(
+                "the login user may not use the container runtime: set `sudo = true` under [ssh] in hosts.toml, or "
+                "add the user to the runtime's group on that host (`sudo usermod -aG docker USER`, then log in again)"
             )
         if "not found" in said or ("no such file" in said and "sock" not in said):
-            return f"there is no `{self.cli}` in the login user's PATH: set `cli` under [etcd] in hosts.toml"
+            return _("there is no `{cli}` in the login user's PATH: set `cli` under [etcd] in hosts.toml", cli=self.cli)
         start = typed("systemctl start docker")
-        return f"start the container runtime with `{start}`. Until then, etcd cannot be stopped or started there"
+        return _(
+            "start the container runtime with `{start}`. Until then, etcd cannot be stopped or started there",
+            start=start,
+        )
 
     def logs(self, name: str) -> str:
         """Return the command that shows a container's last log lines."""
@@ -121,7 +124,7 @@ class ContainerManualCommands:
 
     def definition(self) -> str:
         """Describe the input that `--like` takes."""
-        return f"the `{self.cli} inspect` output of an earlier etcd container"
+        return _("the `{cli} inspect` output of an earlier etcd container", cli=self.cli)
 
 
 @dataclass(frozen=True)
@@ -244,7 +247,11 @@ class Containers(ContainerDefinitions):
         inherited = env_inherited(spec)
         if inherited:
             raise Unsupported(
-                f"{name} has environment variables with several lines or invalid names: {', '.join(inherited)}"
+                _(
+                    "{name} has environment variables with several lines or invalid names: {inherited}",
+                    name=name,
+                    inherited=", ".join(inherited),
+                )
             )
         argv = to_argv(spec, cli=self.cli, verb=verb, env_file="/dev/stdin" if spec.env else None)
         shown = to_argv(masked(spec), cli=self.cli, verb=verb)

@@ -13,6 +13,7 @@ from collections.abc import Mapping, Sequence
 from fleetrecover.commands import distributions
 from fleetrecover.errors import Unsupported
 from fleetrecover.facts import Server
+from fleetrecover.language import _
 from fleetrecover.runtime.base import Read
 
 _NAMES = {"d": "data-dir", "t": "token", "c": "config"}
@@ -53,18 +54,22 @@ def _flags(argv: Sequence[str]) -> dict[str, str]:
 def _settings(path: str, content: bytes) -> dict[str, str]:
     """Return the wanted settings of one file. It is parsed into nodes only, so YAML aliases are never expanded."""
     if len(content) > distributions.MOST_BYTES:
-        raise Unsupported(f"{path}: larger than {distributions.MOST_BYTES >> 10} KiB")
+        raise Unsupported(
+            _("{path}: larger than {most_bytes} KiB", path=path, most_bytes=distributions.MOST_BYTES >> 10)
+        )
     import yaml  # noqa: PLC0415 - only k3s and RKE2 hosts need it
 
     try:
         root = next(yaml.compose_all(content, yaml.SafeLoader), None)
     except (yaml.YAMLError, RecursionError) as error:
         mark = getattr(error, "problem_mark", None)
-        raise Unsupported(f"{path}{f', line {mark.line + 1}' if mark else ''}: not valid YAML") from None
+        raise Unsupported(
+            _("{path}{line}: not valid YAML", path=path, line=_(", line {line}", line=mark.line + 1) if mark else "")
+        ) from None
     if root is None or root.tag.endswith(":null"):
         return {}
     if not isinstance(root, yaml.MappingNode):
-        raise Unsupported(f"{path}: not a YAML mapping of settings")
+        raise Unsupported(_("{path}: not a YAML mapping of settings", path=path))
     pairs = [(str(key.value), value) for key, value in root.value if isinstance(key, yaml.ScalarNode)]
     return {
         _NAMES.get(name, name): "" if value.tag.endswith(":null") else value.value

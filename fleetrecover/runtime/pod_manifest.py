@@ -19,6 +19,7 @@ from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.errors import FormatError, Unsupported
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
+from fleetrecover.language import _
 from fleetrecover.util.documents import parse_yaml
 
 REST = "fleetrecover.pod"
@@ -37,9 +38,9 @@ def parse(text: str, source: str) -> Mapping[str, Any]:
     try:
         found = parse_yaml(text)
     except (yaml.YAMLError, ValueError, RecursionError) as error:
-        raise FormatError(f"not a manifest: {str(error)[:200]}", source=source) from error
+        raise FormatError(_("not a manifest: {error}", error=str(error)[:200]), source=source) from error
     if not isinstance(found, dict) or not isinstance(found.get("spec"), dict):
-        raise FormatError("not the manifest of a pod", source=source)
+        raise FormatError(_("not the manifest of a pod"), source=source)
     return found
 
 
@@ -58,7 +59,7 @@ def definition(pod: Mapping[str, Any], name: str, restart: str) -> ContainerSpec
     """Return the etcd definition of the manifest called `name`. Raises Unsupported, naming what cannot be reproduced."""
     own = etcd_in(pod)
     if own is None:
-        raise Unsupported(f"the manifest {name} runs no etcd")
+        raise Unsupported(_("the manifest {name} runs no etcd", name=name))
     _refuse(pod, own, name)
     spec, meta = pod["spec"], pod.get("metadata") or {}
     labels = {str(key): str(value) for key, value in (meta.get("labels") or {}).items()}
@@ -88,20 +89,38 @@ def _refuse(pod: Mapping[str, Any], own: Mapping[str, Any], name: str) -> None:
     others = [str(each.get("name")) for each in _list(spec, "containers") if each is not own]
     if others or spec.get("initContainers"):
         more = others or [str(each.get("name")) for each in _list(spec, "initContainers")]
-        raise Unsupported(f"the pod of manifest {name} has containers other than etcd: {', '.join(more)}")
+        raise Unsupported(
+            _("the pod of manifest {name} has containers other than etcd: {more}", name=name, more=", ".join(more))
+        )
     if (own.get("name"), meta.get("namespace") or "default") != (NAME, NAMESPACE):
-        where = f"{meta.get('namespace') or 'default'}, container {own.get('name')}"
-        raise Unsupported(f"the pod of manifest {name} is in {where}; expected {NAMESPACE}, container {NAME}")
+        where = _(
+            "{namespace}, container {name}", namespace=meta.get("namespace") or _("default"), name=own.get("name")
+        )
+        raise Unsupported(
+            _(
+                "the pod of manifest {name} is in {location}; expected {namespace}, container {other_name}",
+                name=name,
+                location=where,
+                namespace=NAMESPACE,
+                other_name=NAME,
+            )
+        )
     for each in _list(own, "env"):
         if each.get("valueFrom"):
             raise Unsupported(
-                f"manifest {name}: the variable {each.get('name')} uses valueFrom, which is not supported"
+                _(
+                    "manifest {name}: the variable {other_name} uses valueFrom, which is not supported",
+                    name=name,
+                    other_name=each.get("name"),
+                )
             )
     if own.get("envFrom"):
-        raise Unsupported(f"manifest {name}: envFrom is not supported")
+        raise Unsupported(_("manifest {name}: envFrom is not supported", name=name))
     for word in (*_list(own, "command"), *_list(own, "args")):
         if re.search(r"\$\(\w+\)", str(word)):
-            raise Unsupported(f"manifest {name}: the kubelet expands a variable in {str(word)[:80]!r}")
+            raise Unsupported(
+                _("manifest {name}: the kubelet expands a variable in {word!r}", name=name, word=str(word)[:80])
+            )
 
 
 def _binds(pod: Mapping[str, Any], own: Mapping[str, Any], name: str) -> tuple[str, ...]:
@@ -111,7 +130,13 @@ def _binds(pod: Mapping[str, Any], own: Mapping[str, Any], name: str) -> tuple[s
         volume = volumes.get(str(mount.get("name"))) or {}
         path = (volume.get("hostPath") or {}).get("path")
         if not path or mount.get("subPath") or mount.get("subPathExpr"):
-            raise Unsupported(f"manifest {name}: the volume {mount.get('name')} is not a plain hostPath")
+            raise Unsupported(
+                _(
+                    "manifest {name}: the volume {other_name} is not a plain hostPath",
+                    name=name,
+                    other_name=mount.get("name"),
+                )
+            )
         found.append(Bind(str(path), str(mount["mountPath"]), ("ro",) if mount.get("readOnly") else ()).text)
     return tuple(found)
 

@@ -11,6 +11,7 @@ from fleetrecover.docker.parts import Pairs
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.errors import Unsupported
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Definition
+from fleetrecover.language import _
 from fleetrecover.systemd.rewrite import as_container, with_words
 from fleetrecover.systemd.unit import UnitSpec
 
@@ -25,7 +26,7 @@ def without_secrets(definition: Definition) -> tuple[Definition, tuple[str, ...]
     if isinstance(definition, UnitSpec):
         spec, omitted = _container_without_secrets(as_container(definition))
         unit = replace(with_words(definition, spec), settings="", run="", role="")
-        return unit, (*omitted, *(["the unit file"] if definition.settings else []))
+        return unit, (*omitted, *([_("the unit file")] if definition.settings else []))
     return _container_without_secrets(definition)
 
 
@@ -45,14 +46,14 @@ def _container_without_secrets(spec: ContainerSpec) -> tuple[ContainerSpec, tupl
             elif word.startswith("-") or word == _MASK:
                 omitted.append(word.partition("=")[0] if word != _MASK else kept.pop())
             else:
-                raise Unsupported("its command contains a secret that cannot be separated from it")
+                raise Unsupported(_("its command contains a secret that cannot be separated from it"))
         return None if found is None else tuple(kept)
 
     omitted += [entry.partition("=")[0] for entry in hidden.env if _MASK in entry]
     # A health check or a volume's options can contain a password in any form.
-    omitted += ["the health check"] if spec.healthcheck else []
+    omitted += [_("the health check")] if spec.healthcheck else []
     plain_mounts = tuple(replace(mount, options=()) if mount.kind == "volume" else mount for mount in spec.mounts)
-    omitted += ["volume options"] if plain_mounts != spec.mounts else []
+    omitted += [_("volume options")] if plain_mounts != spec.mounts else []
     image = spec.from_image
     if image is not None:
         inherited = masked(ContainerSpec("", env=image.env)).env
@@ -62,7 +63,7 @@ def _container_without_secrets(spec: ContainerSpec) -> tuple[ContainerSpec, tupl
         env=tuple(entry for entry in hidden.env if _MASK not in entry),
         labels=tuple(pair for pair in pairs("label", hidden.labels) if pair[0] not in (RUN_LABEL, ROLE_LABEL)),
         annotations=pairs("annotation", hidden.annotations),
-        log_opts=pairs("log option", hidden.log_opts),
+        log_opts=pairs(_("log option"), hidden.log_opts),
         entrypoint=words(hidden.entrypoint),
         command=words(hidden.command),
         healthcheck=None,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host
 from fleetrecover.runtime.base import Runtime
 from fleetrecover.runtime.containers import Containers
@@ -29,7 +30,7 @@ KINDS: dict[str, Callable[[Fleet, Host | None], Runtime]] = {
 }
 """The supported runtimes by inventory name. Each factory takes a host, or None for the cluster's default."""
 
-FENCES_FROM = "podman 5.1 or later, systemd 218 or later, CRI-O with podman installed"
+FENCES_FROM = _("podman 5.1 or later, systemd 218 or later, CRI-O with podman installed")
 """The requirements for fencing. Without them a runtime cannot keep etcd from starting (see `cannot_fence`)."""
 
 

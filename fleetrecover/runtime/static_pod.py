@@ -27,6 +27,7 @@ from fleetrecover.docker.parts import Bind
 from fleetrecover.docker.spec import ContainerSpec, container_spec
 from fleetrecover.errors import FleetRecoverError, FormatError, Unsupported
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Definition, Role
+from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 from fleetrecover.runtime import pod_manifest
 from fleetrecover.runtime.base import Defined, InstanceState, Listed, Read
@@ -46,16 +47,16 @@ class PodManualCommands:
     @property
     def noun(self) -> str:
         """The word for an instance."""
-        return "pod"
+        return _("pod")
 
     @property
     def engine(self) -> str:
         """The word for the runtime."""
-        return "container runtime"
+        return _("container runtime")
 
     def of_version(self, version: str) -> str:
         """Describe a manifest with this version of etcd."""
-        return f"a manifest with an image of {version}"
+        return _("a manifest with an image of {version}", version=version)
 
     def list(self) -> str:
         """Return the command that lists the manifests and etcd containers."""
@@ -94,19 +95,23 @@ class PodManualCommands:
         own = next((name for name in ("rke2", "k3s") if f"{name} has its own etcd" in said), None)
         if own is not None:
             service = "rke2-server" if own == "rke2" else own
-            return (
-                f'etcd runs inside a systemd service there: set runtime = "systemd" and unit = "{service}" under '
-                "[etcd] in hosts.toml"
+            return _(
+                'etcd runs inside a systemd service there: set runtime = "systemd" and unit = "{service}" under '
+                "[etcd] in hosts.toml",
+                service=service,
             )
         if "not found" in said:
-            return (
-                "the PATH of the login user has neither `ctr` (for containerd) nor `crictl` (for CRI-O, "
-                'package cri-tools). If etcd runs in Docker, remove `runtime = "static-pod"` from hosts.toml'
+            return _(
+                "the PATH of the login user has neither `ctr` (for containerd) nor `crictl` (for CRI-O, package "
+                'cri-tools). If etcd runs in Docker, remove `runtime = "static-pod"` from hosts.toml'
             )
         if "permission denied" in said:
-            return "only root may use the container runtime: set `sudo = true` under [ssh] in hosts.toml"
+            return _("only root may use the container runtime: set `sudo = true` under [ssh] in hosts.toml")
         start = typed(f"systemctl start {'crio' if 'crio' in said else 'containerd'}")
-        return f"start the container runtime with `{start}`. Until then, etcd cannot be stopped or started there"
+        return _(
+            "start the container runtime with `{start}`. Until then, etcd cannot be stopped or started there",
+            start=start,
+        )
 
     def logs(self, name: str) -> str:
         """Return the command that shows the pod's last log lines."""
@@ -124,7 +129,7 @@ class PodManualCommands:
 
     def definition(self) -> str:
         """Describe the input that `--like` takes."""
-        return "a definition saved by an earlier run"
+        return _("a definition saved by an earlier run")
 
 
 @dataclass(frozen=True)
@@ -144,7 +149,9 @@ class StaticPods(ContainerDefinitions):
         """Return a reason if the host has CRI-O without Podman, since CRI-O's tools cannot run a copy without a network."""
         if not version.endswith(pods.NO_PODMAN):
             return ""
-        return "it has CRI-O and no podman, which is needed to run isolated copies of etcd (apt or dnf: install podman)"
+        return _(
+            "it has CRI-O and no podman, which is needed to run isolated copies of etcd (apt or dnf: install podman)"
+        )
 
     # --- probes ---
 
@@ -165,8 +172,11 @@ class StaticPods(ContainerDefinitions):
         other = next((row for row in etcds if row["id"] not in ids and _pod_name(row) == pod_manifest.NAME), None)
         if other is not None and all(_pod_name(row) != pod_manifest.NAME for row in own.rows):
             raise FormatError(
-                f"{listed.wanted} is a second static etcd pod, next to {other['file']}; only the pod named "
-                "etcd is supported",
+                _(
+                    "{wanted} is a second static etcd pod, next to {file}; only the pod named etcd is supported",
+                    wanted=listed.wanted,
+                    file=other["file"],
+                ),
                 source="manifests",
             )
         return tuple(_instance(row, own) for row in own.rows)
@@ -234,8 +244,11 @@ class StaticPods(ContainerDefinitions):
         spec = container_spec(definition)
         if env_inherited(spec):
             raise Unsupported(
-                f"{name} has environment variables with several lines or invalid names: "
-                f"{', '.join(env_inherited(spec))}"
+                _(
+                    "{name} has environment variables with several lines or invalid names: {inherited}",
+                    name=name,
+                    inherited=", ".join(env_inherited(spec)),
+                )
             )
         text, shown = pod_manifest.written(spec), self.shown(spec)
         if spec.restart not in ("no", ""):
@@ -287,11 +300,11 @@ class StaticPods(ContainerDefinitions):
 
     def stop_unit(self, paths: RunPaths, unit: str, name: str, targets: Sequence[tuple[str, str, bool]]) -> Action:
         """Raise Unsupported: only the kubelet may start a static pod."""
-        raise Unsupported(f"the unit {unit} starts an etcd in addition to the kubelet's")
+        raise Unsupported(_("the unit {unit} starts an etcd in addition to the kubelet's", unit=unit))
 
     def release_unit(self, paths: RunPaths, unit: str, name: str, *, remakes: bool) -> Action:
         """Raise Unsupported, as in `stop_unit`."""
-        raise Unsupported(f"the unit {unit} starts an etcd in addition to the kubelet's")
+        raise Unsupported(_("the unit {unit} starts an etcd in addition to the kubelet's", unit=unit))
 
     # --- images ---
 
@@ -336,7 +349,7 @@ class StaticPods(ContainerDefinitions):
         """Parse etcd's manifest from the output of `record`."""
         rows = [each for each in value if isinstance(each, dict)] if isinstance(value, list) else []
         if not rows or not all(isinstance(each.get("Manifest"), str) for each in rows):
-            raise FormatError("not a run's record of static pods", source=source)
+            raise FormatError(_("not a run's record of static pods"), source=source)
         name = str(rows[0].get("Name", "")).lstrip("/")
         return pod_manifest.definition(_pod({"file": name, "text": rows[0]["Manifest"]}), name, "always"), ""
 
@@ -402,7 +415,7 @@ class StaticPods(ContainerDefinitions):
 
     def save_by_copy(self, ctl: Etcdctl, inside: str, work: str, *, need: int) -> Action:
         """Raise Unsupported: a static pod's data must be on the node."""
-        raise Unsupported("the data of that static pod is not on the node itself, so no snapshot can be saved there")
+        raise Unsupported(_("the data of that static pod is not on the node itself, so no snapshot can be saved there"))
 
     def scheduler(self) -> Probe[str]:
         """Raise Unsupported."""
@@ -440,19 +453,22 @@ def _instance(row: Mapping[str, Any], listed: Listed) -> Container:
 
 def _no_restore() -> Unsupported:
     return Unsupported(
-        "this version cannot restore snapshots into static pods; nothing was changed",
+        _("this version cannot restore snapshots into static pods; nothing was changed"),
         hint=_by_etcdutl(),
     )
 
 
 def _by_etcdutl(words: str = "") -> str:
-    return f"`etcdutl snapshot restore{words}` on each host, while its manifest is moved out of the kubelet's directory"
+    return _(
+        "`etcdutl snapshot restore{text}` on each host, while its manifest is moved out of the kubelet's directory",
+        text=words,
+    )
 
 
 def _no_schedule() -> Unsupported:
     return Unsupported(
-        "this version cannot schedule snapshots of static pods",
-        hint="run `fleetrecover snapshot save` from a timer on the bastion",
+        _("this version cannot schedule snapshots of static pods"),
+        hint=_("run `fleetrecover snapshot save` from a timer on the bastion"),
     )
 
 
@@ -499,8 +515,8 @@ def _as_root(spec: ContainerSpec) -> None:
     """
     if spec.user not in ("", "0", "0:0"):
         raise Unsupported(
-            f"its etcd runs as user {spec.user}, but its new data can only be created as root",
-            hint="give every member the survivor's data: --method reseed",
+            _("its etcd runs as user {user}, but its new data can only be created as root", user=spec.user),
+            hint=_("give every member the survivor's data: --method reseed"),
         )
 
 

@@ -15,6 +15,7 @@ from itertools import pairwise
 
 from fleetrecover.commands.supervisors import MARK
 from fleetrecover.facts import Container, Supervisor, SupervisorKind
+from fleetrecover.language import _
 
 MANAGERS = ("kubelet", "swarm", "scheduler", "unit", "cron", "compose")
 """All values of `Manager.code`."""
@@ -44,11 +45,13 @@ def _kubelet(labels: Mapping[str, str]) -> Manager | None:
     return Manager(
         "kubelet",
         pod,
-        f"is part of the pod {pod}: the kubelet restarts it",
-        "save its command first (run-config prints it). Then move its manifest out of "
-        "/etc/kubernetes/manifests, which removes the container. Recreate it by hand on the same data, with "
-        "--network=host and without the io.kubernetes.… labels, and recover as usual. For pods of containerd "
-        'and CRI-O, just set runtime = "static-pod" in hosts.toml',
+        _("is part of the pod {pod}: the kubelet restarts it", pod=pod),
+        _(
+            "save its command first (run-config prints it). Then move its manifest out of /etc/kubernetes/manifests, "
+            "which removes the container. Recreate it by hand on the same data, with --network=host and without the "
+            "io.kubernetes.… labels, and recover as usual. For pods of containerd and CRI-O, just set runtime = "
+            '"static-pod" in hosts.toml'
+        ),
     )
 
 
@@ -60,22 +63,27 @@ def _swarm(labels: Mapping[str, str]) -> Manager | None:
     return Manager(
         "swarm",
         name,
-        f"is a task of the swarm service {name}: swarm replaces it when it stops",
-        f"`docker service scale {shlex.quote(name)}=0` on a swarm manager, and run etcd as plain containers "
-        "during the recovery",
+        _("is a task of the swarm service {name}: swarm replaces it when it stops", name=name),
+        _(
+            "`docker service scale {name}=0` on a swarm manager, and run etcd as plain containers during the recovery",
+            name=shlex.quote(name),
+        ),
     )
 
 
 def _scheduler(labels: Mapping[str, str]) -> Manager | None:
     for label, what in (
         ("com.hashicorp.nomad.alloc_id", "Nomad"),
-        ("com.amazonaws.ecs.task-arn", "the ECS agent"),
-        ("io.balena.service-name", "balena's supervisor"),
+        ("com.amazonaws.ecs.task-arn", _("the ECS agent")),
+        ("io.balena.service-name", _("balena's supervisor")),
         ("io.rancher.container.name", "Rancher 1.x"),
     ):
         if label in labels:
             return Manager(
-                "scheduler", labels[label], f"is managed by {what}, which restarts it", f"stop it in {what} first"
+                "scheduler",
+                labels[label],
+                _("is managed by {subject}, which restarts it", subject=what),
+                _("stop it in {subject} first", subject=what),
             )
     return None
 
@@ -84,7 +92,9 @@ def _podman_unit(labels: Mapping[str, str]) -> Manager | None:
     unit = labels.get("PODMAN_SYSTEMD_UNIT")
     if unit is None:
         return None
-    return Manager("unit", unit, f"belongs to the unit {unit}, which creates and removes it", _quadlet_advice(unit))
+    return Manager(
+        "unit", unit, _("belongs to the unit {unit}, which creates and removes it", unit=unit), _quadlet_advice(unit)
+    )
 
 
 def _compose(labels: Mapping[str, str]) -> Manager | None:
@@ -94,18 +104,19 @@ def _compose(labels: Mapping[str, str]) -> Manager | None:
     return Manager(
         "compose",
         project,
-        f"was created by docker compose (project {project}), which only changes it on request",
-        "do not run `docker compose up` there until the cluster is healthy",
+        _("was created by docker compose (project {project}), which only changes it on request", project=project),
+        _("do not run `docker compose up` there until the cluster is healthy"),
         harmless=True,
     )
 
 
 def _quadlet_advice(unit: str) -> str:
     name = shlex.quote(unit)
-    return (
-        f"stopping {name} removes the container, so save its command first (`podman inspect`, `systemctl cat "
-        f"{name}`). Then run `systemctl stop {name}`, move its .container file away and run `systemctl "
-        "daemon-reload`. Recreate the container by hand on the same data, without --rm, and recover as usual"
+    return _(
+        "stopping {name} removes the container, so save its command first (`podman inspect`, `systemctl cat {name}`). "
+        "Then run `systemctl stop {name}`, move its .container file away and run `systemctl daemon-reload`. Recreate "
+        "the container by hand on the same data, without --rm, and recover as usual",
+        name=name,
     )
 
 
@@ -113,7 +124,7 @@ def _unit_off(unit: str) -> str:
     return f"systemctl disable --now {shlex.quote(unit)}"
 
 
-BACK = "once the cluster is healthy, re-enable the unit by running the same command with `enable`"
+BACK = _("once the cluster is healthy, re-enable the unit by running the same command with `enable`")
 
 
 _LABELLED = (_kubelet, _swarm, _scheduler, _podman_unit)
@@ -156,21 +167,21 @@ def _of_starter(starter: Supervisor, container: Container) -> Manager | None:
         return Manager(
             "cron",
             starter.name,
-            f"is started by {starter.name}: {lines[0].strip()[:120]}",
+            _("is started by {starter}: {lines}", starter=starter.name, lines=lines[0].strip()[:120]),
             OFF,
             command=_off(starter.name, lines[0], name),
         )
     return Manager(
         "unit",
         starter.name,
-        f"is started by the unit {starter.name}",
-        f"lets the container be recovered as usual; {BACK}",
+        _("is started by the unit {starter}", starter=starter.name),
+        _("lets the container be recovered as usual; {returned}", returned=BACK),
         starter=starter,
         command=_unit_off(starter.name),
     )
 
 
-OFF = "comments out that line; once the cluster is healthy, `fleetrecover diagnose` shows how to restore it"
+OFF = _("comments out that line; once the cluster is healthy, `fleetrecover diagnose` shows how to restore it")
 
 
 def _off(file: str, line: str, word: str) -> str:
@@ -214,15 +225,16 @@ def _by_compose(starter: Supervisor, container: Container) -> Manager | None:
         what, advice, command = runs[0].strip()[:120], OFF, _off(starter.name, runs[0], "compose")
     else:
         command = _unit_off(starter.name)
-        what = f"runs docker compose on its project {project}"
-        advice = (
-            "stops it. If that removes the container, `docker compose up --no-start` in its directory "
-            f"recreates it on the same data; {BACK}"
+        what = _("runs docker compose on its project {project}", project=project)
+        advice = _(
+            "stops it. If that removes the container, `docker compose up --no-start` in its directory recreates it on "
+            "the same data; {returned}",
+            returned=BACK,
         )
     return Manager(
         "unit" if starter.kind is SupervisorKind.UNIT else "cron",
         starter.name,
-        f"is started by {starter.name}: {what}",
+        _("is started by {starter}: {lines}", starter=starter.name, lines=what),
         advice,
         command=command,
     )

@@ -27,6 +27,7 @@ from fleetrecover.commands.units import SETTINGS
 from fleetrecover.errors import Unsupported
 from fleetrecover.etcd.config import EtcdConfig, client_endpoint
 from fleetrecover.facts import Container, Definition, Role
+from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 from fleetrecover.runtime import systemd_facts
 from fleetrecover.runtime.base import Defined, InstanceState, Listed, Read
@@ -47,7 +48,7 @@ class ServiceManualCommands:
     @property
     def noun(self) -> str:
         """The word for an instance."""
-        return "service"
+        return _("service")
 
     @property
     def engine(self) -> str:
@@ -56,7 +57,7 @@ class ServiceManualCommands:
 
     def of_version(self, version: str) -> str:
         """Describe the binaries of this version of etcd."""
-        return f"the binaries of etcd {version}"
+        return _("the binaries of etcd {version}", version=version)
 
     def list(self) -> str:
         """Return the command that lists the etcd units."""
@@ -93,23 +94,23 @@ class ServiceManualCommands:
     def when_mute(self, said: str, typed: Callable[[str], str]) -> str:
         """Return advice for a host on which systemd or etcd's binaries cannot be used."""
         if "theirs inside" in said:
-            return (
-                "install `etcd` and `etcdctl` in /usr/local/bin there, from the release archive of the "
-                "embedded etcd's version. They are used to query etcd and to boot a test copy, and are never "
-                "started automatically"
+            return _(
+                "install `etcd` and `etcdctl` in /usr/local/bin there, from the release archive of the embedded "
+                "etcd's version. They are used to query etcd and to boot a test copy, and are never started "
+                "automatically"
             )
         if "etcdctl" in said:
-            return (
-                "install etcdctl next to etcd on that host (package etcd-client, or the same release's "
-                "archive): it is needed to query etcd"
+            return _(
+                "install etcdctl next to etcd on that host (package etcd-client, or the same release's archive): it "
+                "is needed to query etcd"
             )
         if "not found" in said or "not been booted" in said:
-            return (
-                'systemd is not running there: set the runtime of its etcd, such as runtime = "docker", in '
-                "its [[hosts]] table in hosts.toml"
+            return _(
+                'systemd is not running there: set the runtime of its etcd, such as runtime = "docker", in its '
+                "[[hosts]] table in hosts.toml"
             )
         look = typed("systemctl status")
-        return f"check `{look}`. Until systemd responds, etcd cannot be stopped or started there"
+        return _("check `{command}`. Until systemd responds, etcd cannot be stopped or started there", command=look)
 
     def logs(self, name: str) -> str:
         """Return the command that shows a service's last log lines."""
@@ -121,12 +122,12 @@ class ServiceManualCommands:
 
     def get_image(self, image: str) -> str:
         """Return the instruction to install etcd's binaries."""
-        program, _, version = image.rpartition(":v")
-        return f"install etcd {version} in {posixpath.dirname(program or image)}"
+        program, __, version = image.rpartition(":v")
+        return _("install etcd {version} in {dirname}", version=version, dirname=posixpath.dirname(program or image))
 
     def definition(self) -> str:
         """Describe the input that `--like` takes."""
-        return "a definition saved by an earlier run"
+        return _("a definition saved by an earlier run")
 
 
 @dataclass(frozen=True)
@@ -154,7 +155,11 @@ class Systemd(ServiceDefinitions):
         """Return why this version of systemd cannot keep a unit from starting; empty if it can."""
         found = re.match(r"\d+", version)
         if found and int(found[0]) < FIRST:
-            return f"systemd {version} lacks AssertPathExists= (added in {FIRST}), which is needed to block a unit"
+            return _(
+                "systemd {version} lacks AssertPathExists= (added in {first}), which is needed to block a unit",
+                version=version,
+                first=FIRST,
+            )
         return ""
 
     # --- probes ---
@@ -229,10 +234,12 @@ class Systemd(ServiceDefinitions):
         if not own:
             return ""
         path = quote(database)
-        return (
-            f"as root on that host, `cp {path} /root/etcd.db && openssl dgst -sha256 -binary {path} >> "
-            f"/root/etcd.db` makes a copy with a checksum, and `{own} server --cluster-reset "
-            "--cluster-reset-restore-path=/root/etcd.db` restores it"
+        return _(
+            "as root on that host, `cp {path} /root/etcd.db && openssl dgst -sha256 -binary {path} >> /root/etcd.db` "
+            "makes a copy with a checksum, and `{own} server --cluster-reset "
+            "--cluster-reset-restore-path=/root/etcd.db` restores it",
+            path=path,
+            own=own,
         )
 
     def restore_tool(self, image: str) -> Probe[RestoreTool]:
@@ -332,11 +339,15 @@ class Systemd(ServiceDefinitions):
 
     def stop_unit(self, paths: RunPaths, unit: str, name: str, targets: Sequence[tuple[str, str, bool]]) -> Action:
         """Raise Unsupported: a unit that runs containers belongs to the container runtime."""
-        raise Unsupported(f"{unit} starts a container, and the inventory says that etcd is a service there")
+        raise Unsupported(
+            _("{unit} starts a container, and the inventory says that etcd is a service there", unit=unit)
+        )
 
     def release_unit(self, paths: RunPaths, unit: str, name: str, *, remakes: bool) -> Action:
         """Raise Unsupported, as in `stop_unit`."""
-        raise Unsupported(f"{unit} starts a container, and the inventory says that etcd is a service there")
+        raise Unsupported(
+            _("{unit} starts a container, and the inventory says that etcd is a service there", unit=unit)
+        )
 
     def save_image(self, reference: str) -> Command:
         """Write etcd's binaries to standard output as an archive."""
@@ -379,7 +390,7 @@ class Systemd(ServiceDefinitions):
 
     def save_by_copy(self, ctl: Etcdctl, inside: str, work: str, *, need: int) -> Action:
         """Raise Unsupported: a service's data is always on the host's filesystem."""
-        raise Unsupported(f"{inside}, the service's data directory, is not on the host")
+        raise Unsupported(_("{inside}, the service's data directory, is not on the host", inside=inside))
 
     def schedule_script(
         self, ctl: Etcdctl, name: str, inside: str, on_host: str, paths: SchedulePaths, wanted: Schedule

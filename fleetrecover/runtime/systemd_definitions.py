@@ -14,6 +14,7 @@ from fleetrecover.docker.rewrite import Identity, assert_no_force, has_force, id
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import Definition, Role
+from fleetrecover.language import _
 from fleetrecover.runtime import systemd_facts
 from fleetrecover.runtime.base import MemberIdentity
 from fleetrecover.systemd import rewrite
@@ -61,17 +62,24 @@ class ServiceDefinitions:
             return ""
         port = 9345 if own == "rke2" else 6443
         if spec.unsettled:
-            return (
-                f"its disk is empty, and {own} joins by itself: set `server: https://A-HEALTHY-SERVER:{port}` "
-                f"in /etc/rancher/{own}/config.yaml (or it bootstraps a new cluster), then run `systemctl "
-                f"start {spec.name}` there"
+            return _(
+                "its disk is empty, and {own} joins by itself: set `server: https://A-HEALTHY-SERVER:{port}` in "
+                "/etc/rancher/{own}/config.yaml (or it bootstraps a new cluster), then run `systemctl start {spec}` "
+                "there",
+                own=own,
+                port=port,
+                spec=spec.name,
             )
         home = quote(EtcdConfig.of(spec).data_dir)
-        return (
-            f"its data cannot be used, and {own} joins by itself: set `server: "
-            f"https://A-HEALTHY-SERVER:{port}` in /etc/rancher/{own}/config.yaml, then run `systemctl stop "
-            f"{spec.name}; mv {home} {home}.old; systemctl start {spec.name}` there. If it has bootstrapped "
-            "its own cluster, move server/tls, server/cred and server/token away before the start"
+        return _(
+            "its data cannot be used, and {own} joins by itself: set `server: https://A-HEALTHY-SERVER:{port}` in "
+            "/etc/rancher/{own}/config.yaml, then run `systemctl stop {spec}; mv {home} {home}.old; systemctl start "
+            "{spec}` there. If it has bootstrapped its own cluster, move server/tls, server/cred and server/token "
+            "away before the start",
+            own=own,
+            port=port,
+            spec=spec.name,
+            home=home,
         )
 
     def within(self, definition: Definition) -> str:
@@ -105,7 +113,7 @@ class ServiceDefinitions:
         if not documents:
             return None
         if not all(isinstance(each.get("Service"), str) for each in documents):
-            raise FormatError("not a run's record of services", source=source)
+            raise FormatError(_("not a run's record of services"), source=source)
 
         def read() -> tuple[Definition, str]:
             document = documents[0]

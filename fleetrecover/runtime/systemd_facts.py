@@ -17,6 +17,7 @@ from fleetrecover.errors import FleetRecoverError, FormatError, Unsupported
 from fleetrecover.etcd.config import EtcdConfig, client_endpoint, config_file, etcdctl_tls
 from fleetrecover.etcd.config_file import MOST_BYTES, flags_of
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Server
+from fleetrecover.language import _, formatted
 from fleetrecover.runtime.base import Read
 from fleetrecover.runtime.distributions import server_of
 from fleetrecover.runtime.one_cluster import LOOPBACK
@@ -63,9 +64,9 @@ def _unpacked(text: str) -> str:
     try:
         return base64.b64decode(text, validate=True).decode("utf-8", "surrogateescape").encode().decode()
     except UnicodeError as error:
-        raise FormatError("a service's settings are not UTF-8", source="services") from error
+        raise FormatError(_("a service's settings are not UTF-8"), source="services") from error
     except ValueError as error:
-        raise FormatError(f"{text[:40]!r} is not base64", source="services") from error
+        raise FormatError(_("{text!r} is not base64", text=text[:40]), source="services") from error
 
 
 def definition_of(row: ServiceRow) -> UnitSpec:
@@ -127,7 +128,7 @@ def instance(row: ServiceRow, read: Read) -> Container:
             text = read(probes.file_bytes(path, MOST_BYTES + 1)).decode("utf-8", "replace")
             spec = inner(flattened(spec, path, text)) if row.get("inner") else flattened(spec, path, text)
         except FormatError as error:
-            problem = f"--config-file={path}: it could not be read: {error.message}"
+            problem = _("--config-file={path}: it could not be read: {error}", path=path, error=error.message)
         except Unsupported as error:
             problem = error.message
     return replace(understood("services", lambda: _instance(row, spec, problem)), server=server)
@@ -140,7 +141,9 @@ def _server(row: ServiceRow, read: Read) -> tuple[Server, bool]:
     try:
         return server_of(own, argv, environment, row.get("running"), read)
     except (FormatError, Unsupported) as error:
-        raise FormatError(f"the configuration of {own} could not be read: {error.message}", source=row.id) from None
+        raise FormatError(
+            _("the configuration of {own} could not be read: {error}", own=own, error=error.message), source=row.id
+        ) from None
 
 
 def flattened(spec: UnitSpec, path: str, text: str) -> UnitSpec:
@@ -255,7 +258,7 @@ def files_for(spec: UnitSpec) -> dict[str, str]:
         "name": f"{spec.name}\n",
         "run": f"{spec.run}\n",
         "role": f"{spec.role}\n",
-        "policy": f"{spec.policy or 'no'}\n",
+        "policy": formatted("{}\n", spec.policy or _("no")),
         "definition": json.dumps(encode(spec)),
         "env": "".join(f"{name}={quoted_value(value)}\n" for name, value in marked.items()),
         "lent": _alone(spec) if spec.isolated else _lent(spec),
@@ -342,7 +345,7 @@ def exec_line(argv: tuple[str, ...]) -> str:
 
 def _word(word: str) -> str:
     if "\n" in word:
-        raise Unsupported("an argument of etcd's command contains a newline, which a unit file cannot hold")
+        raise Unsupported(_("an argument of etcd's command contains a newline, which a unit file cannot hold"))
     plain = word.replace("%", "%%").replace("$", "$$")
     if re.fullmatch(r"[^\s\"'\\;]+", word):
         return plain
@@ -352,5 +355,5 @@ def _word(word: str) -> str:
 def quoted_value(value: str) -> str:
     """Quote a value for an environment file. Raises Unsupported if it has several lines."""
     if "\n" in value:
-        raise Unsupported("an environment variable of etcd contains a newline, which is not supported for a service")
+        raise Unsupported(_("an environment variable of etcd contains a newline, which is not supported for a service"))
     return '"' + re.sub(r'([\\"$`])', r"\\\1", value) + '"'

@@ -26,6 +26,7 @@ from fleetrecover._compat import keep_old_names
 from fleetrecover.errors import FormatError, InputError
 from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.snapshot import has_trailer
+from fleetrecover.language import _
 
 MAX_SIZE = 16 << 30
 """The largest accepted database. etcd recommends at most 8 GiB."""
@@ -44,9 +45,9 @@ class ArchiveKind(StrEnum):
 
     BARE = "bare"
     ZIP = "zip"
-    GZ_ZIP = "gz, in fact zip"
+    GZ_ZIP = _("gz, in fact zip")
     GZIP = "gzip"
-    RAW = "raw database"
+    RAW = _("raw database")
 
     @property
     def packed(self) -> bool:
@@ -69,8 +70,8 @@ def check_name(name: str) -> str:
     bare = name.removesuffix(".zip")
     if not _NAME.fullmatch(bare):
         raise InputError(
-            f"{name!r} is not a valid snapshot name",
-            hint="use up to 200 letters, digits and . _ : + @ = -, starting with a letter or digit",
+            _("{name!r} is not a valid snapshot name", name=name),
+            hint=_("use up to 200 letters, digits and . _ : + @ = -, starting with a letter or digit"),
         )
     return bare
 
@@ -79,18 +80,18 @@ def recognise(head: bytes, size: int, name: str, *, source: str = "") -> Archive
     """Identify the format from the first HEAD bytes, the size and the name. Raises FormatError with the reason."""
     source = source or name
     if size == 0:
-        raise FormatError("the file is empty", source=source)
+        raise FormatError(_("the file is empty"), source=source)
     if head.startswith(b"PK\x03\x04"):
         return ArchiveKind.GZ_ZIP if name.endswith(".gz") else ArchiveKind.ZIP
     if head.startswith(b"PK\x05\x06"):
-        raise FormatError("the zip is empty", source=source)
+        raise FormatError(_("the zip is empty"), source=source)
     if head.startswith(b"\x1f\x8b"):
         return ArchiveKind.GZIP
     if is_database(head):
         return ArchiveKind.BARE if has_trailer(size) else ArchiveKind.RAW
     if not any(head):
-        raise FormatError("it begins with zeros: the write was incomplete, or a disk has failed", source=source)
-    raise FormatError("neither an etcd database nor a zip of one", source=source)
+        raise FormatError(_("it begins with zeros: the write was incomplete, or a disk has failed"), source=source)
+    raise FormatError(_("neither an etcd database nor a zip of one"), source=source)
 
 
 def is_database(head: bytes) -> bool:
@@ -150,9 +151,9 @@ def _gunzip(file: IO[bytes], source: str) -> Iterator[bytes]:
                 yield stream.decompress(left, _CHUNK)
                 left = stream.unused_data if stream.eof else stream.unconsumed_tail
     except zlib.error as error:
-        raise FormatError(f"damaged gzip: {error}", source=source) from error
+        raise FormatError(_("damaged gzip: {error}", error=error), source=source) from error
     if not stream.eof:
-        raise FormatError("the gzip is truncated", source=source)
+        raise FormatError(_("the gzip is truncated"), source=source)
 
 
 def _write(
@@ -165,15 +166,15 @@ def _write(
         if len(head) < 20:
             head += chunk[:64]
             if len(head) >= 20 and not is_database(head):
-                raise FormatError("the archive does not contain an etcd database", source=source)
+                raise FormatError(_("the archive does not contain an etcd database"), source=source)
         written += len(chunk)
         if written > limit:
-            raise FormatError(f"it unpacks to more than the limit of {limit} bytes", source=source)
+            raise FormatError(_("it unpacks to more than the limit of {limit} bytes", limit=limit), source=source)
         sink.write(chunk)
         if progress is not None:
             progress(len(chunk))
     if not is_database(head):
-        raise FormatError("the archive does not contain an etcd database", source=source)
+        raise FormatError(_("the archive does not contain an etcd database"), source=source)
     return written
 
 
@@ -190,9 +191,12 @@ def _unpack_zip(
             with archive.open(entry) as stream:
                 size = _write(_entry_chunks(stream, entry, name), sink, name, entry.file_size, progress)
     except (zipfile.BadZipFile, zlib.error, EOFError, NotImplementedError, RuntimeError, ValueError) as error:
-        raise FormatError(f"damaged zip: {error}", source=name) from error
+        raise FormatError(_("damaged zip: {error}", error=error), source=name) from error
     if size != entry.file_size:
-        raise FormatError(f"the zip unpacked to {size} bytes, but declares {entry.file_size}", source=name)
+        raise FormatError(
+            _("the zip unpacked to {size} bytes, but declares {file_size}", size=size, file_size=entry.file_size),
+            source=name,
+        )
     return Unpacked(kind, size, entry.orig_filename, _zip_notes(entry, name))
 
 
@@ -200,7 +204,10 @@ def _entry_chunks(stream: IO[bytes], entry: zipfile.ZipInfo, source: str) -> Ite
     try:
         yield from _chunks(stream)
     except zipfile.BadZipFile as error:
-        raise FormatError(f"{entry.orig_filename} in the zip is damaged: {error}", source=source) from error
+        raise FormatError(
+            _("{orig_filename} in the zip is damaged: {error}", orig_filename=entry.orig_filename, error=error),
+            source=source,
+        ) from error
 
 
 def choose_entry(entries: list[zipfile.ZipInfo], source: str) -> zipfile.ZipInfo:
@@ -209,43 +216,62 @@ def choose_entry(entries: list[zipfile.ZipInfo], source: str) -> zipfile.ZipInfo
     Exactly one of `/backup/NAME`, `backup/NAME` and `NAME` must be present. A `.rkestate` entry is ignored.
     """
     if len(entries) > MAX_ENTRIES:
-        raise FormatError(f"a zip with {len(entries)} entries is not a snapshot", source=source)
+        raise FormatError(_("a zip with {count} entries is not a snapshot", count=len(entries)), source=source)
     found: list[zipfile.ZipInfo] = []
     for entry in entries:
         path = entry.orig_filename
         # Neither RKE nor Rancher writes such a name, so the archive was made or changed by something else.
         if "\0" in path or "\\" in path or ".." in path.split("/"):
-            raise FormatError(f"unsafe zip: the entry {path!r} points outside the archive", source=source)
+            raise FormatError(_("unsafe zip: the entry {path!r} points outside the archive", path=path), source=source)
         if path.endswith("/"):
             continue
         folder, base = posixpath.split(path)
         if base.endswith(".rkestate") and folder in ("/etc/kubernetes", "etc/kubernetes", ""):
             continue
         if folder not in ("/backup", "backup", ""):
-            raise FormatError(f"unsafe zip: the entry {path!r} does not belong in a snapshot", source=source)
+            raise FormatError(
+                _("unsafe zip: the entry {path!r} does not belong in a snapshot", path=path), source=source
+            )
         found.append(entry)
     if not found:
-        raise FormatError("there is no snapshot in the zip", source=source)
+        raise FormatError(_("there is no snapshot in the zip"), source=source)
     if len(found) > 1:
         names = ", ".join(entry.orig_filename for entry in found)
         raise FormatError(
-            f"cannot tell which of the {len(found)} files in the zip is the snapshot: {names}", source=source
+            _(
+                "cannot tell which of the {count} files in the zip is the snapshot: {names}",
+                count=len(found),
+                names=names,
+            ),
+            source=source,
         )
     return found[0]
 
 
 def _check_sizes(entry: zipfile.ZipInfo, source: str, limit: int) -> None:
     if entry.flag_bits & 0x1:
-        raise FormatError("the zip is encrypted", source=source)
+        raise FormatError(_("the zip is encrypted"), source=source)
     if entry.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
-        raise FormatError(f"the zip uses compression method {entry.compress_type}, not deflate", source=source)
+        raise FormatError(
+            _("the zip uses compression method {compress_type}, not deflate", compress_type=entry.compress_type),
+            source=source,
+        )
     if entry.file_size > limit:
         raise FormatError(
-            f"the zip declares {entry.file_size} bytes, more than {limit}: a zip bomb, or not a snapshot", source=source
+            _(
+                "the zip declares {file_size} bytes, more than {limit}: a zip bomb, or not a snapshot",
+                file_size=entry.file_size,
+                limit=limit,
+            ),
+            source=source,
         )
     if entry.file_size > BOMB_SIZE and entry.file_size > MAX_RATIO * max(1, entry.compress_size):
         raise FormatError(
-            f"{entry.compress_size} bytes in the zip would unpack to {entry.file_size}: a zip bomb, not a snapshot",
+            _(
+                "{compress_size} bytes in the zip would unpack to {file_size}: a zip bomb, not a snapshot",
+                compress_size=entry.compress_size,
+                file_size=entry.file_size,
+            ),
             source=source,
         )
 
@@ -254,7 +280,13 @@ def _zip_notes(entry: zipfile.ZipInfo, name: str) -> tuple[str, ...]:
     wanted = f"/backup/{base_name(name)}"
     if entry.orig_filename == wanted or not name.endswith(".zip"):
         return ()
-    return (f"its entry is {entry.orig_filename}, not {wanted}: RKE's own restore would not find it",)
+    return (
+        _(
+            "its entry is {orig_filename}, not {wanted}: RKE's own restore would not find it",
+            orig_filename=entry.orig_filename,
+            wanted=wanted,
+        ),
+    )
 
 
 @dataclass(frozen=True)
@@ -283,7 +315,7 @@ def attachments(file: IO[bytes]) -> Attachments | None:
             with archive.open(entry) as stream:
                 return Attachments(archive.comment, stream.read(bounds.JSON))
         except (FormatError, zipfile.BadZipFile, zlib.error, EOFError) as error:
-            return Attachments(archive.comment, problem=f"its RKE state file is unreadable: {error}")
+            return Attachments(archive.comment, problem=_("its RKE state file is unreadable: {error}", error=error))
 
 
 def pack(

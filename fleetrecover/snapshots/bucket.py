@@ -22,6 +22,7 @@ from typing import Any
 from fleetrecover import bounds, limits
 from fleetrecover.commands.schedule import sidecar_path
 from fleetrecover.errors import InputError
+from fleetrecover.language import _, formatted
 from fleetrecover.model import Fleet, ReportingTransport, S3Settings, Transport
 from fleetrecover.snapshots.archive import MAX_SIZE
 from fleetrecover.snapshots.catalogue import S3, SnapshotCopy, SnapshotState
@@ -32,17 +33,17 @@ DOWNLOADS = 3
 """A listing downloads and verifies this many of the latest objects. The others are verified when they are restored."""
 PART = 16 * bounds.MIB
 """Bytes in one part of an upload. S3 allows 10,000 parts of at least 5 MiB, so this is enough for any etcd database."""
-_KEYS = "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the AWS_PROFILE section of ~/.aws/credentials"
-_SETTINGS = "check [snapshots.s3] in the inventory"
+_KEYS = _("check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the AWS_PROFILE section of ~/.aws/credentials")
+_SETTINGS = _("check [snapshots.s3] in the inventory")
 _ERRORS = {
-    "InvalidAccessKeyId": ("the server does not know the access key", _KEYS),
-    "SignatureDoesNotMatch": ("the secret key is wrong", _KEYS),
-    "ExpiredToken": ("the session token has expired", _KEYS),
-    "AccessDenied": ("access is denied", f"{_KEYS}, and the bucket's policy"),
-    "403": ("access is denied", f"{_KEYS}, and the bucket's policy"),
-    "NoSuchBucket": ("the bucket does not exist", _SETTINGS),
-    "NoSuchKey": ("there is no such object", "`fleetrecover snapshot list` shows the bucket's snapshots"),
-    "RequestTimeTooSkewed": ("the server rejects this machine's time", "set the clock"),
+    "InvalidAccessKeyId": (_("the server does not know the access key"), _KEYS),
+    "SignatureDoesNotMatch": (_("the secret key is wrong"), _KEYS),
+    "ExpiredToken": (_("the session token has expired"), _KEYS),
+    "AccessDenied": (_("access is denied"), _("{keys}, and the bucket's policy", keys=_KEYS)),
+    "403": (_("access is denied"), _("{keys}, and the bucket's policy", keys=_KEYS)),
+    "NoSuchBucket": (_("the bucket does not exist"), _SETTINGS),
+    "NoSuchKey": (_("there is no such object"), _("`fleetrecover snapshot list` shows the bucket's snapshots")),
+    "RequestTimeTooSkewed": (_("the server rejects this machine's time"), _("set the clock")),
 }
 """The cause and the hint for an S3 error code. The server's own text is never shown, because it can quote credentials."""
 
@@ -90,14 +91,18 @@ class BucketStore:
         """See SnapshotStore. An existing object is never replaced, and the new one is read back."""
         url, size, sent = f"{self.name}/{self._prefix}{source.name}", source.stat().st_size, 0
         if self._head(url) is not None:
-            raise StoreError(f"{url} already exists", hint="save the snapshot under another name")
+            raise StoreError(_("{url} already exists", url=url), hint=_("save the snapshot under another name"))
 
         def count(more: int) -> None:
             nonlocal sent
             sent += more
             self.progress(url, sent, size)
 
-        with self._errors(url), self._shown(f"upload of {source.name}", size), source.open("rb") as file:
+        with (
+            self._errors(url),
+            self._shown(_("upload of {source}", source=source.name), size),
+            source.open("rb") as file,
+        ):
             from boto3.s3.transfer import TransferConfig  # noqa: PLC0415 - optional
 
             # Without threads, one part is in memory at a time. boto3 aborts a multipart upload that fails.
@@ -111,7 +116,7 @@ class BucketStore:
         self._download(url, digest.update, MAX_SIZE)
         if digest.hexdigest() != sha256:
             self._delete(url)
-            raise StoreError(f"{url} did not read back as it was written, and was deleted")
+            raise StoreError(_("{url} did not read back as it was written, and was deleted", url=url))
         return url
 
     def remove(self, files: Sequence[SnapshotCopy]) -> None:
@@ -144,7 +149,7 @@ class BucketStore:
     def _objects(self) -> list[SnapshotCopy]:
         """List the folder without its subfolders, latest first. S3 returns at most 1,000 keys per request."""
         found = []
-        with self._errors(self.name), self._shown("the list of objects", 0):
+        with self._errors(self.name), self._shown(_("the list of objects"), 0):
             pages = self._client.get_paginator("list_objects_v2")
             for page in pages.paginate(Bucket=self.settings.bucket, Prefix=self._prefix, Delimiter="/"):
                 for each in page.get("Contents", ()):
@@ -178,8 +183,11 @@ class BucketStore:
             answer = self._client.get_object(**request)
             size, version, done = answer["ContentLength"], answer.get("ETag"), 0
             if size > room:
-                raise StoreError(f"{url} has {size:,} bytes, and only {room:,} fit", hint="set TMPDIR to a larger disk")
-            with self._shown(f"download of {posixpath.basename(url)}", size):
+                raise StoreError(
+                    _("{url} has {size:,} bytes, and only {room:,} fit", url=url, size=size, room=room),
+                    hint=_("set TMPDIR to a larger disk"),
+                )
+            with self._shown(_("download of {basename}", basename=posixpath.basename(url)), size):
                 for attempt in range(1, limits.S3_ATTEMPTS + 1):
                     try:
                         for chunk in answer["Body"].iter_chunks(bounds.MIB):
@@ -189,11 +197,18 @@ class BucketStore:
                         return
                     except (HTTPClientError, IncompleteReadError) as error:
                         if attempt == limits.S3_ATTEMPTS:
-                            cut = f"{url}: the download broke off after {done:,} of {size:,} bytes"
-                            raise StoreError(cut, hint="run the same command again") from error
+                            cut = _(
+                                "{url}: the download broke off after {done:,} of {size:,} bytes",
+                                url=url,
+                                done=done,
+                                size=size,
+                            )
+                            raise StoreError(cut, hint=_("run the same command again")) from error
                     answer = self._client.get_object(**request, Range=f"bytes={done}-")
                     if (answer.get("ETag"), answer["ContentLength"]) != (version, size - done):
-                        raise StoreError(f"{url} changed during the download", hint="run the same command again")
+                        raise StoreError(
+                            _("{url} changed during the download", url=url), hint=_("run the same command again")
+                        )
 
     def _shown(self, what: str, size: int) -> AbstractContextManager[None]:
         if isinstance(self.transport, ReportingTransport):
@@ -210,22 +225,28 @@ class BucketStore:
         try:
             from botocore import exceptions  # noqa: PLC0415 - optional
         except ImportError as error:
-            hint = f"{sys.executable} -m pip install boto3, or install fleetrecover with the extra [s3]"
-            raise StoreError(f"{url}: S3 support is not installed", hint=hint) from error
+            hint = _(
+                "{executable} -m pip install boto3, or install fleetrecover with the extra [s3]",
+                executable=sys.executable,
+            )
+            raise StoreError(_("{url}: S3 support is not installed", url=url), hint=hint) from error
         try:
             yield
         except exceptions.ClientError as error:
             code = str(error.response.get("Error", {}).get("Code"))[:60]
-            cause, hint = _ERRORS.get(code, ("the server refused the request", _SETTINGS))
-            raise StoreError(f"{url}: {cause} ({code})", hint=hint) from None
+            cause, hint = _ERRORS.get(code, (_("the server refused the request"), _SETTINGS))
+            raise StoreError(formatted("{}: {} ({})", url, cause, code), hint=hint) from None
         except exceptions.SSLError as error:
-            hint = "if the server's certificate is from a private CA, set ca_file in [snapshots.s3]"
-            raise StoreError(f"{url}: {error}", hint=hint) from None
+            hint = _("if the server's certificate is from a private CA, set ca_file in [snapshots.s3]")
+            raise StoreError(formatted("{}: {}", url, error), hint=hint) from None
         except (exceptions.ConnectionError, exceptions.ConnectionClosedError, exceptions.ReadTimeoutError) as error:
-            raise StoreError(f"{url}: {error}", hint=f"{_SETTINGS}, then run the same command again") from None
+            raise StoreError(
+                formatted("{}: {}", url, error), hint=_("{steps}, then run the same command again", steps=_SETTINGS)
+            ) from None
         except (exceptions.BotoCoreError, ValueError) as error:  # These can quote a header or a credentials file.
             raise StoreError(
-                f"{url}: the request failed ({type(error).__name__})", hint=f"{_SETTINGS}; {_KEYS}"
+                _("{url}: the request failed ({kind})", url=url, kind=type(error).__name__),
+                hint=f"{_SETTINGS}; {_KEYS}",
             ) from None
 
 
@@ -238,9 +259,9 @@ def _connect(settings: S3Settings) -> Any:
     file = os.environ.get("AWS_SHARED_CREDENTIALS_FILE") or "~/.aws/credentials"
     keys = EnvProvider().load() or SharedCredentialProvider(file, os.environ.get("AWS_PROFILE") or "default").load()
     if keys is None:
-        raise StoreError(f"{S3}{settings.bucket}: no S3 credentials were found", hint=_KEYS)
+        raise StoreError(_("{s3}{bucket}: no S3 credentials were found", s3=S3, bucket=settings.bucket), hint=_KEYS)
     if settings.ca_file is not None and not settings.ca_file.is_file():
-        raise StoreError(f"ca_file {settings.ca_file}: there is no such file", hint=_SETTINGS)
+        raise StoreError(_("ca_file {ca_file}: there is no such file", ca_file=settings.ca_file), hint=_SETTINGS)
     config = Config(
         defaults_mode="legacy",  # "auto" would ask the instance metadata service for the region
         connect_timeout=limits.CONNECT,
@@ -271,9 +292,9 @@ def object_at(
     fleet: Fleet, transport: Transport, url: str, progress: Progress = silent
 ) -> tuple[BucketStore, SnapshotCopy]:
     """Return the store and the file for `s3://BUCKET/KEY`, with the inventory's endpoint if it has one. Raises InputError."""
-    bucket, _, key = url.removeprefix(S3).partition("/")
+    bucket, __, key = url.removeprefix(S3).partition("/")
     if not bucket or not posixpath.basename(key):
-        raise InputError(f"{url} does not name an object", hint="write it as s3://BUCKET/KEY")
+        raise InputError(_("{url} does not name an object", url=url), hint=_("write it as s3://BUCKET/KEY"))
     store = BucketStore(replace(fleet.s3 or S3Settings(bucket), bucket=bucket), progress, transport)
     return store, SnapshotCopy(None, url, posixpath.basename(key), 0, 0, SnapshotState.NOT_READ)
 

@@ -15,6 +15,7 @@ from fleetrecover.cluster.bumps import without_bumps
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import Rerun, suggest
 from fleetrecover.errors import InputError, Refused
+from fleetrecover.language import N_, _, joined
 from fleetrecover.snapshots.archive import ArchiveKind, base_name
 
 LOCAL = "(here)"
@@ -35,10 +36,10 @@ class SnapshotState(StrEnum):
     """Whether a snapshot file can be restored."""
 
     WHOLE = "whole"
-    UNCHECKED = "no checksum"  # a raw database: restore needs --skip-hash-check, and it may lag behind its log
+    UNCHECKED = _("no checksum")  # a raw database: restore needs --skip-hash-check, and it may lag behind its log
     DAMAGED = "damaged"
     UNREADABLE = "unreadable"
-    NOT_READ = "not checked"  # an object in a bucket that was not downloaded
+    NOT_READ = _("not checked")  # an object in a bucket that was not downloaded
 
 
 @dataclass(frozen=True)
@@ -230,14 +231,19 @@ def select(catalogue: Catalogue, wanted: str) -> SnapshotRow:
         or (len(name) >= 8 and row.first.identity.startswith(name))
     ]
     if not matching:
-        raise InputError(f"there is no snapshot called {wanted}", hint=_near(catalogue, name))
+        raise InputError(_("there is no snapshot called {wanted}", wanted=wanted), hint=_near(catalogue, name))
     whole = [row for row in matching if row.state is SnapshotState.WHOLE]
     whole = whole or [row for row in matching if row.state is SnapshotState.NOT_READ]  # verified after its download
     if not whole:
         row = matching[0]
         raise Refused(
-            f"{wanted} is {row.state.value}: {row.first.reason or row.first.where}; nothing was changed",
-            hint="`fleetrecover snapshot list` shows which snapshots are intact",
+            _(
+                "{wanted} is {state}: {reason}; nothing was changed",
+                wanted=wanted,
+                state=row.state.value,
+                reason=row.first.reason or row.first.where,
+            ),
+            hint=_("`fleetrecover snapshot list` shows which snapshots are intact"),
         )
     return max(whole, key=lambda row: (row.first.revision or 0, row.time))
 
@@ -246,33 +252,41 @@ def _near(catalogue: Catalogue, name: str) -> str:
     known = list(dict.fromkeys(known for row in catalogue.rows for known in row.names))
     near = difflib.get_close_matches(name, [*known, *(base_name(each) for each in known)], n=3)
     if near:
-        return f"did you mean {' or '.join(dict.fromkeys(near))}?"
-    return "`fleetrecover snapshot list` shows the available snapshots"
+        return _("did you mean {near}?", near=joined(_(" or "), dict.fromkeys(near)))
+    return _("`fleetrecover snapshot list` shows the available snapshots")
 
 
 def _told(row: SnapshotRow) -> str:
-    return f"{row.names[0]} on {', '.join(row.places)}, revision {row.first.revision}, taken {row.time:%Y-%m-%d %H:%M:%S} UTC"
+    return _(
+        "{names} on {places}, revision {revision}, taken {time:%Y-%m-%d %H:%M:%S} UTC",
+        names=row.names[0],
+        places=", ".join(row.places),
+        revision=row.first.revision,
+        time=row.time,
+    )
 
 
 NOTHING_TO_RESTORE = NO_SNAPSHOT.variant(
-    "no WAL is readable, and there is no intact snapshot either", "", severity=Severity.ERROR
+    N_("no WAL is readable, and there is no intact snapshot either"), "", severity=Severity.ERROR
 )
 
 RESTORE_INSTEAD = FindingType(
-    "snapshot-instead", Severity.WARNING, "no WAL is readable; the best intact snapshot is {snapshot}", "{restore}"
+    "snapshot-instead", Severity.WARNING, N_("no WAL is readable; the best intact snapshot is {snapshot}"), "{restore}"
 )
 
 RESTORE_LATEST = RESTORE_INSTEAD.variant(
-    "no WAL is readable. The latest intact snapshot is {latest}. The one with the highest revision is "
-    "{snapshot}, so older data may have been restored after it",
-    "`{restore}` restores the latest",
+    N_(
+        "no WAL is readable. The latest intact snapshot is {latest}. The one with the highest revision is {snapshot}, "
+        "so older data may have been restored after it"
+    ),
+    N_("`{restore}` restores the latest"),
 )
 
 SNAPSHOT_AHEAD = FindingType(
     "snapshot-ahead",
     Severity.WARNING,
-    "a snapshot is {lead} revisions ahead of the best survivor {host} (revision {revision}): {snapshot}",
-    "{restore}, if that history is the right one",
+    N_("a snapshot is {lead} revisions ahead of the best survivor {host} (revision {revision}): {snapshot}"),
+    N_("{restore}, if that history is the right one"),
 )
 
 

@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 from fleetrecover.cluster.instances import own_of
 from fleetrecover.errors import FormatError, Unsupported
 from fleetrecover.facts import Definition, NodeFacts
+from fleetrecover.language import _
 from fleetrecover.model import Fleet
 from fleetrecover.runtime import kind_of, with_image, without_secrets
 from fleetrecover.util.codec import Malformed, decode, encode
@@ -45,10 +46,10 @@ def record(fleet: Fleet, nodes: Iterable[NodeFacts]) -> tuple[bytes, dict[str, s
             continue
         try:
             if own.spec is None or own.config is None or own.config.opaque:
-                raise Unsupported(own.spec_problem or "its command cannot be read")
+                raise Unsupported(own.spec_problem or _("its command cannot be read"))
             member = MemberDefinition(node.name, node.hostname, kind_of(fleet, node.host), *without_secrets(own.spec))
             if len(_document([*members, member])) > MAX_SIZE:
-                raise Unsupported(f"the definitions exceed {MAX_SIZE} bytes")
+                raise Unsupported(_("the definitions exceed {max_size} bytes", max_size=MAX_SIZE))
         except Unsupported as error:
             skipped[node.name] = error.message
         else:
@@ -70,7 +71,14 @@ def parse(data: bytes, source: str) -> tuple[MemberDefinition, ...]:
     document = load_json(data, source)
     schema = document.get("schema") if isinstance(document, dict) else None
     if schema != SCHEMA:
-        raise FormatError(f"its member definitions have version {schema}; this release reads {SCHEMA}", source=source)
+        raise FormatError(
+            _(
+                "its member definitions have version {schema}; this release reads {other_schema}",
+                schema=schema,
+                other_schema=SCHEMA,
+            ),
+            source=source,
+        )
     try:
         members: tuple[MemberDefinition, ...] = decode(document.get("members"), tuple[MemberDefinition, ...], "members")
         image: str = decode(document.get("image", ""), str, "image")

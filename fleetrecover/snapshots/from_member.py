@@ -19,6 +19,7 @@ from fleetrecover.diagnosis.advice import to_stop
 from fleetrecover.errors import FormatError, InputError, Refused, Undetermined
 from fleetrecover.etcd.snapshot import seal
 from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.language import _
 from fleetrecover.model import Transport
 from fleetrecover.snapshots.transfer import Obtained, Progress, accepted, fetch, look_inside, sha256_of
 from fleetrecover.survey.reader import NodeReader
@@ -48,24 +49,26 @@ class MemberFetcher:
         """Fetch a member's own database. Raises Undetermined, Refused, or InputError if it does not exist."""
         node, wanted, reason = self.survey.node(name), f"{name}:{path}", ""
         if not node.accessible:
-            why = node.problem.message if node.problem else f"{name} cannot be inspected"
-            raise Undetermined(f"{why}; nothing was changed", hint="fix that, then run the same command again")
+            why = node.problem.message if node.problem else _("{name} cannot be inspected", name=name)
+            raise Undetermined(
+                _("{message}; nothing was changed", message=why), hint=_("fix that, then run the same command again")
+            )
         size = NodeReader(node.host, self.transport).read(commands.file_size(path))
         if not size:
             raise InputError(
-                f"{wanted}: there is no such file",
-                hint="`fleetrecover diagnose` shows which members still have data, and where",
+                _("{wanted}: there is no such file", wanted=wanted),
+                hint=_("`fleetrecover diagnose` shows which members still have data, and where"),
             )
-        for _ in range(_ATTEMPTS):
+        for __ in range(_ATTEMPTS):
             try:
                 return self._obtained(node, path, size, sealed=False)
             except FormatError as error:
                 reason = error.message
         raise Refused(
-            f"{wanted} could not be read: {reason}; nothing was changed",
-            hint=(
-                f"if etcd is writing to it, stop etcd with `{to_stop(self.survey, node)}`, then run the same "
-                "command again"
+            _("{wanted} could not be read: {reason}; nothing was changed", wanted=wanted, reason=reason),
+            hint=_(
+                "if etcd is writing to it, stop etcd with `{stop_command}`, then run the same command again",
+                stop_command=to_stop(self.survey, node),
             ),
         )
 

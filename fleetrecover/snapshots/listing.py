@@ -16,6 +16,7 @@ from fleetrecover.commands import snapshots as commands
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import FleetRecoverError, FormatError, InputError, RemoteError
 from fleetrecover.facts import Survey
+from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import look_at
 from fleetrecover.snapshots.archive import base_name
@@ -145,8 +146,12 @@ def named_by_path(catalogue: Catalogue, wanted: str, directory: str) -> str:
     match = posixpath.basename(posixpath.normpath(path))
     if not any(_same_path(path, file, directory) for file in here):
         raise InputError(
-            f"{wanted}: there is no such file here, and no node has it in {directory}",
-            hint="`fleetrecover snapshot list` shows what is on the nodes. Pass a snapshot's name without the path",
+            _(
+                "{wanted}: there is no such file here, and no node has it in {directory}",
+                wanted=wanted,
+                directory=directory,
+            ),
+            hint=_("`fleetrecover snapshot list` shows what is on the nodes. Pass a snapshot's name without the path"),
         )
     return f"{match}@{node}" if node else match
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.diagnosis.advice import ROOT, permission_advice, refuse
 from fleetrecover.errors import RemoteError
+from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import look_at
 from fleetrecover.survey.reader import NodeReader
@@ -15,7 +16,12 @@ def may_not_read(directory: commands.SnapshotDirectory) -> str:
     if not directory.forbidden:
         return ""
     add = permission_advice(directory.who, engine=directory.no_engine)
-    return f"the login user {directory.who} may not read {directory.forbidden}: {add}"
+    return _(
+        "the login user {user} may not read {forbidden}: {add}",
+        user=directory.who,
+        forbidden=directory.forbidden,
+        add=add,
+    )
 
 
 def refuse_without_snapshots(fleet: Fleet, transport: Transport) -> None:
@@ -29,6 +35,12 @@ def refuse_without_snapshots(fleet: Fleet, transport: Transport) -> None:
         if isinstance(found, RemoteError) or not found.who or found.who.endswith(ROOT):
             continue
         if found.forbidden or found.unwritable:
-            verb, where = ("read", found.forbidden) if found.forbidden else ("write in", found.unwritable)
-            told[name] = (found.who, f"the login user {found.who} may not {verb} {where}", found.no_engine)
+            reason = (
+                _("the login user {user} may not read {forbidden}", user=found.who, forbidden=found.forbidden)
+                if found.forbidden
+                else _(
+                    "the login user {user} may not write in {unwritable}", user=found.who, unwritable=found.unwritable
+                )
+            )
+            told[name] = (found.who, reason, found.no_engine)
     refuse(told)

@@ -10,6 +10,7 @@ from datetime import datetime, timedelta
 from fleetrecover.cluster.bumps import without_bumps
 from fleetrecover.commands.schedule import PREFIX
 from fleetrecover.errors import Refused, RemoteError, StoppedPartWay
+from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import fan_out
 from fleetrecover.snapshots import schedule
@@ -114,21 +115,24 @@ def plan(fleet: Fleet, transport: Transport, keep: int, keep_for: int, progress:
     survey = take_survey(fleet, transport, logs=False)
     if not survey.healthy:
         raise Refused(
-            "the cluster has no quorum, so any snapshot may be needed; nothing was removed",
-            hint="recover the cluster first: `fleetrecover recover`",
+            _("the cluster has no quorum, so any snapshot may be needed; nothing was removed"),
+            hint=_("recover the cluster first: `fleetrecover recover`"),
         )
     away = [node.name for node in survey.nodes if not node.reachable]
     if away:
         raise Refused(
-            f"cannot tell which snapshots are newest, because {', '.join(away)} cannot be inspected; nothing was "
-            "removed"
+            _(
+                "cannot tell which snapshots are newest, because {unreachable} cannot be inspected; nothing was "
+                "removed",
+                unreachable=", ".join(away),
+            )
         )
     refuse_without_snapshots(fleet, transport)
     found = list_snapshots(replace(fleet, s3=None), transport, progress=progress)
     # With an incomplete listing, retention could delete a snapshot that should be kept.
     if found.problems:
-        told = "; ".join(f"{name}: {why}" for name, why in found.problems)
-        raise Refused(f"cannot tell which snapshots are newest; nothing was removed ({told})")
+        told = joined("; ", (formatted("{}: {}", name, why) for name, why in found.problems))
+        raise Refused(_("cannot tell which snapshots are newest; nothing was removed ({details})", details=told))
     every = [row.status.every for row in schedule.status(fleet, transport) if row.status and row.status.installed]
     revision = max(said.revision for said in survey.serving)
     nodes = superfluous(found, keep, keep_for, time_there(survey), max([*every, 0]) or PERIOD, revision)
@@ -155,8 +159,12 @@ def superfluous_in_bucket(
         latest = inspected(bucket, ours.newest.first)
         if latest.state is not SnapshotState.WHOLE:
             raise Refused(
-                f"the latest upload, {latest.path}, is {latest.state.value}; nothing was removed",
-                hint="upload a new one first: `fleetrecover snapshot save`",
+                _(
+                    "the latest upload, {path}, is {state}; nothing was removed",
+                    path=latest.path,
+                    state=latest.state.value,
+                ),
+                hint=_("upload a new one first: `fleetrecover snapshot save`"),
             )
     return pruning
 
@@ -181,5 +189,6 @@ def apply(fleet: Fleet, transport: Transport, pruning: Pruning) -> None:
             failed.append(error.message)
     if failed:
         raise StoppedPartWay(
-            f"some snapshots could not be removed: {'; '.join(failed)}", hint="run the same command again to resume"
+            _("some snapshots could not be removed: {failed}", failed=joined("; ", failed)),
+            hint=_("run the same command again to resume"),
         )

@@ -27,6 +27,7 @@ from fleetrecover.errors import (
     StoppedPartWay,
 )
 from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import fan_out
 from fleetrecover.runtime import runtime_of
@@ -82,8 +83,8 @@ def source_of(survey: Survey) -> NodeFacts:
     ]
     if not asked:
         raise Refused(
-            "no running etcd can provide a snapshot; nothing was changed",
-            hint="`fleetrecover survey` shows why; to bring the cluster back: `fleetrecover recover`",
+            _("no running etcd can provide a snapshot; nothing was changed"),
+            hint=_("`fleetrecover survey` shows why; to bring the cluster back: `fleetrecover recover`"),
         )
 
     def worth(node: NodeFacts) -> tuple[bool, int, bool]:
@@ -105,19 +106,23 @@ def save(
     """Take a snapshot now. Raises Refused before anything is written, and StoppedPartWay if no node received it."""
     bare = archive.check_name(name or default_name())
     if fetch_to is not None and not fetch_to.is_dir():
-        raise InputError(f"--fetch {fetch_to}: there is no such directory")
+        raise InputError(_("--fetch {fetch_to}: there is no such directory", fetch_to=fetch_to))
     survey = take_survey(fleet, transport, logs=False)
     node = source_of(survey)
     refuse_without_rights([node], write=False)
     refuse_without_snapshots(fleet, transport)
     if not node.healthy:
-        events.note(f"there is no quorum: saving {node.name}'s applied state, which may lack the latest writes")
+        events.note(
+            _("there is no quorum: saving {node}'s applied state, which may lack the latest writes", node=node.name)
+        )
     with scratch() as directory:
         raw, plain, packed = directory / "raw", directory / "db", directory / f"{bare}.zip"
         take(fleet, transport, node, bare, raw, progress)
         content = look_inside(raw, bare, plain)
         if content.state is not SnapshotState.WHOLE:
-            raise CommandFailed(node.name, f"the snapshot that etcdctl wrote is {content.state.value}", exit_code=0)
+            raise CommandFailed(
+                node.name, _("the snapshot that etcdctl wrote is {state}", state=content.state.value), exit_code=0
+            )
         with raw.open("rb") as source, packed.open("wb") as sink:
             archive.pack(source, sink, bare, content.size, comment=recorded_members(survey, events))
         check_packed(packed, content, plain)
@@ -149,7 +154,9 @@ def recorded_members(survey: Survey, events: Events) -> bytes:
     """Return the members' definitions to store with a snapshot, and report those that cannot be stored."""
     document, skipped = definitions.record(survey.fleet, survey.nodes)
     for host, reason in skipped.items():
-        events.note(f"{host}: its etcd definition is not stored with the snapshot: {reason}")
+        events.note(
+            _("{host}: its etcd definition is not stored with the snapshot: {reason}", host=host, reason=reason)
+        )
     return document
 
 
@@ -157,7 +164,7 @@ def take(fleet: Fleet, transport: Transport, node: NodeFacts, name: str, target:
     """Have the node's etcd write a snapshot, verify it, download it, and remove it from the node."""
     container = running_container(fleet, node)
     if container is None or node.status is None:
-        raise Refused(f"{node.name}: its etcd does not run")
+        raise Refused(_("{node}: its etcd does not run", node=node.name))
     ctl = replace(runtime_of(fleet, node.host).ctl(container), anonymous=not node.healthy)  # a login needs quorum
     work = posixpath.join(fleet.etcd.snapshots, f".fleetrecover-{name}")
     need = node.status.db_size
@@ -170,23 +177,26 @@ def take(fleet: Fleet, transport: Transport, node: NodeFacts, name: str, target:
     [result] = transport.batch(node.host, [action.command])
     if not result.ok:
         why = commands.REFUSALS.get(result.exit_code, "")
-        said = "; ".join(part for part in (why, result.error_text[-300:]) if part)
+        said = joined("; ", (part for part in (why, result.error_text[-300:]) if part))
         if any(f"etcdserver: {text}" in result.error_text or f"auth: {text}" in result.error_text for text in DENIED):
             raise Refused(
-                f"{node.name}: etcd has authentication enabled, and denied the snapshot; nothing was changed",
+                _(
+                    "{node}: etcd has authentication enabled, and denied the snapshot; nothing was changed",
+                    node=node.name,
+                ),
                 hint=AUTH_ENABLED.advice
                 if node.healthy
-                else "a login needs quorum, so run `fleetrecover recover` first",
+                else _("a login needs quorum, so run `fleetrecover recover` first"),
             )
-        raise CommandFailed(node.name, f"snapshot save: {said}", exit_code=result.exit_code)
+        raise CommandFailed(node.name, formatted("snapshot save: {}", said), exit_code=result.exit_code)
     try:
         reader = NodeReader(node.host, transport)
         found = reader.read(commands.file_size(work))
         if not found:
-            raise CommandFailed(node.name, "snapshot save: the file is missing afterwards", exit_code=0)
+            raise CommandFailed(node.name, _("snapshot save: the file is missing afterwards"), exit_code=0)
         digest = reader.read(commands.digest(work, found))
         if not digest.sound:
-            raise CommandFailed(node.name, "snapshot save: the file's checksum is wrong on the node", exit_code=0)
+            raise CommandFailed(node.name, _("snapshot save: the file's checksum is wrong on the node"), exit_code=0)
         fetch(node.host, transport, work, found, "", target, progress)
     finally:
         transport.batch(node.host, [commands.remove_file(work).command])
@@ -196,7 +206,7 @@ def check_packed(packed: Path, content: Content, plain: Path) -> None:
     """Read the zip back. Raises FormatError if its contents differ from the original."""
     again = look_inside(packed, packed.name, plain, count_keys=False)
     if (again.identity, again.state, again.size) != (content.identity, SnapshotState.WHOLE, content.size):
-        raise FormatError("the zip does not match the snapshot that was packed", source=packed.name)
+        raise FormatError(_("the zip does not match the snapshot that was packed"), source=packed.name)
 
 
 def place(
@@ -216,11 +226,12 @@ def place(
     placed = {name: value.reason if isinstance(value, RemoteError) else value for name, value in done.items()}
     for node in survey.nodes:
         if not node.reachable:
-            placed[node.name] = node.problem.message if node.problem else "not reachable"
+            placed[node.name] = node.problem.message if node.problem else _("not reachable")
     if all(placed.values()):
-        told = "; ".join(f"{name}: {why}" for name, why in placed.items())
+        told = joined("; ", (formatted("{}: {}", name, why) for name, why in placed.items()))
         raise StoppedPartWay(
-            f"the snapshot could not be stored on any node: {told}", hint="`--fetch DIR` saves it on this machine"
+            _("the snapshot could not be stored on any node: {details}", details=told),
+            hint=_("`--fetch DIR` saves it on this machine"),
         )
     return placed
 

@@ -22,6 +22,7 @@ from fleetrecover.commands.schedule import (
 )
 from fleetrecover.errors import CommandFailed, InputError, Refused, RemoteError, StoppedPartWay
 from fleetrecover.facts import NodeFacts
+from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import fan_out, look_at
 from fleetrecover.runtime import runtime_of
@@ -48,11 +49,11 @@ class ScheduleRow:
 def schedule(fleet: Fleet, transport: Transport, events: Events, wanted: Schedule) -> tuple[ScheduleRow, ...]:
     """Install the schedule on every accessible node. Raises Refused if there is none, and StoppedPartWay if any fails."""
     if wanted.keep_for and wanted.keep_for < wanted.every:
-        raise InputError("--for is shorter than --every: each snapshot would be removed before the next one")
+        raise InputError(_("--for is shorter than --every: each snapshot would be removed before the next one"))
     survey = take_survey(fleet, transport, logs=False)
     nodes = {node.name: node for node in survey.nodes if node.accessible}
     if not nodes:
-        raise Refused("no node can be reached; nothing was changed", hint="`fleetrecover survey` shows why")
+        raise Refused(_("no node can be reached; nothing was changed"), hint=_("`fleetrecover survey` shows why"))
     refuse_without_snapshots(fleet, transport)
     paths, members = SchedulePaths(fleet.etcd.snapshots), recorded_members(survey, events)
 
@@ -65,18 +66,35 @@ def schedule(fleet: Fleet, transport: Transport, events: Events, wanted: Schedul
     for name, means in found.items():
         if means == LOOP:
             events.note(
-                f"{name} has neither systemd nor cron, so a background loop takes the snapshots. After each "
-                "reboot, run `fleetrecover snapshot schedule` again"
+                _(
+                    "{name} has neither systemd nor cron, so a background loop takes the snapshots. After each "
+                    "reboot, run `fleetrecover snapshot schedule` again",
+                    name=name,
+                )
             )
     if fleet.etcd.user:
-        events.note(f"the password of etcd user {fleet.etcd.user} is stored on each node in {paths.login} (mode 0600)")
+        events.note(
+            _(
+                "the password of etcd user {user} is stored on each node in {login} (mode 0600)",
+                user=fleet.etcd.user,
+                login=paths.login,
+            )
+        )
     rows = status(fleet, transport)
     for row in rows:
         if row.rolling is not None and row.rolling.running:
-            events.note(f"{row.node}: RKE's {ROLLING} also runs there. Each schedule removes only its own snapshots")
+            events.note(
+                _(
+                    "{node}: RKE's {rolling} also runs there. Each schedule removes only its own snapshots",
+                    node=row.node,
+                    rolling=ROLLING,
+                )
+            )
     if failed:
-        told = "; ".join(f"{name}: {why}" for name, why in failed.items())
-        raise StoppedPartWay(f"not scheduled everywhere: {told}", hint="run the same command again to resume")
+        told = joined("; ", (formatted("{}: {}", name, why) for name, why in failed.items()))
+        raise StoppedPartWay(
+            _("not scheduled everywhere: {details}", details=told), hint=_("run the same command again to resume")
+        )
     return rows
 
 
@@ -86,10 +104,10 @@ def install(
     """Install the schedule on one node, and return the scheduler that runs it. Raises CommandFailed."""
     own = own_of(fleet, node)
     if own is None or own.config is None or not own.config.data_dir or not own.data_path:
-        why = own.spec_problem if own else f"there is no etcd {runtime_of(fleet, node.host).hand.noun}"
+        why = own.spec_problem if own else _("there is no etcd {noun}", noun=runtime_of(fleet, node.host).hand.noun)
         raise CommandFailed(
             node.name,
-            f"no schedule: its etcd's data directory is not on the host ({why})",
+            _("no schedule: its etcd's data directory is not on the host ({reason})", reason=why),
             exit_code=commands.NOT_ON_HOST,
         )
     file = ".fleetrecover-scheduled"
@@ -111,9 +129,10 @@ def unschedule(fleet: Fleet, transport: Transport) -> tuple[ScheduleRow, ...]:
     failed = {name: value.message for name, value in found.items() if isinstance(value, RemoteError)}
     rows = status(fleet, transport)
     if failed:
-        told = "; ".join(f"{name}: {why}" for name, why in failed.items())
+        told = joined("; ", (formatted("{}: {}", name, why) for name, why in failed.items()))
         raise StoppedPartWay(
-            f"the schedule is still on some nodes: {told}", hint="run the same command again to resume"
+            _("the schedule is still on some nodes: {details}", details=told),
+            hint=_("run the same command again to resume"),
         )
     return rows
 
@@ -121,8 +140,10 @@ def unschedule(fleet: Fleet, transport: Transport) -> tuple[ScheduleRow, ...]:
 def _run(transport: Transport, host: Host, action: Action) -> None:
     [result] = transport.batch(host, [action.command])
     if not result.ok:
-        said = result.error_text[-300:] or f"exit code {result.exit_code}"
-        raise CommandFailed(host.name, f"{action.command.name}: {said}", exit_code=result.exit_code, stderr=said)
+        said = result.error_text[-300:] or _("exit code {exit_code}", exit_code=result.exit_code)
+        raise CommandFailed(
+            host.name, formatted("{}: {}", action.command.name, said), exit_code=result.exit_code, stderr=said
+        )
 
 
 def status(fleet: Fleet, transport: Transport) -> tuple[ScheduleRow, ...]:
@@ -148,17 +169,21 @@ def problem_of(status: ScheduleStatus) -> str:
     if not status.installed:
         return ""
     if not status.means:
-        return "the script is installed, but nothing runs it; run `fleetrecover snapshot schedule` again"
+        return _("the script is installed, but nothing runs it; run `fleetrecover snapshot schedule` again")
     if status.outcome == "failed":
-        return f"{status.message} ({status.failures} in a row); nothing was removed"
+        return _(
+            "{message} ({failures} in a row); nothing was removed", message=status.message, failures=status.failures
+        )
     if 0 < status.revision < status.most:
-        return (
-            f"pruning is paused: etcd is at revision {status.revision:,}, but {status.most:,} was saved "
-            "before, so it was wiped or rolled back. Check with `fleetrecover diagnose`. If this is expected, "
-            "run `fleetrecover snapshot schedule` again"
+        return _(
+            "pruning is paused: etcd is at revision {revision:,}, but {most:,} was saved before, so it was wiped or "
+            "rolled back. Check with `fleetrecover diagnose`. If this is expected, run `fleetrecover snapshot "
+            "schedule` again",
+            revision=status.revision,
+            most=status.most,
         )
     if status.good is not None and status.clock - status.good > LATE * max(status.every, 60):
-        return f"the last good snapshot is {(status.clock - status.good) / 60:,.0f} min old"
+        return _("the last good snapshot is {clock:,.0f} min old", clock=(status.clock - status.good) / 60)
     return ""
 
 

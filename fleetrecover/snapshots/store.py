@@ -16,6 +16,7 @@ from fleetrecover.commands.probes import file_bytes, ranges
 from fleetrecover.commands.schedule import sidecar_path
 from fleetrecover.errors import CommandFailed, FormatError, InputError, Refused
 from fleetrecover.etcd import bbolt, snapshot
+from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Host, Transport
 from fleetrecover.snapshots import archive
 from fleetrecover.snapshots.archive import ArchiveKind, Attachments
@@ -48,7 +49,7 @@ class StoreError(InputError):
     @property
     def summary(self) -> str:
         """The message and the hint in one line, for a report that continues after the error."""
-        return f"{self.message}; {self.hint}" if self.hint else self.message
+        return formatted("{}; {}", self.message, self.hint) if self.hint else self.message
 
 
 class SnapshotStore(Protocol):
@@ -89,7 +90,7 @@ def obtain_copy(store: SnapshotStore, file: SnapshotCopy, directory: Path) -> Ob
         attached = archive.attachments(opened)
     packed.unlink(missing_ok=True)
     if file.identity and content.identity != file.identity:
-        raise FormatError("it is not what was listed a moment ago", source=file.path)
+        raise FormatError(_("it is not what was listed a moment ago"), source=file.path)
     try:
         attached = attached or Attachments(store.sidecar(file))
     except InputError as error:
@@ -100,7 +101,7 @@ def obtain_copy(store: SnapshotStore, file: SnapshotCopy, directory: Path) -> Ob
 def obtain_local(path: Path, directory: Path) -> Obtained:
     """Prepare a local snapshot for a restore. Raises InputError, FormatError, Refused."""
     if not path.is_file():
-        raise InputError(f"{path}: there is no such file")
+        raise InputError(_("{wanted}: there is no such file", wanted=path))
     return obtain_copy(LocalStore(path.parent), _local_copy(path), directory)
 
 
@@ -121,8 +122,14 @@ def obtain(
         try:
             return obtain_copy(store, file, directory)
         except (FormatError, StoreError) as error:
-            reasons.append(f"{file.where}: {error.message}")
-    raise Refused(f"{row.names[0]} could not be read: {'; '.join(reasons)}; nothing was changed")
+            reasons.append(formatted("{}: {}", file.where, error.message))
+    raise Refused(
+        _(
+            "{wanted} could not be read: {reason}; nothing was changed",
+            wanted=row.names[0],
+            reason=joined("; ", reasons),
+        )
+    )
 
 
 # --- a local directory ---
@@ -174,7 +181,7 @@ class LocalStore:
 def list_local(directory: Path) -> list[SnapshotCopy]:
     """Return the snapshots in a local directory, including unreadable ones. Raises InputError."""
     if not directory.is_dir():
-        raise InputError(f"--local {directory}: there is no such directory")
+        raise InputError(_("--local {directory}: there is no such directory", directory=directory))
     return LocalStore(directory).files()
 
 
@@ -235,7 +242,7 @@ class HostStore:
         except FormatError as error:
             raise StoreError(error.message) from error
         if why := may_not_read(directory):
-            raise StoreError(f"{self.host.name}: {why}")
+            raise StoreError(formatted("{}: {}", self.host.name, why))
         wanted = [file for file in directory.files if is_snapshot_name(file.name)]
         if newest is not None:
             wanted = sorted(wanted, key=lambda file: file.mtime, reverse=True)[:newest]
@@ -256,7 +263,7 @@ class HostStore:
         path, size = posixpath.join(self.directory, source.name), source.stat().st_size
         push(self.host, self.transport, commands.receive(path, size, sha256), source, self.progress)
         if NodeReader(self.host, self.transport).read(commands.digest(path, size, checksum=False)).body != sha256:
-            raise StoreError("it did not read back as it was written")
+            raise StoreError(_("it did not read back as it was written"))
         return path
 
     def remove(self, files: Sequence[SnapshotCopy]) -> None:
@@ -270,9 +277,9 @@ class HostStore:
         """Inspect one file. It is hashed on the node and fetched if compressed or small; otherwise a few pages are read."""
         row = SnapshotCopy(reader.host.name, file.path, file.name, file.size, file.mtime, SnapshotState.UNREADABLE)
         if not file.readable:
-            return replace(row, reason="it may not be read by the login user")
+            return replace(row, reason=_("it may not be read by the login user"))
         if file.name.endswith(OLD_PART):
-            return replace(row, reason="left over from a save that did not come to its end")
+            return replace(row, reason=_("left over from a save that did not come to its end"))
         try:
             kind = archive.recognise(file.head, file.size, file.name)
             row = replace(row, kind=kind)
@@ -310,8 +317,8 @@ class HostStore:
             lambda wanted: reader.read(ranges(file.path, wanted)), source=file.name, size=body, attempts=1
         )
         reasons = {
-            SnapshotState.DAMAGED: "its SHA-256 does not match: the file was cut or changed after it was written",
-            SnapshotState.UNCHECKED: "it has no checksum: a copied database, or a snapshot that was cut",
+            SnapshotState.DAMAGED: _("its SHA-256 does not match: the file was cut or changed after it was written"),
+            SnapshotState.UNCHECKED: _("it has no checksum: a copied database, or a snapshot that was cut"),
         }
         content = Content(
             kind,

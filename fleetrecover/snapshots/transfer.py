@@ -17,6 +17,7 @@ from fleetrecover.commands.base import MAY_RUN_STILL, Action
 from fleetrecover.errors import CommandFailed, FormatError, OutcomeUnknown, Refused
 from fleetrecover.etcd import bbolt, snapshot
 from fleetrecover.etcd.membership import Member
+from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Host, Result, Transport
 from fleetrecover.remote import READ_POLICY, RECONNECT_POLICY
 from fleetrecover.snapshots import archive
@@ -100,7 +101,7 @@ def look_inside(path: Path, name: str, plain: Path, *, count_keys: bool = True) 
             db = bbolt.read_facts(snapshot.reader(database), source=name, size=body, count_keys=count_keys, attempts=1)
         except FormatError as error:
             if checksum.present and not checksum.sound:
-                raise FormatError(f"its checksum is wrong, and {error.reason}", source=name) from error
+                raise FormatError(_("its checksum is wrong, and {reason}", reason=error.reason), source=name) from error
             raise
     state = (
         SnapshotState.WHOLE
@@ -111,8 +112,8 @@ def look_inside(path: Path, name: str, plain: Path, *, count_keys: bool = True) 
     )
     reason = {
         SnapshotState.WHOLE: "",
-        SnapshotState.DAMAGED: "its SHA-256 does not match: the file was truncated or changed after it was written",
-        SnapshotState.UNCHECKED: (
+        SnapshotState.DAMAGED: _("its SHA-256 does not match: the file was truncated or changed after it was written"),
+        SnapshotState.UNCHECKED: _(
             "it has no checksum: a copied database, which may lag behind its WAL, or a truncated snapshot"
         ),
     }[state]
@@ -158,8 +159,13 @@ def fetch(
     """Download a file from a node, and check it if `sha256` is given. A broken transfer restarts. Raises FormatError."""
     if shutil.disk_usage(target.parent).free < size + _SPARE:
         raise Refused(
-            f"{size / 1e6:,.0f} MB from {host.name} do not fit on this machine ({target.parent})",
-            hint="set TMPDIR to a directory with more free space",
+            _(
+                "{size:,.0f} MB from {host} do not fit on this machine ({parent})",
+                size=size / 1e6,
+                host=host.name,
+                parent=target.parent,
+            ),
+            hint=_("set TMPDIR to a directory with more free space"),
         )
 
     def attempt() -> Result:
@@ -170,10 +176,13 @@ def fetch(
 
     result = READ_POLICY.run(attempt)
     if not result.ok:
-        raise FormatError(result.error_text[-300:] or f"exit code {result.exit_code}", source=f"{host.name}:{path}")
+        raise FormatError(
+            result.error_text[-300:] or _("exit code {exit_code}", exit_code=result.exit_code),
+            source=f"{host.name}:{path}",
+        )
     if sha256 and (target.stat().st_size != size or sha256_of(target) != sha256):
         raise FormatError(
-            "the download does not match the file on the node: it is still being written, or a disk is failing",
+            _("the download does not match the file on the node: it is still being written, or a disk is failing"),
             source=path,
         )
 
@@ -194,17 +203,22 @@ def push(host: Host, transport: Transport, action: Action, source: Path, progres
 
     def attempt() -> Result:
         with source.open("rb") as file:
-            result = transport.upload(host, action.command, file, lambda done: progress(f"to {host.name}", done, size))
+            result = transport.upload(
+                host, action.command, file, lambda done: progress(_("to {host}", host=host.name), done, size)
+            )
         if result.exit_code in MAY_RUN_STILL:
-            raise OutcomeUnknown(host.name, f"{action.command.name} timed out")
+            raise OutcomeUnknown(host.name, _("{command} timed out", command=action.command.name))
         return result
 
     result = RECONNECT_POLICY.run(attempt)
     if not result.ok:
         why = commands.REFUSALS.get(result.exit_code, "")
-        said = "; ".join(part for part in (why, result.error_text[-300:]) if part)
+        said = joined("; ", (part for part in (why, result.error_text[-300:]) if part))
         raise CommandFailed(
-            host.name, f"{action.command.name}: {said}", exit_code=result.exit_code, stderr=result.error_text
+            host.name,
+            formatted("{}: {}", action.command.name, said),
+            exit_code=result.exit_code,
+            stderr=result.error_text,
         )
     return result
 
@@ -213,8 +227,14 @@ def accepted(found: Obtained) -> Obtained:
     """Return the snapshot if it can be restored. Raises Refused if it is damaged or has no checksum."""
     if found.content.state is not SnapshotState.WHOLE:
         raise Refused(
-            f"{found.name} ({found.source}) is {found.content.state.value}: {found.content.reason}; nothing was changed",
-            hint="choose another snapshot: `fleetrecover snapshot list` shows the state of each",
+            _(
+                "{name} ({source}) is {state}: {reason}; nothing was changed",
+                name=found.name,
+                source=found.source,
+                state=found.content.state.value,
+                reason=found.content.reason,
+            ),
+            hint=_("choose another snapshot: `fleetrecover snapshot list` shows the state of each"),
         )
     return found
 

@@ -25,6 +25,7 @@ from fleetrecover.cluster.logs import has_no_writes, is_bootstrap_only
 from fleetrecover.cluster.members import quorum
 from fleetrecover.etcd.log import Log, compare_logs
 from fleetrecover.etcd.seed import MARGIN
+from fleetrecover.language import _, ngettext
 from fleetrecover.survivor.electorates import MAX_UNAPPLIED, Committed, Electorates, before_last_change, last_certain
 
 LOG_LOST = "wal-lost-data"
@@ -108,8 +109,13 @@ def disqualify(ranked: Sequence[Candidate], possible: Electorates) -> list[Disqu
     for candidate in ranked:
         why = _disqualify_one(candidate, everyone, gone)
         if why is None and (other := seen.setdefault(candidate.log.node_id, candidate.host)) != candidate.host:
-            member = f"member {candidate.log.node_id:x}"
-            reason = f"{candidate.host} and {other} both have the data of {member}: one disk is a copy of the other's"
+            member = _("member {node_id:x}", node_id=candidate.log.node_id)
+            reason = _(
+                "{host} and {other} both have the data of {member}: one disk is a copy of the other's",
+                host=candidate.host,
+                other=other,
+                member=member,
+            )
             why = Disqualified(candidate.host, "same-member", reason)
         if why is not None:
             found.append(why)
@@ -119,14 +125,20 @@ def disqualify(ranked: Sequence[Candidate], possible: Electorates) -> list[Disqu
 def _disqualify_one(candidate: Candidate, everyone: frozenset[int], gone: frozenset[int]) -> Disqualified | None:
     host, own = candidate.host, candidate.log.node_id
     if not candidate.usable:
-        return Disqualified(host, candidate.code, candidate.note or f"{host}'s WAL has lost data")
+        return Disqualified(host, candidate.code, candidate.note or _("{host}'s WAL has lost data", host=host))
     if own in everyone:
         return None
     if own in candidate.log.configuration.learners | candidate.log.configuration_at_end.learners:
-        return Disqualified(host, "learner-log", f"{host} is a learner, so it never counted towards a quorum")
+        return Disqualified(
+            host, "learner-log", _("{host} is a learner, so it never counted towards a quorum", host=host)
+        )
     if own in gone:
-        return Disqualified(host, "removed-member", f"{host} has the data of member {own:x}, which was removed")
-    return Disqualified(host, "older-membership", f"{host} has the data of member {own:x}, which is not a voter")
+        return Disqualified(
+            host, "removed-member", _("{host} has the data of member {own:x}, which was removed", host=host, own=own)
+        )
+    return Disqualified(
+        host, "older-membership", _("{host} has the data of member {own:x}, which is not a voter", host=host, own=own)
+    )
 
 
 def voters_with_data_loss(
@@ -155,8 +167,12 @@ def _grafted(voting: Sequence[Candidate]) -> list[Disqualified]:
         Disqualified(
             each.host,
             "grafted",
-            f"{each.host}'s WAL mixes two histories, because wiped members voted: entry {each.log.grafted} "
-            "starts a term without that leader's first entry",
+            _(
+                "{host}'s WAL mixes two histories, because wiped members voted: entry {grafted} starts a term without "
+                "that leader's first entry",
+                host=each.host,
+                grafted=each.log.grafted,
+            ),
         )
         for each in voting
         if each.log.grafted
@@ -171,9 +187,13 @@ def _forgotten_votes(voting: Sequence[Candidate], all_logs: Sequence[Candidate])
         other = by_id.get(state.vote)
         if other is None or other.log.node_id == candidate.log.node_id or other.log.hard_state.term >= state.term:
             continue
-        reason = (
-            f"{other.host}'s disk was rolled back: {candidate.host} voted for it in term {state.term}, but its "
-            f"own WAL only reaches term {other.log.hard_state.term}"
+        reason = _(
+            "{other_host}'s disk was rolled back: {candidate_host} voted for it in term {state_term}, but its own WAL "
+            "only reaches term {hard_state_term}",
+            other_host=other.host,
+            candidate_host=candidate.host,
+            state_term=state.term,
+            hard_state_term=other.log.hard_state.term,
         )
         found.append(Disqualified(other.host, "rolled-back", reason))
     return found
@@ -186,8 +206,11 @@ def _before_a_reseed(voting: Sequence[Candidate], all_logs: Sequence[Candidate])
         Disqualified(
             each.host,
             "rolled-back",
-            f"{each.host}'s disk is from before the cluster was reseeded: it only reaches term "
-            f"{each.log.hard_state.term}",
+            _(
+                "{host}'s disk is from before the cluster was reseeded: it only reaches term {term}",
+                host=each.host,
+                term=each.log.hard_state.term,
+            ),
         )
         for each in voting
         if newest - each.log.hard_state.term >= MARGIN and not is_bootstrap_only(each.log)
@@ -200,10 +223,23 @@ def _bootstrap_only(voting: Sequence[Candidate], all_logs: Sequence[Candidate]) 
     found = []
     for candidate in voting:
         if is_bootstrap_only(candidate.log) and candidate.log.last.index < end:
-            what = "only the initial membership" if candidate.log.last.index else "no entry"
             reason = (
-                f"{candidate.host}'s WAL holds {what}, while {furthest.host}'s continues to entry {end}: "
-                "either it was partitioned from the start, or it was wiped and restarted under its old ID"
+                _(
+                    "{candidate_host}'s WAL holds only the initial membership, while {furthest_host}'s continues to "
+                    "entry {end}: either it was partitioned from the start, or it was wiped and restarted under its "
+                    "old ID",
+                    candidate_host=candidate.host,
+                    furthest_host=furthest.host,
+                    end=end,
+                )
+                if candidate.log.last.index
+                else _(
+                    "{candidate_host}'s WAL holds no entry, while {furthest_host}'s continues to entry {end}: either "
+                    "it was partitioned from the start, or it was wiped and restarted under its old ID",
+                    candidate_host=candidate.host,
+                    furthest_host=furthest.host,
+                    end=end,
+                )
             )
             found.append(Disqualified(candidate.host, "newborn", reason))
     return found
@@ -223,9 +259,13 @@ def _unconnected(voting: Sequence[Candidate], all_logs: Sequence[Candidate]) -> 
         Disqualified(
             each.host,
             "unproven",
-            f"{each.host}'s WAL runs from the cluster's first entry to entry {each.log.last.index}, and ends "
-            f"before {furthest.host}'s begins: either it was partitioned early, or it was wiped and restarted "
-            "under its old ID",
+            _(
+                "{host}'s WAL runs from the cluster's first entry to entry {index}, and ends before {furthest_host}'s "
+                "begins: either it was partitioned early, or it was wiped and restarted under its old ID",
+                host=each.host,
+                index=each.log.last.index,
+                furthest_host=furthest.host,
+            ),
         )
         for each in voting
         if each not in connected and each.log.from_the_beginning
@@ -262,7 +302,7 @@ def _forgotten_entry(
     by = next(candidate.host for candidate in all_logs if candidate.log is known.by)
     # A leader overestimates a follower whose log mixes two histories, so fewer than a quorum may have had the entry.
     sure = not known.unknown and not known.by.grafted
-    return _disqualify_group(group, f"entry {known.index}, which {by} has committed", sure=sure)
+    return _disqualify_group(group, _("entry {index}, which {by} has committed", index=known.index, by=by), sure=sure)
 
 
 def _forgotten_term(voting: Sequence[Candidate], all_logs: Sequence[Candidate]) -> list[Disqualified]:
@@ -284,16 +324,22 @@ def _forgotten_term(voting: Sequence[Candidate], all_logs: Sequence[Candidate]) 
     asked = (log.voters_at(began - 1), *before_last_change(log, began - 1))
     if not _too_many(group, asked):
         return []
-    return _disqualify_group(group, f"term {newest}, which had a leader", sure=sure)
+    return _disqualify_group(group, _("term {newest}, which had a leader", newest=newest), sure=sure)
 
 
 def _disqualify_group(group: Sequence[Candidate], what: str, *, sure: bool) -> list[Disqualified]:
     hosts = ", ".join(candidate.host for candidate in group)
-    verb = "does" if len(group) == 1 else "do"
-    reason = f"{hosts} {verb} not have {what}. A quorum had it on disk, so at least one of them has lost data that it "
-    reason += "acknowledged (a disk rolled back, or wiped under its old id)"
+    reason = ngettext(
+        "{hosts} does not have {subject}. A quorum had it on disk, so at least one of them has lost data that it "
+        "acknowledged (a disk rolled back, or wiped under its old id)",
+        "{hosts} do not have {subject}. A quorum had it on disk, so at least one of them has lost data that it "
+        "acknowledged (a disk rolled back, or wiped under its old id)",
+        len(group),
+        hosts=hosts,
+        subject=what,
+    )
     if not sure:
-        reason += ", unless the voters changed just before the snapshot, which the WALs do not show"
+        reason += _(", unless the voters changed just before the snapshot, which the WALs do not show")
     return [Disqualified(candidate.host, "rolled-back" if sure else "unproven", reason) for candidate in group]
 
 

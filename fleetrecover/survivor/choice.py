@@ -34,6 +34,7 @@ from itertools import combinations
 from fleetrecover.cluster.logs import has_extra_writes, is_bootstrap_only, lacks_entry
 from fleetrecover.cluster.members import logs_needed, quorum
 from fleetrecover.etcd.log import compare_logs
+from fleetrecover.language import _, counted, formatted, joined, ngettext
 from fleetrecover.survivor.candidates import (
     LAST_RESORT_CODES,
     Candidate,
@@ -45,7 +46,6 @@ from fleetrecover.survivor.candidates import (
     voters_with_data_loss,
 )
 from fleetrecover.survivor.electorates import Committed, Electorates, combined_commit, electorates
-from fleetrecover.util.text import counted
 
 __all__ = [
     "CONDITION",
@@ -71,7 +71,7 @@ class ProofKind(StrEnum):
     BEST = "best-available"
 
 
-CONDITION = "if disks honour fsync, and none is an older copy, was refilled after a wipe, or was reset by force"
+CONDITION = _("if disks honour fsync, and none is an older copy, was refilled after a wipe, or was reset by force")
 """The assumption behind COMPLETE. A violation may leave no trace on any disk (docs/decisions/0047)."""
 
 
@@ -120,7 +120,7 @@ def choose_survivor(
 ) -> Choice | NoChoice:
     """Choose among the candidates. `names` maps member ids to labels for messages; `override` is `--survivor`."""
     if not candidates:
-        return NoChoice("no member's WAL is readable")
+        return NoChoice(_("no member's WAL is readable"))
     ranked = rank(candidates)
     fork = _fork(ranked)
     if fork:
@@ -159,27 +159,30 @@ def _fork(ranked: Sequence[Candidate]) -> str:
     for one, other in combinations(ranked, 2):
         fork = compare_logs(one.log, other.log).fork
         if fork is not None:
-            return (
-                f"the WALs of {one.host} and {other.host} have diverged (index {fork.index}: {fork.reason}). "
-                "An earlier reset or a restored disk forked the cluster, and the WALs do not show which "
-                "history clients saw"
+            return _(
+                "the WALs of {one_host} and {other_host} have diverged (index {index}: {reason}). An earlier reset or "
+                "a restored disk forked the cluster, and the WALs do not show which history clients saw",
+                one_host=one.host,
+                other_host=other.host,
+                index=fork.index,
+                reason=fork.reason,
             )
     return ""
 
 
 def _no_voter_reason(aside: Sequence[Disqualified], ranked: Sequence[Candidate]) -> str:
     if aside:
-        return "no readable WAL belongs to a voter: " + "; ".join(found.reason for found in aside)
-    return "no readable WAL belongs to a voter: " + ", ".join(candidate.host for candidate in ranked)
+        return _("no readable WAL belongs to a voter: {reason}", reason=joined("; ", (found.reason for found in aside)))
+    return _("no readable WAL belongs to a voter: {reason}", reason=", ".join(candidate.host for candidate in ranked))
 
 
 def _not_eligible(host: str, aside: Sequence[Disqualified], ranked: Sequence[Candidate]) -> str:
     for found in aside:
         if found.host == host and found.code not in LAST_RESORT_CODES:
-            return f"{host} cannot be the survivor: {found.reason}"
+            return _("{host} cannot be the survivor: {reason}", host=host, reason=found.reason)
     if any(candidate.host == host for candidate in ranked):
-        return f"{host} is not a voter according to its own WAL, so a reset would leave no voter"
-    return f"{host} has no intact WAL, so it cannot be the survivor"
+        return _("{host} is not a voter according to its own WAL, so a reset would leave no voter", host=host)
+    return _("{host} has no intact WAL, so it cannot be the survivor", host=host)
 
 
 @dataclass(frozen=True)
@@ -230,8 +233,8 @@ class _ProofInputs:
         """
         known = self.chosen.log.configuration_at_end
         heard_of = known.voters | known.learners | known.removed | {0}  # 0: it has not voted
-        joined = (each for each in self.everybody if each.log.last.index)
-        return tuple(each.host for each in joined if {each.log.node_id, each.log.hard_state.vote} - heard_of)
+        members = (each for each in self.everybody if each.log.last.index)
+        return tuple(each.host for each in members if {each.log.node_id, each.log.hard_state.vote} - heard_of)
 
     @property
     def cut(self) -> bool:
@@ -254,7 +257,7 @@ def _explain(case: _ProofInputs, names: Mapping[int, str]) -> Choice:
     # Report the electorate that is hardest to satisfy.
     hardest = max(possible, key=lambda voters: (logs_needed(len(voters)) - len(case.proving & voters), len(voters)))
     read = {candidate.log.node_id for candidate in evidence if candidate.honest}
-    missing = tuple(sorted(names.get(member, f"member {member:x}") for member in hardest - read))
+    missing = tuple(sorted(names.get(member, _("member {member:x}", member=member)) for member in hardest - read))
     above = chosen.log.last.index - chosen.log.commit
     certain = 0 if case.known.unknown else certainly_unacknowledged(chosen, evidence, possible, case.everybody)
     return Choice(
@@ -280,42 +283,70 @@ def _doubts(case: _ProofInputs) -> list[str]:
     """Describe what weakens the proof."""
     doubts = [candidate.note for candidate in case.evidence if candidate.note]
     if len(case.possible) > 1 and not case.enough:
-        sizes = " or ".join(sorted({str(len(voters)) for voters in case.possible}))
+        sizes = joined(_(" or "), sorted({str(len(voters)) for voters in case.possible}))
         doubts.append(
-            f"the WALs hold a membership change, so writes may have been acknowledged by a quorum of {sizes} voters"
+            _(
+                "the WALs hold a membership change, so writes may have been acknowledged by a quorum of {sizes} voters",
+                sizes=sizes,
+            )
         )
     if case.known.unknown:
         doubts.append(case.known.unknown)
     for host in case.two_lives:
         doubts.append(
-            f"{host}'s WAL mixes two histories, because wiped members voted: writes acknowledged in the first "
-            "may be in no WAL"
+            _(
+                "{host}'s WAL mixes two histories, because wiped members voted: writes acknowledged in the first may "
+                "be in no WAL",
+                host=host,
+            )
         )
     if case.lived_on:
         hosts = ", ".join(case.lived_on)
         doubts.append(
-            f"{hosts}: removed from the cluster, with a WAL that ends before {case.chosen.host}'s begins. That "
-            "WAL may just be old, or belong to a newly bootstrapped cluster with acknowledged writes that "
-            "exist nowhere else"
+            _(
+                "{hosts}: removed from the cluster, with a WAL that ends before {host}'s begins. That WAL may just be "
+                "old, or belong to a newly bootstrapped cluster with acknowledged writes that exist nowhere else",
+                hosts=hosts,
+                host=case.chosen.host,
+            )
         )
     for host in case.strangers:
-        doubts.append(f"{host}'s WAL refers to a member that is not in {case.chosen.host}'s WAL")
+        doubts.append(
+            _(
+                "{host}'s WAL refers to a member that is not in {chosen_host}'s WAL",
+                host=host,
+                chosen_host=case.chosen.host,
+            )
+        )
     if case.cut:
         gone = counted(len(case.expelled), "voter")
         doubts.append(
-            f"{case.chosen.host} was reset (--force-new-cluster), which removed {gone}: its WAL may lack "
-            "writes that they acknowledged"
+            _(
+                "{host} was reset (--force-new-cluster), which removed {gone}: its WAL may lack writes that they "
+                "acknowledged",
+                host=case.chosen.host,
+                gone=gone,
+            )
         )
     if case.chosen.blank:
-        what = "only the initial membership" if is_bootstrap_only(case.chosen.log) else "no client writes"
-        doubts.append(f"{case.chosen.host}'s WAL holds {what}: the cluster is new, or was wiped")
+        what = _("only the initial membership") if is_bootstrap_only(case.chosen.log) else _("no client writes")
+        doubts.append(
+            _("{host}'s WAL holds {subject}: the cluster is new, or was wiped", host=case.chosen.host, subject=what)
+        )
     for candidate in _committed_elsewhere(case.chosen, case.everybody):
         log, chosen = candidate.log, case.chosen
         if chosen.log.last.index < log.commit:
-            what = f"{chosen.host}'s WAL ends at {chosen.log.last.index}"
+            what = _("{host}'s WAL ends at {index}", host=chosen.host, index=chosen.log.last.index)
         else:
-            what = f"{chosen.host}'s WAL has a different entry there"
-        doubts.append(f"{candidate.host} has committed entry {log.commit}, but {what}")
+            what = _("{host}'s WAL has a different entry there", host=chosen.host)
+        doubts.append(
+            _(
+                "{host} has committed entry {commit}, but {subject}",
+                host=candidate.host,
+                commit=log.commit,
+                subject=what,
+            )
+        )
     return doubts + _describe_ineligible(case.chosen, case.evidence)
 
 
@@ -342,9 +373,11 @@ def _ineligible_ahead(chosen: Candidate, evidence: Sequence[Candidate]) -> list[
 def _describe_ineligible(chosen: Candidate, evidence: Sequence[Candidate]) -> list[str]:
     """Describe the members that `_ineligible_ahead` returns."""
     return [
-        (
-            f"{candidate.host}'s WAL continues to term {candidate.rank[0]}, index {candidate.rank[1]}, but shows "
-            "that it is not a voter"
+        _(
+            "{host}'s WAL continues to term {term}, index {other_term}, but shows that it is not a voter",
+            host=candidate.host,
+            term=candidate.rank[0],
+            other_term=candidate.rank[1],
         )
         for candidate in _ineligible_ahead(chosen, evidence)
     ]
@@ -384,12 +417,23 @@ def certainly_unacknowledged(
 
 def _why(chosen: Candidate, evidence: Sequence[Candidate]) -> str:
     term, index, commit = chosen.rank
-    own = f"its WAL ends at term {term}, index {index} (commit {commit})"
+    own = _("its WAL ends at term {term}, index {index} (commit {commit})", term=term, index=index, commit=commit)
     others = [candidate for candidate in evidence if candidate.host != chosen.host]
     if not others:
-        return f"{own}; it is the only readable WAL"
-    told = ", ".join(f"{other.host} at term {other.rank[0]}, index {other.rank[1]}" for other in others)
-    return f"{own}; {told}"
+        return _("{own}; it is the only readable WAL", own=own)
+    told = joined(
+        ", ",
+        (
+            _(
+                "{host} at term {other_term}, index {other_term2}",
+                host=other.host,
+                other_term=other.rank[0],
+                other_term2=other.rank[1],
+            )
+            for other in others
+        ),
+    )
+    return formatted("{}; {}", own, told)
 
 
 def _loses(chosen: Candidate, best: Candidate, complete: bool) -> str:
@@ -399,12 +443,18 @@ def _loses(chosen: Candidate, best: Candidate, complete: bool) -> str:
     common = agreement.differ_from - 1 if agreement.differ_from is not None else chosen.log.last.index
     lost = best.log.last.index - common
     sure = max(0, best.log.commit - common)
-    told = (
-        f"{best.host} has {counted(lost, 'log entry')} that {chosen.host} does not have (index {common + 1} to "
-        f"{best.log.last.index}); "
+    told = _(
+        "{best_host} has {entries} that {chosen_host} does not have (index {common} to {index}); ",
+        best_host=best.host,
+        entries=counted(lost, "log entry"),
+        chosen_host=chosen.host,
+        common=common + 1,
+        index=best.log.last.index,
     )
     return told + (
-        "none of them was acknowledged"
+        _("none of them was acknowledged")
         if complete
-        else f"{sure} of them {'is' if sure == 1 else 'are'} known to be acknowledged"
+        else ngettext(
+            "{sure} of them is known to be acknowledged", "{sure} of them are known to be acknowledged", sure, sure=sure
+        )
     )

@@ -19,6 +19,7 @@ from dataclasses import dataclass
 
 from fleetrecover.cluster.logs import lacks_entry
 from fleetrecover.etcd.log import Log, compare_logs
+from fleetrecover.language import _
 
 MAX_UNAPPLIED = 5000
 """Entries. etcd refuses proposals once this many committed entries are unapplied, so an older change has been applied."""
@@ -99,15 +100,21 @@ def combined_commit(logs: Sequence[Log]) -> Committed:
             found += before_last_change(log, upto, max(0, last - 1))
     unknown = _unknown(top, reach) if reach > last + 1 and index - reach + 1 < MAX_UNAPPLIED else ""
     if any(len(log.conf_changes_above_commit) > MAX_CHANGES for log in logs):
-        unknown = f"a WAL holds more than {MAX_CHANGES} uncommitted membership changes"
+        unknown = _("a WAL holds more than {max_changes} uncommitted membership changes", max_changes=MAX_CHANGES)
     return Committed(top, index, tuple(dict.fromkeys(each for each in found if each)), unknown)
 
 
 def _unknown(top: Log, reach: int) -> str:
-    behind = f"the snapshot at {top.snapshot.index}" if top.snapshot.index == reach - 1 else f"entry {reach}"
-    return (
-        f"no readable WAL shows the voters before {behind}, and committed entry {top.commit} follows closely: "
-        "if the voters changed just before, the earlier voters may have acknowledged more writes"
+    behind = (
+        _("the snapshot at {index}", index=top.snapshot.index)
+        if top.snapshot.index == reach - 1
+        else _("entry {reach}", reach=reach)
+    )
+    return _(
+        "no readable WAL shows the voters before {behind}, and committed entry {commit} follows closely: if the "
+        "voters changed just before, the earlier voters may have acknowledged more writes",
+        behind=behind,
+        commit=top.commit,
     )
 
 

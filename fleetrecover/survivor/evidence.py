@@ -12,6 +12,7 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.replica import Replica, without_database
 from fleetrecover.cluster.runs import runs_of
 from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.language import _, formatted, joined
 from fleetrecover.survivor.candidates import Candidate, Disqualified, rank
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
 from fleetrecover.survivor.loss import may_miss
@@ -35,7 +36,9 @@ def choose(
     # Other logs can prove that the survivor's WAL is complete, but not that its database is.
     if pair is None or (choice.proof is ProofKind.COMPLETE and not pair.base.doubt):
         return choice
-    doubts = (f"{choice.survivor}: {pair.base.doubt}", *choice.doubts) if pair.base.doubt else choice.doubts
+    doubts = (
+        (formatted("{}: {}", choice.survivor, pair.base.doubt), *choice.doubts) if pair.base.doubt else choice.doubts
+    )
     missing = (*pair.doubts, *choice.may_miss)
     return replace(choice, proof=ProofKind.BEST, doubts=doubts, may_miss=missing, damage=pair.doubts)
 
@@ -49,15 +52,22 @@ def discount_earlier_runs(survey: Survey, choice: Choice | NoChoice) -> Choice |
     chosen = survey.node(choice.survivor)
     given_up = next((k.run for k in chosen.open_keeps() if k.original and k.pin and k.pin.kind == Remedy.REPAIR), None)
     if given_up is not None and not chosen.has_member:
-        text = (
-            f"writes since run {given_up} backed up {chosen.name}'s data: the cluster had quorum without {chosen.name}"
+        text = _(
+            "writes since run {given_up} backed up {chosen}'s data: the cluster had quorum without {chosen}",
+            given_up=given_up,
+            chosen=chosen.name,
         )
         return replace(choice, proof=ProofKind.BEST, may_miss=(*choice.may_miss, text))
     resets = _resets_before(survey, choice.survivor)
     if not resets or resets[-1][1] == choice.survivor or _came_in_after(survey.node(choice.survivor), *resets[-1]):
         return choice
     run, survivor = resets[-1]
-    text = f"writes since run {run} recovered from {survivor}: they are not in {choice.survivor}'s WAL"
+    text = _(
+        "writes since run {run} recovered from {survivor}: they are not in {choice_survivor}'s WAL",
+        run=run,
+        survivor=survivor,
+        choice_survivor=choice.survivor,
+    )
     return replace(choice, proof=ProofKind.BEST, may_miss=(*choice.may_miss, text))
 
 
@@ -114,15 +124,24 @@ def candidates_of(survey: Survey, wish: RecoverOptions) -> tuple[Candidate, ...]
         notes = []
         if lost:
             notes.append(
-                f"{node.name}'s WAL has lost data: it ends at index {replica.last}, but the database has "
-                f"applied index {replica.applied}"
+                _(
+                    "{node}'s WAL has lost data: it ends at index {last}, but the database has applied index {applied}",
+                    node=node.name,
+                    last=replica.last,
+                    applied=replica.applied,
+                )
             )
         if no_fsync:
-            notes.append(f"{node.name} runs with --unsafe-no-fsync: writes that it acknowledged may not be on its disk")
+            notes.append(
+                _(
+                    "{node} runs with --unsafe-no-fsync: writes that it acknowledged may not be on its disk",
+                    node=node.name,
+                )
+            )
         if node.pair is not None and node.pair.doubt:
-            notes.append(f"{node.name}: {node.pair.doubt}")
+            notes.append(formatted("{}: {}", node.name, node.pair.doubt))
         candidate = Candidate(
-            node.name, node.log, not notes, "; ".join(notes), usable=not lost, revision=replica.db_revision
+            node.name, node.log, not notes, joined("; ", notes), usable=not lost, revision=replica.db_revision
         )
         found.append(replace(candidate, salvaged=node.pair is not None))
     return tuple(found)

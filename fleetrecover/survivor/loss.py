@@ -14,8 +14,8 @@ from fleetrecover.cluster.instances import noun_for, own_container
 from fleetrecover.cluster.members import ClusterMember, quorum
 from fleetrecover.etcd.wal import parse_name
 from fleetrecover.facts import Container, NodeFacts, Survey
+from fleetrecover.language import _, counted, joined, ngettext
 from fleetrecover.survivor.choice import Choice, ProofKind
-from fleetrecover.util.text import counted
 from fleetrecover.util.timestamps import iso, seconds
 
 MIN_SPAN = 10
@@ -63,14 +63,19 @@ def may_miss(choice: Choice, survey: Survey, known: Sequence[ClusterMember]) -> 
     sentences += [_unknown(unknown, choice.survivor, ended, rate)] if unknown else []
     needed = quorum(choice.voters)
     if len(choice.missing) >= needed:
-        who = f"{needed} of {', '.join(choice.missing)}"
-        who = " and ".join(choice.missing) if len(choice.missing) == needed == 2 else who
-        sentences.append(f"only writes that {who} committed without the members whose WALs were read are at risk")
+        who = _("{needed} of {missing}", needed=needed, missing=joined(", ", choice.missing))
+        who = joined(_(" and "), choice.missing) if len(choice.missing) == needed == 2 else who
+        sentences.append(
+            _("only writes that {user} committed without the members whose WALs were read are at risk", user=who)
+        )
     if survivor.log is not None and survivor.log.hard_state.term > survivor.log.last.term:
         failed = survivor.log.hard_state.term - survivor.log.last.term
         sentences.append(
-            f"{choice.survivor} logged {counted(failed, 'failed election')} after its last write, so the loss "
-            "window may be longer"
+            _(
+                "{survivor} logged {elections} after its last write, so the loss window may be longer",
+                survivor=choice.survivor,
+                elections=counted(failed, "failed election"),
+            )
         )
     return tuple(sentences)
 
@@ -81,14 +86,22 @@ def _last_seen_on(survey: Survey, host: str | None) -> tuple[float, str] | None:
 
 def _unknown(labels: Sequence[str], survivor: str, ended: float | None, rate: float | None) -> str:
     """Describe the members that have no last-seen time."""
-    names, were = ", ".join(labels), "it was" if len(labels) == 1 else "they were"
-    more = f"{names} may have had more writes, and there is no evidence of how many"
+    names, _were = joined(", ", labels), "it was" if len(labels) == 1 else "they were"
+    more = _("{names} may have had more writes, and there is no evidence of how many", names=names)
     if ended is not None:
-        more += f": {survivor}'s WAL was last written {iso(ended)}"
-    tail = "" if rate is None else f" ({survivor} was writing {rate:.1f} entries a second)"
-    return (
-        f"{more}. Find out when {were} last seen (monitoring, the hypervisor): writes acknowledged without "
-        f"{survivor} until then are missing{tail}"
+        more += _(": {survivor}'s WAL was last written {time}", survivor=survivor, time=iso(ended))
+    tail = (
+        "" if rate is None else _(" ({survivor} was writing {rate:.1f} entries a second)", survivor=survivor, rate=rate)
+    )
+    return ngettext(
+        "{more}. Find out when it was last seen (monitoring, the hypervisor): writes acknowledged without {survivor} "
+        "until then are missing{tail}",
+        "{more}. Find out when they were last seen (monitoring, the hypervisor): writes acknowledged without "
+        "{survivor} until then are missing{tail}",
+        len(labels),
+        more=more,
+        survivor=survivor,
+        tail=tail,
     )
 
 
@@ -97,18 +110,35 @@ def _describe_member(
 ) -> str:
     moment, what = sign
     if ended is None:
-        return f"{label} may have had more writes: it was last seen {iso(moment)} ({what})"
-    end = f"{survivor}'s WAL was last written {iso(ended)}"
+        return _(
+            "{label} may have had more writes: it was last seen {time} ({subject})",
+            label=label,
+            time=iso(moment),
+            subject=what,
+        )
+    end = _("{survivor}'s WAL was last written {time}", survivor=survivor, time=iso(ended))
     gap = moment - ended
     if gap <= 0:
-        return (
-            f"{label} seems to have stopped before {survivor}: it was last seen {iso(moment)} ({what}), and "
-            f"{end}. Only writes in flight at that moment are likely to be at risk"
+        return _(
+            "{label} seems to have stopped before {survivor}: it was last seen {time} ({subject}), and {end}. Only "
+            "writes in flight at that moment are likely to be at risk",
+            label=label,
+            survivor=survivor,
+            time=iso(moment),
+            subject=what,
+            end=end,
         )
-    count = "" if rate is None else f" (about {gap * rate:,.0f} writes)"
-    return (
-        f"{label} ran for up to {gap:,.0f} s{count} longer than {survivor}: it was last seen {iso(moment)} "
-        f"({what}), and {end}"
+    count = "" if rate is None else _(" (about {gap:,.0f} writes)", gap=gap * rate)
+    return _(
+        "{label} ran for up to {gap:,.0f} s{count} longer than {survivor}: it was last seen {time} ({subject}), and "
+        "{end}",
+        label=label,
+        gap=gap,
+        count=count,
+        survivor=survivor,
+        time=iso(moment),
+        subject=what,
+        end=end,
     )
 
 
@@ -132,10 +162,10 @@ def last_seen(survey: Survey, node: NodeFacts) -> tuple[float, str] | None:
         if container.running and wiped:
             return None  # it is crash-looping on a wiped disk, so its timestamps say nothing about the old member
         if container.running:
-            found.append((seconds(survey.taken_at) or 0.0, f"its {noun_for(survey, node)} is running"))
+            found.append((seconds(survey.taken_at) or 0.0, _("its {noun} is running", noun=noun_for(survey, node))))
         elif (ended := seconds(container.finished_at)) is not None:
-            found.append((ended - offset, f"its {noun_for(survey, node)} exited"))
-    found += [(sign.mtime - offset, f"its file {sign.name} was written") for sign in node.signs]
+            found.append((ended - offset, _("its {noun} exited", noun=noun_for(survey, node))))
+    found += [(sign.mtime - offset, _("its file {sign} was written", sign=sign.name)) for sign in node.signs]
     return max(found, default=None)
 
 

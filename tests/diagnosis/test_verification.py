@@ -356,6 +356,8 @@ def test_what_stands_beside_etcd_is_named_with_what_to_type() -> None:
     runs = beside(whole(), "n1", state="running")
     found = check("no second container", runs)
     assert found.detail == "n1: other runs beside etcd"
+    both = check("no second container", beside(runs, "n2", state="running"))
+    assert both.detail == "n1: other runs beside etcd; n2: other runs beside etcd"
     assert "docker stop" in found.cure
     others = replace(whole_fleet(whole()), hosts=("n2", "n3"))
     assert check("no second container", runs, expected=others).ok, (
@@ -425,7 +427,7 @@ def test_who_was_left_out_is_to_be_no_member() -> None:
 def test_a_member_on_the_wrong_host_is_named() -> None:
     found = check("members in place", swapped().survey())
     assert not found.ok
-    assert "n1 runs member etcd-n2 of https://10.0.0.2:2380" in found.detail
+    assert "n1 runs member etcd-n2 of https://10.0.0.2:2380; n2 runs member etcd-n1" in found.detail
 
 
 def test_what_carries_the_force_flag_is_named() -> None:

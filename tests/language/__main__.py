@@ -1,28 +1,27 @@
-"""What is not translated yet; with `--write`, the catalogue in step with the sources, and the kept terminals anew."""
+"""List the messages that have no Chinese translation.
+
+`--write` also updates zh.po from the sources, compiles it to zh.mo, and regenerates the expected Chinese screens.
+"""
 
 from __future__ import annotations
 
 import sys
 
-from fleetrecover.language.catalogue import HERE, catalogue
-from tests.language.catalogues import brought_up_to_date
-from tests.language.extract import texts
+from tests.language.catalogue import save, untranslated, updated
 from tests.language.shots import KEPT, NAMES, shot
 
 
-def main() -> None:
-    """Run as a program."""
-    found = texts()
+def main() -> int:
+    """Return 1 if a translation is missing."""
+    catalogue = updated()
     if "--write" in sys.argv:
-        (HERE / "zh.po").write_text(brought_up_to_date("zh", found), encoding="utf-8")
+        save(catalogue)
         for name in NAMES:
             (KEPT / f"{name}.term").write_text(shot(name), encoding="utf-8")
-    known = {entry.text for entry in catalogue("zh") if entry.translation}
-    missing = [text for text in found if text.template not in known]
-    for text in missing:
-        print(f"{text.place}: {text.template}")
-    print(f"{len(found) - len(missing)} of {len(found)} texts are translated")
+    missing = untranslated(catalogue)
+    print(*missing, f"{len(catalogue) - len(missing)} of {len(catalogue)} messages are translated", sep="\n")
+    return 1 if missing else 0
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

@@ -1,102 +1,119 @@
-"""Every text that a person may read has a translation that fits it; what is missing, or there for nothing, is named."""
+"""The Chinese catalogue has exactly the messages of the sources, and each translation fits its template.
+
+`python -m tests.language --write` updates the catalogue and compiles it.
+"""
 
 from __future__ import annotations
 
+import ast
 import re
-import shutil
-import subprocess
-from collections import Counter
+from collections.abc import Iterator
 
 import pytest
+from babel.messages import Catalog
 
-from fleetrecover.language.catalogue import HERE, Translation, catalogue
-from fleetrecover.language.reader import chinese
-from fleetrecover.language.template import numbered, parse, unfit
-from tests.language.catalogues import written
-from tests.language.extract import Text, texts
+from fleetrecover.language.message import Placeholder, parse
+from tests.language.catalogue import KEYWORDS, MO, PACKAGE, compiled, extracted, forms, translations, untranslated
 
-LATER = ("etcd/", "docker/", "lab/", "commands/")
-"""What says why a byte, a container's setting or the rehearsal fleet is not as it should be: read last, translated last."""
-FIRST_FLOOR, FLOOR = 0.9, 0.85
-"""Shares of the texts that must have a translation: messages are written every day, `python -m tests.language` names the new."""
-UNUSED = 0.1
-"""Share of the catalogue that may wait for being dropped."""
-CODE = re.compile(r"`[^`]*`")
-SHOWN = 20
+pytestmark = pytest.mark.long
+
+COMMAND = re.compile(r"`[^`]*`")
 
 
 @pytest.fixture(scope="module")
-def found() -> list[Text]:
-    return texts()
+def catalogue() -> Catalog:
+    return translations()
 
 
 @pytest.fixture(scope="module")
-def entries() -> list[Translation]:
-    return [entry for entry in catalogue("zh") if not entry.context]
+def in_sources() -> set[tuple[str, ...]]:
+    return {forms(message.id) for message in extracted() if message.id}
 
 
-@pytest.mark.long
-def test_what_a_person_meets_first_is_translated(found: list[Text], entries: list[Translation]) -> None:
-    known = {entry.text for entry in entries if entry.translation}
-    for floor, some in ((FIRST_FLOOR, [t for t in found if not t.place.startswith(LATER)]), (FLOOR, found)):
-        missing = [f"{text.place}: {text.template}" for text in some if text.template not in known]
-        told = "\n".join([f"{len(missing)} of {len(some)} have no translation, such as", *missing[:SHOWN]])
-        assert 1 - len(missing) / len(some) >= floor, told
+@pytest.fixture(scope="module")
+def modules() -> dict[str, ast.Module]:
+    return {str(path.relative_to(PACKAGE)): ast.parse(path.read_bytes()) for path in PACKAGE.rglob("*.py")}
 
 
-@pytest.mark.long
-def test_little_is_translated_that_nobody_says(found: list[Text], entries: list[Translation]) -> None:
-    there = {text.template for text in found}
-    unused = [entry.text for entry in entries if entry.text not in there]
-    told = "\n".join([f"{len(unused)} are said nowhere; python -m tests.language --write drops them", *unused[:SHOWN]])
-    assert len(unused) <= UNUSED * len(entries), told
+def pairs(catalogue: Catalog) -> Iterator[tuple[str, str]]:
+    """Yield each template with its translation. Chinese has one plural form, which translates the English plural."""
+    return ((forms(message.id)[-1], forms(message.string)[0]) for message in catalogue if message.id)
 
 
-def with_numbers(entries):
-    return [Translation(*numbered(entry.text, entry.translation)) for entry in entries]
+def placeholders(template: str) -> set[Placeholder]:
+    return {part for part in parse(template) if isinstance(part, Placeholder)}
 
 
-def test_every_translation_fits(entries: list[Translation]) -> None:
-    """Each place is kept, but for words of grammar; so is each command, in the same order."""
-    for entry in with_numbers(entries):
-        if entry.translation:
-            assert not unfit(entry.text, entry.translation), (
-                entry.text,
-                entry.translation,
-                unfit(entry.text, entry.translation),
-            )
-            said, there = (
-                CODE.findall(re.sub(r"\{(\d+)[^{}]*\}", r"{\1}", text)) for text in (entry.translation, entry.text)
-            )
-            assert said == there, (entry.text, entry.translation)
+def calls(node: ast.AST, *names: str) -> list[ast.Call]:
+    return [each for each in ast.walk(node) if isinstance(each, ast.Call) and getattr(each.func, "id", "") in names]
 
 
-def test_words_of_which_one_is_said_are_translated(entries: list[Translation]) -> None:
-    reader = chinese()
-    for entry in with_numbers(entries):
-        if not entry.translation or entry.translation == entry.text:
-            continue
-        there = {place.number: place for place in parse(entry.text).places}
-        for place in parse(entry.translation).places:
-            for word in () if place.words else there[place.number].words:
-                assert not re.match(r"[A-Za-z]", word) or reader.told(word) != word, (
-                    entry.text,
-                    entry.translation,
-                    word,
-                )
+def test_nothing_is_missing_or_obsolete(catalogue: Catalog, in_sources: set[tuple[str, ...]]) -> None:
+    assert {forms(message.id) for message in catalogue if message.id} == in_sources
+    assert not untranslated(catalogue)
+    assert not catalogue.obsolete
 
 
-def test_nothing_stands_in_it_twice(entries: list[Translation]) -> None:
-    assert not [text for text, times in Counter(entry.text for entry in entries).items() if times > 1]
+def test_the_compiled_catalogue_is_current(catalogue: Catalog) -> None:
+    assert MO.read_bytes() == compiled(catalogue)
 
 
-def test_a_catalogue_reads_back_as_written() -> None:
-    texts = [Text('a "b" \\ {0}\nc\td', "x.py:1", ("some.name",)), Text("plain text", "y.py:2", ())]
-    made = written("zh", texts, [Translation("none", "无", "word")], {"plain text": "纯文本"})
-    assert made.count("msgid") == 4
+def test_babel_finds_no_error(catalogue: Catalog) -> None:
+    assert not list(catalogue.check())
 
 
-@pytest.mark.skipif(shutil.which("msgfmt") is None, reason="gettext is not installed")
-def test_gettext_reads_it() -> None:
-    done = subprocess.run(["msgfmt", "-o", "/dev/null", HERE / "zh.po"], capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stderr
+def test_a_translation_has_the_fields_and_commands_of_its_template(catalogue: Catalog) -> None:
+    wrong = [
+        (template, translation)
+        for template, translation in pairs(catalogue)
+        if placeholders(template) != placeholders(translation)
+        or sorted(COMMAND.findall(template)) != sorted(COMMAND.findall(translation))
+    ]
+    assert not wrong
+
+
+def test_every_mark_has_a_literal_template_that_babel_finds(
+    modules: dict[str, ast.Module], in_sources: set[tuple[str, ...]]
+) -> None:
+    """An f-string or a variable would never be found in the catalogue."""
+    known = {text for ids in in_sources for text in ids}
+    missed = [
+        f"{name}:{call.lineno}"
+        for name, module in modules.items()
+        for call in calls(module, *KEYWORDS)
+        if getattr(call.args[0], "value", None) not in known
+        and name not in ("language/message.py", "diagnosis/finding.py")
+    ]
+    assert not missed
+
+
+def test_every_message_is_given_its_fields(modules: dict[str, ast.Module]) -> None:
+    """A missing field raises KeyError, perhaps only on a rare error path."""
+    wrong = [
+        f"{name}:{call.lineno}"
+        for name, module in modules.items()
+        for call in calls(module, "_", "ngettext")
+        if isinstance(call.args[0], ast.Constant)
+        and {each.name for template in call.args[:2] for each in placeholders(template.value)}
+        != {keyword.arg for keyword in call.keywords}
+    ]
+    assert not wrong
+
+
+def test_no_variable_hides_the_mark(modules: dict[str, ast.Module]) -> None:
+    """A function that calls `_` names its unused variables `__`."""
+    hidden = [
+        f"{name}:{function.lineno}"
+        for name, module in modules.items()
+        for function in ast.walk(module)
+        if isinstance(function, ast.FunctionDef | ast.Lambda)
+        and calls(function, "_")
+        and any(map(_binds_mark, ast.walk(function)))
+    ]
+    assert not hidden
+
+
+def _binds_mark(node: ast.AST) -> bool:
+    if isinstance(node, ast.Name):
+        return node.id == "_" and isinstance(node.ctx, ast.Store)
+    return isinstance(node, ast.arg) and node.arg == "_"

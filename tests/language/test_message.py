@@ -1,19 +1,21 @@
 """A Message keeps its template and fields, and is translated by them."""
 
 import copy
+import json
 import pickle
 
 import pytest
 
-from fleetrecover.language.catalogue import Translation
-from fleetrecover.language.message import Message, field_values, joined, map_fields
-from fleetrecover.language.reader import Translator
+from fleetrecover.errors import Unreachable
+from fleetrecover.language import _, formatted, joined, ngettext
+from fleetrecover.language.message import Message, field_values, map_fields
+from fleetrecover.language.stored import templates_of, with_templates
 
 
 def test_braces_in_a_value_are_not_fields():
     message = Message("{node}: {problem}", node="n1", problem="bad {node} {{.Id}}")
     assert message == "n1: bad {node} {{.Id}}"
-    for clone in (copy.deepcopy(message), pickle.loads(pickle.dumps(message))):
+    for clone in (copy.copy(message), copy.deepcopy(message), pickle.loads(pickle.dumps(message))):
         assert (clone, clone.template, clone.fields) == (message, message.template, message.fields)
 
 
@@ -23,26 +25,43 @@ def test_a_missing_field_is_an_error():
 
 
 def test_fields_survive_concatenation_and_can_be_changed():
-    text = "first " + joined("; ", [Message("{count} keys", count=1), "plain"]) + " last"
-    assert 1 in field_values(text)
-    assert map_fields(text, lambda value: 2 if value == 1 else value) == "first 2 keys; plain last"
+    keys = ngettext("{count} key", "{count} keys", 3, count=3)
+    text = "first " + joined("; ", [keys, "plain"]) + " last"
+    assert 3 in field_values(text)
+    assert map_fields(text, lambda value: 4 if value == 3 else value) == "first 4 keys; plain last"
 
 
-ENTRIES = [
-    Translation("{address:=}:{port} {one:is|are} closed", "端口 {port} 在 {address} 上已关闭"),
-    Translation("{0:=} is down", "{0} 已停机"),
-    Translation("{node:=}: stop {node:=} because {reason}", "因为 {reason}，{node}：停止 {node}"),
-]
+def test_the_text_of_an_error_is_still_a_message():
+    assert "port 22" in field_values(str(Unreachable("n1", _("{what} is closed", what="port 22"))))
 
 
-def test_a_message_is_translated_by_its_own_fields():
-    """Matching the finished text would split it at the first colon, inside the address."""
-    text = Message("{address}:{port} {one:is|are} closed", address="[::1]", port=2380, one=True)
-    assert Translator(ENTRIES).told(text) == "端口 2380 在 [::1] 上已关闭"
+def test_a_stored_message_has_only_what_its_text_shows():
+    message = Message("{node}: token {token:.4}", node="n1", token="abcd-secret", unused="password")
+    stored = json.dumps(templates_of({"events": [{"error": message}]}))
+    assert "abcd" in stored
+    assert "secret" not in stored
+    assert "password" not in stored
 
 
-def test_a_message_inside_a_finished_sentence_is_still_translated():
-    message = Message("{node}: stop {node} because {reason}", node="n1", reason="n2 is down")
-    translator = Translator(ENTRIES)
-    assert translator.told(message) == "因为 n2 已停机，n1：停止 n1"
-    assert translator.told(f"n3 is down; {message}") == "n3 已停机；因为 n2 已停机，n1：停止 n1"
+@pytest.mark.parametrize(
+    "entry",
+    [
+        None,
+        [],
+        {"template": "{"},
+        {"template": "{node}: down"},
+        {"template": "{node.__class__}", "fields": {"node": "n1"}},
+        {"template": "{node}: up", "fields": {"node": "n1"}},
+        {"template": "{node}: down", "fields": {"node": 1}},
+        {"template": "{node}: down", "fields": {"node": "n1"}, "number": "many"},
+        {"template": "{node}: down", "fields": {"node": "n1"}, "removed_prefix": 1},
+    ],
+)
+def test_a_damaged_stored_template_leaves_the_english_text(entry):
+    assert type(with_templates("n1: down", {"n1: down": entry})) is str
+
+
+def test_a_stored_template_makes_the_text_a_message_again():
+    text = formatted("{}: {}", "n1", _("no leader"))
+    document = json.loads(json.dumps([text, templates_of(text)]))
+    assert with_templates(*document).fields["1"].template == "no leader"

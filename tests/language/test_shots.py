@@ -7,7 +7,7 @@ import re
 import pytest
 from rich.cells import cell_len
 
-from fleetrecover.language.reader import HAN
+from fleetrecover.language.translator import HAN
 from tests.golden.terminals import ESCAPES
 from tests.golden.test_golden import same
 from tests.language.shots import KEPT, NAMES, shot

@@ -314,11 +314,11 @@ def found(node: str | None, message: str, advice: str = "") -> Finding:
 
 def test_what_is_said_of_several_nodes_is_said_once_where_no_other_word_changes() -> None:
     same = [found(f"n{n}", f"n{n}: no answer", f"log in to n{n}") for n in (1, 2, 10)]
-    assert [(f.message, f.advice) for f in judging.joined(same)] == [
+    assert [(f.message, f.advice) for f in judging.merged(same)] == [
         ("n1, n2, n10: no answer", "log in to n1, n2, n10")
     ]
     others = [found("n1", "n1 has no container"), found("n2", "n2 has no container"), found("n1", "n1: no n10 there")]
-    assert judging.joined(others) == others
-    assert [f.advice for f in judging.joined([found("n1", "n1: off"), found("n1", "n1: off", "switch it on")])] == [
+    assert judging.merged(others) == others
+    assert [f.advice for f in judging.merged([found("n1", "n1: off"), found("n1", "n1: off", "switch it on")])] == [
         "switch it on"
     ]

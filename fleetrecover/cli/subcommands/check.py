@@ -10,24 +10,25 @@ import typer
 
 from fleetrecover.cli.context import open_fleet, print_json, say, settings
 from fleetrecover.errors import UsageError
+from fleetrecover.language import _
 
 app = typer.Typer()
 READABLE = 0o644
 """The metrics file's mode. node_exporter runs as another user, and the file holds no secrets."""
 
 WithoutHost = Annotated[
-    str | None, typer.Option("--without", metavar="NAME", help="Check whether this host can be taken down safely.")
+    str | None, typer.Option("--without", metavar="NAME", help=_("Check whether this host can be taken down safely."))
 ]
 AllIn = Annotated[
     Path | None,
     typer.Option(
-        "--all", metavar="DIR", help="Check every inventory (*.toml) in this directory, one row for each cluster."
+        "--all", metavar="DIR", help=_("Check every inventory (*.toml) in this directory, one row for each cluster.")
     ),
 ]
 Textfile = Annotated[
     Path | None,
     typer.Option(
-        "--prometheus", metavar="FILE", help="Write metrics for node_exporter's textfile collector (*.prom), too."
+        "--prometheus", metavar="FILE", help=_("Write metrics for node_exporter's textfile collector (*.prom), too.")
     ),
 ]
 
@@ -36,10 +37,10 @@ Textfile = Annotated[
 def check(without: WithoutHost = None, every: AllIn = None, prometheus: Textfile = None) -> None:
     """Check a healthy cluster for anything that would block a recovery (read only). Exit code 0, 10, 11 or 12."""
     if every is not None and without is not None:
-        raise UsageError("--without asks about a host of one cluster, --all about many clusters; give one of them")
+        raise UsageError(_("--without asks about a host of one cluster, --all about many clusters; give one of them"))
     if prometheus is not None and prometheus.suffix != ".prom":
         raise UsageError(
-            f"--prometheus {prometheus}: node_exporter reads files called *.prom only",
+            _("--prometheus {prometheus}: node_exporter reads files called *.prom only", prometheus=prometheus),
             hint=f"fleetrecover check --prometheus {quote(str(prometheus.with_suffix('.prom')))}",
         )
     raise typer.Exit(_many(every, prometheus) if every is not None else _single(without, prometheus))
@@ -86,4 +87,4 @@ def _write(text: str, path: Path | None) -> None:
 
     if path is not None:
         write_private(path, text, READABLE)
-        say(f"written to {path}")
+        say(_("written to {path}", path=path))

@@ -10,6 +10,7 @@ import typer
 from fleetrecover.cli.context import environment, open_fleet, print_json, say, settings
 from fleetrecover.cli.params import Binaries, Interactive, KubernetesVersion, Method, Seed, recover_options
 from fleetrecover.errors import UsageError
+from fleetrecover.language import _, formatted
 
 if TYPE_CHECKING:
     from fleetrecover.lab.drill import DrillResult
@@ -19,17 +20,17 @@ app = typer.Typer()
 
 @app.command()
 def drill(
-    nodes: Annotated[int, typer.Option("--nodes", min=2, max=7, help="How many hosts.")] = 3,
-    etcd: Annotated[str, typer.Option("--etcd", metavar="VERSION", help="etcd's version.")] = "3.4.23",
+    nodes: Annotated[int, typer.Option("--nodes", min=2, max=7, help=_("How many hosts."))] = 3,
+    etcd: Annotated[str, typer.Option("--etcd", metavar="VERSION", help=_("etcd's version."))] = "3.4.23",
     etcd_binaries: Binaries = None,
     lose: Annotated[
-        int | None, typer.Option("--lose", metavar="N", help="Number of disks to lose. Default: a majority.")
+        int | None, typer.Option("--lose", metavar="N", help=_("Number of disks to lose. Default: a majority."))
     ] = None,
     method: Method = "auto",
-    keep: Annotated[bool, typer.Option("--keep", help="Keep the lab afterwards.")] = False,
-    name: Annotated[str, typer.Option("--name", help="The lab's name.")] = "drill",
+    keep: Annotated[bool, typer.Option("--keep", help=_("Keep the lab afterwards."))] = False,
+    name: Annotated[str, typer.Option("--name", help=_("The lab's name."))] = "drill",
     runtime: Annotated[
-        str, typer.Option("--runtime", metavar="KIND", help="What runs etcd: docker, systemd or static-pod.")
+        str, typer.Option("--runtime", metavar="KIND", help=_("What runs etcd: docker, systemd or static-pod."))
     ] = "docker",
     interactive: Interactive = False,
     seed: Seed = None,
@@ -67,9 +68,9 @@ def drill(
 
 def _check_options(seed: int | None, kubernetes_version: str, *, interactive: bool) -> None:
     if seed is not None and not interactive:
-        raise UsageError("--seed needs --interactive", hint="fleetrecover drill --interactive")
+        raise UsageError(_("--seed needs --interactive"), hint="fleetrecover drill --interactive")
     if interactive and kubernetes_version:
-        raise UsageError("--kubernetes-version does not work with --interactive", hint="leave one of them out")
+        raise UsageError(_("--kubernetes-version does not work with --interactive"), hint=_("leave one of them out"))
 
 
 def _print_proof(proof: DrillResult) -> None:
@@ -78,7 +79,7 @@ def _print_proof(proof: DrillResult) -> None:
     if settings.json:
         print_json(proof.document)
     else:
-        print_facts(settings.out, "The proof", proof.rows)
+        print_facts(settings.out, _("The proof"), proof.rows)
 
 
 def practise(seed: int | None, *, nodes: int, version: str, name: str, keep: bool) -> None:
@@ -90,11 +91,15 @@ def practise(seed: int | None, *, nodes: int, version: str, name: str, keep: boo
     def left(inventory: Path) -> list[str]:
         settings.inventory = inventory
         with open_fleet() as (fleet, transport):
-            return [f"{check.name}: {check.detail}" for check in judged(fleet, transport)[1].checks if not check.ok]
+            return [
+                formatted("{}: {}", check.name, check.detail)
+                for check in judged(fleet, transport)[1].checks
+                if not check.ok
+            ]
 
     score = run(say, left, seed=seed, nodes=nodes, version=version, name=name, keep=keep)
     if settings.json:
         print_json(score.document)
     else:
-        print_facts(settings.out, "The score", score.rows)
+        print_facts(settings.out, _("The score"), score.rows)
     raise typer.Exit(score.exit_code)

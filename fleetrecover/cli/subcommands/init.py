@@ -12,7 +12,7 @@ import typer
 
 from fleetrecover.cli.context import connected, print_json, say, say_wait, settings
 from fleetrecover.errors import InputError, Undetermined
-from fleetrecover.util.text import counted
+from fleetrecover.language import _, counted, formatted
 
 if TYPE_CHECKING:
     from fleetrecover.facts import NodeFacts
@@ -33,17 +33,21 @@ def init(
         typer.Option(
             "--from",
             metavar="HOST",
-            help="An etcd node ([user@]host[:port]), RKE's cluster.yml or .rkestate, or an Ansible inventory (file, directory).",
+            help=_(
+                "An etcd node ([user@]host[:port]), RKE's cluster.yml or .rkestate, or an Ansible inventory (file, "
+                "directory)."
+            ),
         ),
     ],
     output: Annotated[
-        Path, typer.Option("-o", "--output", metavar="FILE", help="Where to write it; - for stdout.")
+        Path, typer.Option("-o", "--output", metavar="FILE", help=_("Where to write it; - for stdout."))
     ] = Path("hosts.toml"),
-    cluster: Annotated[str | None, typer.Option("--cluster", metavar="NAME", help="The cluster's name.")] = None,
-    sudo: Annotated[bool, typer.Option("--sudo", help="Remote commands go through sudo -n.")] = False,
-    gateway: Annotated[str | None, typer.Option("--gateway", metavar="HOST", help="A jump host.")] = None,
+    cluster: Annotated[str | None, typer.Option("--cluster", metavar="NAME", help=_("The cluster's name."))] = None,
+    sudo: Annotated[bool, typer.Option("--sudo", help=_("Remote commands go through sudo -n."))] = False,
+    gateway: Annotated[str | None, typer.Option("--gateway", metavar="HOST", help=_("A jump host."))] = None,
     group: Annotated[
-        str | None, typer.Option("--group", metavar="NAME", help="The Ansible group of the etcd hosts (default: etcd).")
+        str | None,
+        typer.Option("--group", metavar="NAME", help=_("The Ansible group of the etcd hosts (default: etcd).")),
     ] = None,
 ) -> None:
     """Write an inventory from one node, or from an RKE cluster.yml or an Ansible inventory. Changes no node."""
@@ -55,7 +59,8 @@ def init(
     to_stdout = str(output) == "-"
     if not to_stdout and output.exists():
         raise InputError(
-            f"{output} already exists; it was not changed", hint="name another file with -o, or - for stdout"
+            _("{output} already exists; it was not changed", output=output),
+            hint=_("name another file with -o, or - for stdout"),
         )
     looks_like_file = "/" in origin or origin.lower().endswith(FILE_ENDS)
     origin, uri = _without_scheme(origin)
@@ -79,10 +84,10 @@ def init(
 def _tell(draft: Draft, where: str) -> None:
     """Print the hosts that were found, the notes to review and the next command."""
     told = ", ".join(f"{row.name} ({row.address})" for row in draft.rows)
-    say(f"{counted(len(draft.rows), 'host')}: {told}{where}")
+    say(formatted("{}: {}{}", counted(len(draft.rows), "host"), told, where))
     for note in draft.notes:
-        say(f"  {note}")
-    say("Next: review it, then run `fleetrecover survey`.")
+        say(formatted("  {}", note))
+    say(_("Next: review it, then run `fleetrecover survey`."))
 
 
 def _without_scheme(origin: str) -> tuple[str, bool]:
@@ -94,9 +99,10 @@ def _without_scheme(origin: str) -> tuple[str, bool]:
 def not_reached(origin: str, node: NodeFacts) -> Undetermined:
     """Return the error for a node that could not be surveyed, with the same message and hint as in `diagnose`."""
     problem = node.problem
-    said = problem.message.removeprefix(f"{node.name}: ") if problem else "it could not be queried"
+    said = problem.message.removeprefix(f"{node.name}: ") if problem else _("it could not be queried")
     return Undetermined(
-        f"{origin}: {said}", hint=(problem.hint if problem else None) or "check that `ssh` can reach it"
+        formatted("{}: {}", origin, said),
+        hint=(problem.hint if problem else None) or _("check that `ssh` can reach it"),
     )
 
 
@@ -118,20 +124,22 @@ def _ask(origin: str, cluster: str, *, sudo: bool, gateway: str | None) -> Draft
 
     found = TARGET.fullmatch(origin)
     if found is None:
-        user, _, address = origin.rpartition("@")
+        user, __, address = origin.rpartition("@")
         if re.fullmatch(r"[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*(%\w+)?", address):
             written = (f"{user}@" if user else "") + f"[{address}]"
             raise InputError(
-                f"--from {origin}: put an IPv6 address in brackets",
+                _("--from {origin}: put an IPv6 address in brackets", origin=origin),
                 hint=f"fleetrecover init --from '{written}'",
             )
-        raise InputError(f"--from {origin}: not a host", hint="write it as [user@]host[:port], or name a file")
+        raise InputError(
+            _("--from {origin}: not a host", origin=origin), hint=_("write it as [user@]host[:port], or name a file")
+        )
     port = int(found["port"]) if found["port"] else None
     if port is not None and not 1 <= port <= 65535:
-        raise InputError(f"--from {origin}: {port} is not a port", hint="SSH's is 22")
+        raise InputError(_("--from {origin}: {port} is not a port", origin=origin, port=port), hint=_("SSH's is 22"))
     host = Host("node", found["six"] or found["host"], user=found["user"], port=port)
     fleet = Fleet(cluster, (host,), SshSettings(sudo=sudo, gateway=gateway))
-    say_wait(f"querying {origin} …")
+    say_wait(_("querying {origin} …", origin=origin))
     with connected(fleet, ["node"]) as transport:
         node = take_survey(fleet, transport).nodes[0]
         runtime, other = fleet.etcd.runtime, node

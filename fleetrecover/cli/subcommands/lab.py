@@ -20,13 +20,13 @@ from fleetrecover.errors import UsageError
 from fleetrecover.lab.breaks import BREAKAGES, FAULTS
 from fleetrecover.lab.layout import MAX_NODES
 from fleetrecover.lab.packages import DEFAULT_VERSION, version_of
-from fleetrecover.language import told
+from fleetrecover.language import _, joined, told
 
 if TYPE_CHECKING:
     from fleetrecover.lab.fleet import LabStatus
 
 app = typer.Typer(
-    help="A practice cluster on this machine: real sshd and etcd on every host, run by dockerd or systemd.",
+    help=_("A practice cluster on this machine: real sshd and etcd on every host, run by dockerd or systemd."),
     rich_markup_mode=None,
     pretty_exceptions_enable=False,
     add_completion=False,
@@ -34,10 +34,10 @@ app = typer.Typer(
     cls=CommandGroup,
 )
 
-Name = Annotated[str, typer.Option("--name", help="The lab's name; several labs can run at once.")]
+Name = Annotated[str, typer.Option("--name", help=_("The lab's name; several labs can run at once."))]
 Binaries = Annotated[
     Path | None,
-    typer.Option("--etcd-binaries", metavar="DIR", help="Use the etcd and etcdctl in DIR instead of --etcd."),
+    typer.Option("--etcd-binaries", metavar="DIR", help=_("Use the etcd and etcdctl in DIR instead of --etcd.")),
 ]
 
 
@@ -48,14 +48,16 @@ def _tell(text: str) -> None:
 @app.command()
 def up(
     name: Name = "lab",
-    nodes: Annotated[int, typer.Option("--nodes", min=1, max=MAX_NODES, help="How many hosts.")] = 3,
-    etcd: Annotated[str, typer.Option("--etcd", help="etcd's version.", metavar="VERSION")] = DEFAULT_VERSION,
+    nodes: Annotated[int, typer.Option("--nodes", min=1, max=MAX_NODES, help=_("How many hosts."))] = 3,
+    etcd: Annotated[str, typer.Option("--etcd", help=_("etcd's version."), metavar="VERSION")] = DEFAULT_VERSION,
     etcd_binaries: Binaries = None,
-    kubernetes: Annotated[bool, typer.Option("--kubernetes", help="Add mock control plane containers.")] = False,
+    kubernetes: Annotated[bool, typer.Option("--kubernetes", help=_("Add mock control plane containers."))] = False,
     runtime: Annotated[
         str,
         typer.Option(
-            "--runtime", metavar="KIND", help="What runs etcd: docker, systemd or static-pod; or KIND,KIND,… by host."
+            "--runtime",
+            metavar="KIND",
+            help=_("What runs etcd: docker, systemd or static-pod; or KIND,KIND,… by host."),
         ),
     ] = "docker",
     kubernetes_version: KubernetesVersion = "",
@@ -76,7 +78,7 @@ def up(
         "next:",
         f"  export FLEETRECOVER_INVENTORY={lab.inventory}",
         "  fleetrecover diagnose",
-        "then break it, and bring it back:",
+        _("then break it, and bring it back:"),
         f"  fleetrecover lab break {lab.hosts[-1].name} wipe --name {name}",
         "  fleetrecover recover",
     ):
@@ -86,18 +88,18 @@ def up(
 @app.command()
 def down(
     name: Name = "lab",
-    everything: Annotated[bool, typer.Option("--all", help="Every lab on this machine.")] = False,
+    everything: Annotated[bool, typer.Option("--all", help=_("Every lab on this machine."))] = False,
 ) -> None:
     """Remove a lab, including anything left by an interrupted `up`."""
     for each in rehearsal.Lab.names() if everything else [name]:
         rehearsal.Lab.clear(each)
-        _tell(f"lab {each} is gone")
+        _tell(_("lab {item} is gone", item=each))
 
 
 @app.command()
 def status(
     name: Name = "lab",
-    as_json: Annotated[bool, typer.Option("--json", help="One JSON document on stdout.")] = False,
+    as_json: Annotated[bool, typer.Option("--json", help=_("One JSON document on stdout."))] = False,
 ) -> None:
     """Show every host as it is now."""
     now = rehearsal.Lab.load(name).status()
@@ -114,22 +116,40 @@ def render(now: LabStatus) -> str:
     """Format the status as a plain-text table."""
     rows = [("HOST", "ADDRESS", "POWER", "CABLE", "RUNTIME", "ETCD")]
     for host in now.hosts:
-        etcd = f"{host.etcd}, {'healthy' if host.healthy else 'not healthy'}" if host.etcd == "running" else host.etcd
+        etcd = (
+            (_("{etcd}, healthy", etcd=host.etcd) if host.healthy else _("{etcd}, not healthy", etcd=host.etcd))
+            if host.etcd == "running"
+            else host.etcd
+        )
         power = "off" if host.pid is None else "on"
         rows.append((host.name, host.address, power, host.cable, host.runtime, etcd))
     shown = [[told(cell) for cell in row] for row in rows]
     widths = [max(cell_len(row[column]) for row in shown) for column in range(len(shown[0]))]
     lines = ["  ".join(set_cell_size(*cell) for cell in zip(row, widths, strict=True)).rstrip() for row in shown]
-    state = "" if now.complete else " (not finished)"
-    return "\n".join([told(f"lab {now.name}{state}: etcd {now.version}, {now.inventory}"), *lines])
+    return joined(
+        "\n",
+        [
+            told(
+                _("lab {now}: etcd {version}, {inventory}", now=now.name, version=now.version, inventory=now.inventory)
+                if now.complete
+                else _(
+                    "lab {now} (not finished): etcd {version}, {inventory}",
+                    now=now.name,
+                    version=now.version,
+                    inventory=now.inventory,
+                )
+            ),
+            *lines,
+        ],
+    )
 
 
 @app.command(context_settings={"ignore_unknown_options": True})
 def ssh(
     host: Annotated[str, typer.Argument(help="etcd1, etcd2, …")],
-    command: Annotated[list[str] | None, typer.Argument(help="What to run there, after --.")] = None,
+    command: Annotated[list[str] | None, typer.Argument(help=_("What to run there, after --."))] = None,
     name: Name = "lab",
-    user: Annotated[str, typer.Option("--user", help="root, ops (may sudo) or nosudo.")] = "root",
+    user: Annotated[str, typer.Option("--user", help=_("root, ops (may sudo) or nosudo."))] = "root",
 ) -> None:
     """Log in to a host, or run a command there."""
     words = command or []  # one argument is a shell command line; several are quoted as an argument list
@@ -141,11 +161,13 @@ def ssh(
 @app.command(name="break")
 def break_(
     host: Annotated[str, typer.Argument(help="etcd1, etcd2, …")],
-    what: Annotated[str, typer.Argument(help=f"One of: {', '.join(FAULTS)}.")],
+    what: Annotated[str, typer.Argument(help=_("One of: {faults}.", faults=", ".join(FAULTS)))],
     name: Name = "lab",
 ) -> None:
     """Break a host, or undo that."""
     if what not in BREAKAGES:
-        raise UsageError(f"unknown failure {what!r}", hint=f"one of: {', '.join(FAULTS)}")
+        raise UsageError(
+            _("unknown failure {subject!r}", subject=what), hint=_("one of: {faults}", faults=", ".join(FAULTS))
+        )
     BREAKAGES[what](rehearsal.Lab.load(name, progress=_tell), host)
-    _tell(f"{host}: {what} done")
+    _tell(_("{host}: {subject} done", host=host, subject=what))

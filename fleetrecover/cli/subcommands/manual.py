@@ -8,19 +8,22 @@ from typing import Annotated
 import typer
 
 from fleetrecover.errors import UsageError
+from fleetrecover.language import _
 
 app = typer.Typer()
 
 
 @app.command()
 def completion(
-    ctx: typer.Context, shell: Annotated[str, typer.Argument(metavar="SHELL", help="bash, zsh or fish.")]
+    ctx: typer.Context, shell: Annotated[str, typer.Argument(metavar="SHELL", help=_("bash, zsh or fish."))]
 ) -> None:
     """Print a shell completion script."""
     from fleetrecover.cli import manpage
 
     if shell not in manpage.SHELLS:
-        raise UsageError(f"{shell}: unsupported shell", hint=f"one of {', '.join(manpage.SHELLS)}")
+        raise UsageError(
+            _("{shell}: unsupported shell", shell=shell), hint=_("one of {shells}", shells=", ".join(manpage.SHELLS))
+        )
     sys.stdout.write(manpage.completion(ctx.find_root().command, shell))
 
 

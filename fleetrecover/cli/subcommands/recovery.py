@@ -25,7 +25,7 @@ from fleetrecover.cli.params import (
     recover_options,
 )
 from fleetrecover.errors import UsageError
-from fleetrecover.util.text import counted
+from fleetrecover.language import _, counted, term
 
 if TYPE_CHECKING:
     from fleetrecover.cluster.options import RecoverOptions
@@ -46,11 +46,11 @@ def survey(
         typer.Option(
             "--save",
             metavar="FILE",
-            help="Save the survey, for `diagnose --from` and `plan --from` on another machine.",
+            help=_("Save the survey, for `diagnose --from` and `plan --from` on another machine."),
         ),
     ] = None,
     redact: Annotated[
-        bool, typer.Option("--redact", help="With --save: replace names, addresses and keys by placeholders.")
+        bool, typer.Option("--redact", help=_("With --save: replace names, addresses and keys by placeholders."))
     ] = False,
 ) -> None:
     """Show the state of every node (read only)."""
@@ -59,7 +59,7 @@ def survey(
     from fleetrecover.survey.collect import take_survey
 
     if redact and save is None:
-        raise UsageError("--redact goes with --save FILE", hint="fleetrecover survey --save FILE --redact")
+        raise UsageError(_("--redact goes with --save FILE"), hint="fleetrecover survey --save FILE --redact")
     with open_fleet() as (fleet, transport):
         if save is None:
             found = take_survey(fleet, transport)
@@ -80,7 +80,7 @@ def diagnose(
     trial: Annotated[
         bool,
         typer.Option(
-            "--trial", help="Boot a copy of each candidate's data in an isolated container, and show its revision."
+            "--trial", help=_("Boot a copy of each candidate's data in an isolated container, and show its revision.")
         ),
     ] = False,
     origin: From = None,
@@ -93,7 +93,7 @@ def diagnose(
 
         if trial:
             raise UsageError(
-                "--trial boots copies on the nodes, but --from connects to no node", hint="leave one of them out"
+                _("--trial boots copies on the nodes, but --from connects to no node"), hint=_("leave one of them out")
             )
         raise typer.Exit(diagnose_file(origin, recover_options(dead, survivor, base=base, accept_damage=accept_damage)))
     from fleetrecover.diagnosis.diagnose import diagnose as judge
@@ -119,8 +119,14 @@ def diagnose(
             from fleetrecover.report.tables import prose
 
             keys = counted(each.keys or 0, "key")
-            said = each.error or f"revision {each.revision}, {keys}, hash {each.hash} ({each.seconds:.1f} s)"
-            prose(settings.out, f"Trial of {each.node}: {said}")
+            said = each.error or _(
+                "revision {revision}, {keys}, hash {hash} ({seconds:.1f} s)",
+                revision=each.revision,
+                keys=keys,
+                hash=each.hash,
+                seconds=each.seconds,
+            )
+            prose(settings.out, _("Trial of {node}: {details}", node=each.node, details=said))
     raise typer.Exit(diagnosis.verdict.exit_code)
 
 
@@ -139,7 +145,7 @@ def plan(
     writable_first: WritableFirst = False,
     work_dir: WorkDir = None,
     output: Annotated[
-        Path | None, typer.Option("-o", "--output", metavar="FILE", help="Save the plan, for `recover --plan`.")
+        Path | None, typer.Option("-o", "--output", metavar="FILE", help=_("Save the plan, for `recover --plan`."))
     ] = None,
     origin: From = None,
     keep_revision: KeepRevision = False,
@@ -184,7 +190,13 @@ def _print_and_save(found: Survey, diagnosis: Diagnosis, made: Plan, output: Pat
     document = plan_document(found, diagnosis, made)
     if output is not None:
         write_private(output, plan_text(document))
-        say(f"saved to {output}; `fleetrecover recover --plan {shlex.quote(str(output))}` runs exactly this plan")
+        say(
+            _(
+                "saved to {output}; `fleetrecover recover --plan {other_output}` runs exactly this plan",
+                output=output,
+                other_output=shlex.quote(str(output)),
+            )
+        )
     if settings.json:
         print_json(document | losses_field(made.lost_objects))
     else:
@@ -215,14 +227,14 @@ def recover(
     plan_file: Annotated[
         Path | None,
         typer.Option(
-            "--plan", metavar="FILE", help="Run exactly this saved plan, and refuse if the cluster has changed."
+            "--plan", metavar="FILE", help=_("Run exactly this saved plan, and refuse if the cluster has changed.")
         ),
     ] = None,
     method: Method = "auto",
     writable_first: WritableFirst = False,
     work_dir: WorkDir = None,
     yes: Yes = None,
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Print the plan and change nothing.")] = False,
+    dry_run: Annotated[bool, typer.Option("--dry-run", help=_("Print the plan and change nothing."))] = False,
     keep_revision: KeepRevision = False,
     base: BaseFile = None,
     accept_damage: AcceptDamage = False,
@@ -230,7 +242,9 @@ def recover(
     """Recover the cluster. Run it again to resume."""
     if dry_run:
         if plan_file is not None:
-            raise UsageError("--dry-run prints the current plan, so it takes no --plan", hint="leave one of them out")
+            raise UsageError(
+                _("--dry-run prints the current plan, so it takes no --plan"), hint=_("leave one of them out")
+            )
         plan(
             dead=dead,
             survivor=survivor,
@@ -309,7 +323,7 @@ def verify() -> None:
 @app.command(hidden=True)
 def step(
     task: str,
-    host: Annotated[str | None, typer.Option("--host", metavar="NAME", help="Only on this host.")] = None,
+    host: Annotated[str | None, typer.Option("--host", metavar="NAME", help=_("Only on this host."))] = None,
     dead: Dead = None,
     survivor: Survivor = None,
     yes: Yes = None,
@@ -324,10 +338,15 @@ def step(
 
     def confirm(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
         nonlocal told
-        chosen, _ = ready(plan, task, host)
+        chosen, __ = ready(plan, task, host)
         told = what_next(plan, chosen)
         done[:] = named(chosen)
-        print_steps(settings.err, f"fab {task}, of run {plan.run}: {diagnosis.verdict.value}", chosen, survey.fleet)
+        print_steps(
+            settings.err,
+            _("fab {task}, of run {run}: {verdict}", task=task, run=plan.run, verdict=term(diagnosis.verdict.value)),
+            chosen,
+            survey.fleet,
+        )
         ask(survey.fleet.cluster, yes)
 
     with open_fleet() as (fleet, transport):
@@ -339,4 +358,4 @@ def step(
         steps = [outcome_document(outcome) for outcome in outcomes]
         print_json({"schema": 1, "task": task, "steps": steps, "next": told})
     else:
-        prose(settings.out, f"{task}: done on {', '.join(done)}; {told}")
+        prose(settings.out, _("{task}: done on {done}; {details}", task=task, done=", ".join(done), details=told))

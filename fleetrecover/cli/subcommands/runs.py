@@ -13,13 +13,13 @@ import typer
 from fleetrecover.cli.context import ask, open_fleet, planned, print_json, say, settings
 from fleetrecover.cli.params import Yes
 from fleetrecover.errors import FleetRecoverError, UsageError
-from fleetrecover.util.text import counted
+from fleetrecover.language import _, counted, formatted, joined, ngettext
 
 app = typer.Typer()
 listing = typer.Typer()
 """`runs` alone: the help lists it earlier, among the read-only commands."""
 
-_RUN_HELP = "The run's id, its beginning, or its last four characters. See `fleetrecover runs`."
+_RUN_HELP = _("The run's id, its beginning, or its last four characters. See `fleetrecover runs`.")
 Run = Annotated[str, typer.Argument(metavar="RUN", help=_RUN_HELP)]
 MaybeRun = Annotated[str | None, typer.Argument(metavar="RUN", help=_RUN_HELP)]
 
@@ -29,7 +29,7 @@ AcceptLoss = Annotated[
     typer.Option(
         "--accept-loss",
         metavar="N|unknown",
-        help="Accept the loss of up to N revisions, or of an `unknown` amount.",
+        help=_("Accept the loss of up to N revisions, or of an `unknown` amount."),
     ),
 ]
 
@@ -37,7 +37,7 @@ AcceptLoss = Annotated[
 @app.command()
 def undo(
     run: MaybeRun = None,
-    last: Annotated[bool, typer.Option("--last", help="The latest run that is not undone.")] = False,
+    last: Annotated[bool, typer.Option("--last", help=_("The latest run that is not undone."))] = False,
     yes: Yes = None,
     accept_loss: AcceptLoss = None,
 ) -> None:
@@ -53,23 +53,36 @@ def undo(
     if settings.json:
         print_json(_document(done))
     elif done.outcome == "nothing":
-        prose(settings.out, f"Nothing to do: run {done.run} is undone.")
+        prose(settings.out, _("Nothing to do: run {run} is undone.", run=done.run))
     else:
-        prose(settings.out, f"Run {done.run} is undone on {', '.join(done.nodes)}: the previous state is restored.")
+        prose(
+            settings.out,
+            _(
+                "Run {run} is undone on {nodes}: the previous state is restored.",
+                run=done.run,
+                nodes=", ".join(done.nodes),
+            ),
+        )
         for note in done.notes:
-            prose(settings.out, f"But {note}.")
+            prose(settings.out, _("But {note}.", note=note))
         if done.written_since:
             prose(
                 settings.out,
-                f"{counted(done.written_since, 'revision')} written since {'is' if done.written_since == 1 else 'are'} not in "
-                "the cluster any more; the newer data is backed up in withdrawn/ in the run's directory.",
+                ngettext(
+                    "{revisions} written since is not in the cluster any more; the newer data is backed up in "
+                    "withdrawn/ in the run's directory.",
+                    "{revisions} written since are not in the cluster any more; the newer data is backed up in "
+                    "withdrawn/ in the run's directory.",
+                    done.written_since,
+                    revisions=counted(done.written_since, "revision"),
+                ),
             )
 
 
 @app.command()
 def clean(
     run: MaybeRun = None,
-    finished: Annotated[bool, typer.Option("--finished", help="Every run that is finished or undone.")] = False,
+    finished: Annotated[bool, typer.Option("--finished", help=_("Every run that is finished or undone."))] = False,
     yes: Yes = None,
     accept_loss: AcceptLoss = None,
 ) -> None:
@@ -90,9 +103,12 @@ def clean(
         print_json(_document(done[0]) if wanted else {"schema": 1, "runs": [_document(each) for each in done]})
         return
     for each in done:
-        prose(settings.out, f"Deleted the backups of run {each.run}: {each.bytes / 1e6:,.1f} MB freed.")
+        prose(
+            settings.out,
+            _("Deleted the backups of run {run}: {bytes:,.1f} MB freed.", run=each.run, bytes=each.bytes / 1e6),
+        )
     if not done:
-        prose(settings.out, "Nothing to do: no finished or undone run has backups.")
+        prose(settings.out, _("Nothing to do: no finished or undone run has backups."))
 
 
 @contextmanager
@@ -103,14 +119,14 @@ def _after(done: Sequence[Any]) -> Iterator[None]:
     except FleetRecoverError as error:
         if done:
             gone = ", ".join(each.run for each in done)
-            error.message = f"deleted the backups of {gone}, then failed: {error.message}"
+            error.message = _("deleted the backups of {gone}, then failed: {error}", gone=gone, error=error.message)
         raise
 
 
 def _one(run: str | None, instead: str | None, option: str) -> str:
     """Return the named run, or what the option stands for. Raises UsageError unless exactly one is given."""
     if (run is None) == (instead is None):
-        raise UsageError(f"name one RUN, or give {option}", hint="`fleetrecover runs` lists them")
+        raise UsageError(_("name one RUN, or give {option}", option=option), hint=_("`fleetrecover runs` lists them"))
     return run if run is not None else instead or ""
 
 
@@ -120,7 +136,7 @@ def _closed(fleet: Any, transport: Any) -> list[str]:
     from fleetrecover.survey.collect import take_survey
 
     survey = take_survey(fleet, transport, logs=False)
-    refuse_without_rights(survey.nodes, "nothing was removed")
+    refuse_without_rights(survey.nodes, _("nothing was removed"))
     return list(closed_runs(survey))
 
 
@@ -128,12 +144,12 @@ def _closed(fleet: Any, transport: Any) -> list[str]:
 def report(
     run: MaybeRun = None,
     html: Annotated[
-        Path | None, typer.Option("--html", metavar="FILE", help="Write it as one HTML file, for the post-mortem.")
+        Path | None, typer.Option("--html", metavar="FILE", help=_("Write it as one HTML file, for the post-mortem."))
     ] = None,
     markdown: Annotated[
-        Path | None, typer.Option("--markdown", metavar="FILE", help="Write it as Markdown, for a ticket.")
+        Path | None, typer.Option("--markdown", metavar="FILE", help=_("Write it as Markdown, for a ticket."))
     ] = None,
-    last: Annotated[bool, typer.Option("--last", help="The latest run on this bastion.")] = False,
+    last: Annotated[bool, typer.Option("--last", help=_("The latest run on this bastion."))] = False,
 ) -> None:
     """Show what a run did, from this bastion's journal. Connects to no node."""
     from fleetrecover.records.journal import find_run, read_events
@@ -149,7 +165,7 @@ def report(
     for path, text in ((html, render), (markdown, ticket.render)):
         if path is not None:
             write_private(path, text(told))
-            say(f"written to {path}")
+            say(_("written to {path}", path=path))
     if settings.json:
         print_json(timeline.document(told))
     elif html is None and markdown is None:
@@ -166,7 +182,7 @@ def _accepted(told: str | None) -> Any:
         return AcceptedLoss(unknown=True)
     if told.isascii() and told.isdigit():
         return AcceptedLoss(most=int(told))
-    raise UsageError(f"--accept-loss {told}: give a number of revisions, or the word unknown")
+    raise UsageError(_("--accept-loss {details}: give a number of revisions, or the word unknown", details=told))
 
 
 def _means(fleet: Any, transport: Any, yes: str | None, of: Sequence[str] = ()) -> Any:
@@ -202,7 +218,7 @@ def _show_undo(survey: Any, plan: Any) -> None:
     def show(to: Any, cut: Cut) -> None:
         print_stages(to, plan.stages, steps=not cut.steps, commands_of=survey.fleet if settings.verbose else None)
         for warning in plan.warnings:
-            prose(to, f"WARNING: {warning}", style="bold red")
+            prose(to, _("WARNING: {warning}", warning=warning), style="bold red")
         if plan.lost_objects is not None:
             print_all(to, plan.lost_objects if settings.verbose else None)
             print_lines(to, prompt_rows(plan.lost_objects))
@@ -217,21 +233,21 @@ def _show_clean(survey: Any, plans: Sequence[Any]) -> None:
     from fleetrecover.report.tables import prose
 
     def sizes(frees: Mapping[str, int]) -> str:
-        each = ", ".join(f"{size / 1e6:,.1f} MB on {name}" for name, size in frees.items())
-        return f"{sum(frees.values()) / 1e6:,.1f} MB ({each})"
+        each = joined(", ", (_("{size:,.1f} MB on {name}", size=size / 1e6, name=name) for name, size in frees.items()))
+        return formatted("{:,.1f} MB ({})", sum(frees.values()) / 1e6, each)
 
     def show(to: Any, cut: Cut) -> None:
         total = Counter[str]()
         for plan in plans:
             total.update(plan.frees)
             if len(plans) > 1:
-                prose(to, f"Run {plan.run}: {sizes(plan.frees)}", then="  ")
+                prose(to, _("Run {run}: {sizes}", run=plan.run, sizes=sizes(plan.frees)), then="  ")
             if len(plans) == 1 or not cut.steps:
                 commands_of = survey.fleet if settings.verbose else None
                 print_stages(to, plan.stages, steps=not cut.steps, commands_of=commands_of)
         for note in dict.fromkeys(note for plan in plans for note in plan.notes):
-            prose(to, f"Note: {note}")
-        prose(to, f"This frees {sizes(total)}. It cannot be undone.")
+            prose(to, _("Note: {note}", note=note))
+        prose(to, _("This frees {sizes}. It cannot be undone.", sizes=sizes(total)))
 
     fitting(settings.err, show, iter(()) if settings.verbose else iter((Cut(steps=True),)))
 

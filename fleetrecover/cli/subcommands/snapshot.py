@@ -13,13 +13,13 @@ from fleetrecover.cli.context import ask, open_fleet, planned, print_json, say, 
 from fleetrecover.cli.group import CommandGroup
 from fleetrecover.cli.params import Dead, Yes
 from fleetrecover.errors import Degraded, InputError, Refused, Undetermined, UsageError
-from fleetrecover.util.text import counted
+from fleetrecover.language import _, counted, formatted, joined, ngettext
 
 if TYPE_CHECKING:
     from fleetrecover.snapshots.prune import Pruning
 
 app = typer.Typer(
-    help="List, save, restore and schedule snapshots.",
+    help=_("List, save, restore and schedule snapshots."),
     rich_markup_mode=None,
     pretty_exceptions_enable=False,
     add_completion=False,
@@ -27,7 +27,7 @@ app = typer.Typer(
     cls=CommandGroup,
 )
 
-Local = Annotated[Path | None, typer.Option("--local", metavar="DIR", help="Also list this local directory.")]
+Local = Annotated[Path | None, typer.Option("--local", metavar="DIR", help=_("Also list this local directory."))]
 
 _DURATION = re.compile(r"(\d+)([smhd])")
 _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
@@ -37,7 +37,9 @@ def seconds(text: str, option: str) -> int:
     """Parse a duration such as `90s`, `30m`, `12h` or `3d` into seconds. Raises UsageError."""
     match = _DURATION.fullmatch(text.strip())
     if match is None or int(match[1]) == 0:
-        raise UsageError(f"{option} {text}: not a duration", hint="give it as 30m, 12h or 3d")
+        raise UsageError(
+            _("{option} {text}: not a duration", option=option, text=text), hint=_("give it as 30m, 12h or 3d")
+        )
     return int(match[1]) * _UNITS[match[2]]
 
 
@@ -50,7 +52,7 @@ def progress(_what: str, done: int, whole: int) -> None:
 def list_(
     local: Local = None,
     loss: Annotated[
-        bool, typer.Option("--loss/--no-loss", help="Show what restoring each would lose. This queries the cluster.")
+        bool, typer.Option("--loss/--no-loss", help=_("Show what restoring each would lose. This queries the cluster."))
     ] = True,
 ) -> None:
     """List the snapshots on all nodes, one row for each distinct content (read only)."""
@@ -66,10 +68,10 @@ def list_(
         print_json(catalogue_document(fleet.cluster, found))
     else:
         print_catalogue(settings.out, found)
-    if {node for node, _ in found.problems} >= {host.name for host in fleet.hosts}:
+    if {node for node, __ in found.problems} >= {host.name for host in fleet.hosts}:
         prose(
             settings.err,
-            "no node could be queried for snapshots. For the cause, run `fleetrecover diagnose`",
+            _("no node could be queried for snapshots. For the cause, run `fleetrecover diagnose`"),
         )
         raise typer.Exit(Undetermined.code)
     if bucket_problem(found):
@@ -78,8 +80,8 @@ def list_(
 
 @app.command()
 def save(
-    name: Annotated[str | None, typer.Argument(help="Its name. Default: rke_etcd_snapshot_TIME.")] = None,
-    fetch: Annotated[Path | None, typer.Option("--fetch", metavar="DIR", help="Also download a copy.")] = None,
+    name: Annotated[str | None, typer.Argument(help=_("Its name. Default: rke_etcd_snapshot_TIME."))] = None,
+    fetch: Annotated[Path | None, typer.Option("--fetch", metavar="DIR", help=_("Also download a copy."))] = None,
 ) -> None:
     """Take a snapshot now, with or without quorum, and copy it to every reachable node."""
     from fleetrecover.errors import StoppedPartWay
@@ -95,37 +97,45 @@ def save(
         print_saved(settings.out, saved)
     if saved.upload_error:
         raise StoppedPartWay(
-            f"the snapshot {saved.name} was saved, but the upload failed: {saved.upload_error}",
-            hint="after fixing that, take another: `fleetrecover snapshot save`",
+            _(
+                "the snapshot {saved} was saved, but the upload failed: {upload_error}",
+                saved=saved.name,
+                upload_error=saved.upload_error,
+            ),
+            hint=_("after fixing that, take another: `fleetrecover snapshot save`"),
         )
     missing = {node: why for node, why in saved.placed.items() if why}
     if missing:
-        told = "; ".join(f"{node}: {why}" for node, why in missing.items())
+        told = joined("; ", (formatted("{}: {}", node, why) for node, why in missing.items()))
         raise StoppedPartWay(
-            f"the snapshot {saved.name} is good, but it is not on every node: {told}",
-            hint="after you fix that, `fleetrecover snapshot save` takes another",
+            _("the snapshot {saved} is good, but it is not on every node: {details}", saved=saved.name, details=told),
+            hint=_("after you fix that, `fleetrecover snapshot save` takes another"),
         )
 
 
 @app.command()
 def restore(
     snapshot: Annotated[
-        str, typer.Argument(metavar="NAME-OR-FILE", help="A name from the list, a local file, or s3://BUCKET/KEY.")
+        str, typer.Argument(metavar="NAME-OR-FILE", help=_("A name from the list, a local file, or s3://BUCKET/KEY."))
     ],
     dead: Dead = None,
     yes: Yes = None,
     local: Local = None,
     replace_living: Annotated[
         bool,
-        typer.Option("--replace-living", help="Restore although the cluster is available. Its newer writes are lost."),
+        typer.Option(
+            "--replace-living", help=_("Restore although the cluster is available. Its newer writes are lost.")
+        ),
     ] = False,
     other_cluster: Annotated[
-        bool, typer.Option("--other-cluster", help="Restore although the snapshot is of another cluster's members.")
+        bool, typer.Option("--other-cluster", help=_("Restore although the snapshot is of another cluster's members."))
     ] = False,
     like: Annotated[
         Path | None,
         typer.Option(
-            "--like", metavar="FILE", help="If no node has an etcd: `docker inspect` of one, or RKE's cluster.rkestate."
+            "--like",
+            metavar="FILE",
+            help=_("If no node has an etcd: `docker inspect` of one, or RKE's cluster.rkestate."),
         ),
     ] = None,
     image: Annotated[
@@ -133,7 +143,7 @@ def restore(
         typer.Option(
             "--image",
             metavar="IMAGE",
-            help="If no node has an etcd: the image of the new containers.",
+            help=_("If no node has an etcd: the image of the new containers."),
             show_default=False,
         ),
     ] = "",
@@ -162,10 +172,10 @@ def restore(
 
 @app.command()
 def schedule(
-    every: Annotated[str, typer.Option("--every", metavar="TIME", help="Interval, such as 30m, 12h, 1d.")] = "12h",
-    keep: Annotated[int, typer.Option("--keep", min=1, help="How many to keep on each node.")] = 6,
+    every: Annotated[str, typer.Option("--every", metavar="TIME", help=_("Interval, such as 30m, 12h, 1d."))] = "12h",
+    keep: Annotated[int, typer.Option("--keep", min=1, help=_("How many to keep on each node."))] = 6,
     keep_for: Annotated[
-        str | None, typer.Option("--for", metavar="TIME", help="Delete older snapshots, but never the latest.")
+        str | None, typer.Option("--for", metavar="TIME", help=_("Delete older snapshots, but never the latest."))
     ] = None,
 ) -> None:
     """Schedule snapshots on every node. Nothing has to run on this machine."""
@@ -213,12 +223,13 @@ def _show_schedule(cluster: str, found: Any) -> None:
 
 @app.command()
 def prune(
-    keep: Annotated[int, typer.Option("--keep", min=1, help="Number of distinct intact snapshots to keep.")] = 6,
+    keep: Annotated[int, typer.Option("--keep", min=1, help=_("Number of distinct intact snapshots to keep."))] = 6,
     keep_for: Annotated[
-        str | None, typer.Option("--for", metavar="TIME", help="Also keep the snapshots that are newer than this.")
+        str | None, typer.Option("--for", metavar="TIME", help=_("Also keep the snapshots that are newer than this."))
     ] = None,
     by_hand: Annotated[
-        bool, typer.Option("--by-hand", help="Include snapshots that were named by hand, without a separate question.")
+        bool,
+        typer.Option("--by-hand", help=_("Include snapshots that were named by hand, without a separate question.")),
     ] = False,
     yes: Yes = None,
 ) -> None:
@@ -231,8 +242,12 @@ def prune(
         plan = plan.with_named() if by_hand else plan
         if plan.ahead:
             say(
-                f"{counted(len(plan.ahead), 'snapshot')} ahead of the cluster {'stays' if len(plan.ahead) == 1 else 'stay'}: "
-                "`fleetrecover snapshot list` shows which"
+                ngettext(
+                    "{snapshots} ahead of the cluster stays: `fleetrecover snapshot list` shows which",
+                    "{snapshots} ahead of the cluster stay: `fleetrecover snapshot list` shows which",
+                    len(plan.ahead),
+                    snapshots=counted(len(plan.ahead), "snapshot"),
+                )
             )
         if plan.rows:
             print_pruning(settings.err, plan.rows)
@@ -251,9 +266,9 @@ def named_too(cluster: str, plan: Pruning, yes: str | None) -> Pruning:
 
     if not plan.by_hand:
         return plan
-    print_pruning(settings.err, plan.by_hand, "old, but named by hand")
+    print_pruning(settings.err, plan.by_hand, _("old, but named by hand"))
     if yes is not None or not sys.stdin.isatty():
-        say("these stay; --by-hand removes them, too")
+        say(_("these stay; --by-hand removes them, too"))
         return plan.without_named()
     try:
         ask(cluster, None)

@@ -9,6 +9,7 @@ import typer
 
 from fleetrecover.cli.context import print_json, settings
 from fleetrecover.cli.subcommands.runs import Run
+from fleetrecover.language import _
 
 app = typer.Typer()
 
@@ -18,7 +19,9 @@ def support(
     run: Run,
     output: Annotated[
         Path | None,
-        typer.Option("-o", "--output", metavar="FILE", help="Where to write it. Default: ./fleetrecover-RUN.tar.gz."),
+        typer.Option(
+            "-o", "--output", metavar="FILE", help=_("Where to write it. Default: ./fleetrecover-RUN.tar.gz.")
+        ),
     ] = None,
 ) -> None:
     """Write a support archive of a run, without names and addresses. Connects to no node."""
@@ -34,4 +37,4 @@ def support(
     if settings.json:
         print_json({"schema": 1, "run": journal.stem, "file": str(target), "files": list(files)})
     else:
-        prose(settings.out, f"written to {target}: {', '.join(files)}")
+        prose(settings.out, _("written to {target}: {files}", target=target, files=", ".join(files)))

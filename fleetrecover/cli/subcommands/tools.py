@@ -9,16 +9,17 @@ from typing import Annotated
 import typer
 
 from fleetrecover.cli.context import open_fleet, print_json, settings
+from fleetrecover.language import _
 
 app = typer.Typer()
 
 
 @app.command(name="run-config")
 def run_config(
-    host: Annotated[str, typer.Argument(metavar="HOST", help="The host's name in the inventory.")],
+    host: Annotated[str, typer.Argument(metavar="HOST", help=_("The host's name in the inventory."))],
     container: Annotated[
         str | None,
-        typer.Option("--container", metavar="NAME", help="Use this container instead of etcd's. It may be stopped."),
+        typer.Option("--container", metavar="NAME", help=_("Use this container instead of etcd's. It may be stopped.")),
     ] = None,
 ) -> None:
     """Print the `docker run` command that recreates a container (read only). It includes the environment.
@@ -46,12 +47,18 @@ def run_config(
     if found.like:
         prose(
             settings.err,
-            f"{host} has no etcd container: this one is derived from {found.like}'s, with {host}'s name and addresses",
+            _(
+                "{host} has no etcd container: this one is derived from {like}'s, with {host}'s name and addresses",
+                host=host,
+                like=found.like,
+            ),
         )
     if run := set_aside_by(found.name):
         own = found.name.partition(KEPT_INFIX)[0]
-        told = (
-            f"run {run} has fenced it: its original name is {own}, and the run restores its restart policy at the end"
+        told = _(
+            "run {run} has fenced it: its original name is {own}, and the run restores its restart policy at the end",
+            run=run,
+            own=own,
         )
         prose(settings.err, told)
 
@@ -59,9 +66,11 @@ def run_config(
 @app.command()
 def inspect(
     path: Annotated[
-        Path, typer.Argument(metavar="DIR-OR-FILE", help="A data directory, WAL file, database or snapshot.")
+        Path, typer.Argument(metavar="DIR-OR-FILE", help=_("A data directory, WAL file, database or snapshot."))
     ],
-    full: Annotated[bool, typer.Option("--full", help="Read and hash every page of a database or snapshot.")] = False,
+    full: Annotated[
+        bool, typer.Option("--full", help=_("Read and hash every page of a database or snapshot."))
+    ] = False,
 ) -> None:
     """Inspect a local data directory, WAL file, database or snapshot (read only)."""
     from fleetrecover.etcd import describe

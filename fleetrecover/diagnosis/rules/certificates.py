@@ -11,14 +11,17 @@ from fleetrecover.diagnosis.advice import permission_advice_for
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import OnHost, suggest
 from fleetrecover.facts import Certificate, FileFault, NodeFacts, Survey
+from fleetrecover.language import N_, _
 from fleetrecover.util.timestamps import iso, seconds
 
 BAD_FILE = FindingType(
     "certificate-file",
     Severity.ERROR,
     "{node}: {path} {problem}",
-    "restore the matching file from a backup, or reissue the certificate and key (RKE: `rke cert rotate`, "
-    "Rancher: Rotate Certificates), then run the same command again",
+    N_(
+        "restore the matching file from a backup, or reissue the certificate and key (RKE: `rke cert rotate`, "
+        "Rancher: Rotate Certificates), then run the same command again"
+    ),
     check="certificates",
 )
 
@@ -59,22 +62,22 @@ def _has(node: NodeFacts, path: str) -> bool:
     return node.reachable and path in named and path not in {fault.path for fault in files_missing(node)}
 
 
-RENEW = "renew it (RKE: `rke cert rotate`, Rancher: Rotate Certificates), then run the same command again"
+RENEW = _("renew it (RKE: `rke cert rotate`, Rancher: Rotate Certificates), then run the same command again")
 
 CERTIFICATE_EXPIRED = FindingType(
-    "certificate-expired", Severity.ERROR, "{node}: certificate {path} expired {time}", RENEW, check="certificates"
+    "certificate-expired", Severity.ERROR, N_("{node}: certificate {path} expired {time}"), RENEW, check="certificates"
 )
 
 NOT_YET_VALID = CERTIFICATE_EXPIRED.variant(
-    "{node}: certificate {path} is not valid before {time}",
-    "{node}'s clock shows {now}: correct it (chrony, timedatectl), then run the same command again",
+    N_("{node}: certificate {path} is not valid before {time}"),
+    N_("{node}'s clock shows {now}: correct it (chrony, timedatectl), then run the same command again"),
 )
 
 CA_EXPIRED = FindingType(
     "certificate-ca-expired",
     Severity.ERROR,
-    "{certificate} was issued by a CA that expired {time}, so TLS connections with it fail for members and clients",
-    "renew the CA and its certificates (RKE: `rke cert rotate --rotate-ca`), then run the same command again",
+    N_("{certificate} was issued by a CA that expired {time}, so TLS connections with it fail for members and clients"),
+    N_("renew the CA and its certificates (RKE: `rke cert rotate --rotate-ca`), then run the same command again"),
 )
 
 
@@ -82,7 +85,7 @@ def validity_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Yield an error for each certificate of a node that is not valid now, by the node's clock."""
     now = (seconds(survey.taken_at) or 0.0) + (node.clock_offset or 0.0)
     for found in node.certificates:
-        where = f"{node.name}: certificate {found.path}"
+        where = _("{node}: certificate {path}", node=node.name, path=found.path)
         if found.problem:
             continue
         begins, ends = seconds(found.not_before) or 0.0, seconds(found.not_after) or 0.0
@@ -117,7 +120,7 @@ UNREADABLE = FindingType(
 EXPIRES_SOON = FindingType(
     "certificate-expires",
     Severity.WARNING,
-    "{certificate} expires in {days:.0f} days, {time}",
+    N_("{certificate} expires in {days:.0f} days, {time}"),
     RENEW,
     check="certificates",
     degrades=False,
@@ -126,8 +129,8 @@ EXPIRES_SOON = FindingType(
 WRONG_CA = FindingType(
     "certificate-ca",
     Severity.ERROR,
-    "{certificate} was not issued by the CA that etcd is configured to trust",
-    "use certificates from the same CA on all nodes",
+    N_("{certificate} was not issued by the CA that etcd is configured to trust"),
+    N_("use certificates from the same CA on all nodes"),
     check="certificates",
 )
 
@@ -138,7 +141,7 @@ def certificate_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     yield from file_findings(survey, node)
     yield from validity_findings(survey, node)
     for found in node.certificates:
-        where = f"{node.name}: certificate {found.path}"
+        where = _("{node}: certificate {path}", node=node.name, path=found.path)
         if found.hidden:
             yield HIDDEN.on(node.name, certificate=where, problem=found.problem, advice=permission_advice_for(node))
             continue
@@ -157,8 +160,8 @@ def certificate_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 WRONG_NAMES = FindingType(
     "certificate-names",
     Severity.WARNING,
-    "{certificate} is valid for {names}, but not for {addresses}",
-    "peers and clients will reject it: issue one for this node's address",
+    N_("{certificate} is valid for {names}, but not for {addresses}"),
+    N_("peers and clients will reject it: issue one for this node's address"),
     check="certificates",
     degrades=False,
 )

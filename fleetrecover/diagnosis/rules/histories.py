@@ -28,6 +28,7 @@ from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import suggest
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.language import N_, NN_, _, formatted, joined
 
 EMPTY = "nothing-written"
 LESS = "less-than-before"
@@ -36,16 +37,20 @@ LESS = "less-than-before"
 REVISION_FELL = FindingType(
     LESS,
     Severity.WARNING,
-    "{names} {one:is|are} at revision {revision:,}, but run {run} ended at revision {before:,}: data was lost "
-    "since, or an older snapshot was restored by hand",
-    "{restore}; do not delete any run's backups yet",
+    NN_(
+        "{names} is at revision {revision:,}, but run {run} ended at revision {before:,}: data was lost since, or an "
+        "older snapshot was restored by hand",
+        "{names} are at revision {revision:,}, but run {run} ended at revision {before:,}: data was lost since, or an "
+        "older snapshot was restored by hand",
+    ),
+    N_("{restore}; do not delete any run's backups yet"),
 )
 
 CLUSTER_EMPTY = FindingType(
     EMPTY,
     Severity.INFO,
-    "the cluster on {names} is empty: nothing was ever written to it",
-    "if it is not new: {restore}",
+    N_("the cluster on {names} is empty: nothing was ever written to it"),
+    N_("if it is not new: {restore}"),
 )
 
 
@@ -56,11 +61,10 @@ def wiped_cluster_finding(survey: Survey, live: Sequence[NodeFacts]) -> Finding 
     """
     revision = max(Replica.of(node).revision or 0 for node in live)
     last, names = last_recovery(survey), ", ".join(node.name for node in live)
-    one = len(live) == 1
-    restore = "`fleetrecover snapshot list` shows what can be restored"
+    restore = _("`fleetrecover snapshot list` shows what can be restored")
     if last is not None and last.proof is not None and revision < last.proof.served:
         return REVISION_FELL.on(
-            None, names=names, one=one, revision=revision, run=last.run, before=last.proof.served, restore=restore
+            None, len(live), names=names, revision=revision, run=last.run, before=last.proof.served, restore=restore
         )
     if all(Replica.of(node).is_empty for node in live):
         return CLUSTER_EMPTY.on(None, names=names, restore=restore)
@@ -83,9 +87,11 @@ def same_machine(survey: Survey) -> tuple[Finding, ...]:
 SAME_MACHINE = FindingType(
     "same-machine",
     Severity.ERROR,
-    "{names} are one machine under two names (same machine-id, boot and host name)",
-    "check the addresses of {names} in hosts.toml and what they resolve to (`getent hosts`, `ssh -G`), and "
-    "fix or remove the wrong entry",
+    N_("{names} are one machine under two names (same machine-id, boot and host name)"),
+    N_(
+        "check the addresses of {names} in hosts.toml and what they resolve to (`getent hosts`, `ssh -G`), and fix or "
+        "remove the wrong entry"
+    ),
     check="login",
 )
 
@@ -93,14 +99,16 @@ SAME_MEMBER = SAME_MACHINE.variant("{problem}")
 
 
 def _compared(survey: Survey, one: NodeFacts, other: NodeFacts) -> Finding | None:
-    names = f"{one.name} and {other.name}"
+    names = _("{one} and {other}", one=one.name, other=other.name)
     if _equal(one, other, _boot):
         return SAME_MACHINE.on(other.name, names=names)
     if not _equal(one, other, _member) or any(a.healthy and _moved_away(b) for a, b in ((one, other), (other, one))):
         return None
-    message = (
-        f"{names} both hold the data of member {hex_id(own_id(one) or 0)}: they are one machine under two names, or one's disk "
-        "is a copy of the other's"
+    message = _(
+        "{names} both hold the data of member {member_id}: they are one machine under two names, or one's disk is a "
+        "copy of the other's",
+        names=names,
+        member_id=hex_id(own_id(one) or 0),
     )
     if _of_two_histories(one, other):
         sides = _sides(survey, one, other)
@@ -135,14 +143,19 @@ def _copy_away(survey: Survey, one: NodeFacts, other: NodeFacts) -> str:
         copies = [node for node in survey.nodes if node is not keeps and (node in (one, other) or _copied(keeps, node))]
         lines = on_hosts(survey.fleet, [(node.host, move_away(survey, node, "copy")) for node in copies])
         typed = ", ".join(f"`{line}`" for line in lines)
-        return f"{keeps.name} {why}. Move the copy away: {typed}, then run the same command again"
+        return _(
+            "{backups} {reason}. Move the copy away: {commands}, then run the same command again",
+            backups=keeps.name,
+            reason=why,
+            commands=typed,
+        )
     ahead = _ahead(one, other)
     if ahead is not None:
         sides = by_cluster(survey, ((one.name,), (other.name,)))
         return continue_from_advice(survey, sides, sides)
-    return (
-        "decide which host is the real member. On the other, stop etcd and move the copy away: "
-        f"`{set_aside(other.data, 'copy')}`"
+    return _(
+        "decide which host is the real member. On the other, stop etcd and move the copy away: `{backup}`",
+        backup=set_aside(other.data, "copy"),
     )
 
 
@@ -155,9 +168,9 @@ def _member_of(one: NodeFacts, other: NodeFacts) -> tuple[NodeFacts | None, str]
     for keeps, leaves in ((one, other), (other, one)):
         at_home = _at_home(keeps) and not _at_home(leaves)
         if leaves is not ahead and not leaves.healthy and (keeps.healthy or at_home):
-            return keeps, "is healthy" if keeps.healthy else "is at the member's peer URL"
+            return keeps, _("is healthy") if keeps.healthy else _("is at the member's peer URL")
     if one.log is not None and other.log is not None and not (one.healthy or other.healthy):
-        return other if ahead is other else one, "has at least as much data as the other"
+        return other if ahead is other else one, _("has at least as much data as the other")
     return None, ""
 
 
@@ -211,8 +224,10 @@ def _member(node: NodeFacts) -> Hashable | None:
 CLUSTER_BEHIND_DISK = FindingType(
     "forgotten",
     Severity.ERROR,
-    "the cluster on {names} is available, but lacks committed writes that are in {disk}: {sides}. It was "
-    "wiped or rolled back, or an earlier reset forked it",
+    N_(
+        "the cluster on {names} is available, but lacks committed writes that are in {disk}: {sides}. It was wiped or "
+        "rolled back, or an earlier reset forked it"
+    ),
 )
 
 
@@ -223,12 +238,16 @@ def ahead_of_cluster_finding(survey: Survey, better: Sequence[NodeFacts], surviv
     """
     live = History(serving_nodes(survey))
     other = History(tuple(better))
-    where = f"a run's backup of {other.names}" if any(map(read_from_backup, better)) else f"{other.names}'s data"
+    where = (
+        _("a run's backup of {names}", names=other.names)
+        if any(map(read_from_backup, better))
+        else _("{names}'s data", names=other.names)
+    )
     advice, best = conflict_advice(survey, (live, other)), best_history((live, other))
     # A side without a WAL is restored, which takes no --survivor. The option may still be needed for the other side.
     able = best.nodes if best is not None and from_database(survey, best) is None else ()
     if able and survivor not in {None, *(node.name for node in able)}:
-        advice += f"; leave --survivor out: {survivor} is behind"
+        advice += _("; leave --survivor out: {survivor} is behind", survivor=survivor)
     return CLUSTER_BEHIND_DISK.on(
         better[0].name,
         names=live.names,
@@ -248,12 +267,17 @@ def two_histories(survey: Survey, sides: Sequence[History], reason: str = "") ->
 
 def describe_histories(sides: Sequence[History], reason: str = "") -> str:
     """Describe diverged histories: what each side has, and which is ahead."""
-    why = f" ({reason})" if reason else ""
-    return f"split brain: the data has diverged into {len(sides)} histories. {_describe_sides(sides)}{why}"
+    why = formatted(" ({})", reason) if reason else ""
+    return _(
+        "split brain: the data has diverged into {count} histories. {sides}{reason}",
+        count=len(sides),
+        sides=_describe_sides(sides),
+        reason=why,
+    )
 
 
 SEVERAL_CLUSTERS = FindingType(
-    "two-clusters", Severity.ERROR, "the nodes belong to {count:d} different clusters: {sides}"
+    "two-clusters", Severity.ERROR, N_("the nodes belong to {count:d} different clusters: {sides}")
 )
 
 
@@ -269,7 +293,7 @@ def two_clusters(survey: Survey, sides: Sequence[History]) -> Finding:
         advice = keep_or_switch_advice(survey, serving[0], sides)
     else:
         advice = conflict_advice(survey, sides)
-    advice += "; remove any node that belongs to neither from the inventory"
+    advice += _("; remove any node that belongs to neither from the inventory")
     return SEVERAL_CLUSTERS.on(
         None, count=len(sides), sides=_describe_sides(sides, cluster=True, level=restored), advice=advice
     )
@@ -277,5 +301,5 @@ def two_clusters(survey: Survey, sides: Sequence[History]) -> Finding:
 
 def _describe_sides(sides: Sequence[History], *, cluster: bool = False, level: bool = False) -> str:
     best = None if level else best_history(sides)
-    told = "; ".join(side.told(cluster=cluster) for side in sides)
-    return told + (f"; ahead: {best.names}" if best is not None else "; no side is ahead")
+    told = joined("; ", (side.told(cluster=cluster) for side in sides))
+    return told + (_("; ahead: {names}", names=best.names) if best is not None else _("; no side is ahead"))

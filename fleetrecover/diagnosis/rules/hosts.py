@@ -10,6 +10,7 @@ from fleetrecover.diagnosis.rules.certificates import certificate_findings
 from fleetrecover.diagnosis.rules.instances import crash_findings, restart_policy_findings, stray_container_findings
 from fleetrecover.diagnosis.rules.runs import backup_findings
 from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.language import N_, _
 
 CLOCK_WARNING = 1.0
 CLOCK_ERROR = 30.0
@@ -30,25 +31,32 @@ def host_findings(survey: Survey) -> Iterator[Finding]:
 CLOCK_SKEW = FindingType(
     "clock",
     Severity.WARNING,
-    "{node}'s clock is {seconds:,.1f} s {ahead:ahead of|behind} this machine's",
-    "correct it (chrony, timedatectl): certificates and leases depend on "
-    "it{large:, and an offset this large makes new certificates invalid|}",
+    N_("{node}'s clock is {seconds:,.1f} s ahead of this machine's"),
+    N_("correct it (chrony, timedatectl): certificates and leases depend on it"),
     check="clock",
     degrades=False,
+)
+
+CLOCK_BEHIND = CLOCK_SKEW.variant(N_("{node}'s clock is {seconds:,.1f} s behind this machine's"))
+
+_LARGE_OFFSET = _(
+    "correct it (chrony, timedatectl): certificates and leases depend on it, and an offset this large makes new "
+    "certificates invalid"
 )
 
 
 def _clock(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     offset = node.clock_offset
     if offset is not None and abs(offset) >= CLOCK_WARNING:
-        yield CLOCK_SKEW.on(node.name, seconds=abs(offset), ahead=offset > 0, large=abs(offset) >= CLOCK_ERROR)
+        advice = _LARGE_OFFSET if abs(offset) >= CLOCK_ERROR else None
+        yield (CLOCK_SKEW if offset > 0 else CLOCK_BEHIND).on(node.name, seconds=abs(offset), advice=advice)
 
 
 STORED_ALARM = FindingType(
     "alarm",
     Severity.WARNING,
-    "{node}'s database has the alarm {kind} of member {member}",
-    "the alarm survives a recovery; once etcd runs, `fleetrecover verify` shows how to clear it",
+    N_("{node}'s database has the alarm {kind} of member {member}"),
+    N_("the alarm survives a recovery; once etcd runs, `fleetrecover verify` shows how to clear it"),
     check="alarms",
 )
 
@@ -63,20 +71,22 @@ def _alarms(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 DISK_FULL = FindingType(
     "space",
     Severity.ERROR,
-    "{node}: {left} on the filesystem of {path}: etcd cannot write there",
-    "free {missing:,.0f} MB on it, then run the same command again",
+    N_("{node}: {left} on the filesystem of {path}: etcd cannot write there"),
+    N_("free {missing:,.0f} MB on it, then run the same command again"),
     check="space",
     degrades=False,
 )
 
 WAL_DISK_FULL = DISK_FULL.variant(
-    "{node}: only {free:,.0f} MB are free on the filesystem of {path}: etcd cannot write its WAL there"
+    N_("{node}: only {free:,.0f} MB are free on the filesystem of {path}: etcd cannot write its WAL there")
 )
 
 NO_SPACE_FOR_COPY = DISK_FULL.variant(
-    "{node}: {free:,.0f} MB are free, but a recovery from this node needs {needed:,.0f} MB to copy its data",
-    "free {missing:,.0f} MB on the filesystem of {path}, or use another filesystem of that node: `recover "
-    "--work-dir DIR`",
+    N_("{node}: {free:,.0f} MB are free, but a recovery from this node needs {needed:,.0f} MB to copy its data"),
+    N_(
+        "free {missing:,.0f} MB on the filesystem of {path}, or use another filesystem of that node: `recover "
+        "--work-dir DIR`"
+    ),
     severity=Severity.WARNING,
 )
 
@@ -88,7 +98,7 @@ def _space(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     need = data.size + SPACE_MARGIN
     missing = (need - data.free) / 1e6
     if data.free < SPACE_MARGIN:
-        left = f"only {data.free / 1e6:,.0f} MB are free" if data.free >= 1e6 else "no space is left"
+        left = _("only {free:,.0f} MB are free", free=data.free / 1e6) if data.free >= 1e6 else _("no space is left")
         yield DISK_FULL.on(node.name, left=left, path=data.real, missing=missing)
     elif data.wal and not data.wal_shared and data.wal_free < SPACE_MARGIN:
         missing = (SPACE_MARGIN + data.wal_size - data.wal_free) / 1e6
@@ -100,8 +110,8 @@ def _space(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 NEAR_QUOTA = FindingType(
     "near-quota",
     Severity.WARNING,
-    "{node}: the database uses {percent}% of its {quota:,.0f} MB quota. At 100% etcd rejects writes",
-    "compact and defragment it, or raise --quota-backend-bytes",
+    N_("{node}: the database uses {percent}% of its {quota:,.0f} MB quota. At 100% etcd rejects writes"),
+    N_("compact and defragment it, or raise --quota-backend-bytes"),
     check="space",
     degrades=False,
 )
@@ -119,15 +129,15 @@ def _quota(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 PEER_PORT_SILENT = FindingType(
     "peer-port",
     Severity.WARNING,
-    "{node} gets no response from {host} at {address}:{port}",
-    "check the firewalls between them: members that cannot reach each other cannot elect a leader",
+    N_("{node} gets no response from {host} at {address}:{port}"),
+    N_("check the firewalls between them: members that cannot reach each other cannot elect a leader"),
     check="ports",
     degrades=False,
 )
 
 PEER_PORT_REFUSED = PEER_PORT_SILENT.variant(
-    "{host} refuses connections from {node} at {address}:{port}, although etcd runs there",
-    "check --listen-peer-urls there, and the firewalls between them",
+    N_("{host} refuses connections from {node} at {address}:{port}, although etcd runs there"),
+    N_("check --listen-peer-urls there, and the firewalls between them"),
 )
 
 

@@ -29,6 +29,7 @@ from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity,
 from fleetrecover.diagnosis.rules.supervisors import manager_findings
 from fleetrecover.diagnosis.suggestions import OnHost, suggest
 from fleetrecover.facts import FORBIDDEN, IN_CONTAINER, Container, NodeFacts, Problem, SupervisorKind, Survey
+from fleetrecover.language import N_, _, formatted, joined
 from fleetrecover.runtime import KINDS, kind_of, named_by_unit, runtime_of
 
 CONNECTION_ERRORS = (
@@ -51,7 +52,7 @@ def node_findings(survey: Survey, wish: RecoverOptions) -> list[Finding]:
         if node.reachable:
             found += _reachable_findings(survey, node)
             continue
-        problem = node.problem or Problem("unreachable", f"{node.name} cannot be reached")
+        problem = node.problem or Problem("unreachable", _("{node} cannot be reached", node=node.name))
         severity = Severity.INFO if node.name in wish.dead else Severity.ERROR
         failure = type_of(problem.kind).variant("{problem}", severity=severity)
         found.append(failure.on(node.name, problem=problem.message, advice=problem.hint or ""))
@@ -59,23 +60,25 @@ def node_findings(survey: Survey, wish: RecoverOptions) -> list[Finding]:
 
 
 RUNTIME_DOWN = FindingType(
-    "no-engine", Severity.ERROR, "{node}: `{cli}` is not responding: {problem}", check="engine", degrades=False
+    "no-engine", Severity.ERROR, N_("{node}: `{cli}` is not responding: {problem}"), check="engine", degrades=False
 )
 
-NO_INSTANCE = FindingType("no-container", Severity.WARNING, "{node} has no etcd {noun}", check="engine", degrades=False)
+NO_INSTANCE = FindingType(
+    "no-container", Severity.WARNING, N_("{node} has no etcd {noun}"), check="engine", degrades=False
+)
 
 WAL_CORRUPT = FindingType(
     "log-unsound",
     Severity.WARNING,
-    "{node}'s WAL is corrupt: {problem}. It cannot be the survivor, and its data is not deleted",
+    N_("{node}'s WAL is corrupt: {problem}. It cannot be the survivor, and its data is not deleted"),
     degrades=False,
 )
 
 UNTRACKED_INSTANCE = FindingType(
     "unseen-container",
     Severity.INFO,
-    "{node}: {instance} is running, but the container runtime crashed and reports it as stopped",
-    "a reboot fixes this: reboot one host at a time, while the others are healthy",
+    N_("{node}: {instance} is running, but the container runtime crashed and reports it as stopped"),
+    N_("a reboot fixes this: reboot one host at a time, while the others are healthy"),
 )
 
 
@@ -83,7 +86,7 @@ def _reachable_findings(survey: Survey, node: NodeFacts) -> list[Finding]:
     found: list[Finding] = []
     name = own_name(survey, node)
     if node.cli_version is None:
-        problem = node.cli_problem.message.removeprefix(f"{node.name}: ") if node.cli_problem else "no answer"
+        problem = node.cli_problem.message.removeprefix(f"{node.name}: ") if node.cli_problem else _("no answer")
         cli = runtime_of(survey.fleet, node.host).cli
         found.append(RUNTIME_DOWN.on(node.name, cli=cli, problem=problem, advice=engine_advice(survey, node)))
     elif own_container(survey, node) is None:
@@ -106,8 +109,8 @@ def _dangerous(container: Container, name: str) -> bool:
 FORCE_FLAG = FindingType(
     "force-flag",
     Severity.WARNING,
-    "{node}: {instance} has --force-new-cluster set, so its next start removes every other member",
-    "`{recover}` removes the flag",
+    N_("{node}: {instance} has --force-new-cluster set, so its next start removes every other member"),
+    N_("`{recover}` removes the flag"),
     check="autostart",
     fixed_in_passing=True,
 )
@@ -126,9 +129,9 @@ def _force_finding(survey: Survey, node: NodeFacts, container: Container) -> Fin
 RENAMED_INSTANCE = FindingType(
     "renamed-container",
     Severity.WARNING,
-    "{node}: its etcd {noun} is called {container}, and there is no {name}",
+    N_("{node}: its etcd {noun} is called {container}, and there is no {name}"),
     # Its restart policy is all that brings etcd back on this node, so the advice must not take that away.
-    "leave it as it is: `{recover}` renames it back to {name}",
+    N_("leave it as it is: `{recover}` renames it back to {name}"),
     check="autostart",
     fixed_in_passing=True,
 )
@@ -151,17 +154,21 @@ def _container_finding(survey: Survey, node: NodeFacts, container: Container) ->
 SECOND_INSTANCE = FindingType(
     "second-container",
     Severity.WARNING,
-    "{node}: {instance} has restart policy {policy}, so after a reboot it and {name} would both run on one "
-    "data directory",
+    N_(
+        "{node}: {instance} has restart policy {policy}, so after a reboot it and {name} would both run on one data "
+        "directory"
+    ),
     "`{command}`",
     check="autostart",
 )
 
-SECOND_INSTANCE_RUNS = SECOND_INSTANCE.variant("{node}: {instance} and {name} are both running on one data directory")
+SECOND_INSTANCE_RUNS = SECOND_INSTANCE.variant(
+    N_("{node}: {instance} and {name} are both running on one data directory")
+)
 
 SECOND_INSTANCE_SERVES = SECOND_INSTANCE.variant(
-    "{node}: etcd runs in {instance}, while {name}, which uses the same data directory, is stopped",
-    "`{command}` (this does not interrupt etcd)",
+    N_("{node}: etcd runs in {instance}, while {name}, which uses the same data directory, is stopped"),
+    N_("`{command}` (this does not interrupt etcd)"),
 )
 
 
@@ -189,8 +196,8 @@ def _second_finding(survey: Survey, node: NodeFacts, container: Container, name:
 LEFTOVER_OF_RUN = FindingType(
     "leftover-container",
     Severity.WARNING,
-    "{node}: temporary {instance} was left behind by run {owner}",
-    "`{recover}` removes it and starts the node's original etcd",
+    N_("{node}: temporary {instance} was left behind by run {owner}"),
+    N_("`{recover}` removes it and starts the node's original etcd"),
     check="autostart",
     needs_repair=True,
     fixed_in_passing=True,
@@ -231,16 +238,20 @@ def unmanageable_findings(survey: Survey) -> list[Finding]:
 WRONG_RUNTIME = FindingType(
     OTHER_RUNTIME,
     Severity.ERROR,
-    "{node}: its etcd is run by {running}, but the inventory says {runtime}",
-    'set runtime = "{running}" in the [[hosts]] table of {node} in hosts.toml',
+    N_("{node}: its etcd is run by {running}, but the inventory says {runtime}"),
+    N_('set runtime = "{running}" in the [[hosts]] table of {node} in hosts.toml'),
     check="engine",
 )
 
 UNSUPPORTED_RUNTIME = WRONG_RUNTIME.variant(
-    '{node}: runtime = "{runtime}" in hosts.toml is not supported. This version can stop and start etcd only '
-    "with {supported}",
-    "read-only commands still work (`fleetrecover survey`, `diagnose`, `inspect`); if a supported runtime "
-    "runs etcd there, set that one",
+    N_(
+        '{node}: runtime = "{runtime}" in hosts.toml is not supported. This version can stop and start etcd only '
+        "with {supported}"
+    ),
+    N_(
+        "read-only commands still work (`fleetrecover survey`, `diagnose`, `inspect`); if a supported runtime runs "
+        "etcd there, set that one"
+    ),
 )
 
 
@@ -259,8 +270,8 @@ def other_runtime(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 SUPERVISORS_UNKNOWN = FindingType(
     "managers-unknown",
     Severity.WARNING,
-    "{node}: cannot check whether a systemd unit or cron starts etcd: {problem}",
-    "check by hand before a recovery: `{units}`, `{cron}`",
+    N_("{node}: cannot check whether a systemd unit or cron starts etcd: {problem}"),
+    N_("check by hand before a recovery: `{units}`, `{cron}`"),
     check="managers",
 )
 
@@ -286,7 +297,7 @@ DATA_UNREADABLE = FindingType(FORBIDDEN, Severity.ERROR, "{node}: {problem}", ch
 DATA_UNWRITABLE = FindingType(
     UNWRITABLE,
     Severity.ERROR,
-    "{node}: the login user {who} may not write in {directory}, so data cannot be backed up or moved there",
+    N_("{node}: the login user {who} may not write in {directory}, so data cannot be backed up or moved there"),
     check="login",
 )
 """Raised by `planning.guards` and `checks.login`: it matters only to a command that would write."""
@@ -304,9 +315,11 @@ def forbidden(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 DATA_IN_CONTAINER = FindingType(
     IN_CONTAINER,
     Severity.ERROR,
-    "{node}: the data of {instance} ({where}) is in no mount, so removing the container deletes it",
-    "do not remove that container. `{copy}` copies the data to DIR on the node (stop etcd first: `{stop}`), "
-    "and `fleetrecover inspect DIR` shows its contents. Then run etcd with DIR as a volume",
+    N_("{node}: the data of {instance} ({where}) is in no mount, so removing the container deletes it"),
+    N_(
+        "do not remove that container. `{copy}` copies the data to DIR on the node (stop etcd first: `{stop}`), and "
+        "`fleetrecover inspect DIR` shows its contents. Then run etcd with DIR as a volume"
+    ),
     check="engine",
 )
 
@@ -330,9 +343,11 @@ def in_container(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 WRAPPER_SCRIPT = FindingType(
     WRAPPED,
     Severity.ERROR,
-    "{node}: the command {script} of {instance} does not start etcd itself, and the script's effect on the "
-    "data is unknown",
-    "fleetrecover only reads its data. Start it by hand if that is safe, or use a {noun} that runs etcd directly",
+    N_(
+        "{node}: the command {script} of {instance} does not start etcd itself, and the script's effect on the data "
+        "is unknown"
+    ),
+    N_("fleetrecover only reads its data. Start it by hand if that is safe, or use a {noun} that runs etcd directly"),
     check="engine",
 )
 
@@ -353,8 +368,8 @@ def wrapped(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 AMBIGUOUS_INSTANCE = FindingType(
     WHICH,
     Severity.ERROR,
-    "{node} has no {noun} {wanted}, and each of these could be its etcd: {candidates}",
-    'choose one: set {by_unit:unit|container} = "NAME" in the [[hosts]] table of {node} in hosts.toml',
+    N_("{node} has no {noun} {wanted}, and each of these could be its etcd: {candidates}"),
+    N_('choose one: set {key} = "NAME" in the [[hosts]] table of {node} in hosts.toml'),
     check="engine",
 )
 
@@ -368,15 +383,17 @@ def ambiguous_instance_findings(survey: Survey, node: NodeFacts) -> Iterator[Fin
             severity=_severity(node),
             noun=noun_for(survey, node),
             wanted=wanted_name(survey.fleet, node),
-            candidates=", ".join(f"{each.name} ({each.data_path or 'data not known'})" for each in several),
-            by_unit=named_by_unit(survey.fleet, node.host),
+            candidates=joined(
+                ", ", (formatted("{} ({})", each.name, each.data_path or _("data not known")) for each in several)
+            ),
+            key="unit" if named_by_unit(survey.fleet, node.host) else "container",
         )
 
 
 SEPARATE_WAL = FindingType(
     WAL_APART,
     Severity.INFO,
-    "{node}: etcd has a separate WAL directory, {path}, which is read, backed up and moved with the data",
+    N_("{node}: etcd has a separate WAL directory, {path}, which is read, backed up and moved with the data"),
     check="engine",
 )
 
@@ -390,10 +407,12 @@ def _wal_apart(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 REMOVED_ON_STOP = FindingType(
     "auto-remove",
     Severity.ERROR,
-    "{node}: container {name} was started with --rm, so stopping it deletes it and it could not be restored",
-    "`fleetrecover run-config {node} --container {name}` prints its command. Remove --rm from it, stop "
-    "whatever starts the container (a unit, a script), run `{stop}`, and run the edited command on the node. "
-    "Then run the same command again",
+    N_("{node}: container {name} was started with --rm, so stopping it deletes it and it could not be restored"),
+    N_(
+        "`fleetrecover run-config {node} --container {name}` prints its command. Remove --rm from it, stop whatever "
+        "starts the container (a unit, a script), run `{stop}`, and run the edited command on the node. Then run the "
+        "same command again"
+    ),
     check="engine",
     forbids=("reset", "repair"),
 )
@@ -409,20 +428,21 @@ def auto_remove(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 
 
 LEFTOVER_INSTANCE = LEFTOVER_OF_RUN.variant(
-    "{node}: {instance} ({state}) is left over from an earlier attempt",
-    "keep it until the cluster is healthy, then {remove}",
+    N_("{node}: {instance} ({state}) is left over from an earlier attempt"),
+    N_("keep it until the cluster is healthy, then {remove}"),
     severity=Severity.INFO,
 )
 
 LEFTOVER_HELPER = LEFTOVER_INSTANCE.variant(
-    "{node}: container {helper} ({state}) is left over from a snapshot or a restore", "{remove} when nothing uses it"
+    N_("{node}: container {helper} ({state}) is left over from a snapshot or a restore"),
+    N_("{remove} when nothing uses it"),
 )
 
 LEFTOVER_TRIAL = FindingType(
     "leftover-trial",
     Severity.INFO,
-    "{node}: an interrupted trial left {path} ({size:,.0f} MB)",
-    "the next `fleetrecover diagnose --trial` removes it",
+    N_("{node}: an interrupted trial left {path} ({size:,.0f} MB)"),
+    N_("the next `fleetrecover diagnose --trial` removes it"),
 )
 
 
@@ -451,8 +471,8 @@ def stray_container_findings(survey: Survey, node: NodeFacts) -> Iterator[Findin
 NO_RESTART_POLICY = FindingType(
     "no-restart-policy",
     Severity.WARNING,
-    "{node}: {instance} has no restart policy, so etcd will not start after a reboot",
-    "`{command}`, unless something else starts it",
+    N_("{node}: {instance} has no restart policy, so etcd will not start after a reboot"),
+    N_("`{command}`, unless something else starts it"),
     check="autostart",
     degrades=False,
 )
@@ -472,8 +492,8 @@ def restart_policy_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding
 CRASH_LOOP = FindingType(
     "crash-loop",
     Severity.WARNING,
-    "{node}: {instance} is crash-looping{exit_code}",
-    "`{logs}` shows why",
+    N_("{node}: {instance} is crash-looping{exit_code}"),
+    N_("`{logs}` shows why"),
     check="autostart",
 )
 
@@ -482,7 +502,7 @@ def crash_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report an etcd that is crash-looping."""
     own = own_of(survey.fleet, node)
     if own is not None and own.state == "restarting":
-        code = f" (exit code {own.exit_code})" if own.exit_code else ""
+        code = _(" (exit code {exit_code})", exit_code=own.exit_code) if own.exit_code else ""
         logs = OnHost(survey.fleet, node.host, runtime_of(survey.fleet, node.host).hand.logs(own.name))
         yield CRASH_LOOP.on(node.name, instance=called(survey, node, own), exit_code=code, logs=logs)
 

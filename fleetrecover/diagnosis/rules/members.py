@@ -25,14 +25,19 @@ from fleetrecover.diagnosis.rules.reachability import (
 )
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.language import N_, NN_, _
 
 AUTH_ENABLED = FindingType(
     "auth-enabled",
     Severity.ERROR,
-    "etcd's authentication is on (according to the data on {hosts}), and {problem}. Recovery, repair, snapshots and "
-    "verification need a user with the root role",
-    "set ETCDCTL_USER=root to be asked for the password, or set user and password_file under [etcd] in the inventory; then "
-    "run the same command again",
+    N_(
+        "etcd's authentication is on (according to the data on {hosts}), and {problem}. Recovery, repair, snapshots "
+        "and verification need a user with the root role"
+    ),
+    N_(
+        "set ETCDCTL_USER=root to be asked for the password, or set user and password_file under [etcd] in the "
+        "inventory; then run the same command again"
+    ),
     check="alarms",
     forbids=("reset", "repair"),
 )
@@ -55,15 +60,19 @@ def authentication(survey: Survey) -> Iterator[Finding]:
 SPLIT_BRAIN = FindingType(
     "split-brain",
     Severity.ERROR,
-    "SPLIT BRAIN: healthy members report different member lists ({sides}), and both sides accept client requests",
-    "stop etcd on the side that should be gone, then check again: {commands}",
+    N_("SPLIT BRAIN: healthy members report different member lists ({sides}), and both sides accept client requests"),
+    N_("stop etcd on the side that should be gone, then check again: {commands}"),
 )
 
 OTHER_QUORUM = SPLIT_BRAIN.variant(
-    "{node} is not a member of the available cluster and reports member {leader} as its leader: a second "
-    "quorum may be running",
-    "check again in a minute. If this persists, stop etcd on the side that should be gone and check again. To "
-    "stop this side: `{stop}`",
+    N_(
+        "{node} is not a member of the available cluster and reports member {leader} as its leader: a second quorum "
+        "may be running"
+    ),
+    N_(
+        "check again in a minute. If this persists, stop etcd on the side that should be gone and check again. To "
+        "stop this side: `{stop}`"
+    ),
 )
 
 
@@ -82,11 +91,15 @@ def other_quorum(survey: Survey, known: Sequence[ClusterMember]) -> Finding | No
 LEADER_WITHOUT_READS = FindingType(
     "slow",
     Severity.ERROR,
-    "{followers} {one:reports|report} {name} as leader, which implies a quorum, but no linearizable read "
-    "succeeded: {problem}",
-    "the cluster is available, or was a moment ago. Check {name}, the disks, the load, and whether etcd "
-    "authentication is enabled. If every member is really down, run the same command again in a minute. If "
-    "this persists and clients get no response, run `{stop}`, then the same command again",
+    NN_(
+        "{followers} reports {name} as leader, which implies a quorum, but no linearizable read succeeded: {problem}",
+        "{followers} report {name} as leader, which implies a quorum, but no linearizable read succeeded: {problem}",
+    ),
+    N_(
+        "the cluster is available, or was a moment ago. Check {name}, the disks, the load, and whether etcd "
+        "authentication is enabled. If every member is really down, run the same command again in a minute. If this "
+        "persists and clients get no response, run `{stop}`, then the same command again"
+    ),
 )
 
 
@@ -102,10 +115,10 @@ def leader_finding(survey: Survey, known: Sequence[ClusterMember]) -> Finding | 
     problem = next((node.status.problem for node in nodes if node.status and node.status.problem), None)
     return LEADER_WITHOUT_READS.on(
         first.name,
+        len(nodes),
         followers=", ".join(node.name for node in nodes),
-        one=len(nodes) == 1,
-        name=seat.label if seat is not None else f"member {hex_id(leader)}",
-        problem=problem or "no answer in time",
+        name=seat.label if seat is not None else _("member {member_id}", member_id=hex_id(leader)),
+        problem=problem or _("no answer in time"),
         stop=to_stop(survey, first),
     )
 
@@ -113,15 +126,17 @@ def leader_finding(survey: Survey, known: Sequence[ClusterMember]) -> Finding | 
 WRONG_HOST = FindingType(
     "wrong-host",
     Severity.WARNING,
-    "{node} runs member {member}, but its peer URL {urls} points to {owners}, so the other members cannot "
-    "reach it. Were disks or addresses swapped?",
-    "`{recover}` updates the peer URL to this host",
+    N_(
+        "{node} runs member {member}, but its peer URL {urls} points to {owners}, so the other members cannot reach "
+        "it. Were disks or addresses swapped?"
+    ),
+    N_("`{recover}` updates the peer URL to this host"),
     needs_repair=True,
     fixed_in_passing=True,
 )
 
 URL_SWAP_INTERRUPTED = WRONG_HOST.variant(
-    "{node}: an interrupted swap of peer URLs left it with the temporary URL {urls}"
+    N_("{node}: an interrupted swap of peer URLs left it with the temporary URL {urls}")
 )
 
 
@@ -138,12 +153,12 @@ def misplaced_finding(survey: Survey, one: MisplacedMember) -> Finding:
 
 
 MEMBER_DISPLACED = MEMBER_GONE.variant(
-    "{member} is not running anywhere: another member uses its peer URL {urls}, and no host has its data",
-    "`{recover}` removes it",
+    N_("{member} is not running anywhere: another member uses its peer URL {urls}, and no host has its data"),
+    N_("`{recover}` removes it"),
 )
 
 STILL_LEARNER = FindingType(
-    "learner", Severity.WARNING, "{member} is still a learner", REPAIR_ADVICE, needs_repair=True
+    "learner", Severity.WARNING, N_("{member} is still a learner"), REPAIR_ADVICE, needs_repair=True
 )
 
 
@@ -179,14 +194,16 @@ def membership_findings(
 MEMBER_RETURNED = FindingType(
     "returned-member",
     Severity.WARNING,
-    "{node} has come back with the data of member {member}, which this cluster has removed",
-    "`{recover}` fences it, backs up its data, and adds it as a new member",
+    N_("{node} has come back with the data of member {member}, which this cluster has removed"),
+    N_("`{recover}` fences it, backs up its data, and adds it as a new member"),
     fixed_in_passing=True,
 )
 
 OLD_QUORUM_RETURNED = MEMBER_RETURNED.variant(
-    "{node} has come back with the data of member {member}, which this cluster has removed. {hosts} could "
-    "form the OLD quorum and serve data from before the recovery",
+    N_(
+        "{node} has come back with the data of member {member}, which this cluster has removed. {hosts} could form "
+        "the OLD quorum and serve data from before the recovery"
+    ),
     severity=Severity.ERROR,
 )
 
@@ -205,7 +222,7 @@ def returned_findings(survey: Survey, wish: RecoverOptions, known: Sequence[Clus
     ]
 
 
-ACTIVE_ALARM = STORED_ALARM.variant("alarm {kind} of {members}")
+ACTIVE_ALARM = STORED_ALARM.variant(N_("alarm {kind} of {members}"))
 
 
 def _alarm_findings(survey: Survey, known: Sequence[ClusterMember]) -> list[Finding]:

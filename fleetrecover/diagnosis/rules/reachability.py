@@ -21,6 +21,7 @@ from fleetrecover.diagnosis.suggestions import Rerun, suggest
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.etcd.membership import Member, hex_id
 from fleetrecover.facts import NodeFacts, Problem, Survey
+from fleetrecover.language import N_, _, formatted, joined, ngettext
 from fleetrecover.runtime import runtime_of
 
 UNACCOUNTED = FindingType("unaccounted", Severity.ERROR, "{problem}")
@@ -44,60 +45,72 @@ def unaccounted_finding(
     of |= {seat.label: seat for seat in reversed(known)}  # the first of two members with the same name keeps it
     of |= {node.name: node for node in survey.nodes}
     hosts = [host for label in labels if (host := _host(survey, label, of.get(label))) is not None]
-    verb = "is" if len(labels) == 1 else "are"
-    names = ", ".join(labels)
-    what = f"{names} {verb} unreachable and not declared dead, and may still be running behind a network partition"
+    names = joined(", ", labels)
+    what = ngettext(
+        "{names} is unreachable and not declared dead, and may still be running behind a network partition",
+        "{names} are unreachable and not declared dead, and may still be running behind a network partition",
+        len(labels),
+        names=names,
+    )
     if not hosts:
-        what = f"{names} {verb} on no host of the inventory and not declared dead, and may still be running elsewhere"
-    causes = [f"{node.name}: {cause(survey, node)}" for node in hosts]
-    message = (so or what) + (f" ({'; '.join(causes)})" if causes else "")
+        what = ngettext(
+            "{names} is on no host of the inventory and not declared dead, and may still be running elsewhere",
+            "{names} are on no host of the inventory and not declared dead, and may still be running elsewhere",
+            len(labels),
+            names=names,
+        )
+    causes = [formatted("{}: {}", node.name, cause(survey, node)) for node in hosts]
+    message = (so or what) + (formatted(" ({})", joined("; ", causes)) if causes else "")
     advice = _advice(survey, labels, hosts, of, Again(command, dead))
     lost = [label for label in labels if _host(survey, label, of.get(label)) is None]
     hidden = [node for node in survey.nodes if not node.accessible and node.name not in dead and node not in hosts]
     if lost and hidden:
-        advice = "; ".join([*(_may_hold_member(survey, node, lost) for node in hidden), advice])
+        advice = joined("; ", [*(_may_hold_member(survey, node, lost) for node in hidden), advice])
     gone = [node.name for node in survey.nodes if not node.accessible and node.name in dead]
     if lost and gone and not hidden:
-        advice = (
-            f"if {' or '.join(gone)} still exists, bring it back: it may have the data of {' or '.join(lost)}; {advice}"
+        advice = _(
+            "if {gone} still exists, bring it back: it may have the data of {lost}; {advice}",
+            gone=joined(_(" or "), gone),
+            lost=joined(_(" or "), lost),
+            advice=advice,
         )
     return UNACCOUNTED.on(labels[0] if len(labels) == 1 else None, problem=message, advice=advice)
 
 
 def _may_hold_member(survey: Survey, node: NodeFacts, lost: Sequence[str]) -> str:
     """Return the advice for an unreadable host that may hold a member without a host, since disks get swapped."""
-    back = _restore_access(survey, node) if ssh_responds(node) else f"bring {node.name} back"
-    return f"{back}: it may have the data of {' or '.join(lost)}"
+    back = _restore_access(survey, node) if ssh_responds(node) else _("bring {node} back", node=node.name)
+    return _("{returned}: it may have the data of {lost}", returned=back, lost=joined(_(" or "), lost))
 
 
-REPAIR_ADVICE = "`{recover}` repairs it, with no reset"
+REPAIR_ADVICE = N_("`{recover}` repairs it, with no reset")
 
 MEMBER_GONE = FindingType(
     "member-gone",
     Severity.WARNING,
-    "{member} is on no host of the inventory",
-    "`{recover}` removes it, since it is declared dead",
+    N_("{member} is on no host of the inventory"),
+    N_("`{recover}` removes it, since it is declared dead"),
     needs_repair=True,
 )
 
 MEMBER_UNSTARTED = FindingType(
     "member-unstarted",
     Severity.WARNING,
-    "{member} was added as a member but has not started",
+    N_("{member} was added as a member but has not started"),
     REPAIR_ADVICE,
     needs_repair=True,
 )
 
 MEMBER_UNHEALTHY = FindingType(
-    "member-unhealthy", Severity.WARNING, "{member} is not healthy", REPAIR_ADVICE, needs_repair=True
+    "member-unhealthy", Severity.WARNING, N_("{member} is not healthy"), REPAIR_ADVICE, needs_repair=True
 )
 
 MEMBER_WITHOUT_HOST = MEMBER_GONE.variant(MEMBER_GONE.message, waits=True)
 
-MEMBER_UNREACHABLE = MEMBER_UNHEALTHY.variant("{member} cannot be managed: {cause}", waits=True)
+MEMBER_UNREACHABLE = MEMBER_UNHEALTHY.variant(N_("{member} cannot be managed: {cause}"), waits=True)
 
 UNSTARTED_AND_UNREACHABLE = MEMBER_UNSTARTED.variant(
-    "{member} was added as a member but has not started, and is unreachable: {cause}", waits=True
+    N_("{member} was added as a member but has not started, and is unreachable: {cause}"), waits=True
 )
 
 
@@ -107,16 +120,22 @@ def unreachable_member_finding(survey: Survey, seat: ClusterMember, dead: frozen
         return None
     removes = suggest("`{recover}` removes it", recover=Rerun(("recover",), (dead_argument_for(survey, seat),)))
     # The current leader is alive, so `--dead` is not offered for it.
-    gone = "" if seat.id in leading(survey) else f"; or, if it is gone for good and powered off, {removes}"
+    gone = (
+        ""
+        if seat.id in leading(survey)
+        else _("; or, if it is gone for good and powered off, {removes}", removes=removes)
+    )
     if seat.host is None:
         hidden = [node for node in survey.nodes if not node.accessible and node.name not in dead]
-        advice = f"add its host to the inventory{gone}"
-        advice = "; ".join([*(_may_hold_member(survey, node, [seat.label]) for node in hidden), advice])
+        advice = _("add its host to the inventory{gone}", gone=gone)
+        advice = joined("; ", [*(_may_hold_member(survey, node, [seat.label]) for node in hidden), advice])
         return MEMBER_WITHOUT_HOST.on(None, member=seat.called, advice=advice)
     node = survey.node(seat.host)
     if node.accessible or node.healthy:
         return None
-    advice = _restore_access(survey, node) if ssh_responds(node) else f"bring {node.name} back{gone}"
+    advice = (
+        _restore_access(survey, node) if ssh_responds(node) else _("bring {node} back{gone}", node=node.name, gone=gone)
+    )
     if not seat.name:
         return UNSTARTED_AND_UNREACHABLE.on(node.name, member=seat.label, cause=cause(survey, node), advice=advice)
     return MEMBER_UNREACHABLE.on(node.name, member=seat.called, cause=cause(survey, node), advice=advice)
@@ -128,35 +147,44 @@ def disconnected_voter_advice(survey: Survey, listed: Sequence[Member]) -> str:
     away = [seat for seat in voting(found) if seat.host is None or not survey.node(seat.host).accessible]
     if not away:
         return ""
-    names, verb = " and ".join(seat.label for seat in away), "is" if len(away) == 1 else "are"
+    names, _verb = joined(_(" and "), (seat.label for seat in away)), "is" if len(away) == 1 else "are"
     gone = Again("recover", frozenset()).with_dead(dead_argument_for(survey, seat) for seat in away)
-    return (
-        f"etcd accepts no new member until every voter is connected, and {names} {verb} unreachable: bring "
-        f"{names} back; or, if gone for good and powered off: {gone}"
+    return ngettext(
+        "etcd accepts no new member until every voter is connected, and {names} is unreachable: bring {names} back; "
+        "or, if gone for good and powered off: {gone}",
+        "etcd accepts no new member until every voter is connected, and {names} are unreachable: bring {names} back; "
+        "or, if gone for good and powered off: {gone}",
+        len(away),
+        names=names,
+        gone=gone,
     )
 
 
 HOST_NOT_MEMBER = FindingType(
-    "host-not-member", Severity.WARNING, "{node} is not a member of the cluster", REPAIR_ADVICE, needs_repair=True
+    "host-not-member", Severity.WARNING, N_("{node} is not a member of the cluster"), REPAIR_ADVICE, needs_repair=True
 )
 
 NON_MEMBER_UNREACHABLE = HOST_NOT_MEMBER.variant(
-    "{node} is not a member of the cluster, and is unreachable: {cause}",
-    "{fix}, then `{recover}` adds it",
+    N_("{node} is not a member of the cluster, and is unreachable: {cause}"),
+    N_("{fix}, then `{recover}` adds it"),
     waits=True,
 )
 
 
 def unreachable_host_finding(survey: Survey, node: NodeFacts) -> Finding:
     """Return the finding for an unreachable host that is not a member of the available cluster."""
-    fix = _restore_access(survey, node) if ssh_responds(node) else f"bring {node.name} back (an empty disk is fine)"
+    fix = (
+        _restore_access(survey, node)
+        if ssh_responds(node)
+        else _("bring {node} back (an empty disk is fine)", node=node.name)
+    )
     return NON_MEMBER_UNREACHABLE.on(node.name, cause=cause(survey, node), fix=fix)
 
 
 NO_SURVIVOR = FindingType("no-survivor", Severity.ERROR, "{problem}")
 
 SURVIVOR_UNREACHABLE = NO_SURVIVOR.variant(
-    "the WAL of --survivor {node} cannot be read: {cause}", "{fix}; or {otherwise}"
+    N_("the WAL of --survivor {node} cannot be read: {cause}"), N_("{fix}; or {otherwise}")
 )
 
 
@@ -165,7 +193,7 @@ def unreachable_survivor_finding(survey: Survey, node: NodeFacts, otherwise: str
     fix = (
         _restore_access(survey, node)
         if ssh_responds(node)
-        else f"bring {node.name} back, then run the same command again"
+        else _("bring {node} back, then run the same command again", node=node.name)
     )
     return SURVIVOR_UNREACHABLE.on(node.name, cause=cause(survey, node), fix=fix, otherwise=otherwise)
 
@@ -180,9 +208,13 @@ def _host(survey: Survey, label: str, found: ClusterMember | NodeFacts | None) -
 def cause(survey: Survey, node: NodeFacts) -> str:
     """Return why we cannot stop etcd on a node, without the node's name."""
     if node.reachable:
-        said = node.cli_problem.message.removeprefix(f"{node.name}: ") if node.cli_problem else "no answer"
-        return f"SSH works, but `{runtime_of(survey.fleet, node.host).cli}` is not responding: {said}"
-    said = node.problem.message if node.problem else "cannot be reached"
+        said = node.cli_problem.message.removeprefix(f"{node.name}: ") if node.cli_problem else _("no answer")
+        return _(
+            "SSH works, but `{cli}` is not responding: {details}",
+            cli=runtime_of(survey.fleet, node.host).cli,
+            details=said,
+        )
+    said = node.problem.message if node.problem else _("cannot be reached")
     return said.removeprefix(f"{node.name}: ")
 
 
@@ -202,8 +234,13 @@ class Again:
         """Return the clause that offers `--dead` for these hosts, or "" if there are none."""
         if not silent:
             return ""
-        verb = "is" if len(silent) == 1 else "are"
-        return f"; if {', '.join(silent)} {verb} gone for good and powered off: {self.with_dead(silent)}"
+        return ngettext(
+            "; if {silent} is gone for good and powered off: {command}",
+            "; if {silent} are gone for good and powered off: {command}",
+            len(silent),
+            silent=", ".join(silent),
+            command=self.with_dead(silent),
+        )
 
 
 def _advice(
@@ -219,35 +256,55 @@ def _advice(
     if silent and not any(ssh_responds(node) for node in survey.nodes):
         hints = dict.fromkeys(node.problem.hint for node in silent if node.problem and node.problem.hint)
         told.append(
-            "no host responds, so check this machine first (network, gateway, DNS, firewall): "
-            + ("; ".join(hints) or "`fleetrecover survey` shows what was tried")
+            _(
+                "no host responds, so check this machine first (network, gateway, DNS, firewall): {hints}",
+                hints=joined("; ", hints) or _("`fleetrecover survey` shows what was tried"),
+            )
         )
-        return "; ".join(told)
+        return joined("; ", told)
     words = [_word(survey, label, of.get(label)) for label in labels if _nobody_answers(label, of.get(label), alive)]
     if words:
-        names = ", ".join(label for label in labels if _nobody_answers(label, of.get(label), alive))
+        names = joined(", ", (label for label in labels if _nobody_answers(label, of.get(label), alive)))
         if not any(node.log is not None for node in survey.nodes):
             told.append(
-                f"make {names} reachable: no other member's WAL is readable. If gone for good, only a backup "
-                "or a snapshot is left: `fleetrecover snapshot list`"
+                _(
+                    "make {names} reachable: no other member's WAL is readable. If gone for good, only a backup or a "
+                    "snapshot is left: `fleetrecover snapshot list`",
+                    names=names,
+                )
             )
-            return "; ".join(told)
+            return joined("; ", told)
         unread = ", ".join(
             node.name for node in survey.nodes if node.accessible and node.has_member and node.log is None
         )
         if not hosts and unread:
             told.append(
-                f"the data on {unread} is unreadable and may belong to {names}. If it does, or if that "
-                f"member's disk was overwritten or is gone for good: {again.with_dead(words)}"
+                _(
+                    "the data on {unread} is unreadable and may belong to {names}. If it does, or if that member's "
+                    "disk was overwritten or is gone for good: {command}",
+                    unread=unread,
+                    names=names,
+                    command=again.with_dead(words),
+                )
             )
         elif not hosts:
             told.append(
-                f"no host has the data of {names}: find its disk; or, if it was overwritten or is gone for "
-                f"good: {again.with_dead(words)}"
+                _(
+                    "no host has the data of {names}: find its disk; or, if it was overwritten or is gone for good: "
+                    "{command}",
+                    names=names,
+                    command=again.with_dead(words),
+                )
             )
         else:
-            told.append(f"make {names} reachable; or, if gone for good and powered off: {again.with_dead(words)}")
-    return "; ".join(told)
+            told.append(
+                _(
+                    "make {names} reachable; or, if gone for good and powered off: {command}",
+                    names=names,
+                    command=again.with_dead(words),
+                )
+            )
+    return joined("; ", told)
 
 
 def _nobody_answers(label: str, found: ClusterMember | NodeFacts | None, alive: Sequence[NodeFacts]) -> bool:
@@ -266,15 +323,21 @@ def _restore_access(survey: Survey, node: NodeFacts) -> str:
     if node.reachable:
         return engine_advice(survey, node)
     hint = node.problem.hint if node.problem is not None else None
-    return f"{node.name} is powered on, but the login failed: {hint or 'see `fleetrecover survey`'}"
+    return _(
+        "{node} is powered on, but the login failed: {hint}",
+        node=node.name,
+        hint=hint or _("see `fleetrecover survey`"),
+    )
 
 
 STATUS_UNKNOWN = FindingType(
     "not-asked",
     Severity.ERROR,
-    "etcd runs on {hosts} but could not be queried: {problem}",
-    "the cluster may be available: check that `{status}` works. If it fails and clients get no response "
-    "either, run `{stop}`, then run the same command again",
+    N_("etcd runs on {hosts} but could not be queried: {problem}"),
+    N_(
+        "the cluster may be available: check that `{status}` works. If it fails and clients get no response either, "
+        "run `{stop}`, then run the same command again"
+    ),
 )
 
 
@@ -284,7 +347,7 @@ def unresponsive_finding(survey: Survey, mute: Sequence[str]) -> Finding:
     return STATUS_UNKNOWN.on(
         first.name,
         hosts=", ".join(mute),
-        problem=first.status_problem.message if first.status_problem is not None else "no answer",
+        problem=first.status_problem.message if first.status_problem is not None else _("no answer"),
         status=by_etcdctl(survey, first, "endpoint status"),
         stop=to_stop(survey, first),
     )
@@ -297,22 +360,24 @@ def validate_options(survey: Survey, wish: RecoverOptions, known: Sequence[Clust
     """
     hosts = {node.name for node in survey.nodes}
     members = {seat.name for seat in known if seat.name} | {hex_id(seat.id) for seat in known}
-    unknown = wish.dead - hosts - members - {member for _, member in wish.meant} if members else ()
+    unknown = wish.dead - hosts - members - {member for __, member in wish.meant} if members else ()
     for name in sorted(unknown):
         raise InputError(
-            f"--dead {name}: there is no such host in the inventory and no such member in the cluster",
-            hint=(
-                f"hosts: {', '.join(sorted(hosts))}; members: {', '.join(sorted(members)) or 'unknown'}. If it has "
-                f"already been removed, leave --dead {name} out"
+            _("--dead {name}: there is no such host in the inventory and no such member in the cluster", name=name),
+            hint=_(
+                "hosts: {hosts}; members: {members}. If it has already been removed, leave --dead {name} out",
+                hosts=", ".join(sorted(hosts)),
+                members=", ".join(sorted(members)) or _("unknown"),
+                name=name,
             ),
         )
     if wish.survivor is not None and wish.survivor not in hosts:
         raise InputError(
-            f"--survivor {wish.survivor}: there is no such host in the inventory",
-            hint=f"hosts: {', '.join(sorted(hosts))}",
+            _("--survivor {survivor}: there is no such host in the inventory", survivor=wish.survivor),
+            hint=_("hosts: {hosts}", hosts=", ".join(sorted(hosts))),
         )
     if wish.survivor in wish.dead:
-        raise InputError(f"{wish.survivor} cannot be both --survivor and --dead")
+        raise InputError(_("{survivor} cannot be both --survivor and --dead", survivor=wish.survivor))
 
 
 def refuse_living_dead(survey: Survey, wish: RecoverOptions) -> None:
@@ -320,31 +385,42 @@ def refuse_living_dead(survey: Survey, wish: RecoverOptions) -> None:
     alive = dead_but_responding(survey, wish)
     if not alive or wish.survivor in resolved(survey, wish).dead:
         return  # `check_wish` refuses a survivor that is also declared dead
-    told = "; ".join(_signs_of_life(survey, node, wish) for node in alive)
+    told = joined("; ", (_signs_of_life(survey, node, wish) for node in alive))
     stands_for = dict(resolved(survey, wish).spelt)
     typed = [word for node in alive for word in sorted(wish.dead) if stands_for.get(word, word) == node.name]
     words = " ".join(f"--dead {word}" for word in typed)
     raise Refused(
-        f"{told}; --dead is for hosts that are powered off; nothing was changed",
-        hint=f"leave {words} out: {' and '.join(_dead_advice(survey, node) for node in alive)}",
+        _("{details}; --dead is for hosts that are powered off; nothing was changed", details=told),
+        hint=_(
+            "leave {text} out: {alive}",
+            text=words,
+            alive=joined(_(" and "), (_dead_advice(survey, node) for node in alive)),
+        ),
     )
 
 
 def _signs_of_life(survey: Survey, node: NodeFacts, wish: RecoverOptions) -> str:
     if node.healthy:
-        return f"{node.name} responds to SSH, and its etcd is healthy"
+        return _("{node} responds to SSH, and its etcd is healthy", node=node.name)
     if not node.reachable:
-        return f"{node.name} responds to SSH, but the login failed: {_message(node, node.problem)}"
+        return _(
+            "{node} responds to SSH, but the login failed: {message}",
+            node=node.name,
+            message=_message(node, node.problem),
+        )
     if node.cli_version is None:
         hand = runtime_of(survey.fleet, node.host).hand
-        return (
-            f"{node.name} responds to SSH, but its {hand.engine} is not responding: {_message(node, node.cli_problem)}"
+        return _(
+            "{node} responds to SSH, but its {engine} is not responding: {message}",
+            node=node.name,
+            engine=hand.engine,
+            message=_message(node, node.cli_problem),
         )
-    return f"{node.name} responds to SSH{_lead(survey, node, wish)}"
+    return _("{node} responds to SSH{lead}", node=node.name, lead=_lead(survey, node, wish))
 
 
 def _message(node: NodeFacts, problem: Problem | None) -> str:
-    return problem.message.removeprefix(f"{node.name}: ") if problem is not None else "no answer"
+    return problem.message.removeprefix(f"{node.name}: ") if problem is not None else _("no answer")
 
 
 def _lead(survey: Survey, node: NodeFacts, wish: RecoverOptions) -> str:
@@ -355,13 +431,18 @@ def _lead(survey: Survey, node: NodeFacts, wish: RecoverOptions) -> str:
     ends = [(other.log.last, other.name) for other in survey.nodes if other.log is not None and other.name not in dead]
     best = max(ends, default=None)
     if best is None:
-        return ", and has the only readable WAL"
+        return _(", and has the only readable WAL")
     end, name = best
     ahead = node.log.last.index - end.index
     if node.log.last > end and ahead > 0:
-        return f" and its WAL is {entries(ahead)} ahead of {name}"
+        return _(" and its WAL is {entries} ahead of {name}", entries=entries(ahead), name=name)
     if node.log.last > end:
-        return f" and its WAL ends in term {node.log.last.term}, {name}'s in term {end.term}"
+        return _(
+            " and its WAL ends in term {last_term}, {name}'s in term {end_term}",
+            last_term=node.log.last.term,
+            name=name,
+            end_term=end.term,
+        )
     return ""
 
 
@@ -371,15 +452,15 @@ def entries(count: int) -> str:
     >>> entries(1), entries(1100)
     ('1 entry', '1,100 entries')
     """
-    return f"{count:,} {'entry' if count == 1 else 'entries'}"
+    return ngettext("{count:,} entry", "{count:,} entries", count, count=count)
 
 
 def _dead_advice(survey: Survey, node: NodeFacts) -> str:
     if not node.reachable:
-        why = node.problem.hint if node.problem is not None and node.problem.hint else "check the SSH user and key"
-        return f"fix the login to {node.name} ({why}), or power it off"
+        why = node.problem.hint if node.problem is not None and node.problem.hint else _("check the SSH user and key")
+        return _("fix the login to {node} ({reason}), or power it off", node=node.name, reason=why)
     if node.cli_version is None:
-        return f"{engine_advice(survey, node)}; or power {node.name} off to exclude it"
+        return _("{advice}; or power {node} off to exclude it", advice=engine_advice(survey, node), node=node.name)
     if node.log is None:
-        return f"{node.name} will be stopped and added as a new member, with or without its data"
-    return f"{node.name}'s etcd will be stopped like the others, and its WAL counts as evidence"
+        return _("{node} will be stopped and added as a new member, with or without its data", node=node.name)
+    return _("{node}'s etcd will be stopped like the others, and its WAL counts as evidence", node=node.name)

@@ -33,9 +33,9 @@ from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, type_
 from fleetrecover.diagnosis.suggestions import recover_from, suggest
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import FORBIDDEN, IN_CONTAINER, RESEED, NodeFacts, Survey
+from fleetrecover.language import N_, NN_, _, counted, joined
 from fleetrecover.survivor.candidates import LOG_LOST, Disqualified
 from fleetrecover.survivor.choice import Choice, NoChoice
-from fleetrecover.util.text import counted
 
 MORE_DATA = "richer-disk"
 
@@ -57,13 +57,15 @@ def ahead_of_survivor_finding(survey: Survey, wish: RecoverOptions, choice: Choi
 AHEAD_OF_SURVIVOR = FindingType(
     MORE_DATA,
     Severity.ERROR,
-    "{survivor} is the best eligible survivor, but lacks writes that are in the data of {names}: {theirs}; {ours}",
+    N_("{survivor} is the best eligible survivor, but lacks writes that are in the data of {names}: {theirs}; {ours}"),
 )
 
 BACKUP_AHEAD = AHEAD_OF_SURVIVOR.variant(
-    "{node} is the best eligible survivor, at revision {revision:,}, but run {run} recovered from revision "
-    "{before:,}, and that data still exists",
-    "{restore}; to discard that data: `{recover}`",
+    N_(
+        "{node} is the best eligible survivor, at revision {revision:,}, but run {run} recovered from revision "
+        "{before:,}, and that data still exists"
+    ),
+    N_("{restore}; to discard that data: `{recover}`"),
 )
 
 
@@ -93,7 +95,7 @@ def _unread_disk(survey: Survey, wish: RecoverOptions) -> list[NodeFacts]:
 
 def _finding(survey: Survey, found: Sequence[NodeFacts], source: NodeFacts) -> Finding:
     names = ", ".join(node.name for node in found)
-    mine, theirs = History((source,)).told(), "; ".join(History((node,)).told() for node in found)
+    mine, theirs = History((source,)).told(), joined("; ", (History((node,)).told() for node in found))
     best = max(found, key=lambda node: (node.db.revision if node.db else 0, node.log.commit if node.log else 0))
     advice = _restore_or_give_up(survey, best, source)
     return AHEAD_OF_SURVIVOR.on(best.name, survivor=source.name, names=names, theirs=theirs, ours=mine, advice=advice)
@@ -118,9 +120,10 @@ def _restore_or_give_up(survey: Survey, best: NodeFacts, source: NodeFacts) -> s
             recover=recover,
         )
     if _ahead_only_in_log(Replica.of(best), Replica.of(source)):
-        so = (
-            f"the extra entries in {best.name}'s WAL are in no database and may never have been acknowledged: keep "
-            "its disk; "
+        so = _(
+            "the extra entries in {best}'s WAL are in no database and may never have been acknowledged: keep its "
+            "disk; ",
+            best=best.name,
         )
         return suggest("{first}`{recover}` recovers without it", first=so + first, recover=recover)
     return suggest(
@@ -148,9 +151,11 @@ def best_database(survey: Survey, wish: RecoverOptions) -> NodeFacts | None:
 
 
 AHEAD_OF_RUN = AHEAD_OF_SURVIVOR.variant(
-    "run {run} has chosen {survivor}, {lacks}, and the data of {names} is now reachable: {theirs}",
-    "`fleetrecover undo {run}`, then `{recover}` recovers from the data of {node}; to discard that data: "
-    "--survivor {survivor}",
+    N_("run {run} has chosen {survivor}, {lacks}, and the data of {names} is now reachable: {theirs}"),
+    N_(
+        "`fleetrecover undo {run}`, then `{recover}` recovers from the data of {node}; to discard that data: "
+        "--survivor {survivor}"
+    ),
 )
 
 
@@ -167,10 +172,10 @@ def ahead_of_run_finding(survey: Survey, wish: RecoverOptions, run: ActiveRun) -
     if not found:
         return None
     names = ", ".join(node.name for node in found)
-    lacks = "whose data is empty" if Replica.of(source).is_empty else "which lacks committed writes"
+    lacks = _("whose data is empty") if Replica.of(source).is_empty else _("which lacks committed writes")
     if all(node.log is not None and have_diverged(node, source, By.LOG_FORK) for node in found):
-        lacks = "whose WAL has diverged"
-    theirs = "; ".join(History((node,)).told() for node in found)
+        lacks = _("whose WAL has diverged")
+    theirs = joined("; ", (History((node,)).told() for node in found))
     return AHEAD_OF_RUN.on(found[0].name, run=run.run, survivor=run.survivor, lacks=lacks, names=names, theirs=theirs)
 
 
@@ -196,8 +201,10 @@ def _full(node: NodeFacts, source: NodeFacts, run: ActiveRun) -> bool:
 UNLOGGED_WRITES = FindingType(
     "unlogged",
     Severity.ERROR,
-    "{node}'s database has {revisions} missing from its WAL (a manual --force-new-cluster truncates the WAL). "
-    "A new member would receive only the WAL and never get them",
+    N_(
+        "{node}'s database has {revisions} missing from its WAL (a manual --force-new-cluster truncates the WAL). A "
+        "new member would receive only the WAL and never get them"
+    ),
 )
 
 
@@ -211,7 +218,7 @@ def unlogged_finding(nodes: Iterable[NodeFacts]) -> Finding | None:
     node = next((each for each in nodes if Replica.of(each).unlogged_revisions), None)
     if node is None:
         return None
-    start = "" if node.status is not None else f"start {node.name}'s etcd, then "
+    start = "" if node.status is not None else _("start {node}'s etcd, then ", node=node.name)
     advice = start + save_and_restore_advice(serves=node.healthy)
     return UNLOGGED_WRITES.on(
         node.name, revisions=counted(Replica.of(node).unlogged_revisions, "revision"), advice=advice
@@ -221,8 +228,10 @@ def unlogged_finding(nodes: Iterable[NodeFacts]) -> Finding | None:
 WAL_RESTARTED = FindingType(
     "log-begun-anew",
     Severity.ERROR,
-    "{node} serves reads but applies no writes: etcd lost its WAL and started a new one. The WAL ends at "
-    "index {last:,}, and the database has applied index {applied:,}",
+    N_(
+        "{node} serves reads but applies no writes: etcd lost its WAL and started a new one. The WAL ends at index "
+        "{last:,}, and the database has applied index {applied:,}"
+    ),
 )
 
 
@@ -249,9 +258,11 @@ LOOKED_AT = frozenset({"missing", "corrupt", FORBIDDEN, IN_CONTAINER})
 WAL_UNREAD = FindingType(
     CODE,
     Severity.ERROR,
-    "cannot determine what data {names} {one:has|have}: {problems}",
-    "fix that and check again: the data may restore quorum, or be ahead of {survivor}'s; to recover without "
-    "it: `{recover}`",
+    NN_("cannot determine what data {names} has: {problems}", "cannot determine what data {names} have: {problems}"),
+    N_(
+        "fix that and check again: the data may restore quorum, or be ahead of {survivor}'s; to recover without it: "
+        "`{recover}`"
+    ),
 )
 
 
@@ -263,8 +274,8 @@ def unread_finding(survey: Survey, wish: RecoverOptions, survivor: str) -> Findi
     names = ", ".join(node.name for node in found)
     return WAL_UNREAD.on(
         found[0].name,
+        len(found),
         names=names,
-        one=len(found) == 1,
         problems=_reasons(found),
         survivor=survivor,
         recover=recover_from(survivor),
@@ -276,59 +287,68 @@ def _unread(node: NodeFacts) -> bool:
 
 
 def _reasons(nodes: Sequence[NodeFacts]) -> str:
-    return "; ".join(dict.fromkeys(node.log_problem.message for node in nodes if node.log_problem))
+    return joined("; ", dict.fromkeys(node.log_problem.message for node in nodes if node.log_problem))
 
 
-_NOT_USED = "it is not used"
+_NOT_USED = N_("{problem}; it is not used")
 
-_NO_EVIDENCE = "it is not counted as evidence"
+_NO_EVIDENCE = N_("{problem}; it is not counted as evidence")
 
-_NOT_STARTED = f"{_NO_EVIDENCE}, nor started with the others"
+_BACKED_UP = N_("{problem}; its data is backed up when the node rejoins")
 
-_BACKED_UP = "its data is backed up when the node rejoins"
+WAL_LOST_DATA = FindingType(LOG_LOST, Severity.WARNING, _NOT_USED)
 
-
-def _disqualified(code: str, severity: Severity, effect: str, advice: str = "") -> FindingType:
-    """Declare the type for one `Disqualified.code`. `effect` says what becomes of the WAL."""
-    return FindingType(code, severity, f"{{problem}}; {effect}", advice)
-
-
-WAL_LOST_DATA = _disqualified(LOG_LOST, Severity.WARNING, _NOT_USED)
-
-NO_DATABASE = _disqualified(
+NO_DATABASE = FindingType(
     "no-database",
     Severity.WARNING,
     _NOT_USED,
-    "keep its disk: its WAL may hold writes that no other member has",
+    N_("keep its disk: its WAL may hold writes that no other member has"),
 )
 
-ROLLED_BACK = _disqualified(
-    "rolled-back", Severity.WARNING, _NO_EVIDENCE, "find out whether the disk was restored from a backup or an image"
+ROLLED_BACK = FindingType(
+    "rolled-back",
+    Severity.WARNING,
+    _NO_EVIDENCE,
+    N_("find out whether the disk was restored from a backup or an image"),
 )
 
-UNPROVEN = _disqualified("unproven", Severity.WARNING, _NOT_STARTED)
-
-GRAFTED = _disqualified(
-    "grafted", Severity.WARNING, f"{_NOT_STARTED}: applying it would give different data than the other members have"
+UNPROVEN = FindingType(
+    "unproven", Severity.WARNING, N_("{problem}; it is not counted as evidence, nor started with the others")
 )
 
-DUPLICATE_MEMBER = _disqualified(
-    "same-member", Severity.WARNING, _NO_EVIDENCE, "check which of the two hosts the member belongs to"
+GRAFTED = FindingType(
+    "grafted",
+    Severity.WARNING,
+    N_(
+        "{problem}; it is not counted as evidence, nor started with the others: applying it would give different data "
+        "than the other members have"
+    ),
 )
 
-REBOOTSTRAPPED = _disqualified("newborn", Severity.WARNING, f"{_NOT_STARTED}; {_BACKED_UP}")
+DUPLICATE_MEMBER = FindingType(
+    "same-member", Severity.WARNING, _NO_EVIDENCE, N_("check which of the two hosts the member belongs to")
+)
 
-LEARNER_WAL = _disqualified("learner-log", Severity.INFO, _NO_EVIDENCE)
+REBOOTSTRAPPED = FindingType(
+    "newborn",
+    Severity.WARNING,
+    N_(
+        "{problem}; it is not counted as evidence, nor started with the others; its data is backed up when the node "
+        "rejoins"
+    ),
+)
 
-REMOVED_MEMBER = _disqualified("removed-member", Severity.INFO, _BACKED_UP)
+LEARNER_WAL = FindingType("learner-log", Severity.INFO, _NO_EVIDENCE)
 
-OLDER_MEMBERSHIP = _disqualified("older-membership", Severity.INFO, _BACKED_UP)
+REMOVED_MEMBER = FindingType("removed-member", Severity.INFO, _BACKED_UP)
+
+OLDER_MEMBERSHIP = FindingType("older-membership", Severity.INFO, _BACKED_UP)
 
 POSSIBLE_LOSS = FindingType(
     "may-be-missing",
     Severity.WARNING,
     "{problem}",
-    "if a missing member's disk still exists, bring it back before you recover; otherwise continue",
+    N_("if a missing member's disk still exists, bring it back before you recover; otherwise continue"),
 )
 
 
@@ -348,8 +368,8 @@ SKIPPING = ("3.5.0", "3.5.1", "3.5.2")
 MAY_HAVE_SKIPPED = FindingType(
     "may-have-skipped",
     Severity.WARNING,
-    "{node} runs etcd {version}, which can lose a write from its database in a crash. No check can detect that",
-    "continue, keep the run's backups, and then upgrade to the latest 3.5",
+    N_("{node} runs etcd {version}, which can lose a write from its database in a crash. No check can detect that"),
+    N_("continue, keep the run's backups, and then upgrade to the latest 3.5"),
 )
 
 

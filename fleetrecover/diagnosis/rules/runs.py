@@ -12,6 +12,7 @@ from fleetrecover.diagnosis.result import Diagnosis, blocked
 from fleetrecover.diagnosis.rules.instances import leftover_findings
 from fleetrecover.diagnosis.suggestions import suggest
 from fleetrecover.facts import RESTORE, Survey
+from fleetrecover.language import N_, _
 
 
 class RunNamed(Protocol):
@@ -29,8 +30,8 @@ class RunNamed(Protocol):
 UNDO_INTERRUPTED = FindingType(
     "undo-open",
     Severity.ERROR,
-    "the undo of run {run} was interrupted on {names}, so the old data is only partly restored",
-    "`fleetrecover undo {run}` finishes it from any state; then check again",
+    N_("the undo of run {run} was interrupted on {names}, so the old data is only partly restored"),
+    N_("`fleetrecover undo {run}` finishes it from any state; then check again"),
 )
 
 
@@ -47,19 +48,19 @@ def interrupted_undo_finding(survey: Survey) -> Finding | None:
 RUN_OPEN = FindingType(
     "run-open",
     Severity.WARNING,
-    "run {run} ({survivor}started {started} UTC) is unfinished",
-    "{resume} finishes it; `fleetrecover undo {run}` rolls it back",
+    N_("run {run} ({survivor}started {started} UTC) is unfinished"),
+    N_("{resume} finishes it; `fleetrecover undo {run}` rolls it back"),
     fixed_in_passing=True,
 )
 
 
 def run_finding(run: ActiveRun, *, able: bool = True, undoable: bool = True) -> Finding:
     """Return the finding for an open run. `able` is false if it cannot be finished, for lack of its survivor or of any WAL."""
-    resume = suggest("`{recover}`") if run.kind != RESTORE else "the same `fleetrecover snapshot restore` again"
+    resume = suggest("`{recover}`") if run.kind != RESTORE else _("the same `fleetrecover snapshot restore` again")
     advice: str | None = None if undoable else suggest("{resume} finishes it", resume=resume)
     if not able:
-        advice = f"`fleetrecover undo {run.run}` rolls it back"
-    survivor = f"survivor {run.survivor}, " if run.survivor else ""
+        advice = _("`fleetrecover undo {run}` rolls it back", run=run.run)
+    survivor = _("survivor {survivor}, ", survivor=run.survivor) if run.survivor else ""
     started = run.started[:19].replace("T", " ")
     return RUN_OPEN.on(None, run=run.run, survivor=survivor, started=started, resume=resume, advice=advice)
 
@@ -67,8 +68,8 @@ def run_finding(run: ActiveRun, *, able: bool = True, undoable: bool = True) -> 
 RUN_OBSOLETE = FindingType(
     "outgrown-run",
     Severity.WARNING,
-    "quorum is lost again: run {run} reset {node} and added voters, and some of those are now dead",
-    "a new run recovers from the current data, including the writes made since",
+    N_("quorum is lost again: run {run} reset {node} and added voters, and some of those are now dead"),
+    N_("a new run recovers from the current data, including the writes made since"),
 )
 
 
@@ -85,9 +86,11 @@ def stale_findings(survey: Survey) -> list[Finding]:
 RESTORE_OPEN = FindingType(
     "restore-open",
     Severity.ERROR,
-    "run {run} is restoring a snapshot on {hosts}{moved: and has moved data|}",
-    "to finish it, run the same `fleetrecover snapshot restore` again; to roll it back, `fleetrecover undo {run}`",
+    N_("run {run} is restoring a snapshot on {hosts}"),
+    N_("to finish it, run the same `fleetrecover snapshot restore` again; to roll it back, `fleetrecover undo {run}`"),
 )
+
+RESTORE_MOVED_DATA = RESTORE_OPEN.variant(N_("run {run} is restoring a snapshot on {hosts} and has moved data"))
 
 
 def _restore_finding(run: ActiveRun | None) -> Finding | None:
@@ -95,7 +98,7 @@ def _restore_finding(run: ActiveRun | None) -> Finding | None:
     # which ones to start again, so nothing but finishing or undoing it is safe.
     if run is None or run.kind != RESTORE:
         return None
-    return RESTORE_OPEN.on(None, run=run.run, hosts=", ".join(run.nodes), moved=run.pinned)
+    return (RESTORE_MOVED_DATA if run.pinned else RESTORE_OPEN).on(None, run=run.run, hosts=", ".join(run.nodes))
 
 
 def restore_open(run: ActiveRun | None, known: tuple[ClusterMember, ...], found: list[Finding]) -> Diagnosis | None:
@@ -107,8 +110,8 @@ def restore_open(run: ActiveRun | None, known: tuple[ClusterMember, ...], found:
 BACKUPS_REMAIN = FindingType(
     "kept-data",
     Severity.INFO,
-    "{runs} {what} on {names}",
-    "once the cluster is healthy and you no longer need the backups: `fleetrecover clean {which}`",
+    N_("{runs} {what} on {names}"),
+    N_("once the cluster is healthy and you no longer need the backups: `fleetrecover clean {which}`"),
     degrades=False,
 )
 
@@ -116,15 +119,17 @@ BACKUPS_REMAIN = FindingType(
 def backup_findings(survey: Survey) -> Iterator[Finding]:
     """Yield one note for the backups of all closed runs."""
     kept = [(node.name, keep) for run in runs_of(survey) for node, keep in run.backups]
-    runs = sorted({keep.run for _, keep in kept})
+    runs = sorted({keep.run for __, keep in kept})
     if not runs:
         return
     names = ", ".join(node.name for node in survey.nodes if node.name in dict(kept))
-    size = sum(keep.bytes + keep.elsewhere_bytes for _, keep in kept) / 1e6
+    size = sum(keep.bytes + keep.elsewhere_bytes for __, keep in kept) / 1e6
     who, word = (
-        (f"run {runs[0]} left", runs[0]) if len(runs) == 1 else (f"{len(runs)} finished runs left", "--finished")
+        (_("run {runs} left", runs=runs[0]), runs[0])
+        if len(runs) == 1
+        else (_("{count} finished runs left", count=len(runs)), "--finished")
     )
-    what = f"{size:,.0f} MB of backups" if size >= 1 else "less than 1 MB of backups"
+    what = _("{size:,.0f} MB of backups", size=size) if size >= 1 else _("less than 1 MB of backups")
     yield BACKUPS_REMAIN.on(None, runs=who, what=what, names=names, which=word)
 
 

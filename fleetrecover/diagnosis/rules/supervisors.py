@@ -18,6 +18,7 @@ from fleetrecover.diagnosis.advice import by_unit
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.facts import Container, NodeFacts, Supervisor, SupervisorKind, Survey
+from fleetrecover.language import N_, _, formatted
 from fleetrecover.runtime import MANAGERS, Manager, managers_of, on_again
 
 UNIT_HELD = "unit-held"
@@ -43,7 +44,9 @@ MANAGED_BY = {
         f"managed-by-{code}",
         Severity.INFO,
         "{node}: {instance} {supervised}",
-        "`recover` keeps it from starting during a recovery, then releases it and starts it again if it was running",
+        N_(
+            "`recover` keeps it from starting during a recovery, then releases it and starts it again if it was running"
+        ),
         check="managers",
     )
     for code in MANAGERS
@@ -64,22 +67,24 @@ def manager_finding(survey: Survey, node: NodeFacts, container: Container, manag
     severity = Severity.INFO if manager.harmless or node.healthy else Severity.ERROR
     why = cannot_hold(node, manager.starter) if manager.starter is not None else ""
     advice = (
-        f"`{OnHost(survey.fleet, node.host, manager.command)}` {manager.advice}" if manager.command else manager.advice
+        formatted("`{}` {}", OnHost(survey.fleet, node.host, manager.command), manager.advice)
+        if manager.command
+        else manager.advice
     )
     return MANAGED_BY[manager.code].on(
         node.name,
         severity=severity,
         instance=called(survey, node, container),
-        supervised=f"{manager.what} ({why})" if why else manager.what,
-        advice=f"before any recovery of this node: {advice}" if node.healthy else advice,
+        supervised=formatted("{} ({})", manager.what, why) if why else manager.what,
+        advice=_("before any recovery of this node: {advice}", advice=advice) if node.healthy else advice,
     )
 
 
 CRON_DISABLED = FindingType(
     "switched-off",
     Severity.INFO,
-    "{node}: a line of {file} was commented out for the recovery: {line}",
-    "`{command}` enables it again",
+    N_("{node}: a line of {file} was commented out for the recovery: {line}"),
+    N_("`{command}` enables it again"),
 )
 
 
@@ -94,8 +99,8 @@ def _switched_off(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 UNIT_STILL_HELD = FindingType(
     "unit-held",
     Severity.WARNING,
-    "{node}: the unit {unit} is still blocked from starting by run {owner}, which is not open",
-    "to release it: `{command}`; `{recover}` also releases it if it changes this node",
+    N_("{node}: the unit {unit} is still blocked from starting by run {owner}, which is not open"),
+    N_("to release it: `{command}`; `{recover}` also releases it if it changes this node"),
     check="managers",
 )
 
@@ -121,24 +126,27 @@ def unit_findings(survey: Survey, node: NodeFacts) -> list[Finding]:
 OTHER_ETCD_UNIT = FindingType(
     "etcd-unit",
     Severity.WARNING,
-    "{node}: the unit {unit} {active:is running|is enabled at boot} and starts {etcd}",
-    "{if_ours}if nothing uses it: {disable}",
+    N_("{node}: the unit {unit} is running and starts {etcd}"),
+    N_("{if_ours}if nothing uses it: {disable}"),
     check="managers",
 )
+
+ENABLED_ETCD_UNIT = OTHER_ETCD_UNIT.variant(N_("{node}: the unit {unit} is enabled at boot and starts {etcd}"))
 
 
 def _own_unit_finding(survey: Survey, node: NodeFacts, starter: Supervisor) -> Finding:
     etcd = (
-        f"a second etcd besides the {noun_for(survey, node)}'s"
+        _("a second etcd besides the {noun}'s", noun=noun_for(survey, node))
         if node.containers
-        else f"etcd without a {noun_for(survey, node)}"
+        else _("etcd without a {noun}", noun=noun_for(survey, node))
     )
-    return OTHER_ETCD_UNIT.on(
+    return (OTHER_ETCD_UNIT if starter.active else ENABLED_ETCD_UNIT).on(
         node.name,
         severity=Severity.ERROR if starter.active else Severity.WARNING,
         unit=starter.name,
-        active=starter.active,
         etcd=etcd,
-        if_ours="" if node.containers else f"if it belongs to this cluster, {by_unit(node, starter)}; ",
-        disable=f"systemctl disable --now {shlex.quote(starter.name)} on {node.name}",
+        if_ours=""
+        if node.containers
+        else _("if it belongs to this cluster, {by_unit}; ", by_unit=by_unit(node, starter)),
+        disable=_("systemctl disable --now {starter} on {node}", starter=shlex.quote(starter.name), node=node.name),
     )

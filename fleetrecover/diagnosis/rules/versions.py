@@ -47,6 +47,8 @@ from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import Member, hex_id
 from fleetrecover.etcd.stores import Differences, differences
 from fleetrecover.facts import Container, NodeFacts, Survey
+from fleetrecover.language import N_, _, joined
+from fleetrecover.language.message import Message
 from fleetrecover.runtime import runtime_of
 from fleetrecover.util.text import version_numbers, version_text
 
@@ -62,10 +64,10 @@ READS = (3, 6)
 
 GHOST, LEARNER, MISSING, MOVED = "ghost-member", "stale-learner", "member-not-stored", "stale-peer-url"
 V2_KEYS, V2_ENTRIES = "v2-keys", "v2-entries"
-_SNAPSHOT = (
+_SNAPSHOT = _(
     "wait until every member has taken a Raft snapshot (every 10,000 entries, or 100,000 in 3.5; see "
-    "--snapshot-count). To force one, restart the members one at a time with --snapshot-count=100 and write "
-    "100 keys. Then check again with `fleetrecover verify`"
+    "--snapshot-count). To force one, restart the members one at a time with --snapshot-count=100 and write 100 keys. "
+    "Then check again with `fleetrecover verify`"
 )
 
 
@@ -83,17 +85,17 @@ KINDS = (
     _Kind(
         GHOST,
         lambda d: d.ghosts,
-        "still lists {}, which was removed",
-        "makes it a member again. Removing it then crashes every etcd",
+        N_("still lists {members}, which was removed"),
+        _("makes it a member again. Removing it then crashes every etcd"),
     ),
     _Kind(
         LEARNER,
         lambda d: d.stale_learners,
-        "lists the voter {} as a learner",
-        "does not start with two learners",
+        N_("lists the voter {members} as a learner"),
+        _("does not start with two learners"),
     ),
-    _Kind(MISSING, lambda d: d.missing, "does not list the member {}", "does not know that member"),
-    _Kind(MOVED, lambda d: d.moved, "has an old peer URL of {}", "contacts it at the old URL"),
+    _Kind(MISSING, lambda d: d.missing, N_("does not list the member {members}"), _("does not know that member")),
+    _Kind(MOVED, lambda d: d.moved, N_("has an old peer URL of {members}"), _("contacts it at the old URL")),
 )
 
 
@@ -111,9 +113,11 @@ def upgrade_findings(survey: Survey) -> list[Finding]:
 V2_KEYS_LEFT = FindingType(
     "v2-keys",
     Severity.WARNING,
-    "the v2 store of {hosts} still has client keys. That is harmless in etcd 3.5, but 3.6 does not start with them",
-    "before 3.6: start etcd with --enable-v2, delete the keys with the v2 API (GET /v2/keys/?recursive=true "
-    "lists them), and remove --enable-v2; then {snapshot}",
+    N_("the v2 store of {hosts} still has client keys. That is harmless in etcd 3.5, but 3.6 does not start with them"),
+    N_(
+        "before 3.6: start etcd with --enable-v2, delete the keys with the v2 API (GET /v2/keys/?recursive=true lists "
+        "them), and remove --enable-v2; then {snapshot}"
+    ),
     check="upgrade",
     waits=True,
 )
@@ -121,8 +125,8 @@ V2_KEYS_LEFT = FindingType(
 V2_ENTRIES_LEFT = FindingType(
     "v2-entries",
     Severity.INFO,
-    "the WAL of {hosts} has v2 store requests after its last snapshot: etcd {following} would not start with them",
-    "before {following}: {snapshot}",
+    N_("the WAL of {hosts} has v2 store requests after its last snapshot: etcd {following} would not start with them"),
+    N_("before {following}: {snapshot}"),
     check="upgrade",
 )
 
@@ -145,8 +149,10 @@ STALE_MEMBERSHIP = {
     kind.code: FindingType(
         kind.code,
         Severity.WARNING,
-        "{database} {difference}. That is harmless in etcd 3.5, but 3.6 reads the membership from the "
-        "database and {effect}",
+        N_(
+            "{database} {difference}. That is harmless in etcd 3.5, but 3.6 reads the membership from the database "
+            "and {effect}"
+        ),
         check="upgrade",
         waits=True,
     )
@@ -155,7 +161,7 @@ STALE_MEMBERSHIP = {
 """One type for each of `KINDS`."""
 
 ONE_STALE_LEARNER = STALE_MEMBERSHIP[LEARNER].variant(
-    "{database} {difference}. etcd 3.6 corrects one stale learner at startup, but does not start with two",
+    N_("{database} {difference}. etcd 3.6 corrects one stale learner at startup, but does not start with two"),
     severity=Severity.INFO,
     waits=False,
 )
@@ -166,19 +172,19 @@ def _finding(kind: _Kind, found: dict[str, Differences], survey: Survey, version
     if not where:
         return None
     meant = {member.id: member for each in where.values() for member in each}
-    difference = kind.so.format(", ".join(_named(member, survey.nodes) for member in meant.values()))
-    database = f"the database of {', '.join(where)}"
+    difference = Message(kind.so, members=", ".join(_named(member, survey.nodes) for member in meant.values()))
+    database = _("the database of {location}", location=", ".join(where))
     if kind.code == LEARNER and (version >= READS or _lets_start(survey, where)):
         advice = (
-            f"restart etcd on {', '.join(where)}"
+            _("restart etcd on {location}", location=", ".join(where))
             if version >= READS
-            else "no action is needed unless another learner joins"
+            else _("no action is needed unless another learner joins")
         )
         return ONE_STALE_LEARNER.on(None, database=database, difference=difference, advice=advice)
     stale = STALE_MEMBERSHIP[kind.code]
     if version >= READS:
         stale = stale.variant(
-            "{database} {difference}. etcd {running} reads the membership from the database and {effect}"
+            N_("{database} {difference}. etcd {running} reads the membership from the database and {effect}")
         )
     advice = _cure(kind, version, survey, meant.values())
     return stale.on(
@@ -208,22 +214,26 @@ def _cure(kind: _Kind, version: tuple[int, ...], survey: Survey, members: Iterab
     if version >= READS:
         if kind.code != GHOST:
             return save_and_restore_advice(serves=True)
-        named = " or ".join(hex_id(member.id) for member in members)
-        return (
-            f"do not remove {named} (etcdctl member remove): that would crash every etcd. Instead run "
-            f"{save_and_restore_advice(serves=True)}, without the stale member"
+        named = joined(_(" or "), (hex_id(member.id) for member in members))
+        return _(
+            "do not remove {named} (etcdctl member remove): that would crash every etcd. Instead run {advice}, "
+            "without the stale member",
+            named=named,
+            advice=save_and_restore_advice(serves=True),
         )
     if version >= CURES:
-        return "restart etcd one member at a time, then check again with `fleetrecover verify`"
-    return (
-        f"before 3.6, upgrade every member to {version_text(CURES)} or a later 3.5, one at a time. Then "
-        "restart each once more, since a restart fixes this only on members that are already upgraded. Check "
-        "again with `fleetrecover verify`"
+        return _("restart etcd one member at a time, then check again with `fleetrecover verify`")
+    return _(
+        "before 3.6, upgrade every member to {version} or a later 3.5, one at a time. Then restart each once more, "
+        "since a restart fixes this only on members that are already upgraded. Check again with `fleetrecover verify`",
+        version=version_text(CURES),
     )
 
 
-SUPPORTED = f"fleetrecover supports etcd {version_text(OLDEST)} to {version_text(NEWEST)}"
-BY_HAND = "recover by hand, as etcd's disaster recovery guide describes"
+SUPPORTED = _(
+    "fleetrecover supports etcd {oldest} to {newest}", oldest=version_text(OLDEST), newest=version_text(NEWEST)
+)
+BY_HAND = _("recover by hand, as etcd's disaster recovery guide describes")
 
 
 def version_barriers(survey: Survey) -> Iterator[Finding]:
@@ -241,10 +251,12 @@ def version_barriers(survey: Survey) -> Iterator[Finding]:
 UNSUPPORTED_VERSION = FindingType(
     "unsupported-version",
     Severity.ERROR,
-    "{supported}, but {hosts}",
-    "{newer:upgrade fleetrecover|upgrade etcd while it has a quorum}, or {by_hand}",
+    N_("{supported}, but {hosts}"),
+    N_("upgrade etcd while it has a quorum, or {by_hand}"),
     forbids=("reset", "repair"),
 )
+
+VERSION_TOO_NEW = UNSUPPORTED_VERSION.variant(UNSUPPORTED_VERSION.message, N_("upgrade fleetrecover, or {by_hand}"))
 
 
 def _unsupported(survey: Survey) -> Iterator[Finding]:
@@ -253,12 +265,14 @@ def _unsupported(survey: Survey) -> Iterator[Finding]:
     found = {node.name: _likely_version(survey, node, written) for node in survey.nodes}
     bad = {name: version for name, version in found.items() if version and not is_supported(version)}
     if bad:
-        yield UNSUPPORTED_VERSION.on(
+        newer = any(version_numbers(version, 2) > NEWEST for version in bad.values())
+        yield (VERSION_TOO_NEW if newer else UNSUPPORTED_VERSION).on(
             next(iter(bad)),
             severity=Severity.WARNING if all(node.healthy for node in survey.nodes) else Severity.ERROR,
             supported=SUPPORTED,
-            hosts=", ".join(f"{name} has {version}" for name, version in bad.items()),
-            newer=any(version_numbers(version, 2) > NEWEST for version in bad.values()),
+            hosts=joined(
+                ", ", (_("{name} has {version}", name=name, version=version) for name, version in bad.items())
+            ),
             by_hand=BY_HAND,
         )
 
@@ -339,32 +353,44 @@ def _minor(node: NodeFacts, own: Container, wrong: Collection[str]) -> tuple[int
 IMAGE_VERSION = FindingType(
     "image-version",
     Severity.ERROR,
-    "{node}: its image {image} is etcd {found}, but the data was written by {written}: "
-    "{older:an older etcd cannot read newer data|etcd reads data from at most one minor version back}",
-    "give {node} {replacement}, then run the same command again",
+    N_(
+        "{node}: its image {image} is etcd {found}, but the data was written by {written}: an older etcd cannot read "
+        "newer data"
+    ),
+    N_("give {node} {replacement}, then run the same command again"),
     forbids=("reset", "repair", "start"),
+)
+
+IMAGE_TOO_NEW = IMAGE_VERSION.variant(
+    N_(
+        "{node}: its image {image} is etcd {found}, but the data was written by {written}: etcd reads data from at "
+        "most one minor version back"
+    )
 )
 
 
 def _image(
     survey: Survey, node: NodeFacts, own: Container, found: tuple[int, ...], written: tuple[int, ...]
 ) -> Finding:
-    readers = " or ".join(map(version_text, (written, (written[0], written[1] + 1))))
-    return IMAGE_VERSION.on(
+    readers = joined(_(" or "), map(version_text, (written, (written[0], written[1] + 1))))
+    return (IMAGE_VERSION if found < written else IMAGE_TOO_NEW).on(
         node.name,
         image=own.image,
         found=version_text(found),
         written=version_text(written),
-        older=found < written,
         replacement=runtime_of(survey.fleet, node.host).hand.of_version(readers),
     )
 
 
 IMAGE_REJECTS_V2 = IMAGE_VERSION.variant(
-    "{node}: its image {image} is etcd {found}, which cannot start on the WAL that it would get, because that "
-    "WAL has v2 store requests",
-    "give {node} {replacement}, then run the same command again. Once all members are healthy, `fleetrecover "
-    "verify` shows what to remove before the upgrade",
+    N_(
+        "{node}: its image {image} is etcd {found}, which cannot start on the WAL that it would get, because that WAL "
+        "has v2 store requests"
+    ),
+    N_(
+        "give {node} {replacement}, then run the same command again. Once all members are healthy, `fleetrecover "
+        "verify` shows what to remove before the upgrade"
+    ),
 )
 
 
@@ -376,11 +402,20 @@ def _left(survey: Survey, node: NodeFacts, own: Container, found: tuple[int, ...
 JOINER_TOO_OLD = FindingType(
     "joiner-version",
     Severity.ERROR,
-    "{node}: its etcd is {found}, but the survivor {survivor} has {needed}, and an older etcd cannot join a "
-    "newer cluster",
-    "give {node} {replacement} without starting it, then run the same command "
-    "again{both:; or add `--method reseed`: both versions can start on a copy of the data|}",
+    N_(
+        "{node}: its etcd is {found}, but the survivor {survivor} has {needed}, and an older etcd cannot join a newer "
+        "cluster"
+    ),
+    N_("give {node} {replacement} without starting it, then run the same command again"),
     forbids=("reset",),
+)
+
+JOINER_CAN_RESEED = JOINER_TOO_OLD.variant(
+    JOINER_TOO_OLD.message,
+    N_(
+        "give {node} {replacement} without starting it, then run the same command again; or add `--method reseed`: "
+        "both versions can start on a copy of the data"
+    ),
 )
 
 
@@ -388,23 +423,28 @@ def _joiner(
     survey: Survey, name: str, version: tuple[int, ...], survivor: str, first: tuple[int, ...], written: tuple[int, ...]
 ) -> Finding:
     both, newer = written <= version, runtime_of(survey.fleet, name).hand.of_version(version_text(first))
-    downgrade = f", or {survivor} one of {version_text(version)}, which reads its data" if both else ""
-    return JOINER_TOO_OLD.on(
+    downgrade = (
+        _(", or {survivor} one of {version}, which reads its data", survivor=survivor, version=version_text(version))
+        if both
+        else ""
+    )
+    return (JOINER_CAN_RESEED if both else JOINER_TOO_OLD).on(
         name,
         found=version_text(version),
         survivor=survivor,
         needed=version_text(first),
         replacement=newer + downgrade,
-        both=both,
     )
 
 
 UNKNOWN_FLAG = FindingType(
     "unknown-flag",
     Severity.ERROR,
-    "{node}: {instance} starts etcd {found} with {flags}, which that version rejects, so it exits at once",
-    "`fleetrecover run-config {node} --container {name}` prints its command. Recreate it without those flags "
-    "(--experimental-X became --X or --feature-gates=X=true), then run the same command again",
+    N_("{node}: {instance} starts etcd {found} with {flags}, which that version rejects, so it exits at once"),
+    N_(
+        "`fleetrecover run-config {node} --container {name}` prints its command. Recreate it without those flags "
+        "(--experimental-X became --X or --feature-gates=X=true), then run the same command again"
+    ),
     forbids=("reset", "repair", "start"),
 )
 
@@ -421,9 +461,11 @@ def _flags(
 DOWNGRADE_ENABLED = FindingType(
     "downgrade-enabled",
     Severity.ERROR,
-    "a downgrade to {target} is enabled (in the data of {hosts}): an etcd that is stopped now may not start again",
-    "with a quorum: `{cancel}`, or finish the downgrade; without a quorum: bring back enough members with "
-    "etcd {target}, or restore a snapshot",
+    N_("a downgrade to {target} is enabled (in the data of {hosts}): an etcd that is stopped now may not start again"),
+    N_(
+        "with a quorum: `{cancel}`, or finish the downgrade; without a quorum: bring back enough members with etcd "
+        "{target}, or restore a snapshot"
+    ),
     forbids=("reset", "repair", "start"),
 )
 

@@ -1,0 +1,104 @@
+"""Look messages up in a compiled gettext catalogue, and render them with their translated fields."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from functools import cache
+from gettext import GNUTranslations
+from importlib.resources import files
+
+from rich.cells import cell_len
+
+from fleetrecover.language.message import Message, Placeholder, Translated, parse
+
+HAN = re.compile(r"[\u3400-\u9fff]")
+WIDE = re.compile(r"[\u2e80-\u9fff\uff00-\uffef]")
+"""Chinese characters and punctuation."""
+_TOUCHING = re.compile(r"[\u3400-\u9fff][A-Za-z0-9_`+$/-]|[A-Za-z0-9_`][\u3400-\u9fff]")
+_PUNCTUATION = re.compile(r"[.,:;] |[.,:;]$| ?\(|\) ?")
+_ONLY_PUNCTUATION = re.compile(r"[\s.,:;()→…]+")
+_FULL_WIDTH = dict(zip(".,:;()", "。，：；（）", strict=True))
+_WIDTH = re.compile(r"([<>]?)(\d{1,3})")
+"""A format that pads a text to a number of columns."""
+
+
+class Translator:
+    """Translates messages into Chinese. It is thread-safe."""
+
+    def __init__(self, catalogue: GNUTranslations) -> None:
+        self._catalogue = catalogue
+
+    def told(self, text: str) -> str:
+        """Translate a message. Plain text is translated only if all of it is a message id."""
+        if isinstance(text, Message):
+            return self._message(text)
+        if not text or isinstance(text, Translated):
+            return text
+        found = self._catalogue.gettext(text)
+        return found if found != text else _unconverted(text)
+
+    def _message(self, message: Message) -> str:
+        if message.number is not None:
+            template = self._catalogue.ngettext(message.template, message.plural, message.number)
+        else:
+            template = message.template and self._catalogue.gettext(message.template)  # "" is the catalogue's header
+        parts = [
+            part if isinstance(part, str) else self._field(part, message.fields[part.name]) for part in parse(template)
+        ]
+        text = _spaced(_punctuated(parts) if template == message.template else parts)
+        prefix = message.removed_prefix
+        text = text.removeprefix(prefix if text.startswith(prefix) else _full_width(prefix))
+        return text.removesuffix(self.told(message.removed_suffix))
+
+    def _field(self, placeholder: Placeholder, value: object) -> str:
+        if isinstance(value, Exception):
+            value = str(value)
+        if not isinstance(value, str):
+            return placeholder.render(value)
+        # A single word may be the name of a host, so it is translated only if it is a message.
+        text = self.told(value) if isinstance(value, Message) or " " in value else value
+        if width := _WIDTH.fullmatch(placeholder.spec):
+            padding = " " * (int(width[2]) - cell_len(text))
+            return padding + text if width[1] == ">" else text + padding
+        return text if isinstance(value, Translated) else placeholder.render(text)
+
+
+def _unconverted(text: str) -> str:
+    """Translate a finished sentence of a module that does not mark its messages yet."""
+    from fleetrecover.language.reader import sentences  # noqa: PLC0415
+
+    return sentences().told(text)
+
+
+def _punctuated(parts: Sequence[str]) -> Sequence[str]:
+    """Use Chinese punctuation between the parts of a layout, unless they are only names and numbers."""
+    if not any(WIDE.search(part) for part in parts):
+        return parts
+    return [_full_width(part) if _ONLY_PUNCTUATION.fullmatch(part) else part for part in parts]
+
+
+def _full_width(text: str) -> str:
+    return _PUNCTUATION.sub(lambda found: _FULL_WIDTH[found[0].strip()], text)
+
+
+def _spaced(parts: Sequence[str]) -> str:
+    """Join parts with a space between Chinese and Latin characters, and none between two Chinese characters."""
+    text = ""
+    for part in parts:
+        if _TOUCHING.fullmatch(text[-1:] + part[:1]):
+            text += " "
+        elif text[-1:] == " " and WIDE.match(text[-2:]) and WIDE.match(part):
+            text = text[:-1]
+        elif part[:1] == " " and WIDE.match(text[-1:]) and WIDE.match(part[1:]):
+            text += part[1:]
+            continue
+        text += part
+    return text
+
+
+@cache
+def chinese() -> Translator:
+    """Return the translator for Chinese."""
+    with files(__package__).joinpath("zh.mo").open("rb") as compiled:  # works in a zipapp too
+        return Translator(GNUTranslations(compiled))

@@ -1,0 +1,32 @@
+"""The main commands do the same in Chinese as in English, and leave no English sentence in their output."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from tests.golden.scenes import scene
+from tests.golden.stage import say
+
+COMMAND = re.compile(r"`[^`\n]*`")
+ENGLISH = re.compile(r"(?<![\w/`.=-])[A-Za-z][a-z']+ [a-z][a-z']+ [a-z][a-z']+(?![\w/`=-])")
+"""Three words in a row. The Chinese texts keep single terms, such as `leader`, and pairs, such as `etcd learner`."""
+
+
+def english_in(text: str) -> list[str]:
+    return [line for line in COMMAND.sub("", text).splitlines() if ENGLISH.search(line)]
+
+
+@pytest.mark.sampled(first=0, every=5)
+@pytest.mark.parametrize("name", ["lost", "all-down", "recovered", "healthy-but-ill", "drawn-654", "drawn-59"])
+def test_a_scene_has_the_same_result_and_no_english(name: str) -> None:
+    """English appears where an f-string or `str.join` has combined messages: use `formatted` or `joined` there."""
+    there = scene(name)
+    for words in there.typed:
+        english, chinese = (
+            say(there.situation(), ["--lang", language, *words.split()], width=900) for language in ("en", "zh")
+        )
+        assert (english.code, english.plan) == (chinese.code, chinese.plan)
+        assert sorted(COMMAND.findall(english.text)) == sorted(COMMAND.findall(chinese.text))
+        assert not english_in(chinese.text)

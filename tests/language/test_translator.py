@@ -1,0 +1,88 @@
+"""A message is translated by its template. Names, numbers and unknown text stay as they are."""
+
+from __future__ import annotations
+
+import io
+import re
+from gettext import GNUTranslations
+
+import pytest
+from babel.messages import Catalog
+from hypothesis import given
+from hypothesis import strategies as st
+from rich.cells import cell_len
+
+from fleetrecover.errors import Unreachable
+from fleetrecover.language import Translated, _, counted, formatted, joined, of_words, padded, speak, spoken, told
+from fleetrecover.language.layout import wide_lines
+from fleetrecover.language.translator import Translator
+from tests.language.catalogue import compiled
+
+ENTRIES = {
+    "{address}:{port} is closed": "端口 {port} 在 {address} 上已关闭",
+    "{node} is down": "{node} 已停机",
+    "{node}: stop {node} because {reason}": "{node}：因为{reason}，停止 {node}",
+    "{node} has {keys}; nothing was changed": "{node} 有 {keys}；未做任何更改",
+    "; nothing was changed": "；未做任何更改",
+    "no leader": "没有 leader",
+    "data": "数据",
+    ("{count:,} key", "{count:,} keys"): ("{count:,} 个键",),
+}
+DOWN = _("{node} is down", node="n2")
+STOP = _("{node}: stop {node} because {reason}", node="n1", reason=DOWN)
+UNCHANGED = _("{node} has {keys}; nothing was changed", node="n1", keys=counted(1, "key"))
+
+
+@pytest.fixture(scope="module")
+def translator() -> Translator:
+    catalogue = Catalog(locale="zh")
+    for template, translation in ENTRIES.items():
+        catalogue.add(template, translation)
+    return Translator(GNUTranslations(io.BytesIO(compiled(catalogue))))
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        (_("{address}:{port} is closed", address="[::1]", port=2380), "端口 2380 在 [::1] 上已关闭"),
+        (STOP, "n1：因为 n2 已停机，停止 n1"),
+        (STOP.removeprefix("n1: "), "因为 n2 已停机，停止 n1"),
+        (UNCHANGED.removesuffix(_("; nothing was changed")), "n1 有 1 个键"),
+        (counted(1200, "key"), "1,200 个键"),
+        (joined("; ", [DOWN, _("no leader")]) + ".", "n2 已停机；没有 leader。"),
+        (formatted("{} ({})", "n1", _("data")), "n1（数据）"),
+        (formatted("{}", Unreachable("n1", DOWN)), "n1：n2 已停机"),
+        (padded(_("data"), 6) + "|", "数据  |"),
+        (formatted("{:>6} ", _("data")), "  数据 "),
+        ("no leader", "没有 leader"),
+        # What is not a message, or not in the catalogue, is left alone.
+        (_("{node} is down", node="data"), "data 已停机"),
+        (joined(", ", ["n1", "data"]), "n1, data"),
+        (_("{node} is new: {reason}", node="n1", reason=DOWN), "n1 is new: n2 已停机"),
+        (Translated("no leader"), "no leader"),
+        (joined("; ", []), ""),
+        ("", ""),
+    ],
+)
+def test_translation(translator: Translator, text: str, expected: str) -> None:
+    assert translator.told(text) == expected
+
+
+@given(st.text(alphabet="成员，。（ab `1 ", max_size=60), st.integers(20, 50))
+def test_no_line_is_wider_and_nothing_is_lost(text: str, width: int) -> None:
+    lines = wide_lines(text, width, "", "  ")
+    held = max((cell_len(found) for found in re.findall(r"`[^`]*`|[ab1`]+", text)), default=0)
+    assert all(cell_len(line) <= max(width, held + 8) for line in lines)
+    assert re.sub(r"[\s\\]", "", "".join(lines)) == re.sub(r"\s", "", text)
+
+
+def test_the_language_is_the_option_s_then_the_locale_s() -> None:
+    assert of_words(["diagnose"], {"LANG": "zh_CN.UTF-8"}) == "zh"
+    assert of_words(["--lang", "en", "diagnose"], {"LANG": "zh_CN.UTF-8"}) == "en"
+    assert of_words(["lab", "ssh", "--", "--lang", "zh"], {}) == "en"
+
+
+def test_english_costs_nothing() -> None:
+    speak("en")
+    text = Translated("as it is")
+    assert spoken() is None and told(text) is text
