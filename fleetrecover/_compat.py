@@ -570,7 +570,7 @@ MOVED: dict[str, dict[str, str]] = {
     "language.catalogue": {"language.catalogue": "Entry=Translation"},
     "language.help": {"cli.help": "CONTEXT KEEP MOST help_is_told=install_help_formatter"},
     "language.layout": {"_legacy.language": "LEAST labelled"},
-    "language.reader": {"language.reader": "Reader=Translator", "language.translator": "chinese"},
+    "language.reader": {"language.reader": "Reader=SentenceMatcher", "language.translator": "chinese"},
     "manual": {"_legacy.cli": "all_entries completion page", "cli.manpage": "Entry=ManualEntry SHELLS entries"},
     "model": {"model": "Telling=ReportingTransport"},
     "new_inventory": {

@@ -42,18 +42,27 @@ def _version(wanted: bool) -> None:
         raise typer.Exit(0)
 
 
+InventoryFile = Annotated[
+    Path | None,
+    typer.Option(
+        "--inventory",
+        metavar="FILE",
+        help=_("Default: $FLEETRECOVER_INVENTORY, or hosts.toml in ./, ~/.config/fleetrecover or /etc/fleetrecover."),
+    ),
+]
+EventsDescriptor = Annotated[
+    int | None,
+    typer.Option(
+        "--events",
+        metavar="FD",
+        help=_("Stream the same events to an open file descriptor, such as 3 with `3>FILE`."),
+    ),
+]
+
+
 @app.callback()
 def options(
-    inventory: Annotated[
-        Path | None,
-        typer.Option(
-            "--inventory",
-            metavar="FILE",
-            help=_(
-                "Default: $FLEETRECOVER_INVENTORY, or hosts.toml in ./, ~/.config/fleetrecover or /etc/fleetrecover."
-            ),
-        ),
-    ] = None,
+    inventory: InventoryFile = None,
     as_json: Annotated[
         bool, typer.Option("--json", help=_("Print one JSON document on stdout, and nothing else."))
     ] = False,
@@ -64,14 +73,7 @@ def options(
     log: Annotated[
         Path | None, typer.Option("--log", metavar="FILE", help=_("Append events to FILE, as JSON lines."))
     ] = None,
-    events: Annotated[
-        int | None,
-        typer.Option(
-            "--events",
-            metavar="FD",
-            help=_("Stream the same events to an open file descriptor, such as 3 with `3>FILE`."),
-        ),
-    ] = None,
+    events: EventsDescriptor = None,
     lang: Annotated[
         str | None,
         typer.Option("--lang", metavar="en|zh", help=_("Language of the messages. Default: from the locale.")),

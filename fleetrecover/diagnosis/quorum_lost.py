@@ -128,6 +128,17 @@ def _with_nobody(
     return nobody if choice.contradiction else replace(nobody, verdict=Verdict.QUORUM_LOST)
 
 
+def _why_lost(voters: int, run: ActiveRun | None) -> str:
+    if run is not None and run.kind == Remedy.REPAIR:
+        return _("quorum was lost during the repair by run {run}", run=run.run)
+    return ngettext(
+        "no member has a leader, and its only voter is accounted for",
+        "no member has a leader, and all {count} voters are accounted for",
+        voters,
+        count=voters,
+    )
+
+
 def _with_choice(
     survey: Survey,
     wish: RecoverOptions,
@@ -148,10 +159,7 @@ def _with_choice(
         return stuck
     voters = voting(known)
     remedy = Remedy.RESET
-    all_of = _("all {count} voters are", count=len(voters)) if len(voters) != 1 else _("its only voter is")
-    why = _("no member has a leader, and {voters} accounted for", voters=all_of)
-    if run is not None and run.kind == Remedy.REPAIR:
-        why = _("quorum was lost during the repair by run {run}", run=run.run)
+    why = _why_lost(len(voters), run)
     if wish.survivor is None and can_elect(survey, known, ready):
         remedy = Remedy.START
         why = ngettext(

@@ -101,8 +101,8 @@ def losses_of_choice(
     check = survey.node(choice.survivor).check if choice is not None else None
     if choice is not None and check is not None and check.lost_keys:
         keys = ((key.encode(), Effect(effect)) for key, effect in check.lost_keys)
-        found = summarize(f"{choice.survivor} before the damage", choice.survivor, keys)
-        return replace(found, notes=("The list is estimated from the requests in the WAL, and may be incomplete.",))
+        found = summarize(_("{survivor} before the damage", survivor=choice.survivor), choice.survivor, keys)
+        return replace(found, notes=(_("The list is estimated from the requests in the WAL, and may be incomplete."),))
     if survivor is None:
         return None
     chosen = survey.node(survivor)

@@ -97,7 +97,7 @@ def _as_typed(entry: Translation) -> Translation:
     return Translation(entry.text.replace(RECOVER, more), entry.translation.replace(RECOVER, more), entry.context)
 
 
-class Translator:
+class SentenceMatcher:
     """Translates texts into one language. It is thread-safe."""
 
     def __init__(self, entries: Iterable[Translation]) -> None:
@@ -354,9 +354,9 @@ def _same_facts(text: str, said: str) -> bool:
 
 
 @cache
-def sentences() -> Translator:
+def sentences() -> SentenceMatcher:
     """Return the translator for Chinese."""
-    return Translator(catalogue("sentences"))
+    return SentenceMatcher(catalogue("sentences"))
 
 
 keep_old_names(__name__)

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from rich.console import Console
+from rich.markup import escape
 
 from fleetrecover._compat import keep_old_names
 from fleetrecover.cluster.instances import called, own_container, own_name
@@ -17,7 +18,7 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.supervisors import unit_findings
 from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.facts import Certificate, NodeFacts, Survey
-from fleetrecover.language import _, counted, formatted, joined, padded, term
+from fleetrecover.language import Translated, _, counted, formatted, joined, padded, term
 from fleetrecover.model import Fleet
 from fleetrecover.planning.conclusion import Conclusion, non_voters, what_next
 from fleetrecover.planning.plan import Plan
@@ -32,7 +33,7 @@ from fleetrecover.report.progress import StageProgress
 from fleetrecover.report.revision import revision_details, revision_warning
 from fleetrecover.report.tables import Column, Row, print_table, prose
 from fleetrecover.report.terminal import escaped
-from fleetrecover.report.timeline import Timeline
+from fleetrecover.report.timeline import Session, Timeline
 from fleetrecover.report.waits import Waits
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import Stage, Step
@@ -181,7 +182,7 @@ def print_plan(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *
                 continue
             for command in said.commands:
                 for line in command.splitlines():
-                    out.print(f"        [dim]{escaped(line)}[/]", soft_wrap=True)
+                    out.print(Translated(f"        [dim]{escape(line)}[/]"), soft_wrap=True)
             for word, told in ((_("before"), said.before), (_("after"), said.after), (_("undo"), said.undo)):
                 if told:
                     prose(out, told, first=formatted("        {:7} ", word + ":"), then=" " * 16)
@@ -238,7 +239,7 @@ def _print_commands(out: Console, steps: Sequence[Step], fleet: Fleet) -> None:
         title, said = headline(step, fleet)
         prose(out, formatted("{}: {}", step.node, title), first="   ", then=" " * 7)
         for line in (line for command in said.commands for line in command.splitlines()):
-            out.print(f"      [dim]{escaped(line)}[/]", soft_wrap=True)
+            out.print(Translated(f"      [dim]{escape(line)}[/]"), soft_wrap=True)
 
 
 def print_stage(out: Console, part: Stage, first: str) -> None:
@@ -466,52 +467,54 @@ def print_story(out: Console, story: Timeline) -> None:
         )
     )
     for session in story.sessions:
-        command = session.command or _("(no beginning)")
-        out.print(
-            _(
-                "\n[bold]{command}[/], {begun} to {ended}",
-                command=escaped(command),
-                begun=session.begun,
-                ended=session.ended or "…",
-            )
+        _print_session(out, session)
+
+
+def _print_session(out: Console, session: Session) -> None:
+    command = session.command or _("(no beginning)")
+    out.print(
+        _(
+            "\n[bold]{command}[/], {begun} to {ended}",
+            command=escaped(command),
+            begun=session.begun,
+            ended=session.ended or "…",
         )
-        found = session.diagnosis
-        if found:
-            prose(
-                out,
-                _("found: {verdict}: {reason}", verdict=term(found.get("verdict")), reason=found.get("why")),
-                first="  ",
+    )
+    found = session.diagnosis
+    if found:
+        prose(
+            out,
+            _("found: {verdict}: {reason}", verdict=term(found.get("verdict")), reason=found.get("why")),
+            first="  ",
+        )
+        choice = found.get("survivor") or {}
+        if choice:
+            prose(out, _("survivor: {name}: {reason}", name=choice.get("name"), reason=choice.get("why")), first="  ")
+            read = _(
+                "{logs_read} of {logs_needed} logs needed",
+                logs_read=choice.get("logs_read"),
+                logs_needed=choice.get("logs_needed"),
             )
-            choice = found.get("survivor") or {}
-            if choice:
-                prose(
-                    out, _("survivor: {name}: {reason}", name=choice.get("name"), reason=choice.get("why")), first="  "
-                )
-                read = _(
-                    "{logs_read} of {logs_needed} logs needed",
-                    logs_read=choice.get("logs_read"),
-                    logs_needed=choice.get("logs_needed"),
-                )
-                prose(out, _("proof: {proof}, {read}", proof=term(choice.get("proof")), read=read), first="  ")
-        print_objects(out, session.losses)
-        stage = None
-        for act in session.acts:
-            if act.stage != stage:
-                stage = act.stage
-                out.print(f"  [bold]{escaped(act.stage)}[/]")
-            sign = ("✓", "green") if act.ended and act.error is None else ("✗", "red")
-            took = "" if act.seconds is None else f" ({act.seconds:.1f} s)"
-            told = formatted("{}: {}{}: {}", act.node, name_of(act.step), took, act.result)
-            prose(out, told, first=f"   {sign[0]} ", then=" " * 7, sign=sign)
-            for doubt in act.doubts:
-                prose(out, _("result was temporarily unknown: {doubt}", doubt=doubt), first=" " * 7, then=" " * 9)
-        for check in session.report.get("checks") or ():
-            name = str(check.get("name"))
-            cure = "" if check.get("ok") else advice_for(name)
-            _print_check(out, check_mark(check), name, str(check.get("detail")), cure)
-        if session.error:
-            prose(out, _("ended with: {error}", error=session.error), first="  ")
-        out.print(_("  outcome: {outcome}", outcome=escaped(outcome_name(session.told))))
+            prose(out, _("proof: {proof}, {read}", proof=term(choice.get("proof")), read=read), first="  ")
+    print_objects(out, session.losses)
+    stage = None
+    for act in session.acts:
+        if act.stage != stage:
+            stage = act.stage
+            out.print(f"  [bold]{escaped(act.stage)}[/]")
+        sign = ("✓", "green") if act.ended and act.error is None else ("✗", "red")
+        took = "" if act.seconds is None else formatted(" ({:.1f} s)", act.seconds)
+        told = formatted("{}: {}{}: {}", act.node, name_of(act.step), took, act.result)
+        prose(out, told, first=f"   {sign[0]} ", then=" " * 7, sign=sign)
+        for doubt in act.doubts:
+            prose(out, _("result was temporarily unknown: {doubt}", doubt=doubt), first=" " * 7, then=" " * 9)
+    for check in session.report.get("checks") or ():
+        name = str(check.get("name"))
+        cure = "" if check.get("ok") else advice_for(name)
+        _print_check(out, check_mark(check), name, str(check.get("detail")), cure)
+    if session.error:
+        prose(out, _("ended with: {error}", error=session.error), first="  ")
+    out.print(_("  outcome: {outcome}", outcome=escaped(outcome_name(session.told))))
 
 
 keep_old_names(__name__)

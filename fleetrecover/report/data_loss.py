@@ -8,58 +8,93 @@ from datetime import UTC, datetime
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.language import _, counted
 from fleetrecover.survivor.choice import CONDITION, Choice, ProofKind
 from fleetrecover.survivor.loss import LossWindow, loss_window
-from fleetrecover.util.text import counted
 
 
 def data_loss(survey: Survey, diagnosis: Diagnosis) -> list[str]:
     """Return the result first, then one sentence for each fact behind it."""
     choice = diagnosis.choice
     if survey.content_hashes and (replaced := [node for node in survey.healthy if node.damage]):
-        return ["yes (you chose the survivor)", *_other_content(survey, replaced)]
+        return [_("yes (you chose the survivor)"), *_other_content(survey, replaced)]
     if diagnosis.remedy is not Remedy.RESET or choice is None:
-        return ["none"]
-    chosen = [f"--survivor {choice.survivor} discards {choice.loses}."] if choice.loses else []
+        return [_("none")]
+    chosen = (
+        [_("--survivor {survivor} discards {loses}.", survivor=choice.survivor, loses=choice.loses)]
+        if choice.loses
+        else []
+    )
     if choice.proof is ProofKind.COMPLETE and not chosen:
-        return [f"none (provably complete, {CONDITION})"]
-    result = "yes (you chose the survivor)" if chosen else "possible (best available, not proven complete)"
+        return [_("none (provably complete, {condition})", condition=CONDITION)]
+    result = _("yes (you chose the survivor)") if chosen else _("possible (best available, not proven complete)")
     window = loss_window(choice, survey, diagnosis.seats)
-    doubts = [f"Reason: {doubt}." for doubt in choice.doubts if not doubt.endswith(choice.damage)]
+    doubts = [_("Reason: {doubt}.", doubt=doubt) for doubt in choice.doubts if not doubt.endswith(choice.damage)]
     return [result, *chosen, *_damage(choice), *(_window(window, choice) if window else doubts)]
 
 
 def _other_content(survey: Survey, replaced: Sequence[NodeFacts]) -> list[str]:
-    lines = [f"Content that is only on {', '.join(node.name for node in replaced)} is discarded."]
+    lines = [_("Content that is only on {nodes} is discarded.", nodes=", ".join(node.name for node in replaced))]
     highest = max(said.revision for said in survey.serving)
     kept = max(node.status.revision for node in survey.healthy if node.status and not node.damage)
     if kept < highest:
-        lines.append(f"The revision goes down from {highest} to {kept}. Restart etcd's clients afterwards.")
+        lines.append(
+            _(
+                "The revision goes down from {highest} to {kept}. Restart etcd's clients afterwards.",
+                highest=highest,
+                kept=kept,
+            )
+        )
     return lines
 
 
 def _damage(choice: Choice) -> list[str]:
-    return [f"On {choice.survivor}, {loss}." for loss in choice.damage]
+    return [_("On {survivor}, {loss}.", survivor=choice.survivor, loss=loss) for loss in choice.damage]
 
 
 def _window(window: LossWindow, choice: Choice) -> list[str]:
     names, survivor = ", ".join(window.members), choice.survivor
-    lines = [_duration(window, names, survivor), f"Any writes committed without {survivor} are lost."]
+    lines = [
+        _duration(window, names, survivor),
+        _("Any writes committed without {survivor} are lost.", survivor=survivor),
+    ]
     if window.failed_elections:
         elections = counted(window.failed_elections, "failed election")
-        lines.append(f"{survivor} logged {elections} after its last write, so the window may be longer.")
-    return [*lines, "If a missing disk still exists, reattach it before you recover."]
+        lines.append(
+            _(
+                "{survivor} logged {elections} after its last write, so the window may be longer.",
+                survivor=survivor,
+                elections=elections,
+            )
+        )
+    return [*lines, _("If a missing disk still exists, reattach it before you recover.")]
 
 
 def _duration(window: LossWindow, names: str, survivor: str) -> str:
     if window.last_write is None:
-        return f"It is not known how long {names} ran without {survivor}."
+        return _("It is not known how long {names} ran without {survivor}.", names=names, survivor=survivor)
     time = datetime.fromtimestamp(window.last_write, UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
     if window.seconds is None:
-        return f"It is not known how long {names} ran after the last write of {survivor} ({time})."
+        return _(
+            "It is not known how long {names} ran after the last write of {survivor} ({time}).",
+            names=names,
+            survivor=survivor,
+            time=time,
+        )
     if window.seconds <= 0:
-        return f"{names} stopped no later than the last write of {survivor} ({time})."
-    return f"{names} ran for up to {max(1, round(window.seconds)):,} s after the last write of {survivor} ({time})."
+        return _(
+            "{names} stopped no later than the last write of {survivor} ({time}).",
+            names=names,
+            survivor=survivor,
+            time=time,
+        )
+    return _(
+        "{names} ran for up to {seconds:,} s after the last write of {survivor} ({time}).",
+        names=names,
+        seconds=max(1, round(window.seconds)),
+        survivor=survivor,
+        time=time,
+    )
 
 
 def after_recovery(choice: Choice | None) -> Sequence[str]:
@@ -68,5 +103,5 @@ def after_recovery(choice: Choice | None) -> Sequence[str]:
         return ()
     return (
         *_damage(choice),
-        f"Writes that never reached {choice.survivor} are missing, if there were any.",
+        _("Writes that never reached {survivor} are missing, if there were any.", survivor=choice.survivor),
     )

@@ -137,7 +137,7 @@ def members(story: Timeline) -> tuple[list[tuple[str, str, bool]], list[tuple[st
     report = _last_report(story)
     voters = [str(name) for name in report.get("members") or ()]
     before = [(str(node.get("name")), *_state(node)) for node in nodes]
-    names = dict.fromkeys([*(name for name, __, __ in before), *voters])
+    names = dict.fromkeys([*(name for name, *__ in before), *voters])
     after = (
         [(name, _("voter") if name in voters else _("no member"), name in voters) for name in names] if voters else []
     )

@@ -328,6 +328,12 @@ def _doubts(case: _ProofInputs) -> list[str]:
                 gone=gone,
             )
         )
+    return doubts + _doubts_about_content(case) + _describe_ineligible(case.chosen, case.evidence)
+
+
+def _doubts_about_content(case: _ProofInputs) -> list[str]:
+    """Describe the writes that the chosen WAL seems to lack."""
+    doubts = []
     if case.chosen.blank:
         what = _("only the initial membership") if is_bootstrap_only(case.chosen.log) else _("no client writes")
         doubts.append(
@@ -347,7 +353,7 @@ def _doubts(case: _ProofInputs) -> list[str]:
                 subject=what,
             )
         )
-    return doubts + _describe_ineligible(case.chosen, case.evidence)
+    return doubts
 
 
 def _committed_elsewhere(chosen: Candidate, all_logs: Sequence[Candidate]) -> list[Candidate]:

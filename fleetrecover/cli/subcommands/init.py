@@ -24,21 +24,22 @@ FILE_ENDS = (".yml", ".yaml", ".json", ".rkestate", ".ini", ".cfg", ".toml")
 TARGET = re.compile(
     r"(?:(?P<user>[^\s@:]+)@)?(?:\[(?P<six>[^\]\s]+)\]|(?P<host>[^\s@:\[\]/-][^\s@:\[\]/]*))(?::(?P<port>\d{1,5}))?"
 )
+Origin = Annotated[
+    str,
+    typer.Option(
+        "--from",
+        metavar="HOST",
+        help=_(
+            "An etcd node ([user@]host[:port]), RKE's cluster.yml or .rkestate, or an Ansible inventory (file, "
+            "directory)."
+        ),
+    ),
+]
 
 
 @app.command()
 def init(
-    origin: Annotated[
-        str,
-        typer.Option(
-            "--from",
-            metavar="HOST",
-            help=_(
-                "An etcd node ([user@]host[:port]), RKE's cluster.yml or .rkestate, or an Ansible inventory (file, "
-                "directory)."
-            ),
-        ),
-    ],
+    origin: Origin,
     output: Annotated[
         Path, typer.Option("-o", "--output", metavar="FILE", help=_("Where to write it; - for stdout."))
     ] = Path("hosts.toml"),

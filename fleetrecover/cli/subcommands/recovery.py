@@ -116,18 +116,21 @@ def diagnose(
     else:
         print_diagnosis(settings.out, found, diagnosis, whole=settings.verbose)
         for each in trials:
-            from fleetrecover.report.tables import prose
-
-            keys = counted(each.keys or 0, "key")
-            said = each.error or _(
-                "revision {revision}, {keys}, hash {hash} ({seconds:.1f} s)",
-                revision=each.revision,
-                keys=keys,
-                hash=each.hash,
-                seconds=each.seconds,
-            )
-            prose(settings.out, _("Trial of {node}: {details}", node=each.node, details=said))
+            _print_trial(each)
     raise typer.Exit(diagnosis.verdict.exit_code)
+
+
+def _print_trial(trial: Trial) -> None:
+    from fleetrecover.report.tables import prose
+
+    result = trial.error or _(
+        "revision {revision}, {keys}, hash {hash} ({seconds:.1f} s)",
+        revision=trial.revision,
+        keys=counted(trial.keys or 0, "key"),
+        hash=trial.hash,
+        seconds=trial.seconds,
+    )
+    prose(settings.out, _("Trial of {node}: {details}", node=trial.node, details=result))
 
 
 def tried(found: Survey, diagnosis: Diagnosis, transport: Transport) -> list[Trial]:
@@ -220,16 +223,19 @@ def _print_empty_plan(found: Survey, diagnosis: Diagnosis) -> None:
         print_nothing_to_do(settings.out, found, diagnosis)
 
 
+PlanFile = Annotated[
+    Path | None,
+    typer.Option(
+        "--plan", metavar="FILE", help=_("Run exactly this saved plan, and refuse if the cluster has changed.")
+    ),
+]
+
+
 @app.command()
 def recover(
     dead: Dead = None,
     survivor: Survivor = None,
-    plan_file: Annotated[
-        Path | None,
-        typer.Option(
-            "--plan", metavar="FILE", help=_("Run exactly this saved plan, and refuse if the cluster has changed.")
-        ),
-    ] = None,
+    plan_file: PlanFile = None,
     method: Method = "auto",
     writable_first: WritableFirst = False,
     work_dir: WorkDir = None,

@@ -113,6 +113,25 @@ def save(
         )
 
 
+Like = Annotated[
+    Path | None,
+    typer.Option(
+        "--like",
+        metavar="FILE",
+        help=_("If no node has an etcd: `docker inspect` of one, or RKE's cluster.rkestate."),
+    ),
+]
+Image = Annotated[
+    str,
+    typer.Option(
+        "--image",
+        metavar="IMAGE",
+        help=_("If no node has an etcd: the image of the new containers."),
+        show_default=False,
+    ),
+]
+
+
 @app.command()
 def restore(
     snapshot: Annotated[
@@ -130,23 +149,8 @@ def restore(
     other_cluster: Annotated[
         bool, typer.Option("--other-cluster", help=_("Restore although the snapshot is of another cluster's members."))
     ] = False,
-    like: Annotated[
-        Path | None,
-        typer.Option(
-            "--like",
-            metavar="FILE",
-            help=_("If no node has an etcd: `docker inspect` of one, or RKE's cluster.rkestate."),
-        ),
-    ] = None,
-    image: Annotated[
-        str,
-        typer.Option(
-            "--image",
-            metavar="IMAGE",
-            help=_("If no node has an etcd: the image of the new containers."),
-            show_default=False,
-        ),
-    ] = "",
+    like: Like = None,
+    image: Image = "",
 ) -> None:
     """Test a snapshot in isolation, then restore it on all nodes. Run it again to resume."""
     from fleetrecover.flows.restore import RestoreEnvironment, RestoreOptions

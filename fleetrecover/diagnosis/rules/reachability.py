@@ -243,6 +243,34 @@ class Again:
         )
 
 
+def _advice_for_silent(survey: Survey, names: str, command: str, *, has_hosts: bool) -> str:
+    """Return the advice for voters that no host answers for. `command` declares them dead."""
+    if not any(node.log is not None for node in survey.nodes):
+        return _(
+            "make {names} reachable: no other member's WAL is readable. If gone for good, only a backup or a snapshot "
+            "is left: `fleetrecover snapshot list`",
+            names=names,
+        )
+    if has_hosts:
+        return _(
+            "make {names} reachable; or, if gone for good and powered off: {command}", names=names, command=command
+        )
+    unread = ", ".join(node.name for node in survey.nodes if node.accessible and node.has_member and node.log is None)
+    if unread:
+        return _(
+            "the data on {unread} is unreadable and may belong to {names}. If it does, or if that member's disk was "
+            "overwritten or is gone for good: {command}",
+            unread=unread,
+            names=names,
+            command=command,
+        )
+    return _(
+        "no host has the data of {names}: find its disk; or, if it was overwritten or is gone for good: {command}",
+        names=names,
+        command=command,
+    )
+
+
 def _advice(
     survey: Survey,
     labels: Sequence[str],
@@ -265,45 +293,7 @@ def _advice(
     words = [_word(survey, label, of.get(label)) for label in labels if _nobody_answers(label, of.get(label), alive)]
     if words:
         names = joined(", ", (label for label in labels if _nobody_answers(label, of.get(label), alive)))
-        if not any(node.log is not None for node in survey.nodes):
-            told.append(
-                _(
-                    "make {names} reachable: no other member's WAL is readable. If gone for good, only a backup or a "
-                    "snapshot is left: `fleetrecover snapshot list`",
-                    names=names,
-                )
-            )
-            return joined("; ", told)
-        unread = ", ".join(
-            node.name for node in survey.nodes if node.accessible and node.has_member and node.log is None
-        )
-        if not hosts and unread:
-            told.append(
-                _(
-                    "the data on {unread} is unreadable and may belong to {names}. If it does, or if that member's "
-                    "disk was overwritten or is gone for good: {command}",
-                    unread=unread,
-                    names=names,
-                    command=again.with_dead(words),
-                )
-            )
-        elif not hosts:
-            told.append(
-                _(
-                    "no host has the data of {names}: find its disk; or, if it was overwritten or is gone for good: "
-                    "{command}",
-                    names=names,
-                    command=again.with_dead(words),
-                )
-            )
-        else:
-            told.append(
-                _(
-                    "make {names} reachable; or, if gone for good and powered off: {command}",
-                    names=names,
-                    command=again.with_dead(words),
-                )
-            )
+        told.append(_advice_for_silent(survey, names, again.with_dead(words), has_hosts=bool(hosts)))
     return joined("; ", told)
 
 
