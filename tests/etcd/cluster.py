@@ -47,6 +47,10 @@ class Node:
     def client(self) -> str:
         return f"http://127.0.0.1:{self.client_port}"
 
+    def listens(self) -> bool:
+        with socket.socket() as link:
+            return link.connect_ex(("127.0.0.1", self.client_port)) == 0
+
     @property
     def peer(self) -> str:
         return f"http://127.0.0.1:{self.peer_port}"
@@ -114,7 +118,8 @@ class Cluster:
             while True:
                 if node.process is not None and node.process.poll() is not None:
                     raise RuntimeError(f"etcd {self.version} {node.name} exited: {self.log(node)[-2000:]}")
-                if self.ctl("get", "x", node=node, check=False).returncode == 0:
+                # etcdctl waits a second before it tries a closed port again
+                if node.listens() and self.ctl("get", "x", node=node, check=False).returncode == 0:
                     break
                 if time.monotonic() > deadline:
                     raise RuntimeError(f"etcd {self.version} {node.name} is not healthy: {self.log(node)[-2000:]}")

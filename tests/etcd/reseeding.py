@@ -27,9 +27,21 @@ def seed_from(source: Path, target: Path, seed: Seed, log: Log | None = None) ->
     target.chmod(0o700)
     for name in ("db", *([log.snap_name] if log.snap_name else [])):
         shutil.copy(source / "member/snap" / name, target / "member/snap" / name)
-    parts = [(name, (source / "member/wal" / name).read_bytes()) for name in log.segments]
-    for name, data in seeded(parts, seed, log):
-        (target / "member/wal" / name).write_bytes(data)
+    paths = {name: source / "member/wal" / name for name in log.segments}
+    begins, sizes = (
+        {name: _part(path, 0, HEAD) for name, path in paths.items()},
+        {name: path.stat().st_size for name, path in paths.items()},
+    )
+    for each in segments(log, begins, sizes, seed):
+        with (target / "member/wal" / each.path).open("wb") as file:
+            file.write(each.head + _part(paths[each.path], each.begin, each.size) + each.behind)
+            file.truncate(max(file.tell(), each.length))
+
+
+def _part(path: Path, offset: int, size: int) -> bytes:
+    with path.open("rb") as file:
+        file.seek(offset)
+        return file.read(size)
 
 
 def seeded(parts: Sequence[tuple[str, bytes]], seed: Seed, log: Log) -> list[tuple[str, bytes]]:

@@ -128,7 +128,7 @@ class Hosts:
             state = client.state()
             client.write(0, 1, "after")
             cluster.stop(cluster.nodes[0])
-        assert local.inspect(cluster.nodes[0].data).db.revision == state[0] + 1
+        assert damage.facts_of(cluster.nodes[0].data / "member/snap/db").revision == state[0] + 1
         return state
 
 
@@ -509,15 +509,21 @@ def outcome_of(pasts, directory, seed):
     rng = random.Random(seed)
     aged = rng.random() < 0.75
     past, hosts = pasts(USUAL, aged), Hosts(directory)
-    intact_wal, backup = damage_at_random(hosts.add(past), past, rng), rng.random() < 0.4
+    member = hosts.add(past)
+    intact_wal, backup = damage_at_random(member, past, rng), rng.random() < 0.4
     if backup:
         shutil.copy(past.backup, hosts.snapshots)
     all_there = intact_wal and (backup or not aged)
     node = hosts.examine(accept_damage=rng.random() < 0.5)
+    # The walk on the host must never pass what the walk here does not.
+    assert node.damage or not (member / "snap/db").exists() or local.inspect(member).damage == "", f"seed {seed}"
     ahead = node.log is not None and node.db is not None and node.db.consistent_index > node.log.last.index
     if (node.damage and node.pair is None) or node.log is None or ahead:
         assert not all_there, f"seed {seed} is refused, though a base and the WAL hold every write"
-        return "refused"
+        if not intact_wal:
+            assert node.db.revision == past.state[0], f"seed {seed} gives up a database that has every write"
+            return "refused, the database is left to be restored"
+        return "refused without --accept-damage" if node.check and node.check.last_resort else "refused"
     if node.pair is None and node.db is None:  # etcd rebuilds it from entry 1, as after a plain start
         (hosts.members["n1"] / "snap/db").touch()
     if hosts.served(node, USUAL) == past.state:
@@ -526,11 +532,18 @@ def outcome_of(pasts, directory, seed):
     return "declared incomplete"
 
 
-@pytest.mark.parametrize("seeds", [range(20), pytest.param(range(20, 320), marks=pytest.mark.slow)], ids=["20", "300"])
-def test_random_damage_is_never_silently_short(pasts, tmp_path, seeds, record_property):
+SEEDS = [
+    pytest.param(range(20), id="0"),
+    *(pytest.param(range(first, first + 50), id=str(first), marks=pytest.mark.slow) for first in range(20, 320, 50)),
+]
+
+
+@pytest.mark.parametrize("seeds", SEEDS)
+def test_random_damage_is_never_silently_short(pasts, tmp_path, seeds):
+    """`pytest -rP` shows how often each outcome occurred."""
     outcomes = Counter()
     for seed in seeds:
         outcomes[outcome_of(pasts, tmp_path / "case", seed)] += 1
         shutil.rmtree(tmp_path / "case")
-    record_property("outcomes", dict(outcomes))
+    print(dict(outcomes))
     assert outcomes["complete"] and outcomes["refused"]
