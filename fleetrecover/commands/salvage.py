@@ -28,7 +28,6 @@ my ($path, $size, $root, $pages, $floor, $max_depth, $max_node, $max_answer) = @
 my %wanted = map { chomp; (pack("H*", $_), 1) } <STDIN>;
 my ($main, $sub, $seen, $leaf_depth, $previous, $last, $put, %rows, @buckets) = ($floor, -1, "");
 open my $file, "<:raw", $path or die;
-{ my $ahead; 1 while sysread $file, $ahead, 1 << 20 }  # a cold disk is far faster in this order than in the tree's
 
 sub leaf {
   my ($page, $first, $name) = @_;
@@ -113,7 +112,8 @@ def intact_rows(path: str, meta: MetaPage, floor: int, wanted: Set[bytes]) -> Pr
         pairs = (row.split(" ") for row in rows)
         return [(bytes.fromhex(key), bytes.fromhex(value)) for key, value in pairs] if verdict == "intact" else None
 
-    script = f"printf %s {quote(keys)} | {walk}"
+    # cat fills the page cache meanwhile: a cold disk is far faster in the file's order than in the tree's.
+    script = f"{{ printf %s {quote(keys)}; exec cat {quote(path)} >/dev/null 2>&1; }} | {walk}"
     return Probe(Command("tree-check", script, timeout=timeout, shown=f"check every page of {path} with perl"), parse)
 
 

@@ -25,6 +25,7 @@ from fleetrecover.planning.planner import make_plan
 from fleetrecover.records import redact
 from fleetrecover.records.documents import diagnosis_document, plan_document, survey_document
 from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState
+from fleetrecover.steps import AssemblePair
 from fleetrecover.util import codec
 from fleetrecover.util.codec import Malformed, decode, encode
 from tests.fakes.nodes import FakeFleet, make_log
@@ -321,3 +322,12 @@ def test_a_survey_of_the_first_format_gets_the_plan_of_the_release_that_saved_it
     assert plan(first).method.name == "reset" and offline.EARLIER_RELEASE in plan(first).notes
     assert plan(first, method="reseed").method.name == "reseed"
     assert plan(current).method.name == "reseed" and offline.EARLIER_RELEASE not in plan(current).notes
+
+
+def test_a_survey_of_the_third_format_has_the_damage_and_the_pair() -> None:
+    """Two members have a WAL and no usable database, and the third has only its database."""
+    saved = offline.read(Path(__file__).parent / "saved/survey-format-3.json")
+    _, diagnosis, plan = offline.plan_of(saved, RecoverOptions(), run=RUN, started=STARTED)
+    assert saved.version == 3 and plan is not None
+    assert {each.node for each in diagnosis.findings if each.code == "data-damaged"} == {"node04", "node06"}
+    assert [step.pair.base.host for step in plan.steps if isinstance(step, AssemblePair)] == ["node05"]
