@@ -1,25 +1,24 @@
 """How long a recovery takes, beside others, in turn on one fleet of real hosts.
 
-    python -m benchmarks.recovery [--nodes 3 5] [--etcd 3.4.23 3.5.16] [--rtt 0 50] [--data 10] [--rounds 5]
-                                  [--only reseed runbook …] [--killed]
+    python -m benchmarks.recovery [--nodes 3 5] [--etcd 3.4.23 3.5.16] [--rtt 0 50] [--rounds 5]
+                                  [--only auto runbook …] [--killed] [--data 100 1000] [--mbit 20] [--torn]
 
 | | |
 |-|-|
-| reseed, reset | `fleetrecover recover --method …` |
+| auto, reseed, reset | `fleetrecover recover --method …` |
+| remote | `auto` from a bastion behind `--mbit` and `--rtt`, while the other contenders have a direct connection |
 | writable-first | a reseed with `--writable-first` |
 | runbook | a careful bash script of the runbook (runbook.sh), one kept connection to each host |
 | ansible | a playbook of it (runbook.yml), with pipelining and kept connections; from `pip install ansible-core` |
-| floor | a reseed done on the hosts themselves, without SSH and without any check (direct.py): not to be had by any tool |
 
-Needs root and what `make drill` needs. Each time the power of all hosts goes in the middle of writing, and the disks of a
-majority are lost: the hosts have just booted, and start their etcds again and again while they are recovered, on the same
-processors. With `--killed` the hosts stay up, and their containers are killed. *Writable* is the first write that any member
-acknowledges after the command was started, seen from outside; *whole* when the command has ended; *first change* the first
-thing that ours changes on a node, by its journal. All take turns, a round each; medians are shown, and ratios to the first.
-`--rtt`: a round trip in milliseconds, by a proxy before every sshd; the floor has none. `--data`: megabytes of values written
-before. `--snapshot-count`: after so many entries etcd writes a `.snap` file, on which its log then rests. Each of several
-`--nodes`, `--etcd` and `--rtt` has its table.
-Memory is the most that the command's own process had. There is no pass or fail: what else the machine does counts, too.
+Needs root and the lab. In each round all hosts lose power during writes, and the disks of a majority are wiped. With `--killed`
+only the containers are killed. *Writable* is the time until a member acknowledges a write, *whole* until the command exits, and
+*first change* until fleetrecover's first step, by its journal. The contenders take turns. The table has medians, and ratios to
+the first contender. Memory is the peak of the command's own process.
+
+`--data` gives database sizes in megabytes (see dataset.py) and implies `--killed`. `--torn` also destroys the survivor's last
+transaction, which only fleetrecover repairs. `--rtt` (milliseconds) and `--mbit` put a proxy in front of every sshd; if `remote`
+takes part, they apply to it alone. Each combination of `--nodes`, `--etcd`, `--rtt` and `--data` has its own table.
 """
 
 from __future__ import annotations
@@ -34,9 +33,9 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
@@ -44,16 +43,15 @@ from itertools import cycle, product
 from pathlib import Path
 from statistics import median
 
-from benchmarks import direct
-from fleetrecover.lab import Lab, rke
+from benchmarks.dataset import QUOTA, Dataset, Outage, etcd_flags
+from fleetrecover.lab import Lab
+from fleetrecover.lab import host as lab_host
 from fleetrecover.lab.drill import leader_of
 from tests.e2e.proxy import Proxy, proxied
 from tests.e2e.test_networks import inventory
 
 ROOT = Path(__file__).parents[1]
 NAME = f"bench{os.getpid()}"
-VALUE = 1 << 19
-"""Bytes of a value of `--data`."""
 
 
 @dataclass(frozen=True)
@@ -84,8 +82,8 @@ class Scene:
         """Where our own command has its journals."""
         return self.directory / "state"
 
-    def run(self, *command: str, good: Sequence[int] = (0,), **environment: str) -> None:
-        """Run a command to its end. Raises SystemExit where its exit code is none of the `good` ones."""
+    def run(self, *command: str, **environment: str) -> None:
+        """Run a command to its end. Raises SystemExit if it fails."""
         # installed, it is compiled: whatever this machine's default is, it is so here after its first run
         compiled = {"PYTHONDONTWRITEBYTECODE": ""}
         more = {"FLEETRECOVER_STATE": str(self.state), "PYTHONPATH": str(ROOT), **compiled, **environment}
@@ -98,7 +96,7 @@ class Scene:
                 self.memory = 1024 * int(most[1]) if most else self.memory
                 with suppress(subprocess.TimeoutExpired):
                     said = done.communicate(timeout=0.2)[0][-3000:]
-        if done.returncode not in good:
+        if done.returncode:
             raise SystemExit(f"{' '.join(command)} ended with exit code {done.returncode}:\n{said}")
 
 
@@ -107,8 +105,7 @@ def ours(*method: str) -> Callable[[Scene], None]:
 
     def work(scene: Scene) -> None:
         program = [sys.executable, "-m", "fleetrecover", "recover", "--inventory", str(scene.directory / "hosts.toml")]
-        # 10: whole, and before etcd 3.5.20 a learner that became a voter has to be mended before an upgrade
-        scene.run(*program, "--yes", scene.lab.name, "--method", *method, good=(0, 10))
+        scene.run(*program, "--yes", scene.lab.name, "--method", *method)
 
     return work
 
@@ -148,18 +145,14 @@ def playbook() -> str:
     return found
 
 
-def floor(scene: Scene) -> None:
-    """The reseed without SSH."""
-    direct.reseed(scene.lab, scene.survivor)
-
-
 CONTENDERS: Mapping[str, Callable[[Scene], None]] = {
+    "auto": ours("auto"),
+    "remote": ours("auto"),
     "reseed": ours("reseed"),
     "writable-first": ours("reseed", "--writable-first"),
     "reset": ours("reset"),
     "runbook": runbook,
     "ansible": ansible,
-    "floor": floor,
 }
 
 
@@ -180,16 +173,12 @@ def ssh_config(lab: Lab, path: Path, proxies: Mapping[str, Proxy]) -> None:
     (path / "ssh_config").write_text("\n".join([*lines, ""]))
 
 
-def lose_most(lab: Lab, data: int = 0, *, killed: bool = False) -> tuple[dict[str, str], str]:
+def lose_most(lab: Lab, *, killed: bool = False) -> Outage:
     """Cut the power while eight clients write, and empty a majority's disks; the leader's stays. What was acknowledged.
 
     With `killed` only the containers end, all at once.
     """
     leader = leader_of(lab)
-    if data:
-        with lab.client().writer(prefix="/fill/", threads=4, size=VALUE) as writer:
-            writer.wait_for(data * 1_000_000 // VALUE + 1, timeout=60 + data / 2)
-            writer.stop()
     with lab.client().writer(prefix="/bench/", threads=8) as writer:
         writer.wait_for(2000)
         if killed:
@@ -228,14 +217,19 @@ def first_change(state: Path, since: float) -> float | None:
     return None
 
 
-Break = Callable[[Lab], tuple[dict[str, str], str]]
-"""Breaks a whole fleet; returns what was acknowledged, and the host that has its data."""
+Break = Callable[[Lab, str], Outage]
+"""Starts a cluster of an etcd version, and breaks it."""
+
+
+def small_outage(lab: Lab, version: str, *, killed: bool) -> Outage:
+    """Break a new cluster that has next to no data."""
+    lab.reset_etcd(version)
+    return lose_most(lab, killed=killed)
 
 
 def once(lab: Lab, contender: Callable[[Scene], None], directory: Path, version: str, lose: Break) -> Taken:
     """Break the fleet anew, and have it recovered."""
-    lab.reset_etcd(version)
-    acknowledged, survivor = lose(lab)
+    acknowledged, survivor = lose(lab, version)
     scene, ended, found = Scene(lab, survivor, directory), threading.Event(), []
     begun, at = time.monotonic(), time.time()
     thread = threading.Thread(target=lambda: found.append(first_write(lab, begun, ended)), daemon=True)
@@ -262,10 +256,11 @@ def measure(
                 proxied(*((host.address, 22) for host in lab.hosts), delay=rtt / 2000, speed=mbit * 125_000)
             )
             proxies = {host.name: proxy for host, proxy in zip(lab.hosts, made, strict=True)}
-        inventory(lab, path, {}, proxies)
-        ssh_config(lab, path, proxies)
         for number in range(rounds):
             for name in names:
+                through = proxies if name == "remote" or "remote" not in names else {}
+                inventory(lab, path, {}, through)
+                ssh_config(lab, path, through)
                 taken[name].append(once(lab, CONTENDERS[name], path, version, lose))
                 last = taken[name][-1]
                 print(f"{number + 1} {name}: writable {last.writable:.1f}, whole {last.whole:.1f}", file=sys.stderr)
@@ -289,18 +284,6 @@ def table(title: str, taken: Mapping[str, Sequence[Taken]]) -> str:
     return "\n".join([*lines, ""])
 
 
-@contextmanager
-def taking_snapshots(count: int) -> Iterator[None]:
-    """Give the etcds that the lab makes meanwhile that flag, unless it is 0; RKE gives them none."""
-    flags = rke.etcd_flags
-    if count:
-        rke.etcd_flags = lambda *of, **how: [*flags(*of, **how), f"--snapshot-count={count}"]
-    try:
-        yield
-    finally:
-        rke.etcd_flags = flags
-
-
 def main() -> None:
     """Measure, and print the tables."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -309,27 +292,29 @@ def main() -> None:
     parser.add_argument("--etcd", nargs="+", default=["3.4.23"])
     parser.add_argument("--rtt", type=float, nargs="+", default=[0.0], help="milliseconds")
     parser.add_argument("--mbit", type=float, default=0.0, help="how narrow each connection to a host is")
-    parser.add_argument("--data", type=int, default=0, help="megabytes")
-    parser.add_argument("--snapshot-count", type=int, default=0, help="entries between two .snap files")
+    parser.add_argument("--data", type=int, nargs="+", default=[0], help="megabytes")
+    parser.add_argument("--torn", action="store_true", help="with --data: the survivor's database is damaged too")
     parser.add_argument("--killed", action="store_true", help="the containers are killed, and the hosts stay up")
-    parser.add_argument("--only", nargs="+", choices=list(CONTENDERS), default=list(CONTENDERS))
+    parser.add_argument("--only", nargs="+", choices=list(CONTENDERS), default=["auto", "runbook"])
     parser.add_argument("--json", action="store_true")
     given = parser.parse_args()
     documents = []
+    lab_host.DISK_BYTES = max(lab_host.DISK_BYTES, 8_000_000 * max(given.data))
     for nodes in given.nodes:
         lab = Lab.up(NAME, nodes=nodes, etcd=given.etcd[0])
         try:
-            for version, rtt in product(given.etcd, given.rtt):
-                lose = partial(lose_most, data=given.data, killed=given.killed)
-                with taking_snapshots(given.snapshot_count):
+            for version, rtt, data in product(given.etcd, given.rtt, given.data):
+                with tempfile.TemporaryDirectory(prefix="bench-", dir="/var/tmp") as store, etcd_flags(QUOTA):
+                    lose: Break = partial(small_outage, killed=given.killed)
+                    if data:
+                        lose = Dataset(data, Path(store, "member"), partial(lose_most, killed=True), given.torn)
                     taken = measure(lab, given.only, given.rounds, version, rtt, lose, given.mbit)
-                size = f", {given.data} MB" if given.data else ""
-                size += ", killed" if given.killed else ""
-                size += f", a .snap file every {given.snapshot_count} entries" if given.snapshot_count else ""
+                size = f", {data} MB" if data else ", killed" if given.killed else ""
+                size += ", torn" if given.torn else ""
                 size += f", {given.mbit:g} Mbit/s" if given.mbit else ""
                 title = f"{nodes} members, etcd {version}{size}, {rtt:g} ms of round trip, {given.rounds} rounds"
                 every = {name: [vars(each) for each in all_of] for name, all_of in taken.items()}
-                documents.append({"nodes": nodes, "etcd": version, "rtt": rtt, "data": given.data, "taken": every})
+                documents.append({"nodes": nodes, "etcd": version, "rtt": rtt, "data": data, "taken": every})
                 if not given.json:
                     print(table(title, taken), flush=True)
         finally:
