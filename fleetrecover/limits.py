@@ -115,9 +115,9 @@ CALLED = 20.0
 """Making a member start an election. It must first connect to the others, which takes a few seconds at most."""
 MEMBER_CHANGE = 10
 """One `member add`, `remove`, `update` or `promote`."""
-HASH = 120
-"""`hashkv`, which reads the whole database."""
-HASH_KEYS = 900.0
+HASH = 1800
+"""`hashkv`, which reads the whole database and reports no progress: 8 GB at 4.5 MB a second."""
+HASH_KEYS = 3000.0
 """Hashing all keys on etcd 3.2, which reads them in pages at about 20 MB a second. Each page has the limit HASH."""
 COUNT = 60
 """Counting the keys, which etcd does one by one."""
@@ -162,8 +162,10 @@ BEAT = 10.0
 """Writing one heartbeat."""
 NEIGHBOUR = 30.0
 """Stopping or starting each dependent container, plus the same again for the whole command."""
-BYTES_A_SECOND = 20_000_000
-"""The slowest assumed disk. A file's timeout is its size divided by this, plus a minute or two."""
+PEER_SILENCE = 10.0
+"""How long a copy between two hosts may stand still before the data is sent through the bastion instead."""
+BYTES_A_SECOND = 1_000_000
+"""The least that counts as progress on a disk. A file's timeout is its size divided by this, plus a minute or two."""
 LINE = 1_000_000
 """The slowest assumed connection to this machine, which may be a workstation behind a VPN."""
 
@@ -193,6 +195,8 @@ QUARANTINE = 120.0
 """Until an isolated copy responds."""
 TRIAL = 180.0
 """Until a restored snapshot responds in its trial boot, which opens it for the first time."""
+AT_WORK = 2
+"""How long an etcd is observed when one of these three waits is over. If it is still loading its data, the wait goes on."""
 CRASHED = 5.0
 """How long an etcd that logged a fatal line must stay exited before the wait for it ends. Without such a line, SOON."""
 CRASHES = 3

@@ -134,6 +134,7 @@ class Command:
     - `after_good`: run only if the previous command in the batch exited with 0. Otherwise the exit code is 99.
     - `in_place`: the command only reads and needs no unique `$$`, so it runs without its own `sh`. Every Probe sets it.
     - `by_the_way`: the command is quick and not urgent, so it does not justify opening another SSH connection.
+    - `writes`: the file or directory that the command fills and its final size in bytes, for a progress bar.
     """
 
     name: str
@@ -145,6 +146,7 @@ class Command:
     after_good: bool = field(default=False, compare=False)
     in_place: bool = field(default=False, compare=False)
     by_the_way: bool = field(default=False, compare=False)
+    writes: tuple[str, int] | None = field(default=None, compare=False)
 
     @property
     def display(self) -> str:

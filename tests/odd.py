@@ -9,10 +9,11 @@ import random
 import re
 import types
 import typing
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from typing import Any
 
 from fleetrecover.commands import (
+    activity,
     bump,
     containers,
     distributions,
@@ -20,10 +21,12 @@ from fleetrecover.commands import (
     evidence,
     kubernetes,
     login_shell,
+    peer_copy,
     pods,
     probes,
     programs,
     restore,
+    salvage,
     schedule,
     seed,
     services,
@@ -33,6 +36,7 @@ from fleetrecover.commands import (
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.schedule import SchedulePaths
+from fleetrecover.etcd.bbolt import MetaPage
 from fleetrecover.model import Result
 from fleetrecover.runtime.containers import Containers
 
@@ -113,6 +117,8 @@ def _sample(name: str, hint: Any) -> Any:
     known = {
         "wanted": [(0, 64), (4096, 64)],
         "targets": [("etcd2", "10.0.0.2", 2380)],
+        "meta": MetaPage(4096, 3, 9, 2),
+        "route": peer_copy.PeerRoute("h", 2380, *[evidence.CertificateFiles("/c", "/k", "/ca")] * 2),
         "paths": RunPaths("/d.fleetrecover", "r1", "/w al/wal"),
     }
     origin = typing.get_origin(hint)
@@ -127,6 +133,8 @@ def _sample(name: str, hint: Any) -> Any:
         if inner is evidence.CertificateFiles:
             return [evidence.CertificateFiles("/c.pem", "/k.pem", "/ca.pem")]
         return known[name] if name in known and inner is not str else ["/a", "b c"]
+    if origin is Set:
+        return {b"key"}
     if origin is types.UnionType:
         return _sample(name, typing.get_args(hint)[0])
     simple = {str: "/a b", int: 96, float: 3.0, bool: True, bytes: b"/a"}
@@ -161,6 +169,9 @@ def every_probe() -> Iterator[tuple[str, Probe[Any]]]:
         distributions,
         kubernetes,
         bump,
+        activity,
+        peer_copy,
+        salvage,
     ):
         for name, function in inspect.getmembers(module, inspect.isfunction):
             gives = typing.get_type_hints(function).get("return")

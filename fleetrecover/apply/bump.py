@@ -7,25 +7,26 @@ Two conditions make a bump safe, and both are checked:
 - The copy has a `.snap` file. Without one, a member that joins later is sent the log from its beginning instead of the
   database, and ends up without the bump.
 
-Only copies are patched, and an interrupted run makes them again from the original, so no data is bumped twice.
+Only copies are patched, and a resumed run makes an unfinished copy again from the original, so no data is bumped twice.
 """
 
 from __future__ import annotations
 
 import posixpath
 from collections.abc import Callable
-from dataclasses import replace
+from dataclasses import asdict, replace
 
-from fleetrecover import limits
+from fleetrecover import bounds, limits
 from fleetrecover import steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import describe_instance, remove_ours
 from fleetrecover.apply.isolated_access import isolated_ctl, launch_isolated
 from fleetrecover.apply.isolation import isolated_answer
-from fleetrecover.apply.seed_source import Bumped, local_copy
+from fleetrecover.apply.seed_source import Bumped, SeedPayload, local_copy
 from fleetrecover.apply.waiting import wait
 from fleetrecover.commands import bump as commands
 from fleetrecover.commands import probes
+from fleetrecover.commands.seed import throw_away
 from fleetrecover.errors import CommandFailed, FormatError, OutcomeUnknown, Unreachable
 from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.bump import bump_plan
@@ -34,6 +35,8 @@ from fleetrecover.facts import Proof
 from fleetrecover.survey.reader import read_remote_db
 
 WITHOUT = "only a copy was changed; if it fails again, `fleetrecover recover --keep-revision` recovers without a bump"
+WITH_VALUES = 32 * bounds.MIB
+"""The largest database whose values are compared across a bump too. etcdctl prints about 20 MB of them a second."""
 
 
 def bump_booted(driver: Driver, step: s.BumpBooted) -> str:
@@ -51,25 +54,52 @@ def bump_booted(driver: Driver, step: s.BumpBooted) -> str:
 
 
 def bump_seed(driver: Driver, step: s.BumpSeed) -> str:
-    """Stage the source of a reseed with its log applied and its revision raised."""
-    rt = driver.rt(step.node)
-    rt.check_no_force(step.spec)
-    rt.check_isolated(step.spec)
-    content = read_content(driver, step, step.container)
-    source = driver.heritage.of(driver, step, step.node)
-    copy = local_copy(step, source, source.pieces(step.seed), "booted")
-    before = [rt.remove(step.container, step.paths.run), step.begin(), *copy]
-    launch_isolated(driver, step, step.container, step.spec, before)
-    _await_applied(driver, step)
-    remove_ours(driver, step, step.container)
-    revision = raise_revision(driver, step, "booted", step.bump)
-    driver.act(step, step.finish())
+    """Stage the source of a reseed with its log applied and its revision raised, unless an earlier attempt has done so."""
+    source = driver.heritage.layout(driver, step, step.node)
+    if step.quarantine:
+        driver.act_all(step, s.quarantine_removed(step, driver.rt(step.node), step.quarantine))
+    bumped = _finished(driver, step) or _bump_copy(driver, step, source)
     staged = replace(step, part=commands.BUMPED, end=Position(step.seed.term, step.seed.end))
-    covered = driver.heritage.of(driver, staged, step.node).log.snapshot.index
+    covered = driver.heritage.layout(driver, staged, step.node).log.snapshot.index
     if covered < step.end.index:
+        driver.act(step, throw_away(step.paths, commands.BUMPED))
         raise _failed(step, f"the copy's snapshot covers entry {covered} of {step.end.index}")
-    driver.heritage.bumped = Bumped(revision, step.bump, content)
-    return str(driver.heritage.bumped)
+    driver.heritage.bumped = bumped
+    return str(bumped)
+
+
+def _origin(step: s.BumpSeed) -> list[int]:
+    """Return the numbers that identify the result of a bump."""
+    return [step.seed.cluster_id, step.seed.term, step.end.term, step.end.index, step.bump]
+
+
+def _finished(driver: Driver, step: s.BumpSeed) -> Bumped | None:
+    """Return the bump that an earlier attempt made from the same data. A salvaged source may have changed since."""
+    run_dir = driver.survey.node(step.node).keep(step.paths.run)
+    if run_dir is None or not run_dir.bumped or step.part != "original":
+        return None
+    match driver.try_read(step.node, commands.read_record(step.paths)):
+        case {"of": origin, "revision": int(revision), "keys": int(keys), "sha256": str(sha)} if origin == _origin(
+            step
+        ):
+            return Bumped(revision, step.bump, commands.KeyDigest(keys, sha))
+    return None
+
+
+def _bump_copy(driver: Driver, step: s.BumpSeed, source: SeedPayload) -> Bumped:
+    rt = driver.rt(step.node)
+    for copy in (step.reference, step.applied):
+        rt.check_no_force(copy.spec)
+        rt.check_isolated(copy.spec)
+        files = local_copy(step, source, source.pieces(copy.seed), copy.part, compare=copy is step.applied)
+        launch_isolated(driver, step, copy.container, copy.spec, [step.begin(copy), *files])
+    content = read_content(driver, step, step.reference.container)
+    _await_applied(driver, step)
+    driver.act_all(step, step.remove(rt))
+    revision = raise_revision(driver, step, step.applied.part, step.bump)
+    record = {"of": _origin(step), "revision": revision, **asdict(content)}
+    driver.act_all(step, [commands.write_record(step.paths, step.applied.part, record), *step.finish()])
+    return Bumped(revision, step.bump, content)
 
 
 def restore_and_bump(driver: Driver, step: s.RestoreAndBump) -> str:
@@ -125,7 +155,8 @@ def read_content(driver: Driver, step: s.Step, container: str) -> commands.KeyDi
         interval=limits.POLL_QUARANTINE,
         describe=lambda: describe_instance(driver, step.node, container),
     )
-    return driver.read(step.node, commands.content(ctl))
+    db = driver.survey.node(step.node).db
+    return driver.read(step.node, commands.content(ctl, values=db is None or db.size <= WITH_VALUES))
 
 
 def check_content(driver: Driver, step: s.Step, container: str, bumped: Bumped) -> None:
@@ -143,23 +174,27 @@ def bumped_proof(step: s.Step, proof: Proof, bumped: Bumped) -> Proof:
 
 
 def _await_applied(driver: Driver, step: s.BumpSeed) -> None:
-    """Wait for a `.snap` file that covers the source's log. etcd opens no client port without quorum.
+    """Wait for a `.snap` file that reaches into the copy's new segment. etcd opens no client port without quorum.
 
-    With `--snapshot-count=1` etcd may leave the last entry uncovered, which is why the copy's log ends with an empty one.
+    With `--snapshot-count=1` etcd may leave the last entry uncovered, which is why the copy's log ends with two empty ones.
     """
+    container = step.applied.container
 
     def applied() -> bool:
-        snapshots, instance = commands.snapshot_index(step.paths, "booted"), driver.rt(step.node).state(step.container)
+        snapshots, instance = (
+            commands.snapshot_index(step.paths, step.applied.part),
+            driver.rt(step.node).state(container),
+        )
         reader = driver.reader(step.node)
         try:
             reader.foresee([snapshots, instance])
-            if reader.read(snapshots) >= step.end.index:
+            if reader.read(snapshots) > step.end.index:
                 return True
             state = reader.read(instance)
         except (Unreachable, OutcomeUnknown, FormatError):
             return False
         if state is not None and state.ended:
-            raise _failed(step, f"the isolated etcd exited: {describe_instance(driver, step.node, step.container)}")
+            raise _failed(step, f"the isolated etcd exited: {describe_instance(driver, step.node, container)}")
         return False
 
     wait(
@@ -169,7 +204,7 @@ def _await_applied(driver: Driver, step: s.BumpSeed) -> None:
         timeout=limits.TRIAL,
         host=step.node,
         interval=limits.POLL_HEALTH,
-        describe=lambda: describe_instance(driver, step.node, step.container),
+        describe=lambda: describe_instance(driver, step.node, container),
     )
 
 

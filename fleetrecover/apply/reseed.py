@@ -1,8 +1,8 @@
 """Handlers for a reseed: every host gets the survivor's files, with its own member id at the head of the WAL.
 
-The data is streamed from the survivor to each host through the bastion, which holds a few megabytes at most. Staged
-data is accepted only after it is read back. The survivor's new WAL is parsed by the same reader that chose the
-survivor, and on every host the shared content must have the source's SHA-256.
+The data goes from the survivor straight to each host, or is streamed through the bastion, which holds a few megabytes at
+most. Staged data is accepted only after it is read back. The survivor's new WAL is parsed by the same reader that chose
+the survivor, and on every host the shared content must have the source's SHA-256.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from fleetrecover.apply.bump import bumped_proof, check_content
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.isolated_access import launch_isolated
 from fleetrecover.apply.isolation import await_proof
+from fleetrecover.apply.peer_copy import copy_directly
 from fleetrecover.apply.seed_source import WORTH_TRYING, WRITTEN, BootResult, SeedPayload, first_of, local_copy
 from fleetrecover.commands import actions, probes
 from fleetrecover.commands import seed as commands
@@ -81,6 +82,8 @@ def _bring(applier: Driver, step: s.SeedData, legacy: SeedPayload, pieces: Seque
     size = sum(most for _, _, most in ranges)
     if legacy.content:
         applier.push(step, commands.receive(step.paths, "partial", size), lambda: BytesIO(legacy.content))
+        return
+    if step.route is not None and copy_directly(applier, step, legacy.place, ranges):
         return
     packed = size >= WORTH_TRYING and applier.heritage.packs(applier, step.source, legacy.place, ranges)
     packed = packed and applier.read(step.node, commands.has_gzip())
@@ -158,7 +161,7 @@ def boot(applier: Driver, step: s.BootSeed) -> str:
     if step.itself:
         launch_isolated(applier, step, step.container, step.spec, before=[*_cleared(applier, step), *step.boot()])
         return step.container
-    legacy = applier.heritage.of(applier, step, step.node)
+    legacy = applier.heritage.layout(applier, step, step.node)
     begin = commands.begin(step.paths, "booted", ("booted",), need=step.need)
     *_, last = pieces = legacy.pieces(step.seed)
     before = [*_cleared(applier, step), begin, *local_copy(step, legacy, pieces, "booted")]

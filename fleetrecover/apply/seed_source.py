@@ -131,6 +131,8 @@ class SeedSource:
     """Reads the survivor's data once and caches it. `whole` has the hosts whose staged data has been verified."""
 
     found: dict[tuple[str, str], SeedPayload] = field(default_factory=dict)
+    layouts: dict[tuple[str, str], SeedPayload] = field(default_factory=dict, kw_only=True)
+    hashing: threading.Lock = field(default_factory=threading.Lock, kw_only=True)
     whole: dict[str, Seed] = field(default_factory=dict)
     lock: threading.Lock = field(default_factory=threading.Lock)
     booted: BootResult | None = None
@@ -153,23 +155,34 @@ class SeedSource:
                 )
             return self.packed
 
-    def of(self, applier: NodeAccess, step: SourceStep, source: str) -> SeedPayload:
-        """Return the data in the step's source part on the survivor. Raises CommandFailed, RemoteError."""
+    def layout(self, applier: NodeAccess, step: SourceStep, source: str) -> SeedPayload:
+        """Return the data in the step's source part on the survivor, without hashes. Raises CommandFailed, RemoteError."""
         with self.lock:
+            if (source, step.part) not in self.layouts:
+                self.layouts[source, step.part] = _read_layout(applier, step, source)
+            return self.layouts[source, step.part]
+
+    def of(self, applier: NodeAccess, step: SourceStep, source: str) -> SeedPayload:
+        """Return the `layout` with its hashes, which takes a read of all the data."""
+        layout = self.layout(applier, step, source)
+        with self.hashing:
             if (source, step.part) not in self.found:
-                self.found[source, step.part] = _read(applier, step, source)
+                self.found[source, step.part] = _with_hashes(applier, layout, step.seed, source)
             return self.found[source, step.part]
 
 
-def local_copy(step: SourceStep, source: SeedPayload, pieces: Sequence[Piece], part: str) -> tuple[Action, Action]:
-    """Return the actions that stage new data on the survivor's own host."""
+def local_copy(
+    step: SourceStep, source: SeedPayload, pieces: Sequence[Piece], part: str, *, compare: bool = False
+) -> tuple[Action, Action]:
+    """Return the actions that stage new data on the survivor's own host. `compare` is as in `seed.copy_database`."""
+    database = posixpath.join(source.place, commands.DATABASE)
     return (
-        commands.copy_database(step.paths, posixpath.join(source.place, commands.DATABASE), part, source.size),
+        commands.copy_database(step.paths, database, part, source.size, compare=compare),
         commands.settle(step.paths, part, step.data, pieces, source=source.place),
     )
 
 
-def _read(applier: NodeAccess, step: SourceStep, source: str) -> SeedPayload:
+def _read_layout(applier: NodeAccess, step: SourceStep, source: str) -> SeedPayload:
     place = step.kept.at(step.part)
     member, reader, log = posixpath.join(place, "member"), applier.reader(source), applier.survey.node(source).log
     # The survey's log may be that of the data in place, and is never that of a staged copy.
@@ -179,14 +192,16 @@ def _read(applier: NodeAccess, step: SourceStep, source: str) -> SeedPayload:
     sizes = {posixpath.relpath(file.path, place): file.size for file in reader.read(probes.member_files(member))}
     if commands.DATABASE not in sizes:
         raise CommandFailed(source, f"there is no database at {posixpath.join(place, commands.DATABASE)}", exit_code=0)
-    found = SeedPayload(place, log, sizes, dict(zip(log.segments, reader.read(_begins(place, log)), strict=True)), {})
-    pieces = found.pieces(step.seed)
+    return SeedPayload(place, log, sizes, dict(zip(log.segments, reader.read(_begins(place, log)), strict=True)), {})
+
+
+def _with_hashes(applier: NodeAccess, found: SeedPayload, seed: Seed, source: str) -> SeedPayload:
+    reader, pieces, db = applier.reader(source), found.pieces(seed), applier.survey.node(source).db
     same = commands.common(found.size, pieces)
-    db = applier.survey.node(source).db
     spare = min(AHEAD, max(0, found.size - db.size - TORN)) if db is not None else 0
-    hashed = commands.contents(place, (), [*same, (commands.DATABASE, found.size - spare, spare)])
+    hashed = commands.contents(found.place, (), [*same, (commands.DATABASE, found.size - spare, spare)])
     sent = commands.common(found.size - spare, pieces)
-    fetched = [commands.fetch(place, sent)] if sum(size for _, _, size in sent) <= LITTLE else []
+    fetched = [commands.fetch(found.place, sent)] if sum(size for _, _, size in sent) <= LITTLE else []
     reader.foresee([hashed, *fetched])
     *hashes, end = reader.read(hashed)
     found = replace(found, hashes={path: str(each) for (path, _, _), each in zip(same, hashes, strict=True)})

@@ -9,7 +9,7 @@ from fleetrecover import limits
 from fleetrecover import steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import FATAL, describe_instance, instance_state, last_lines, ssh_command
-from fleetrecover.commands import election
+from fleetrecover.commands import activity, election
 from fleetrecover.commands.election import ElectionCandidate
 from fleetrecover.errors import FormatError, RemoteError
 from fleetrecover.remote import WaitTimeout, look_at, wait_until
@@ -29,8 +29,17 @@ def is_healthy(driver: Driver, node: str, *, timeout: int = limits.STATUS) -> bo
 
 
 def wait(driver: Driver, probe: Callable[[], T | None], *, what: str, timeout: float, host: str, **how: Any) -> T:
-    """Poll until `probe` returns a value or the timeout passes, and report progress during a long wait."""
+    """Poll until `probe` returns a value, and report progress during a long wait.
+
+    etcd reads its whole database at every start, so the wait outlasts `timeout` while the etcd on `host` is working. An etcd that
+    is busy turning clients away is working too, so the size of the database still limits the wait.
+    """
     begun, told = driver.clock(), driver.clock()
+    size = max((node.db.size for node in driver.survey.nodes if node.db is not None), default=0)
+
+    def progressing() -> bool:
+        allowed = driver.clock() - begun < limits.for_bytes(size, 0)
+        return allowed and bool(driver.try_read(host, activity.etcd_is_working()))
 
     def tell(seen: str) -> None:
         nonlocal told
@@ -47,6 +56,7 @@ def wait(driver: Driver, probe: Callable[[], T | None], *, what: str, timeout: f
         host=host,
         on_poll=tell,
         logs=logs,
+        progressing=progressing,
         sleep=driver.sleep,
         clock=driver.clock,
         **how,

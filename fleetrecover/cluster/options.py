@@ -41,3 +41,4 @@ class RecoverOptions:
     keep_revision: bool = False  # do not raise the revision, even if acknowledged writes may be missing
     base: str | None = None  # a snapshot file on the bastion, to pair with a damaged member's WAL
     accept_damage: bool = False  # use a pair even though data is known to be missing from it
+    always_learners: bool = False  # as in plans that earlier releases saved; see `planning.join.joins_as_learner`

@@ -203,33 +203,54 @@ def _wal_into_member(paths: RunPaths, partial: str) -> list[str]:
     return [f"if [ -d {beside} ]; then rm -rf -- {inside}; mv {beside} {inside}; {synced(paths.root)}; fi"]
 
 
-def copy_original(paths: RunPaths, data: str, *, need: int, reflink: bool = False) -> Action:
+def copy_original(paths: RunPaths, data: str, *, need: int, reflink: bool = False, first_segment: str = "") -> Action:
     """Copy the original and compare the two byte by byte. `need` is its size in bytes.
 
     Leftovers of an interrupted copy are removed first. The original is only read. With `reflink`, the copy must share
-    blocks with the original, or the action fails.
+    blocks with the original, or the action fails. WAL segments before `first_segment` are left out: no start reads them.
     """
     original, partial = quote(posixpath.join(paths.at("original"), "member")), paths.at("partial")
     copy = quote(posixpath.join(partial, "member"))
-    by_itself = copied(original, copy)
-    sharing = f"cp -a --reflink=always {original} {copy} || {{ rm -rf -- {copy}; exit {NO_REFLINK}; }}"
+    one = copied('"$1"', '"$2"')
+    if reflink:
+        one = f'cp -a --reflink=always "$1" "$2" || {{ rm -rf -- {copy}; exit {NO_REFLINK}; }}'
+    first = int(first_segment.partition("-")[0] or "0", 16)
     return Action.of(
         "copy",
         [
             f"rm -rf -- {quote(partial)} {quote(paths.at('work'))} {quote(paths.at('booted'))}",
             *([] if reflink else enough(paths.root, need)),
             f"mkdir {quote(partial)}",
-            sharing if reflink else by_itself,
-            f"diff -rq {original} {copy} >&2 || exit {DIFFERS}",
+            f'copy() {{ {one}; diff -rq "$1" "$2" >&2 || exit {DIFFERS}; }}',
+            *_without_old_segments(original, copy, first),
             *wal_dir.same_place(paths),
             *wal_dir.into_copy(paths, "original", posixpath.join(partial, "member")),
             *as_data(data, partial),
             synced(paths.root),
         ],
-        timeout=limits.COMPARE,
+        timeout=limits.for_bytes(need, limits.COMPARE),
         undo=f"rm -rf {quote(partial)} (a temporary copy)",
         ends_alone=True,
-    )
+    ).writing(partial, need)
+
+
+def _without_old_segments(member: str, target: str, first: int) -> list[str]:
+    """Return lines that pass `member` to the function `copy`, without the WAL segments numbered below `first`."""
+    if not first:
+        return [f"copy {member} {target}"]
+    return [
+        f"mkdir {target} {target}/wal",
+        f"for file in {member}/* {member}/wal/*; do",
+        f"  name=${{file#{member}/}}",
+        "  case $name in",
+        "    wal) continue ;;",
+        f'    wal/{"[0-9a-f]" * 16}-*.wal) number=${{name#wal/}}; [ "$((0x${{number%%-*}}))" -ge {first} ] || continue ;;',
+        "  esac",
+        f'  copy "$file" {target}/"$name"',
+        "done",
+        *ownership.copy_access(f"{member}/wal", f"{target}/wal"),
+        *ownership.copy_access(member, target),
+    ]
 
 
 def append_to_wal(paths: RunPaths, append: Append) -> Action:

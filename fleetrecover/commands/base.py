@@ -82,6 +82,10 @@ class Action:
         script = "\n".join(["set -eu", "umask 077", *lines, ""])
         return cls(Command(name, script, timeout=timeout, shown=shown or "\n".join(lines)), undo, ends_alone)
 
+    def writing(self, path: str, size: int) -> Action:
+        """Return a copy whose progress is how far `path` has grown towards `size` bytes."""
+        return replace(self, command=replace(self.command, writes=(path, size)))
+
     def guarded(self, hold: str, token: str) -> Command:
         """Return a command that runs only if the run with `token` has the node's lock and no other Action is running.
 

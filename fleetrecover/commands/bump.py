@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+import json
 import posixpath
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from typing import Any
 
 from fleetrecover import limits
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import NOT_OURS
-from fleetrecover.commands.etcdctl import KEYS_PER_PAGE, NEXT_PAGE, Etcdctl
+from fleetrecover.commands.etcdctl import NEXT_PAGE, Etcdctl
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.seed import DATABASE, SNAP
-from fleetrecover.commands.shell import printf, quote, synced
+from fleetrecover.commands.shell import printf, quote, synced, write_file
 from fleetrecover.commands.snapshots import SHA
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.bump import Patch
@@ -21,6 +23,10 @@ from fleetrecover.model import Command, Result
 
 BUMPED = "bumped"
 """The part of a run's directory with the survivor's data after the bump: the source of a reseed of several hosts."""
+RECORD = "bump.json"
+"""The file in BUMPED that says what was bumped, so that a resumed run can use that copy."""
+PAGE = 50_000
+"""Keys in one page of `content`. Each page costs a process and a walk over etcd's whole index, so there should be few."""
 
 # Pages are read as in `Etcdctl.hash_keys`, but all records go through one hash (descriptor 3), without the repeated first key of
 # each page. The result then does not depend on where the pages end, which changes when a lease expires.
@@ -45,7 +51,7 @@ done; echo complete; }} 3>&1 | awk -F, '
 
 @dataclass(frozen=True)
 class KeyDigest:
-    """The number of keys without a lease, and the SHA-256 of their names, values, versions and revisions."""
+    """The number of keys without a lease, and the SHA-256 of their names, versions and revisions, and perhaps values."""
 
     keys: int
     sha256: str
@@ -54,12 +60,13 @@ class KeyDigest:
         return f"{self.keys:,} keys with SHA-256 {self.sha256[:12]}"
 
 
-def content(ctl: Etcdctl, page: int = KEYS_PER_PAGE) -> Probe[KeyDigest]:
+def content(ctl: Etcdctl, page: int = PAGE, *, values: bool = True) -> Probe[KeyDigest]:
     """Return a probe that hashes the current keys on the node. Unlike `hashkv`, the result is the same after a bump.
 
-    Keys with a lease are left out, because leases expire in a booted copy.
+    Keys with a lease are left out, because leases expire in a booted copy. Without `values` it is many times faster, and a
+    key's revision stands for its value: that names the row which holds the value, and a bump writes to no such row.
     """
-    get = ctl.line(["get", "--from-key", "--consistency=s"], timeout=limits.HASH)
+    get = ctl.line(["get", "--from-key", "--consistency=s", *([] if values else ["--keys-only"])], timeout=limits.HASH)
     script = f'{SHA}get() {{ {get} "$@"; }}\nlimit={page}\n{_CONTENT}'
     shown = f"{get} --limit={page} KEY | sha256sum  # all pages\n"
 
@@ -70,6 +77,18 @@ def content(ctl: Etcdctl, page: int = KEYS_PER_PAGE) -> Probe[KeyDigest]:
         return KeyDigest(int(keys[1]), digest[0])
 
     return Probe(Command("bump-content", script, timeout=limits.HASH_KEYS, shown=shown), parse)
+
+
+def write_record(paths: RunPaths, part: str, record: Mapping[str, object]) -> Action:
+    """Write RECORD into a copy."""
+    path = posixpath.join(paths.at(part), RECORD)
+    return Action.of("bump-record", [write_file(path, json.dumps(record).encode())], shown=f"write {path}")
+
+
+def read_record(paths: RunPaths) -> Probe[Any]:
+    """Read the RECORD of a finished copy. Fails if there is none."""
+    script = f"cat {quote(posixpath.join(paths.at(BUMPED), RECORD))}\n"
+    return Probe(Command("bump-record", script, timeout=limits.PEEK), lambda result: json.loads(result.text))
 
 
 def snapshot_index(paths: RunPaths, part: str) -> Probe[int]:

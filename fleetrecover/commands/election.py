@@ -20,6 +20,8 @@ from fleetrecover.language import _
 
 TRIES = 60
 """How often the member's peer connections are checked, 50 ms apart."""
+BYTES_A_TRY = 5_000_000
+"""A member loads its database before it connects, so there is one more try for each so many bytes of it."""
 CALLED = "called"
 """The script's output if the message was sent."""
 
@@ -29,7 +31,8 @@ class ElectionCandidate:
     """A member that should campaign. `url` is its peer URL, and its peers listen on `ports`.
 
     It needs `votes` votes besides its own. If that is 0, it only has to listen on one of the `ports` itself. `sender`
-    is the id of a member that was not removed. `files` are the member's peer TLS files.
+    is the id of a member that was not removed. `files` are the member's peer TLS files, and `size` the bytes of its
+    database.
     """
 
     url: str
@@ -40,6 +43,7 @@ class ElectionCandidate:
     votes: int
     ports: tuple[int, ...]
     files: CertificateFiles
+    size: int = 0
 
 
 def request(candidate: ElectionCandidate) -> bytes:
@@ -71,11 +75,12 @@ def call(candidate: ElectionCandidate) -> Action:
     files = f"-cert {quote(shows.cert)} -key {quote(shows.key)} -CAfile {quote(shows.ca)} -verify_return_error"
     # Exit at the end of the input. Otherwise openssl may wait seconds for the server to close.
     sent = f"openssl s_client -quiet -no_ign_eof -connect {quote(urlsplit(candidate.url).netloc)} {files} 2>/dev/null"
+    tries = TRIES + candidate.size // BYTES_A_TRY
     lines = [
         'command -v openssl >/dev/null || { echo "there is no openssl"; exit 0; }',
         "tries=0",
         f'until [ "$({connected})" -ge {candidate.votes or 1} ]; do',
-        f'  tries=$((tries + 1)); [ "$tries" -lt {TRIES} ] || {{ echo "{late}"; exit 0; }}',
+        f'  tries=$((tries + 1)); [ "$tries" -lt {tries} ] || {{ echo "{late}"; exit 0; }}',
         "  sleep 0.05 2>/dev/null || sleep 1",
         "done",
         f"said=$({{ {printf(request(candidate))}; sleep 0.1 2>/dev/null || sleep 1; }} | {sent}) ||",
@@ -86,7 +91,8 @@ def call(candidate: ElectionCandidate) -> Action:
     shown = f"a member's message to {candidate.url}: stand for election now"
     if candidate.term != ANY_TERM:
         shown += f", in term {candidate.term}"
-    return Action.of("call-election", lines, timeout=limits.CALLED, shown=shown, undo=_("an election changes no data"))
+    timeout = limits.CALLED * tries / TRIES
+    return Action.of("call-election", lines, timeout=timeout, shown=shown, undo=_("an election changes no data"))
 
 
 keep_old_names(__name__)

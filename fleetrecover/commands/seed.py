@@ -72,17 +72,18 @@ def contents(root: str, read: Sequence[Range], hashed: Sequence[Range]) -> Probe
     return Probe(Command("seed-contents", SHA + "\n".join([*lines, ""]), timeout=timeout), parse)
 
 
-def copy_database(paths: RunPaths, source: str, part: str, size: int) -> Action:
-    """Copy the database at the path `source` into the new data on the survivor's own host, and compare."""
-    target = quote(posixpath.join(paths.at(part), DATABASE))
-    lines = [copied(quote(source), target), f"cmp {quote(source)} {target} >&2 || exit {DIFFERS}"]
-    return Action.of(
-        "seed-database",
-        lines,
-        timeout=limits.for_bytes(3 * size, limits.RUN),
-        undo="only the copy is changed",
-        ends_alone=True,
-    )
+def copy_database(paths: RunPaths, source: str, part: str, size: int, *, compare: bool = True) -> Action:
+    """Copy the database at the path `source` into the new data on the survivor's own host.
+
+    `compare` may be false for a copy that is hashed afterwards, or only booted and discarded.
+    """
+    target = posixpath.join(paths.at(part), DATABASE)
+    lines = [copied(quote(source), quote(target))]
+    if compare:
+        lines.append(f"cmp {quote(source)} {quote(target)} >&2 || exit {DIFFERS}")
+    timeout = limits.for_bytes(size, limits.RUN)
+    action = Action.of("seed-database", lines, timeout=timeout, undo="only the copy is changed", ends_alone=True)
+    return action.writing(target, size)
 
 
 def common(database: int, pieces: Sequence[Piece]) -> list[Range]:
@@ -112,6 +113,12 @@ def sample(source: str, ranges: Sequence[Range], *, packed: bool) -> Probe[int]:
     return Probe(send(source, some, packed=packed), lambda result: len(result.stdout))
 
 
+def noise() -> Probe[int]:
+    """Send SAMPLE bytes that no SSH compression can shrink, and count them."""
+    command = Command("link-sample", f"head -c {SAMPLE} /dev/urandom\n", timeout=limits.PAGES, most=2 * SAMPLE)
+    return Probe(command, lambda result: len(result.stdout))
+
+
 def has_gzip() -> Probe[bool]:
     """Check whether the node has gzip."""
     return Probe(Command("has-gzip", "command -v gzip || :\n", timeout=limits.PEEK), lambda result: bool(result.stdout))
@@ -122,16 +129,21 @@ BUNDLE = "files"
 """The file in the new data that receives the output of `send`."""
 
 
+def bundle(paths: RunPaths, part: str) -> str:
+    """Return the path of the file that receives the output of `send`."""
+    return posixpath.join(paths.at(part), BUNDLE)
+
+
 def receive(paths: RunPaths, part: str, size: int, *, packed: bool = False) -> Action:
     """Store `size` bytes from `send` in one file. The content is verified after it is split into etcd's files."""
-    bundle = quote(posixpath.join(paths.at(part), BUNDLE))
-    came = f'size=$(stat -c %s {bundle}); [ "$size" = {size} ] || {{ echo "$size of {size} bytes came" >&2; exit {DIFFERS}; }}'
+    file = quote(bundle(paths, part))
+    came = f'size=$(stat -c %s {file}); [ "$size" = {size} ] || {{ echo "$size of {size} bytes came" >&2; exit {DIFFERS}; }}'
     return Action.of(
         "seed-receive",
-        [f"{'gzip -d' if packed else 'cat'} > {bundle}", came],
+        [f"{'gzip -d' if packed else 'cat'} > {file}", came],
         timeout=limits.RUN + limits.for_line(size),
         undo="only the copy is changed",
-    )
+    ).writing(bundle(paths, part), size)
 
 
 def settle(
@@ -157,7 +169,7 @@ def settle(
     if zeros:
         lines.append(f"truncate -s {database + zeros} {quote(posixpath.join(root, DATABASE))}")
     for piece in pieces if source else ():
-        lines += _made(root, piece, _bytes_of(source, (piece.path, piece.begin, piece.size)))
+        lines += _made(root, piece, _bytes_of(source, (piece.path, piece.begin, piece.size)) if piece.size else ":")
     lines += [
         *as_data(data, root),
         f'like={before}; [ -e "$like" ] || like={quote(data)}',
@@ -170,16 +182,16 @@ def settle(
 
 
 def _unpacked(root: str, database: int, pieces: Sequence[Piece]) -> Iterator[str]:
-    bundle, at = quote(posixpath.join(root, BUNDLE)), database + sum(piece.size for piece in pieces)
-    yield f"if [ -e {bundle} ]; then"
-    yield f"left=$(stat -c %s {bundle})"
+    file, at = quote(posixpath.join(root, BUNDLE)), database + sum(piece.size for piece in pieces)
+    yield f"if [ -e {file} ]; then"
+    yield f"left=$(stat -c %s {file})"
     for piece in reversed(pieces):
         at -= piece.size
         yield f'if [ "$left" -gt {at} ]; then'
         yield from _made(root, piece, _bytes_of(root, (BUNDLE, at, piece.size)))
-        yield f"truncate -s {at} {bundle}"
+        yield f"truncate -s {at} {file}"
         yield "fi"
-    yield f"mv {bundle} {quote(posixpath.join(root, DATABASE))}"
+    yield f"mv {file} {quote(posixpath.join(root, DATABASE))}"
     yield "fi"
 
 

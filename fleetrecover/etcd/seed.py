@@ -50,6 +50,7 @@ class Seed:
     """What the new log is: whose, in which term, and after which of the old log's entries which members are removed.
 
     `last` is the index of the old log's last entry. `padding` is the number of empty entries that follow the removals.
+    With `cut`, the new entries begin a segment of their own, so that a snapshot of them makes every old segment unnecessary.
     """
 
     node_id: int
@@ -58,6 +59,7 @@ class Seed:
     last: int
     removed: tuple[int, ...] = ()
     padding: int = 0
+    cut: bool = False
 
     @property
     def end(self) -> int:
@@ -142,11 +144,19 @@ def segments(log: Log, begins: Mapping[str, bytes], sizes: Mapping[str, int], se
         head, begin = _head(name, begins[name], metadata(seed.node_id, seed.cluster_id))
         last = name == log.tail.segment
         size = (log.tail.offset if last else sizes[name]) - begin
-        behind = appended(seed, log.tail.crc) if last else b""
-        # zeros are only ever added
-        length = max(sizes[name], len(head) + size + len(behind))
+        behind = appended(seed, log.tail.crc) if last and not seed.cut else b""
+        # Zeros are only ever added, except that etcd truncates the segment before a cut.
+        length = max(0 if seed.cut else sizes[name], len(head) + size + len(behind))
         found.append(Piece(name, begin, size, length, head, behind))
-    return tuple(found)
+    return (*found, _next_segment(log, seed, sizes[log.tail.segment])) if seed.cut else tuple(found)
+
+
+def _next_segment(log: Log, seed: Seed, length: int) -> Piece:
+    """Return the segment that follows the log's last, with the seed's entries (`cut` in etcd's server/wal/wal.go)."""
+    number, member = int(log.tail.segment.partition("-")[0], 16) + 1, metadata(seed.node_id, seed.cluster_id)
+    crc = crc32c(member, log.tail.crc)
+    content = frame_record(CRC, b"", log.tail.crc) + frame_record(METADATA, member, crc) + appended(seed, crc)
+    return Piece(f"{number:016x}-{seed.last + 1:016x}.wal", 0, 0, max(length, len(content)), content)
 
 
 def leases_ended(written: bytes, entries: int) -> int:

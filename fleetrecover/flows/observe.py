@@ -26,11 +26,14 @@ from fleetrecover.flows.salvage import examined
 from fleetrecover.flows.session import new_run, unless_held
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.conclusion import Conclusion, combine, left_out
+from fleetrecover.planning.methods.estimates import BULK, Link
+from fleetrecover.planning.methods.routes import data_size
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.snapshots import advice
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kubernetes import query_control_plane
+from fleetrecover.survey.link import measure_link
 from fleetrecover.survey.reader import NodeReader, ReadCache
 from fleetrecover.survey.verify import take_hashes
 from fleetrecover.util.clock import now
@@ -55,6 +58,7 @@ class RecoverEnvironment:
     command: str = "recover"
     memory: ReadCache = field(default_factory=ReadCache)
     unasked: bool = False
+    links: dict[str, Link] = field(default_factory=dict)  # by survivor; measured once, so that the plan stays the same
 
 
 def look(
@@ -68,7 +72,9 @@ def look(
             diagnosis = with_snapshots(means, survey, diagnosis)
         refuse(diagnosis)
         work = look_at_work_dir(means, wish, survey, diagnosis)
-        return planned(survey, diagnosis, wish, run or new_run(survey), work=work)
+        return planned(
+            survey, diagnosis, wish, run or new_run(survey), work=work, link=link_for(means, survey, diagnosis)
+        )
 
 
 def planned(
@@ -79,6 +85,7 @@ def planned(
     *,
     started: str = "",
     work: WorkDir | None = None,
+    link: Link | None = None,
 ) -> tuple[Survey, Diagnosis, Plan | None]:
     """Make the plan for a diagnosis without querying any node; None if there is nothing to do. Raises Undetermined,
     Refused.
@@ -87,7 +94,7 @@ def planned(
     if diagnosis.remedy is Remedy.NONE:
         return survey, diagnosis, None
     tool = f"fleetrecover {__version__}"
-    plan = make_plan(survey, diagnosis, wish, run=run, started=started or now(), tool=tool, work=work)
+    plan = make_plan(survey, diagnosis, wish, run=run, started=started or now(), tool=tool, work=work, link=link)
     return survey, left_out(diagnosis, plan), None if plan.empty else plan
 
 
@@ -146,6 +153,16 @@ def look_at_work_dir(
     survivor = run.survivor if run is not None and chosen else diagnosis.choice.survivor
     reader = NodeReader(survey.node(survivor).host, means.transport)
     return reader.read(probes.work_dir(wish.work_dir))
+
+
+def link_for(means: RecoverEnvironment, survey: Survey, diagnosis: Diagnosis) -> Link | None:
+    """Measure the network if the survivor has enough data for that to matter."""
+    if diagnosis.remedy is not Remedy.RESET or diagnosis.choice is None:
+        return None
+    source = diagnosis.choice.survivor
+    if source not in means.links and data_size(survey.node(source)) >= BULK:
+        means.links[source] = measure_link(survey, means.transport, source, means.clock)
+    return means.links.get(source)
 
 
 def with_snapshots(means: RecoverEnvironment, survey: Survey, diagnosis: Diagnosis) -> Diagnosis:

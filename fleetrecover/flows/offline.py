@@ -16,6 +16,7 @@ from typing import Any
 
 from fleetrecover import __version__, bounds
 from fleetrecover.cluster.options import AUTO, RecoverOptions
+from fleetrecover.cluster.versions import running_version
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.damage import has_corrupt_alarm, with_outliers
@@ -32,7 +33,7 @@ from fleetrecover.records.redact import redacted as redact
 from fleetrecover.runtime import Runtime, runtime_of
 from fleetrecover.snapshots.advice import advised_by, youngest
 from fleetrecover.snapshots.catalogue import Catalogue
-from fleetrecover.steps import StartNew
+from fleetrecover.steps import AddMember, StartNew
 from fleetrecover.survey.reader import ReadCache
 from fleetrecover.survey.verify import take_hashes
 from fleetrecover.util.codec import decode, encode
@@ -236,17 +237,18 @@ def plan_of(
     survey, wish, diagnosis = judged(saved, wish)
     diagnosis = advised_by(lambda: catalogue_of(saved), survey, diagnosis)
     made = planned(survey, diagnosis, wish, run, started=started)
-    earlier = _options_of_version_1(wish, made[2]) if saved.version == 1 else wish
+    earlier = _options_of_version_1(survey, wish, made[2]) if saved.version == 1 else wish
     if earlier == wish:
         return made
     survey, diagnosis, plan = planned(survey, diagnosis, earlier, run, started=started)
     return survey, diagnosis, plan and replace(plan, notes=(*plan.notes, EARLIER_RELEASE))
 
 
-def _options_of_version_1(wish: RecoverOptions, plan: Plan | None) -> RecoverOptions:
+def _options_of_version_1(survey: Survey, wish: RecoverOptions, plan: Plan | None) -> RecoverOptions:
     """Return the options that give the earlier releases' plan.
 
-    They never raise the revision, and they reset where a reseed has to build a definition.
+    They never raise the revision, they add every member of etcd 3.5 as a learner, and they reset where a
+    reseed has to build a definition.
     """
     if (
         plan is not None
@@ -254,5 +256,7 @@ def _options_of_version_1(wish: RecoverOptions, plan: Plan | None) -> RecoverOpt
         and plan.revision.action in (RevisionAction.RAISE, RevisionAction.RESTART)
     ):
         wish = replace(wish, keep_revision=True)
+    if plan is not None and any(isinstance(step, AddMember) and not step.learner for step in plan.steps):
+        wish = replace(wish, always_learners=running_version(survey) >= (3, 5))
     builds = plan is not None and plan.method is not None and any(isinstance(step, StartNew) for step in plan.steps)
     return replace(wish, method=RESET) if builds and wish.method == AUTO else wish

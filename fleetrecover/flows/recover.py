@@ -64,8 +64,9 @@ def recover(means: RecoverEnvironment, wish: RecoverOptions, *, agreed: SavedPla
     Raises Undetermined or Refused before any change, and StoppedPartWay, Held or CheckFailed after. Raises Degraded if
     there is nothing to do but the cluster is not healthy.
     """
-    if agreed is not None and agreed.keep_revision:
-        wish = replace(wish, keep_revision=True)  # a bump would not be the plan that was agreed to
+    if agreed is not None:  # anything else would not be the plan that was agreed to
+        keep = wish.keep_revision or agreed.keep_revision
+        wish = replace(wish, keep_revision=keep, always_learners=agreed.always_learners)
     return carry_out(_Recover(means, wish, agreed), means)
 
 

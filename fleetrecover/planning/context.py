@@ -12,6 +12,7 @@ from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.facts import NodeFacts, RunDir, Survey, WorkDir
+from fleetrecover.planning.methods.estimates import Link
 from fleetrecover.planning.plan import LeftOutReason, Method, RevisionChange
 from fleetrecover.runtime import Runtime, runtime_of
 
@@ -29,6 +30,7 @@ class PlanContext:
     remedy: Remedy = Remedy.NONE  # NONE in a restore
     open_run: ActiveRun | None = None  # the run that this plan resumes
     work_dir: WorkDir | None = None  # --work-dir as found on the survivor's host
+    link: Link = field(default_factory=Link)
 
     # Decided or collected during planning.
     survivor: str | None = None
@@ -51,6 +53,7 @@ class PlanContext:
         started: str,
         tool: str,
         work_dir: WorkDir | None = None,
+        link: Link | None = None,
     ) -> PlanContext:
         """Return the context for recovering a diagnosed cluster."""
         active = diagnosis.open_run
@@ -64,6 +67,7 @@ class PlanContext:
             remedy=diagnosis.remedy,
             open_run=active if active is not None and active.run == run else None,
             work_dir=work_dir,
+            link=link or Link(),
         )
 
     @property

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from dataclasses import replace
 from urllib.parse import urlsplit
 
 from fleetrecover.cluster.instances import files_on_host, own_of
 from fleetrecover.cluster.members import members_of, quorum, voting
 from fleetrecover.commands.election import ElectionCandidate
+from fleetrecover.commands.evidence import CertificateFiles
 from fleetrecover.etcd.log import Position
 from fleetrecover.etcd.messages import ANY_TERM
 from fleetrecover.facts import NodeFacts, Survey
@@ -36,24 +38,33 @@ def election_candidate(survey: Survey, node: NodeFacts, term: int, hosts: Collec
         return None
     votes = min(len(others), quorum(len(voting(known))) - 1)  # beside its own; whoever is late follows
     sender = min(member.id for member in others)
-    return ElectionCandidate(url, mine.id, sender, log.cluster_id, term, votes, tuple(sorted(ports)), itself.files)
+    return replace(
+        itself, url=url, member_id=mine.id, sender=sender, term=term, votes=votes, ports=tuple(sorted(ports))
+    )
 
 
 def sole_candidate(survey: Survey, node: NodeFacts) -> ElectionCandidate | None:
-    """Return the node's member as the only voter, in any term; None if an election cannot be triggered.
+    """Return the node's member as the only voter, in any term; None if an election cannot be triggered."""
+    endpoint, log = peer_endpoint(survey, node), node.log
+    if endpoint is None or log is None:
+        return None
+    (url, files), size = endpoint, node.db.size if node.db is not None else 0
+    return ElectionCandidate(url, log.node_id, log.node_id, log.cluster_id, ANY_TERM, 0, (_tls_port(url),), files, size)
+
+
+def peer_endpoint(survey: Survey, node: NodeFacts) -> tuple[str, CertificateFiles] | None:
+    """Return the node's peer URL and peer TLS files; None unless both can be used from its host.
 
     The URL comes from its definition, because the peer URL in its WAL may be another host's.
     """
-    own, log = own_of(survey.fleet, node), node.log
-    if own is None or own.config is None or log is None or own.network not in HOST_NETWORKS:
+    own = own_of(survey.fleet, node)
+    if own is None or own.config is None or own.network not in HOST_NETWORKS:
         return None
     config = own.config
     named = (config.peer_cert_file, config.peer_key_file, config.peer_ca_file)
     files = files_on_host(survey.fleet, node.host, own, *named)
     url = next(iter(config.advertise_peer_urls), "")
-    if not (files.cert and files.key and files.ca and _tls_port(url)):
-        return None
-    return ElectionCandidate(url, log.node_id, log.node_id, log.cluster_id, ANY_TERM, 0, (_tls_port(url),), files)
+    return (url, files) if files.cert and files.key and files.ca and _tls_port(url) else None
 
 
 def most_up_to_date(survey: Survey, hosts: Collection[str]) -> NodeFacts:

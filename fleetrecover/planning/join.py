@@ -42,6 +42,8 @@ LEARNERS_SINCE = (3, 4)
 """The first version with learners."""
 PROMOTION_SINCE = (3, 4, 4)
 """The first version that promotes a learner beside a single voter (etcd-io/etcd#11633)."""
+FORGETS_PROMOTIONS = ((3, 5, 0), (3, 5, 20))
+"""From the first of these versions until the second, a promoted member stays a learner in the database (etcd-io/etcd#19557)."""
 
 
 def update_peer_urls(
@@ -122,9 +124,11 @@ def joiner_definition(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> 
     )
 
 
-def joins_as_learner(ctx: PlanContext, contact: NodeFacts) -> bool:
-    """Return whether members join as learners: from etcd 3.4 on, unless a host runs 3.4.0 to 3.4.3, which may fail to
-    promote.
+def joins_as_learner(ctx: PlanContext, contact: NodeFacts, voters: int = 1) -> bool:
+    """Return whether a member joins `voters` healthy voters as a learner, which is the rule from etcd 3.4 on.
+
+    It does not if a host runs 3.4.0 to 3.4.3, which may fail to promote. Nor does it if a host FORGETS_PROMOTIONS, provided that
+    the voters keep quorum on their own. A sole voter would lose it for half a minute.
 
     A new cluster reports version 3.0 for its first seconds; the image's version is used then.
     """
@@ -141,18 +145,21 @@ def joins_as_learner(ctx: PlanContext, contact: NodeFacts) -> bool:
             "add members"
         )
     running = [said, *(version_of(ctx.survey, node) for node in ctx.survey.nodes)]
+    forgets = any(FORGETS_PROMOTIONS[0] <= version_numbers(each) < FORGETS_PROMOTIONS[1] for each in running)
+    if forgets and voters > 1 and not ctx.options.always_learners:
+        return False
     return version >= LEARNERS_SINCE and not any(
         LEARNERS_SINCE <= version_numbers(each) < PROMOTION_SINCE for each in running
     )
 
 
 def join_stage(
-    ctx: PlanContext, node: NodeFacts, contact: NodeFacts, member: ClusterMember | None = None
+    ctx: PlanContext, node: NodeFacts, contact: NodeFacts, member: ClusterMember | None = None, *, voters: int = 1
 ) -> Stage | None:
-    """Add, start and promote one member. If `member` was added already, only the remaining steps are planned."""
+    """Add a member to `voters` healthy voters, and start it. If `member` was added already, only the rest is planned."""
     spec, replaced = joiner_definition(ctx, node, contact)
     name, urls = member_identity(ctx, node, spec)
-    learner = joins_as_learner(ctx, contact)
+    learner = joins_as_learner(ctx, contact, voters if member is None else 1)
     paths, data = ctx.paths(node), ctx.data_dir(node)
     shaped = ctx.runtime(node).plain(spec, name=ctx.instance_name(node), run=ctx.run, role=Role.JOINING)
     owner, mode = data_owner(spec, node, [contact]), contact.data.mode if contact.data else ""

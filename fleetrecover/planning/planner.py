@@ -21,6 +21,7 @@ from fleetrecover.planning.fencing import resume_rolling_snapshots
 from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.planning.guards import blocking_finding, check_plan
 from fleetrecover.planning.join import joiner_definition
+from fleetrecover.planning.methods.estimates import Link
 from fleetrecover.planning.methods.registry import REGISTRY
 from fleetrecover.planning.methods.selection import choose_method
 from fleetrecover.planning.plan import Plan
@@ -42,11 +43,12 @@ def make_plan(
     started: str,
     tool: str = "",
     work: WorkDir | None = None,
+    link: Link | None = None,
 ) -> Plan:
     """Return the checked plan. `run` and `started` (ISO 8601) are used unless the nodes show an open run.
 
-    `work` is --work-dir as found on the survivor's host. Raises Refused if nothing safe can be done, and Unsupported if
-    an instance cannot be reproduced.
+    `work` is --work-dir as found on the survivor's host, and `link` the network if it was measured. Raises Refused if
+    nothing safe can be done, and Unsupported if an instance cannot be reproduced.
     """
     if diagnosis.remedy is Remedy.BLOCKED:
         raise Refused(diagnosis.why)
@@ -66,7 +68,7 @@ def make_plan(
         survey, diagnosis, known = superseded(survey, known.run), replace(diagnosis, open_run=None), None
     if known is not None:
         run, started = known.run, known.started
-    ctx = PlanContext.of(survey, diagnosis, wish, run=run, started=started, tool=tool, work_dir=work)
+    ctx = PlanContext.of(survey, diagnosis, wish, run=run, started=started, tool=tool, work_dir=work, link=link)
     plan = build_plan(ctx, diagnosis)
     check_plan(survey.fleet, plan)
     blocker = blocking_finding(survey, plan.steps)

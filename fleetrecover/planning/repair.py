@@ -69,8 +69,13 @@ def repair_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     naming = [_restore_name(ctx, node) for node in ctx.survey.nodes]
     _postpone_additions(ctx, work)
     moving = _correct_peer_urls(ctx, contact, work)
-    growing = [join_stage(ctx, node, contact, member) for node, member in work.growing]
     prepare = stage("prepare", f"Prepare {', '.join(work.preparing)}", list(work.preparing.values()))
+    gone = {step.member_id for step in work.removing}
+    voters = sum(member.id not in gone and _is_healthy(ctx, member) for member in voting(ctx.members))
+    growing = [
+        join_stage(ctx, node, contact, member, voters=voters + joined)
+        for joined, (node, member) in enumerate(work.growing)
+    ]
     planned = [
         # Names come first, because later steps reach each etcd through its instance name.
         stage("names", "Restore container names", naming, [contact.name]),

@@ -31,6 +31,7 @@ class SavedPlan:
     writable_first: bool = False
     first_format: bool = False
     keep_revision: bool = False  # made with --keep-revision, or by a version that never raised the revision
+    always_learners: bool = False  # made by a version that added every member as a learner
 
 
 FIRST_FORMAT = frozenset(
@@ -63,9 +64,8 @@ def read_plan(path: Path) -> SavedPlan:
         raise InputError(_("{path}: not a saved plan: it has no run or no fingerprint", path=path), hint=again)
     if values.keys() == FIRST_FORMAT:
         # reset was the only method for a lost quorum
-        return SavedPlan(
-            run, found, "reset" if values["remedy"] == "reset" else "", first_format=True, keep_revision=True
-        )
+        first = "reset" if values["remedy"] == "reset" else ""
+        return SavedPlan(run, found, first, first_format=True, keep_revision=True, always_learners=True)
     if values.get("digest") != digest(values):
         raise Refused(
             _(
@@ -76,6 +76,9 @@ def read_plan(path: Path) -> SavedPlan:
             hint=_("{again}; to change the plan, use --survivor, --dead, --method or --work-dir", again=again),
         )
     method = values.get("method")
-    keep = "revision" not in values or values["revision"] == {"action": "kept", "bump": 0}
+    earlier = "revision" not in values
+    keep = earlier or values["revision"] == {"action": "kept", "bump": 0}
     method = method if isinstance(method, str) else ""
-    return SavedPlan(run, found, method, values.get("writable_first") is True, keep_revision=keep)
+    return SavedPlan(
+        run, found, method, values.get("writable_first") is True, keep_revision=keep, always_learners=earlier
+    )

@@ -131,6 +131,7 @@ def wait_until(
     describe: Callable[[], str] | None = None,
     on_poll: Callable[[str], None] | None = None,
     logs: str = "",
+    progressing: Callable[[], bool] = lambda: False,
     sleep: Sleep = time.sleep,
     clock: Callable[[], float] = time.monotonic,
 ) -> T:
@@ -140,6 +141,7 @@ def wait_until(
     reports the last state: the lost connection, or `describe()`. Before each pause, `on_poll` receives the connection
     error or "". `logs` is the command that shows the node's log. A pause lasts at least `interval`, and as long as the
     probe took up to `longest`, so that polling does not overload a slow node.
+    If `progressing()` when the time is up, the wait starts over.
     """
     deadline = clock() + timeout
     while True:
@@ -151,6 +153,8 @@ def wait_until(
         except (Unreachable, OutcomeUnknown) as error:
             seen = error.message
         pause = max(interval, min(clock() - asked, longest))
+        if clock() + pause > deadline and progressing():
+            deadline = clock() + timeout
         if clock() + pause > deadline:
             seen = seen or (describe() if describe is not None else "")
             raise WaitTimeout(

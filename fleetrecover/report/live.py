@@ -20,8 +20,9 @@ from rich.cells import cell_len, set_cell_size
 
 from fleetrecover import limits
 from fleetrecover._compat import keep_old_names
+from fleetrecover.language import _
 from fleetrecover.language import told as heard
-from fleetrecover.report.waits import Picture, Wait, Waits
+from fleetrecover.report.waits import Picture, Wait, Waits, seconds_left
 from fleetrecover.steps import Stage
 from fleetrecover.steps.labels import limit_text, name_of
 from fleetrecover.util.text import counted, visible
@@ -99,7 +100,9 @@ def _line(node: str, found: Picture, now: float, *, stepping: bool) -> Line:
     if moving is None and 0 < since <= first.connect:
         return Line(node, "no answer yet: connecting", _since(since, first.connect), since)
     does = first.step or f"asked for {first.asked}"
-    return Line(node, does, _since(since, first.limit) if moving is None else _bytes(moving, since), max(since, 0.001))
+    return Line(
+        node, does, _since(since, first.limit) if moving is None else _bytes(moving, since, now), max(since, 0.001)
+    )
 
 
 def _idle(node: str, found: Picture, *, stepping: bool) -> str:
@@ -120,16 +123,14 @@ def _since(seconds: float, limit: float | None) -> tuple[str, ...]:
     return (f"{_duration(seconds)}{most}", _duration(seconds), "")
 
 
-def _bytes(wait: Wait, seconds: float) -> tuple[str, ...]:
-    """Return the forms of a transfer's progress, longest first."""
-    moved = _size(wait.moved)
-    of = f"{moved} of {_size(wait.whole)}" if wait.whole else moved
-    bar = (
-        [f"[{'#' * (BAR * min(wait.moved, wait.whole) // wait.whole):{BAR}}] {of}, {_duration(seconds)}"]
-        if wait.whole
-        else []
-    )
-    return (*bar, f"{of}, {_duration(seconds)}", of, moved, "")
+def _bytes(wait: Wait, seconds: float, now: float) -> tuple[str, ...]:
+    """Return the forms of a transfer's progress, longest first. `seconds` have passed since its step began."""
+    if not wait.whole:
+        return (f"{_size(wait.moved)}, {_duration(seconds)}", _size(wait.moved), "")
+    done = min(wait.moved, wait.whole)
+    of = f"{_size(done)} of {_size(wait.whole)}"
+    timed = _("{progress}, {duration} left", progress=of, duration=_duration(seconds_left(wait, now)))
+    return (f"[{'#' * (BAR * done // wait.whole):{BAR}}] " + timed, timed, of, _size(done), "")
 
 
 def _duration(seconds: float) -> str:

@@ -15,6 +15,9 @@ from dataclasses import dataclass, field, replace
 from typing import IO, TYPE_CHECKING, Protocol
 
 from fleetrecover import limits
+from fleetrecover.commands import activity
+from fleetrecover.errors import FleetRecoverError
+from fleetrecover.language import _
 from fleetrecover.model import Command, Host, Result, Transport
 
 if TYPE_CHECKING:
@@ -46,6 +49,12 @@ class Wait:
     connect: float = 0.0
     moved: int = 0
     whole: int = 0
+    reported: float = 0.0  # when a plain line last gave the progress
+
+
+def seconds_left(wait: Wait, now: float) -> float:
+    """Estimate the rest of a transfer from its speed so far. It must have moved something."""
+    return max(0, wait.whole - wait.moved) * (now - wait.begun) / wait.moved
 
 
 @dataclass(frozen=True)
@@ -131,6 +140,10 @@ class Waits:
         if wait is not None:
             wait.moved, wait.whole = done, whole or wait.whole
 
+    def get(self, key: int) -> Wait:
+        """Return an open wait."""
+        return self._open[key]
+
     def picture(self) -> Picture:
         """Return a copy of the current state."""
         with self._lock:
@@ -167,8 +180,19 @@ class Waits:
             tell = [wait for wait in late if wait.step or not busy]
             for wait in tell:
                 wait.told = True
-        for wait in tell if not self.seen else ():
+            now = self.clock()
+            moving = [w for w in self._open.values() if w.moved and w.whole and now - w.begun >= limits.TELL_AFTER]
+            moving = [wait for wait in moving if not wait.reported or now - wait.reported >= limits.TELL_AGAIN]
+            for wait in moving:
+                wait.reported = now
+        if self.seen:
+            return
+        for wait in tell:
             self._say(f"   … {wait.node}: {wait.text}")
+        for wait in moving:
+            done, whole, left = min(wait.moved, wait.whole) / 1e6, wait.whole / 1e6, seconds_left(wait, now)
+            progress = _("{done:,.0f} of {whole:,.0f} MB, {seconds:.0f} s left", done=done, whole=whole, seconds=left)
+            self._say(f"   … {wait.node}: " + progress)
 
     def steps(self) -> tuple[Wait, ...]:
         """Return the running steps, in the order in which they started."""
@@ -201,7 +225,10 @@ class PatientTransport:
         if all(command.name in QUIET for command in commands):
             return self._inner.batch(host, commands)
         limit = sum(command.timeout for command in commands)
-        with self._waiting(host, f"{_names(commands)}, timeout {limit:.0f} s", _names(commands), limit):
+        with (
+            self._waiting(host, f"{_names(commands)}, timeout {limit:.0f} s", _names(commands), limit) as wait,
+            self._measured(host, commands, wait),
+        ):
             return self._inner.batch(host, commands)
 
     def upload(
@@ -209,7 +236,8 @@ class PatientTransport:
     ) -> Result:
         """See Transport."""
         what = f"the upload ({command.name}), at most {command.timeout:.0f} s"
-        with self._waiting(host, what, command.name, command.timeout):
+        with self._waiting(host, what, command.name, command.timeout) as wait:
+            wait.whole = command.writes[1] if command.writes else 0
             return self._inner.upload(host, command, source, self._counted(progress))
 
     def download(
@@ -230,8 +258,11 @@ class PatientTransport:
     ) -> tuple[Result, Result]:
         """See Transport."""
         what = f"data from {source.name}, for as long as the transfer progresses"
-        with self._waiting(destination, what, f"{write.name} from {source.name}", None):
-            return self._inner.relay(source, read, destination, write, self._counted(progress))
+        with self._waiting(destination, what, f"{write.name} from {source.name}", None) as wait:
+            if write.writes is None:
+                return self._inner.relay(source, read, destination, write, self._counted(progress))
+            with self._measured(destination, [write], wait):  # the stream may be compressed
+                return self._inner.relay(source, read, destination, write, progress)
 
     def close(self) -> None:
         """See Transport."""
@@ -258,14 +289,36 @@ class PatientTransport:
         return moved
 
     @contextmanager
-    def _waiting(self, host: Host, what: str, asked: str, limit: float | None) -> Iterator[None]:
+    def _measured(self, host: Host, commands: Sequence[Command], wait: Wait) -> Iterator[None]:
+        """Keep `wait` up to date with the size of what these commands write, if they run long enough to be reported."""
+        writes, ended = next((command.writes for command in commands if command.writes), None), threading.Event()
+
+        def measure(path: str) -> None:
+            probe, pause = activity.written(path), limits.TELL_AFTER
+            while not ended.wait(pause):
+                pause = limits.POLL
+                try:
+                    wait.moved = probe.parse(self._inner.batch(host, [probe.command])[0])
+                except FleetRecoverError:
+                    continue  # it may not exist yet, and the command itself reports real failures
+
+        if writes is not None:
+            wait.whole = writes[1]
+            threading.Thread(target=measure, args=writes[:1], name="progress", daemon=True).start()
+        try:
+            yield
+        finally:
+            ended.set()
+
+    @contextmanager
+    def _waiting(self, host: Host, what: str, asked: str, limit: float | None) -> Iterator[Wait]:
         connect = f"at most {self._connect:g} s for a connection"
         text = f"no answer yet; waiting for {what} ({connect})"
         most = None if limit is None else limit + self._connect
         key = self._waits.begin(host.name, text, asked=asked, limit=most, connect=self._connect)
         how = "no response"
         try:
-            yield
+            yield self._waits.get(key)
             how = ANSWERED
         finally:
             self._waits.end(key, how)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from fleetrecover._compat import keep_old_names
 from fleetrecover.steps.base import ActionStep, Explained, OwnAffair, Stage, Step, stage, together
-from fleetrecover.steps.bump import BumpBooted, BumpSeed, RestoreAndBump
+from fleetrecover.steps.bump import BumpBooted, BumpSeed, IsolatedCopy, RestoreAndBump
 from fleetrecover.steps.containers import (
     AwaitQuorum,
     CheckFiles,
@@ -73,6 +73,7 @@ __all__ = [
     "FinishRun",
     "GiveNameBack",
     "HoldUnit",
+    "IsolatedCopy",
     "Join",
     "KeepData",
     "KeepElsewhere",

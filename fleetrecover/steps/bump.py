@@ -15,7 +15,7 @@ from fleetrecover.etcd.seed import Seed
 from fleetrecover.facts import Definition
 from fleetrecover.runtime import LOOPBACK, Runtime
 from fleetrecover.steps.base import Explained, Step
-from fleetrecover.steps.data import bump_in_place
+from fleetrecover.steps.data import bump_in_place, quarantine_removed
 
 
 @dataclass(frozen=True)
@@ -43,51 +43,72 @@ class BumpBooted(Step):
 
 
 @dataclass(frozen=True)
-class BumpSeed(Step):
-    """Stage the source of a reseed with its revision raised by `bump`, as `bumped/`.
+class IsolatedCopy:
+    """A copy of the survivor's data in the run's directory `part`. `seed` describes its log, and `spec` boots it."""
 
-    It first hashes the keys of the copy that BootSeed has started in `container`; ProveSeed compares them. That copy has
-    removed its peers, so the members cannot use it. A second copy keeps its peers and therefore has no quorum in isolation: it
-    applies its log, writes a `.snap` file, and does nothing else. `seed` describes its log and `spec` boots it. `kept`, `part`,
-    `end` and `need` are as in SeedData.
+    part: str
+    seed: Seed
+    spec: Definition
+    container: str
+
+
+@dataclass(frozen=True)
+class BumpSeed(Step):
+    """Stage the source of a reseed with its revision raised by `bump`, as `bumped/`. Two copies boot side by side.
+
+    The copy `applied` keeps its peers and therefore has no quorum in isolation: it applies its log, writes a `.snap` file, and
+    does nothing else. It is then patched. The copy `reference` has removed its peers, so it can be asked for its keys, which
+    ProveSeed compares. `kept`, `part`, `end`, `need` and `quarantine` are as in BootSeed.
     """
 
     words: ClassVar[str] = "apply the log and raise the revision"
     moves: ClassVar[bool] = True
 
-    spec: Definition
-    container: str
+    applied: IsolatedCopy
+    reference: IsolatedCopy
     kept: RunPaths
-    seed: Seed
     end: Position
     need: int
     bump: int
     part: str = "original"
+    quarantine: tuple[str, ...] = ()
 
-    def begin(self) -> Action:
-        """Return the action that replaces the first copy, and any result of an earlier attempt, with empty directories."""
-        return seed.begin(self.paths, "booted", ("booted", bump.BUMPED), need=self.need)
+    @property
+    def seed(self) -> Seed:
+        """The log of the copy that is bumped."""
+        return self.applied.seed
 
-    def finish(self) -> Action:
-        """Return the action that names the finished copy."""
-        return actions.rename_part(self.paths, "booted", bump.BUMPED)
+    def begin(self, copy: IsolatedCopy) -> Action:
+        """Return the action that replaces a copy, and any result of an earlier attempt, with empty directories."""
+        return seed.begin(self.paths, copy.part, (copy.part, bump.BUMPED), need=self.need)
+
+    def remove(self, rt: Runtime) -> tuple[Action, ...]:
+        """Return the actions that stop both copies."""
+        return quarantine_removed(self, rt, (self.reference.container, self.applied.container))
+
+    def finish(self) -> tuple[Action, ...]:
+        """Return the actions that delete the reference and name the finished copy."""
+        done = actions.rename_part(self.paths, self.applied.part, bump.BUMPED)
+        return seed.throw_away(self.paths, self.reference.part), done
 
     def explain(self, rt: Runtime) -> Explained:
-        remove = rt.remove(self.container, self.paths.run).command.display
+        def boot(copy: IsolatedCopy) -> tuple[str, ...]:
+            copied = f"copy {self.kept.at(self.part)} to {self.paths.at(copy.part)}, with commit index {copy.seed.end}"
+            return self.begin(copy).command.display, copied, rt.shown(copy.spec)
+
         commands = (
-            bump.content(Etcdctl(rt, self.container, LOOPBACK, anonymous=True)).command.display.strip(),
-            remove,
-            self.begin().command.display,
-            f"copy {self.kept.at(self.part)} to {self.paths.at('booted')}, with commit index {self.seed.end}",
-            rt.shown(self.spec),
-            remove,
-            bump.patch_shown(self.paths, "booted"),
-            self.finish().command.display,
+            *(action.command.display for action in quarantine_removed(self, rt, self.quarantine)),
+            *boot(self.applied),
+            *boot(self.reference),
+            bump.content(Etcdctl(rt, self.reference.container, LOOPBACK, anonymous=True)).command.display.strip(),
+            *(action.command.display for action in self.remove(rt)),
+            bump.patch_shown(self.paths, self.applied.part),
+            *(action.command.display for action in self.finish()),
         )
         return Explained(
             f"{self.words} by {self.bump:,} on a copy, and mark older revisions compacted",
             commands,
-            f"{self.need / 1e6:,.0f} MB and a margin are free",
+            f"{2 * self.need / 1e6:,.0f} MB and a margin are free",
             f"a .snap file covers entry {self.end.index}, and the database has the new revision",
             "only the copy is changed",
         )

@@ -104,7 +104,10 @@ class KeepElsewhere(ActionStep):
 
 @dataclass(frozen=True)
 class CopyData(ActionStep):
-    """Copy the backup and compare the copy byte by byte. `need` is in bytes; `reflink` requires a reflink copy."""
+    """Copy the backup and compare the copy byte by byte. `need` is in bytes; `reflink` requires a reflink copy.
+
+    WAL segments before `first_segment` are not copied.
+    """
 
     words: ClassVar[str] = "copy and verify the data"
     tasks: ClassVar[tuple[str, ...]] = ("reset",)
@@ -113,9 +116,12 @@ class CopyData(ActionStep):
     need: int
     reflink: bool = False
     quarantine: tuple[str, ...] = ()
+    first_segment: str = ""
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        did = actions.copy_original(self.paths, self.data, need=self.need, reflink=self.reflink)
+        did = actions.copy_original(
+            self.paths, self.data, need=self.need, reflink=self.reflink, first_segment=self.first_segment
+        )
         return (*quarantine_removed(self, rt, self.quarantine), did)
 
     def explain(self, rt: Runtime) -> Explained:

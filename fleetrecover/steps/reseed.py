@@ -7,10 +7,11 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from fleetrecover import limits
-from fleetrecover.commands import actions, seed
+from fleetrecover.commands import actions, peer_copy, seed
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.distributions import keep_bootstrap
 from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.peer_copy import PeerRoute
 from fleetrecover.commands.shell import quote
 from fleetrecover.etcd.log import Position
 from fleetrecover.etcd.seed import Seed
@@ -34,6 +35,7 @@ class SeedData(Step):
     survivor's log, and `voters` are those of the new log. `quarantine` names containers that an interrupted run left on
     a host other than the survivor's. `need` is in bytes. `owner` will own the data, and `mode` and `label` apply if the
     data directory must be created. `part` names the source under `kept`: the backup, or a copy that was staged from it.
+    With a `route`, the data is sent from host to host instead of through the bastion.
     """
 
     words: ClassVar[str] = "stage the survivor's data"
@@ -50,6 +52,7 @@ class SeedData(Step):
     label: str = ""
     quarantine: tuple[str, ...] = ()
     part: str = "original"
+    route: PeerRoute | None = None
 
     def begin(self) -> Action:
         """Return the action that creates the directories. It spares `booted/` on the survivor, where that may be in use."""
@@ -58,9 +61,10 @@ class SeedData(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         source, part = posixpath.join(self.kept.at(self.part), "member"), self.paths.at("partial")
+        direct = () if self.route is None else (peer_copy.receive(self.paths, "partial", 0, self.route),)
         commands = (
-            *(action.command.display for action in quarantine_removed(self, rt, self.quarantine)),
-            self.begin().command.display,
+            *(action.command.display for action in (*quarantine_removed(self, rt, self.quarantine), self.begin())),
+            *(action.command.display for action in direct),
             f"cat {quote(source)}/snap/db   (on {self.source}) > {quote(part)}/member/snap/db   (its SHA-256 is compared)",
             f"write {part}/member/snap/*.snap and {part}/member/wal/*.wal: from {self.source}, rewritten for "
             f"member {self.seed.node_id:x}, ending in term {self.seed.term}: {removals(self.seed)}, commit "

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -85,6 +86,16 @@ def test_a_long_wait_is_told_now_and_then_with_what_was_seen(bench: Bench) -> No
         "waiting for it (20 s elapsed, timeout 60 s); etcd1: refused",
         "waiting for it (30 s elapsed, timeout 60 s)",
     ]
+
+
+@pytest.mark.parametrize(("ticks", "megabytes", "ends"), [(200, 4000, None), (2, 4000, 60), (200, 100, 120)])
+def test_a_wait_goes_on_while_etcd_loads_a_large_database(bench: Bench, ticks, megabytes, ends) -> None:
+    db = replace(surveys.database(1), size=megabytes * 10**6)
+    bench.applier.survey = surveys.survey(*(replace(node, db=db) for node in bench.applier.survey.nodes))
+    bench.transport.script("etcd1", "etcd-activity", b"%d\n" % ticks)
+    with pytest.raises(WaitTimeout) if ends else nullcontext():
+        wait(bench.applier, lambda: bench.now > 500, what="it", timeout=60, host="etcd1")
+    assert bench.now == pytest.approx(ends or 500, abs=2)
 
 
 # --- a copy in quarantine ---

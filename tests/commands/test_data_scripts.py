@@ -195,6 +195,21 @@ def test_the_copy_gets_the_label_of_the_data(data: Path, paths: RunPaths, tmp_pa
     assert probes.parse_listing("/d", "real=/d\nlabel=?\n").data.label == ""
 
 
+def test_the_copy_leaves_out_the_segments_that_no_start_reads(data: Path, paths: RunPaths) -> None:
+    names = [f"{number:016x}-{100 * number:016x}.wal" for number in (9, 10, 11)]
+    for name in names:
+        (data / "member" / "wal" / name).write_text(name)
+    (data / "member" / "wal").chmod(0o750)
+    files = {path.relative_to(data): path.read_bytes() for path in data.rglob("*") if path.is_file()}
+    assert sh(actions.move_aside(Containers("true").quiet, paths, str(data))) == 0
+    assert sh(actions.copy_original(paths, str(data), need=4096, first_segment=names[1])) == 0
+    copy = Path(paths.at("partial"))
+    del files[Path("member/wal", names[0])]
+    assert {path.relative_to(copy): path.read_bytes() for path in copy.rglob("*") if path.is_file()} == files
+    assert (copy / "member" / "wal").stat().st_mode & 0o777 == 0o750
+    assert Path(paths.at("original"), "member/wal", names[0]).exists()
+
+
 def test_the_copy_belongs_to_whom_the_data_belongs(data: Path, paths: RunPaths) -> None:
     """etcd may run as somebody else."""
     if os.geteuid() == 0:

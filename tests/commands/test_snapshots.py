@@ -113,8 +113,8 @@ def test_a_large_database_is_given_the_time_that_it_takes() -> None:
     inside = commands.save_in_data_dir(ctl, "/data/x", "/var/lib/etcd/x", "/snapshots/x", need=10**9)
     outside = commands.save_by_copy("docker", ctl, "/tmp/x", "/snapshots/x", need=10**9)
     for action in (inside, outside):
-        assert "--command-timeout=110s" in action.command.script
-        assert action.command.timeout > 110
+        assert "--command-timeout=1060s" in action.command.script
+        assert action.command.timeout > 1060
 
 
 def test_restored_data_moves_in_once(shell: list[str], tmp_path: Path) -> None:

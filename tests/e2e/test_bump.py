@@ -107,6 +107,18 @@ def test_a_run_that_is_killed_at_each_step_bumps_once(fleet: Fleet, method: str,
 
 
 @pytest.mark.slow
+def test_a_resumed_run_keeps_the_bumped_copy_and_the_staged_data(fleet: Fleet) -> None:
+    lab, tool = fleet(3, "3.4.23")
+    kept, own = lag_and_lose(lab)
+    killed(lab, Point("ProveSeed", "etcd1", "write-proof"), "recover")
+    done = tool.recover(lab.name).document
+    staged = [step["detail"] for step in done["steps"] if step["step"] == "SeedData" and step["node"] == "etcd1"]
+    assert staged[0].endswith("already staged")  # a second bump would have given other bytes
+    assert done["revision_after"] == own + BUMP
+    assert_whole(lab, tool, kept)
+
+
+@pytest.mark.slow
 def test_a_sole_member_is_bumped_once_and_further_after_an_undo(fleet: Fleet) -> None:
     lab, tool = fleet(3, "3.4.23")
     kept, own = lag_and_lose(lab)

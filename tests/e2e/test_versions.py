@@ -4,18 +4,25 @@ from __future__ import annotations
 
 import json
 import time
+from contextlib import closing
 from typing import Any
 
 import pytest
 
 from benchmarks.fault_matrix import picture
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.local import inspect
 from fleetrecover.etcd.log import Log
+from fleetrecover.flows.observe import RecoverEnvironment
+from fleetrecover.flows.recover import recover
+from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab
+from fleetrecover.remote import open_transport
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import assert_whole, lose_disks, write_and_kill
 from tests.e2e.tool import Tool, leader_of, original_containers, restart_policy, tree_hash
+from tests.fakes.local import Quiet
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -104,17 +111,39 @@ def test_a_rolling_upgrade_that_was_caught_by_the_loss(fleet: Fleet, old: str, n
     assert_whole(lab, tool, acknowledged)
 
 
-def test_what_joins_on_3_5_16_leave_behind_is_said_by_all(fleet: Fleet) -> None:
-    """A promotion that etcd itself does not write down: nothing is ill, and the way to 3.6 is barred. All say 10."""
+def promote_two(lab: Lab, monkeypatch: pytest.MonkeyPatch, tool: Tool) -> None:
+    """Lose two disks, and recover as a plan of an earlier release does: with both members added as learners."""
+    lose_two(lab)
+    monkeypatch.setenv("FLEETRECOVER_STATE", str(tool.state))
+    hosts = load_fleet(lab.inventory)
+    with closing(open_transport(hosts)) as transport:
+        means = RecoverEnvironment(hosts, transport, Quiet(), lambda *_: None)
+        report = recover(means, RecoverOptions(method="reset", always_learners=True))
+    assert (report.outcome, report.exit_code) == ("recovered", 10)
+    assert "3.5.26" in report.next
+
+
+def test_joins_on_3_5_16_leave_the_way_to_3_6_open(fleet: Fleet) -> None:
+    """Beside a quorum a member joins as a voter. Only the one that joins a sole voter stays a learner in the database."""
+    lab, tool = fleet(3, "3.5.16")
+    acknowledged = lab.client().fill("/before/", 50)
+
+    def stale() -> list[str]:
+        findings = tool.run("diagnose", "--json").document["findings"]
+        return [each["severity"] for each in findings if each["code"] == "stale-learner"]
+
+    lab.shell("etcd3", "docker kill etcd; rm -rf /var/lib/etcd/member")
+    assert (tool.recover(lab.name).code, stale()) == (0, [])
+    lose_two(lab)
+    assert (tool.recover(lab.name, "--method", "reset").code, stale()) == (0, ["info"])
+    assert lab.client().verify(acknowledged, "etcd3").whole
+
+
+def test_stale_learners_are_reported_by_all_commands(fleet: Fleet, monkeypatch: pytest.MonkeyPatch) -> None:
     lab, tool = fleet(3, "3.5.16")
     lab.client().fill("/before/", 50)
-    lose_two(lab)
-    ran = tool.run("recover", "--json", "--method", "reset", "--yes", lab.name)
+    promote_two(lab, monkeypatch, tool)
     lab.client().fill("/after/", 5)
-    assert ran.code == 10, ran.err
-    assert ran.document["outcome"] == "recovered"
-    assert ran.document["missing"] == []
-    assert "3.5.26" in ran.document["next"]
     judged = tool.run("diagnose", "--json")
     assert judged.code == 10
     [found] = [each for each in judged.document["findings"] if each["code"] == "stale-learner"]
@@ -123,13 +152,12 @@ def test_what_joins_on_3_5_16_leave_behind_is_said_by_all(fleet: Fleet) -> None:
     assert tool.run("verify", "--json").code == 10
 
 
-def test_the_way_to_3_6_is_barred_until_it_is_done_as_said(fleet: Fleet) -> None:
+def test_the_way_to_3_6_is_barred_until_it_is_done_as_said(fleet: Fleet, monkeypatch: pytest.MonkeyPatch) -> None:
     """Promotions on 3.5.16 stop 3.6.14. Each brought to a later 3.5, each started once more: `verify` is silent, 3.6 starts."""
     lab, tool = fleet(3, "3.5.16")
     acknowledged = lab.client().fill("/before/", 50)
     names = [host.name for host in lab.hosts]
-    lose_two(lab)
-    assert tool.run("recover", "--json", "--method", "reset", "--yes", lab.name).code == 10
+    promote_two(lab, monkeypatch, tool)
     lab.upgrade_etcd("etcd1", "3.6.14")
     said = "for n in $(seq 60); do docker logs etcd 2>&1 | grep -m 1 'too many learner members' && break; sleep 1; done"
     assert "too many learner members" in lab.shell("etcd1", said)

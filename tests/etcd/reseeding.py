@@ -49,6 +49,11 @@ def seeded(parts: Sequence[tuple[str, bytes]], seed: Seed, log: Log) -> list[tup
     content = dict(parts)
     begins, sizes = ({name: data[:HEAD] for name, data in parts}, {name: len(data) for name, data in parts})
     return [
-        (each.path, (each.head + content[each.path][each.begin :][: each.size] + each.behind).ljust(each.length, b"\0"))
+        (
+            each.path,
+            (each.head + content.get(each.path, b"")[each.begin :][: each.size] + each.behind).ljust(
+                each.length, b"\0"
+            ),
+        )
         for each in segments(log, begins, sizes, seed)
     ]

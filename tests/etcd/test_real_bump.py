@@ -80,12 +80,13 @@ def test_a_bumped_cluster_has_its_keys_cancels_old_watches_and_takes_a_new_membe
 
         # Without its peer the member has no quorum, and only applies its log.
         first.data.rename(tmp_path / "original")
-        seed_from(tmp_path / "original", first.data, replace(Seed.of(log, ids[0], MARGIN), padding=1))
+        seed_from(tmp_path / "original", first.data, replace(Seed.of(log, ids[0], MARGIN), padding=2, cut=True))
         cluster.start(first, "--snapshot-count=1")
-        wait_until(lambda: read(first.data).snapshot.index >= log.last.index, "a snapshot of the whole log")
+        wait_until(lambda: read(first.data).snapshot.index > log.last.index, "a snapshot of the whole log")
         cluster.stop(first, signal.SIGKILL)
         first.data.rename(source)
         assert bump(source) == own + BUMP
+        assert not set(read(source).segments) & set(log.segments)
 
         for node, member in zip(cluster.nodes, ids, strict=True):
             seed_from(source, node.data, Seed.of(read(source), member, 2 * MARGIN))

@@ -346,10 +346,9 @@ class FakeFleet:
             case s.BootSeed():
                 yield from self._boot(node, step)
             case s.BumpSeed():
-                assert any(c.id == "quarantine" for c in node.others), "no copy was booted whose keys could be hashed"
                 yield lambda: self._drop_ours(node)
-                yield lambda: self._keep(node, step.paths, bumped=False)
-                yield lambda: self._keep(node, step.paths, booted=False, bumped=True)
+                yield lambda: self._keep(node, step.paths, partial=True, booted=True, bumped=False)
+                yield lambda: self._keep(node, step.paths, partial=False, booted=False, bumped=True)
             case s.BumpBooted():
                 assert any(c.id == "quarantine" for c in node.others), "nothing was booted"
                 yield lambda: self._change(node, "quarantine", state="exited")

@@ -228,6 +228,7 @@ def _seed() -> Iterator[Made]:
     yield "fetch", seed.fetch("/from", [("a", 0, 30), ("b", 100, 10)])
     yield "sample", seed.sample("/from", [("a", 0, 30 << 20), ("b", 100, 10 << 20)], packed=False)
     yield "has_gzip", seed.has_gzip()
+    yield "noise", seed.noise()
 
 
 def _shell() -> Iterator[Made]:

@@ -518,9 +518,29 @@ def test_etcds_that_somebody_has_paused_are_woken() -> None:
     assert [step.node for step in plan.steps if isinstance(step, s.StartOriginal)] == ["n1", "n2", "n3"]
 
 
+@pytest.mark.parametrize(
+    ("version", "wiped", "options", "learners"),
+    [
+        ("3.5.16", 1, RecoverOptions(), [False]),
+        ("3.5.16", 2, RecoverOptions(method="reset"), [True, False]),
+        ("3.5.16", 2, RecoverOptions(method="reset", always_learners=True), [True, True]),
+        ("3.5.20", 1, RecoverOptions(), [True]),
+        ("3.4.23", 1, RecoverOptions(), [True]),
+    ],
+)
+def test_an_etcd_that_forgets_promotions_gets_learners_only_beside_a_sole_voter(
+    version, wiped, options, learners
+) -> None:
+    fleet = FakeFleet.broken(3, wiped=wiped, version=version)
+    if wiped == 1:  # the other two are started first
+        fleet.do(made(fleet.survey(), options).steps)
+    plan = made(fleet.survey(), options)
+    assert [step.learner for step in plan.steps if isinstance(step, s.AddMember)] == learners
+
+
 def test_a_cluster_that_has_just_begun_has_learners_all_the_same() -> None:
     """Until its leader has heard of all members it says that it is of version 3.0, and nobody may join as a voter for that."""
-    fleet = FakeFleet.broken(3, wiped=2, version="3.5.16")
+    fleet = FakeFleet.broken(3, wiped=2, version="3.5.30")
     fleet.databases = True
     survey = fleet.survey()
     young = [replace(n, db=replace(n.db, cluster_version="3.0.0") if n.db is not None else None) for n in survey.nodes]

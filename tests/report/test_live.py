@@ -61,7 +61,7 @@ def test_a_step_stands_below_its_stage_which_has_its_number_in_the_plan() -> Non
 def test_what_moves_is_counted() -> None:
     copy = asked("etcd1", 0.0, moved=120_000_000, whole=1_200_000_000)
     [line] = frame(["etcd1"], Picture((copy,), {}), 60.0, (80, 24))
-    assert line == "  etcd1  asked for machine, …  [#         ] 120 MB of 1,200 MB, 1 min 0 s"
+    assert line == "  etcd1  asked for machine, …  [#         ] 120 MB of 1,200 MB, 9 min 0 s left"
 
 
 def test_bytes_reach_the_wait_of_the_thread_that_moves_them() -> None:

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import io
+import subprocess
+import time
+from concurrent.futures import ThreadPoolExecutor
 from typing import IO, Any
 
 import pytest
@@ -57,6 +60,29 @@ def test_what_takes_longer_is_told_once_and_so_is_its_end() -> None:
     assert len(told.after(10)) == 1
     told.waits.end(key, "it answered")
     assert told.lines[1:] == ["   · etcd1: it answered after 12.0 s"]
+
+
+def test_a_long_copy_is_reported_with_its_bytes_and_the_time_left(monkeypatch, tmp_path) -> None:
+    monkeypatch.setattr(limits, "TELL_AFTER", 0.0)
+    told, copy, go_on = Told(), tmp_path / "copy", tmp_path / "go on"
+    script = f"head -c 3000000 /dev/urandom > {copy}; until [ -e '{go_on}' ]; do sleep 0.02; done"
+    transport = PatientTransport(Shell(), told.waits, 10)
+    with ThreadPoolExecutor() as pool:
+        pool.submit(
+            transport.batch, Host("etcd1", "127.0.0.1"), [Command("copy", script, writes=(str(copy), 12_000_000))]
+        )
+        try:
+            while not any(wait.moved >= 3_000_000 for wait in told.waits.picture().open):
+                time.sleep(0.02)
+            assert told.after(10)[-1] == "   … etcd1: 3 of 12 MB, 30 s left"
+        finally:
+            go_on.touch()
+
+
+class Shell:
+    def batch(self, _host, commands):
+        done = subprocess.run(["sh", "-c", commands[0].script], capture_output=True, check=False)
+        return [Result(commands[0], done.returncode, done.stdout, done.stderr)]
 
 
 def test_while_a_step_goes_on_the_questions_behind_it_are_not_told() -> None:

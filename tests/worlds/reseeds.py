@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 def seeded(legacy: Disk, seed: Seed) -> Disk:
     """The survivor's disk as that member's: the others removed at its end, in a new term, all of it decided, no vote given."""
     entries = (*legacy.entries, *(Entry(seed.term, REMOVE, member, FORCED) for member in seed.removed))
+    entries += (Entry(seed.term, EMPTY),) * max(0, seed.padding - 1)  # `Disk.bumped` adds the last one
     return replace(legacy, member=seed.node_id, entries=entries, term=seed.term, vote=0, commit=len(entries))
 
 

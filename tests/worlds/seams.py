@@ -313,6 +313,7 @@ def _means(world: World, answer: Answer) -> Any:
         command="recover",
         memory=ReadCache(),
         unasked=False,
+        links={},
     )
 
 

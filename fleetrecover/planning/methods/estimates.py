@@ -1,6 +1,6 @@
 """Estimate how long a reset and a reseed take.
 
-The figures assume a 1 Gbit/s network and an ordinary disk. The fixed times come from docs/performance.md.
+The figures assume an ordinary disk and 1 Gbit/s between the hosts. The fixed times come from benchmarks/results/performance.md.
 """
 
 from __future__ import annotations
@@ -10,9 +10,9 @@ from dataclasses import dataclass
 from fleetrecover.cluster.members import quorum
 
 NETWORK = 110_000_000
-"""Bytes per second between two hosts. A reseed sends every copy through the bastion; after a reset etcd sends one at a
-time.
-"""
+"""Bytes per second between two hosts. After a reset, etcd sends one copy at a time."""
+BULK = 16_000_000
+"""From this many bytes on, it matters which way the data travels."""
 DISK = 300_000_000
 """Bytes per second for the copy on the survivor's disk, which both methods make."""
 RESEED_SECONDS = 4.0
@@ -21,6 +21,14 @@ RESET_SECONDS = 4.0
 """Fixed seconds until a reset survivor accepts writes."""
 JOIN_SECONDS = 4.0
 """Fixed seconds for each member that joins."""
+
+
+@dataclass(frozen=True)
+class Link:
+    """The bastion's link to the survivor, in bytes per second, and the hosts that can exchange data only through it."""
+
+    speed: float = NETWORK
+    without_openssl: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True)
@@ -35,16 +43,30 @@ class TimeEstimate:
 class TimeEstimates:
     """Estimates for a database of `size` bytes with a WAL of `log` bytes, on `hosts` members.
 
-    A reseed copies both to every member. After a reset, etcd sends only the database.
+    A reseed copies both to every member: to `direct` of them from host to host, and to the others through the bastion, at
+    `link` bytes per second. After a reset, etcd sends only the database.
     """
 
     size: int
     hosts: int
     log: int = 0
+    direct: int = 0
+    link: float = NETWORK
 
     @property
     def _all(self) -> int:
         return self.size + self.log
+
+    @property
+    def relayed(self) -> int:
+        """The bytes that a reseed sends through the bastion."""
+        return (self.hosts - 1 - self.direct) * self._all
+
+    def _seeded(self, copies: int) -> float:
+        """Return the seconds until the survivor and that many other members have the data."""
+        direct = min(copies, self.direct)
+        sending = direct / NETWORK + (copies - direct) / min(self.link, NETWORK)
+        return RESEED_SECONDS + self._all * (1 / DISK + sending)
 
     @property
     def reset(self) -> TimeEstimate:
@@ -55,29 +77,37 @@ class TimeEstimates:
     @property
     def reseed(self) -> TimeEstimate:
         """Every member gets the data, then all start."""
-        whole = RESEED_SECONDS + self._all / DISK + (self.hosts - 1) * self._all / NETWORK
+        whole = self._seeded(self.hosts - 1)
         return TimeEstimate(whole, whole)
 
     @property
     def quorum_first(self) -> TimeEstimate:
         """A reseed whose quorum starts before the others have the data."""
-        begun = RESEED_SECONDS + self._all / DISK + (quorum(self.hosts) - 1) * self._all / NETWORK
-        return TimeEstimate(begun, self.reseed.whole)
+        return TimeEstimate(self._seeded(quorum(self.hosts) - 1), self.reseed.whole)
 
     @property
     def large(self) -> bool:
-        """Whether a reseed delays the first write by more than it saves until every member is healthy."""
+        """Whether a reseed through the bastion delays the first write by more than it saves until all members are healthy."""
         later, saved = self.reseed.writable - self.reset.writable, self.reset.whole - self.reseed.whole
-        return later > saved
+        return self.relayed > 0 and later > saved
 
     def told(self) -> str:
         """Return the estimates as a note for the operator."""
-        reset, reseed = self.reset, self.reseed
+        reset, reseed, speed = self.reset, self.reseed, speed_text(self.link)
         return (
-            f"{self._all / 1e6:,.0f} MB at 1 Gbit/s: a reset accepts writes after about {reset.writable:.0f} s "
+            f"{self._all / 1e6:,.0f} MB at {speed}: a reset accepts writes after about {reset.writable:.0f} s "
             f"and has all members after {reset.whole:.0f} s. --method reseed needs {reseed.whole:.0f} s for "
             f"both, or accepts writes after {self.quorum_first.writable:.0f} s with --writable-first"
         )
+
+
+def speed_text(speed: float) -> str:
+    """Format bytes per second as a link speed, which the estimates take to be at most 1 Gbit/s.
+
+    >>> speed_text(NETWORK), speed_text(2_400_000)
+    ('1 Gbit/s', '19 Mbit/s')
+    """
+    return "1 Gbit/s" if speed >= NETWORK else f"{speed * 8 / 1e6:.0f} Mbit/s"
 
 
 SMALL = TimeEstimates(0, 1)

@@ -56,6 +56,7 @@ from fleetrecover.planning.methods.reseed_preflight import (
     seed_size,
     specify_reseed,
 )
+from fleetrecover.planning.methods.routes import peer_route
 from fleetrecover.planning.methods.salvage import assemble_stage
 from fleetrecover.planning.ownership import data_owner
 from fleetrecover.planning.plan import Plan
@@ -66,6 +67,7 @@ from fleetrecover.steps import (
     BootSeed,
     BumpBooted,
     BumpSeed,
+    IsolatedCopy,
     KeepData,
     ProveSeed,
     SeedData,
@@ -297,6 +299,7 @@ def _seed(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec) -> Step:
         if node is ctx.survivor_node
         else existing_quarantines(ctx, node),  # the survivor's isolated copy may be running
         part=reseed.part,
+        route=peer_route(ctx, node),
     )
 
 
@@ -325,13 +328,13 @@ def _seed_lane(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec, ended: 
 
 def _boot(ctx: PlanContext, reseed: ReseedSpec, *, itself: bool) -> BootSeed:
     """Return the step that boots the survivor's data as a single member."""
-    survivor = ctx.survivor_node
+    survivor, copy = ctx.survivor_node, _isolated(ctx, "booted", reseed.alone, snapshots=itself)
     return BootSeed(
         *ctx.where(survivor),
-        spec=_isolated_definition(ctx, snapshots=itself),
-        container=ctx.paths(survivor).quarantine_name(ctx.instance_name(survivor)),
+        spec=copy.spec,
+        container=copy.container,
         kept=ctx.paths(survivor),
-        seed=reseed.alone,
+        seed=copy.seed,
         end=reseed.log.last,
         need=seed_size(survivor),
         quarantine=quarantine_names(ctx, survivor),
@@ -340,38 +343,40 @@ def _boot(ctx: PlanContext, reseed: ReseedSpec, *, itself: bool) -> BootSeed:
     )
 
 
-def _isolated_definition(ctx: PlanContext, *, snapshots: bool) -> Definition:
-    """Return the survivor's definition for `booted/`, without a network. With `snapshots`, it writes a .snap file at once."""
+def _isolated(ctx: PlanContext, part: str, seed: Seed, *, snapshots: bool, suffix: str = "") -> IsolatedCopy:
+    """Return a copy under the survivor's definition, without a network. With `snapshots`, it writes a .snap file at once."""
     survivor = ctx.survivor_node
-    return ctx.runtime(survivor).quarantined(
+    name = ctx.paths(survivor).quarantine_name(ctx.instance_name(survivor) + suffix)
+    spec = ctx.runtime(survivor).quarantined(
         require_definition(ctx, survivor, require_instance(ctx, survivor)),
-        name=ctx.paths(survivor).quarantine_name(ctx.instance_name(survivor)),
-        data=ctx.paths(survivor).at("booted"),
+        name=name,
+        data=ctx.paths(survivor).at(part),
         wal=None,
         run=ctx.run,
         force=False,
         extra={"snapshot-count": "1"} if snapshots else {},
     )
+    return IsolatedCopy(part, seed, spec, name)
 
 
 def _bump_stage(ctx: PlanContext, reseed: ReseedSpec) -> tuple[Stage | None, ReseedSpec]:
     """Return the stage that raises the revision on a copy of the source, and the reseed from that copy."""
-    survivor, boot = ctx.survivor_node, _boot(ctx, reseed, itself=False)
-    padded = replace(Seed.of(reseed.log, reseed.log.node_id, reseed.term), padding=1)
+    survivor = ctx.survivor_node
+    padded = replace(Seed.of(reseed.log, reseed.log.node_id, reseed.term), padding=2, cut=True)
     bump = BumpSeed(
         *ctx.where(survivor),
-        spec=_isolated_definition(ctx, snapshots=True),
-        container=boot.container,
-        kept=boot.kept,
-        seed=padded,
+        applied=_isolated(ctx, "booted", padded, snapshots=True),
+        reference=_isolated(ctx, "partial", reseed.alone, snapshots=False, suffix="-reference"),
+        kept=ctx.paths(survivor),
         end=reseed.log.last,
-        need=boot.need,
+        need=seed_size(survivor),
         bump=ctx.bump,
         part=reseed.part,
+        quarantine=existing_quarantines(ctx, survivor),
     )
     log = replace(reseed.log, last=Position(padded.term, padded.end))
     bumped = replace(reseed, part=BUMPED, log=log, term=reseed.term + CAMPAIGNS)
-    return stage("bump", f"Raise the revision on a copy on {survivor.name}", [[boot, bump]], [survivor.name]), bumped
+    return stage("bump", f"Raise the revision on a copy on {survivor.name}", [[bump]], [survivor.name]), bumped
 
 
 def _adopt_target(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec) -> list[Step]:

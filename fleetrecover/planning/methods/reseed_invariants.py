@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from fleetrecover.cluster.members import quorum
 from fleetrecover.errors import FleetRecoverError
+from fleetrecover.facts import Definition
 from fleetrecover.model import Fleet
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import (
@@ -59,9 +60,9 @@ def _check_start(fleet: Fleet, order: Sequence[Step]) -> None:
             raise FleetRecoverError(f"invariant broken: {step.node} would get its data after another was started")
         if isinstance(step, ProveSeed) and (step.node not in made or BootSeed not in begun):
             raise FleetRecoverError(f"invariant broken: {step.node}'s data would be verified before it is staged")
-        if isinstance(step, BootSeed | BumpSeed | BumpBooted):
-            runtime_of(fleet, step.node).check_no_force(step.spec)
-            runtime_of(fleet, step.node).check_isolated(step.spec)
+        for spec in _isolated_definitions(step):
+            runtime_of(fleet, step.node).check_no_force(spec)
+            runtime_of(fleet, step.node).check_isolated(spec)
         if isinstance(step, ProveSeed) and step.bump and not begun & {BumpSeed, BumpBooted}:
             raise FleetRecoverError(f"invariant broken: {step.node}'s data would be proven before it is bumped")
         if isinstance(step, BumpSeed):
@@ -70,6 +71,12 @@ def _check_start(fleet: Fleet, order: Sequence[Step]) -> None:
         made |= {step.node} if isinstance(step, SeedData) else set()
     if seeded and not seeded == _nodes(order, AdoptSeed) == _nodes(order, *STARTS):
         raise FleetRecoverError("invariant broken: some members would start with different data than the rest")
+
+
+def _isolated_definitions(step: Step) -> tuple[Definition, ...]:
+    if isinstance(step, BumpSeed):
+        return step.applied.spec, step.reference.spec
+    return (step.spec,) if isinstance(step, BootSeed | BumpBooted) else ()
 
 
 def _check_followers(before: Sequence[Step], after: Sequence[Step]) -> None:

@@ -93,7 +93,10 @@ def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
         stage("reset", f"Reset a copy on {name}, prepare the rest", reset_lanes, essential=[name]),
         None if pending else correct_survivor_url(ctx, survivor),
     ]
-    planned += [join_stage(ctx, node, survivor, pending.get(node.name)) for node in joiners]
+    planned += [
+        join_stage(ctx, node, survivor, pending.get(node.name), voters=1 + joined)
+        for joined, node in enumerate(joiners)
+    ]
     planned.append(hand_over_stage(ctx, [(node, True) for node in joiners], survivor))
     return planned, [node.name for node in joiners]
 
@@ -184,7 +187,8 @@ def reset_steps(ctx: PlanContext, node: NodeFacts, run_dir: RunDir | None, paths
         if not (run_dir is not None and run_dir.work and not run_dir.booted):
             if not any(isinstance(step, KeepElsewhere) for step in steps):
                 need, reflink = copy_size(ctx, node)
-                steps.append(CopyData(node.name, paths, data, need, reflink, quarantine_names(ctx, node)))
+                first = "" if paths.wal else node.log.segments[0]  # a separate WAL directory is copied whole
+                steps.append(CopyData(node.name, paths, data, need, reflink, quarantine_names(ctx, node), first))
             last = node.log.last
             steps.append(RaiseCommit(node.name, paths, data, raise_commit(node.log), last.term, last.index))
         steps.append(_isolated_reset(ctx, node, node.log, spec, paths, data))

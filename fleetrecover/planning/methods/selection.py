@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.options import AUTO, RecoverOptions
 from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, RESET
+from fleetrecover.language import _
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.methods.estimates import SMALL, TimeEstimates
+from fleetrecover.planning.methods.estimates import BULK, SMALL, TimeEstimates, speed_text
 from fleetrecover.planning.methods.reseed_preflight import (
     Refusal,
     ReseedSpec,
@@ -18,27 +20,49 @@ from fleetrecover.planning.methods.reseed_preflight import (
     specify_reseed,
     wal_bytes_used,
 )
+from fleetrecover.planning.methods.routes import data_size, peer_route
 from fleetrecover.planning.methods.salvage import salvage_method
 from fleetrecover.planning.plan import Method
+
+BASE_TRAFFIC = 2_000_000
+"""Bytes of scripts and database pages that any recovery sends or reads."""
 
 
 def choose_method(ctx: PlanContext, *, survivor_is_fixed: bool) -> Method:
     """Return the method for recovering from `ctx.survivor`. Notes the time estimates if they may affect the choice."""
     survivor = ctx.survivor_node
     reseed = specify_reseed(ctx.survey, ctx.options, survivor.name, ctx.bump)
-    if survivor.damage:
-        return salvage_method(ctx, reseed)
+    heirs = reseed.hosts if isinstance(reseed, ReseedSpec) else (survivor.name,)
     estimates = TimeEstimates(
         size=survivor.db.size if survivor.db is not None else 0,
-        hosts=len(reseed.heirs) if isinstance(reseed, ReseedSpec) else 1,
+        hosts=len(heirs),
         log=wal_bytes_used(survivor.log) if survivor.log else 0,
+        direct=sum(peer_route(ctx, ctx.survey.node(name)) is not None for name in heirs),
+        link=ctx.link.speed,
     )
-    own = own_container(ctx.survey, survivor)
-    embedded_in = ctx.runtime(survivor).within(own.spec) if own is not None and own.spec is not None else ""
-    method = method_of(ctx.options, ctx.open_run, reseed, estimates, embedded_in)
-    if estimates.large and not survivor_is_fixed:
-        ctx.notes.append(estimates.told())
+    if survivor.damage:
+        method = salvage_method(ctx, reseed)
+    else:
+        own = own_container(ctx.survey, survivor)
+        embedded_in = ctx.runtime(survivor).within(own.spec) if own is not None and own.spec is not None else ""
+        method = method_of(ctx.options, ctx.open_run, reseed, estimates, embedded_in)
+        if estimates.large and not survivor_is_fixed:
+            ctx.notes.append(estimates.told())
+    if data_size(survivor) >= BULK and not ctx.is_adopted(survivor):
+        ctx.notes.append(_traffic(estimates, method, bumps=bool(ctx.bump)))
     return method
+
+
+def _traffic(estimates: TimeEstimates, method: Method, *, bumps: bool) -> str:
+    """Say how much data will cross the bastion's link: the survivor's new WAL, which is read back, and any relayed copies."""
+    if method.name == RESEED and bumps and estimates.hosts > 1:
+        estimates = replace(estimates, log=0)  # the bumped source needs none of the old WAL
+    crossing = BASE_TRAFFIC + estimates.log + (estimates.relayed if method.name == RESEED else 0)
+    return _(
+        "about {megabytes:,.0f} MB will pass through this machine ({speed})",
+        megabytes=crossing / 1e6,
+        speed=speed_text(estimates.link),
+    )
 
 
 def method_of(
@@ -77,7 +101,9 @@ def method_of(
     if ways.large:
         return Method(
             RESET,
-            "with this much data a reset accepts writes sooner, and etcd replicates the data to the joining members",
+            _(
+                "a reseed would send too much data through this machine; after a reset, etcd replicates it between the hosts"
+            ),
         )
     return Method(RESEED, "members keep their ids and none has to rejoin; for the runbook's method: --method reset")
 

@@ -11,7 +11,7 @@ sync -f /d 2>/dev/null || sync
 undo: mv /d/member to /d.keep/r1/withdrawn, then mv the original back
 
 === copy_original
-copy: at most 3600.0 s, 8388608 bytes, exit codes 0
+copy: at most 3600.005 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 rm -rf -- /d.keep/r1/partial /d.keep/r1/work /d.keep/r1/booted
@@ -19,8 +19,8 @@ free=$(df -Pk /d.keep/r1 | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[
 case $free in ""|*[!0-9]*) free=unknown ;; esac
 if [ "$free" = unknown ] || [ "$free" -lt 1028 ]; then echo "1028 KiB needed, $free KiB free in" /d.keep/r1 >&2; exit 69; fi
 mkdir /d.keep/r1/partial
-cp -a --reflink=auto /d.keep/r1/original/member /d.keep/r1/partial/member 2>/dev/null || { rm -rf -- /d.keep/r1/partial/member; cp -a /d.keep/r1/original/member /d.keep/r1/partial/member; }
-diff -rq /d.keep/r1/original/member /d.keep/r1/partial/member >&2 || exit 70
+copy() { cp -a --reflink=auto "$1" "$2" 2>/dev/null || { rm -rf -- "$2"; cp -a "$1" "$2"; }; diff -rq "$1" "$2" >&2 || exit 70; }
+copy /d.keep/r1/original/member /d.keep/r1/partial/member
 owner=$(stat -L -c %u:%g /d)
 [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }
 chmod "$(stat -L -c %a /d)" /d.keep/r1/partial
@@ -312,7 +312,7 @@ sync -f /d 2>/dev/null || sync
 undo: mv /d/member to /d.keep/r1/withdrawn, then mv the original back
 
 === copy_original wal apart
-copy: at most 3600.0 s, 8388608 bytes, exit codes 0
+copy: at most 3600.005 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 rm -rf -- /d.keep/r1/partial /d.keep/r1/work /d.keep/r1/booted
@@ -320,8 +320,8 @@ free=$(df -Pk /d.keep/r1 | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[
 case $free in ""|*[!0-9]*) free=unknown ;; esac
 if [ "$free" = unknown ] || [ "$free" -lt 1028 ]; then echo "1028 KiB needed, $free KiB free in" /d.keep/r1 >&2; exit 69; fi
 mkdir /d.keep/r1/partial
-cp -a --reflink=auto /d.keep/r1/original/member /d.keep/r1/partial/member 2>/dev/null || { rm -rf -- /d.keep/r1/partial/member; cp -a /d.keep/r1/original/member /d.keep/r1/partial/member; }
-diff -rq /d.keep/r1/original/member /d.keep/r1/partial/member >&2 || exit 70
+copy() { cp -a --reflink=auto "$1" "$2" 2>/dev/null || { rm -rf -- "$2"; cp -a "$1" "$2"; }; diff -rq "$1" "$2" >&2 || exit 70; }
+copy /d.keep/r1/original/member /d.keep/r1/partial/member
 [ ! -L /d.keep/r1/wal-of-original ] || [ "$(readlink /d.keep/r1/wal-of-original)" = /fast/wal.fleetrecover/r1/original ] || exit 74
 rm -rf -- /d.keep/r1/partial/member/wal
 if [ -d /fast/wal.fleetrecover/r1/original ]; then
@@ -896,13 +896,13 @@ rm -rf -- /d.keep/hold.stale
 undo: -
 
 === copy_original reflink
-copy: at most 3600.0 s, 8388608 bytes, exit codes 0
+copy: at most 3600.005 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 rm -rf -- /d.keep/r1/partial /d.keep/r1/work /d.keep/r1/booted
 mkdir /d.keep/r1/partial
-cp -a --reflink=always /d.keep/r1/original/member /d.keep/r1/partial/member || { rm -rf -- /d.keep/r1/partial/member; exit 73; }
-diff -rq /d.keep/r1/original/member /d.keep/r1/partial/member >&2 || exit 70
+copy() { cp -a --reflink=always "$1" "$2" || { rm -rf -- /d.keep/r1/partial/member; exit 73; }; diff -rq "$1" "$2" >&2 || exit 70; }
+copy /d.keep/r1/original/member /d.keep/r1/partial/member
 owner=$(stat -L -c %u:%g /d)
 [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }
 chmod "$(stat -L -c %a /d)" /d.keep/r1/partial
@@ -1159,7 +1159,7 @@ rm -f "$busy" "$busy.$$"
 exit "$code"
 
 === guarded ends alone
-copy: at most 3600.0 s, 8388608 bytes, exit codes 0
+copy: at most 3600.005 s, 8388608 bytes, exit codes 0
 umask 077
 holder=; { read -r holder </d.keep/hold/token; } 2>/dev/null || true; [ "$holder" = token ] || exit 97
 born() {
@@ -1200,7 +1200,7 @@ oust() {
   if lives "$2"; then sleep 1; else oust "$1" "$2"; fi
 }
 busy=/d.keep/busy
-me="$$-$(born $$) ${boot:--} $(up) 3600 copy"
+me="$$-$(born $$) ${boot:--} $(up) 3601 copy"
 other() {
   name=$(printf %s "${1##* }" | tr -cd "A-Za-z0-9._-")
   printf "busy: %s, at most %s s more\n" "${name:-command}" "$(left "$1")" >&2
@@ -1248,8 +1248,8 @@ free=$(df -Pk /d.keep/r1 | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[
 case $free in ""|*[!0-9]*) free=unknown ;; esac
 if [ "$free" = unknown ] || [ "$free" -lt 1028 ]; then echo "1028 KiB needed, $free KiB free in" /d.keep/r1 >&2; exit 69; fi
 mkdir /d.keep/r1/partial
-cp -a --reflink=auto /d.keep/r1/original/member /d.keep/r1/partial/member 2>/dev/null || { rm -rf -- /d.keep/r1/partial/member; cp -a /d.keep/r1/original/member /d.keep/r1/partial/member; }
-diff -rq /d.keep/r1/original/member /d.keep/r1/partial/member >&2 || exit 70
+copy() { cp -a --reflink=auto "$1" "$2" 2>/dev/null || { rm -rf -- "$2"; cp -a "$1" "$2"; }; diff -rq "$1" "$2" >&2 || exit 70; }
+copy /d.keep/r1/original/member /d.keep/r1/partial/member
 owner=$(stat -L -c %u:%g /d)
 [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }
 chmod "$(stat -L -c %a /d)" /d.keep/r1/partial

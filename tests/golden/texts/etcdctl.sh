@@ -242,15 +242,15 @@ fi
 exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=5s alarm list -w json
 
 === Etcdctl.hashkv
-hashkv: at most 900.0 s, 8388608 bytes, exit codes 0
+hashkv: at most 3000.0 s, 8388608 bytes, exit codes 0
 { said=$({ out=$(
 p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null) || :
 p=${p#/proc/}; p=${p%%/*}
 n=$(command -v nsenter) || n=
 if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
-  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=120s endpoint hashkv --rev=30 -w json
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=1800s endpoint hashkv --rev=30 -w json
 fi
-exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=120s endpoint hashkv --rev=30 -w json
+exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=1800s endpoint hashkv --rev=30 -w json
 ); code=$?
   if [ "$code" = 0 ]; then printf '%s\n' "$out" >&9; else printf '%s\n' "$out"; fi
   exit "$code"; } 2>&1); } 9>&1 && exit 0
@@ -258,7 +258,7 @@ code=$?
 case $said in *'unknown flag: --rev'*|*'unknown method HashKV'*) ;;
   *) printf '%s\n' "$said" >&2; exit "$code" ;;
 esac
-get() { docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=120s get --from-key --consistency=s -w json "$@"; }
+get() { docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=1800s get --from-key --consistency=s -w json "$@"; }
 rev=30 limit=500
 from= sum=
 while :; do
@@ -284,9 +284,9 @@ sum=$((0x$(printf '%.8s' "$sum")))
 printf '[{"HashKV":{"header":{"revision":%s},"hash":%s,"compact_revision":-2}}]\n' "$3" "$sum"
 
 === Etcdctl.hash_keys
-hashkv: at most 900.0 s, 8388608 bytes, exit codes 0
-shown: docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=120s get --from-key --consistency=s -w json --rev=30 --limit=500 KEY | sha256sum  # for each page
-get() { docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=120s get --from-key --consistency=s -w json "$@"; }
+hashkv: at most 3000.0 s, 8388608 bytes, exit codes 0
+shown: docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=1800s get --from-key --consistency=s -w json --rev=30 --limit=500 KEY | sha256sum  # for each page
+get() { docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=1800s get --from-key --consistency=s -w json "$@"; }
 rev=30 limit=500
 from= sum=
 while :; do

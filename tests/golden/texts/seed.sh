@@ -10,7 +10,7 @@ mkdir -p /d.keep/r1/partial/member/snap /d.keep/r1/partial/member/wal
 undo: rm -rf /d.keep/r1/partial (a temporary copy), ends with the connection
 
 === copy_database
-seed-database: at most 120.45 s, 8388608 bytes, exit codes 0
+seed-database: at most 123.0 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 cp -a --reflink=auto /from/db /d.keep/r1/partial/member/snap/db 2>/dev/null || { rm -rf -- /d.keep/r1/partial/member/snap/db; cp -a /from/db /d.keep/r1/partial/member/snap/db; }
@@ -26,7 +26,7 @@ size=$(stat -c %s /d.keep/r1/partial/files); [ "$size" = 3005800 ] || { echo "$s
 undo: only the copy is changed
 
 === settle
-seed-settle: at most 600.00058 s, 8388608 bytes, exit codes 0
+seed-settle: at most 600.0116 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 if [ -e /d.keep/r1/partial/files ]; then
@@ -59,7 +59,7 @@ sync -f /d.keep/r1/partial 2>/dev/null || sync
 undo: only the copy is changed, ends with the connection
 
 === settle on the survivor
-seed-settle: at most 600.00058 s, 8388608 bytes, exit codes 0
+seed-settle: at most 600.0116 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 { head -c 700 /from/member/snap/1.snap; } > /d.keep/r1/partial/member/snap/1.snap
@@ -97,7 +97,7 @@ mkdir -p /d.keep/r1/partial/member/snap /d.keep/r1/partial/member/wal
 undo: rm -rf /d.keep/r1/partial (a temporary copy), ends with the connection
 
 === copy_database wal apart
-seed-database: at most 120.45 s, 8388608 bytes, exit codes 0
+seed-database: at most 123.0 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 cp -a --reflink=auto /from/db /d.keep/r1/partial/member/snap/db 2>/dev/null || { rm -rf -- /d.keep/r1/partial/member/snap/db; cp -a /from/db /d.keep/r1/partial/member/snap/db; }
@@ -113,12 +113,12 @@ size=$(stat -c %s /d.keep/r1/partial/files); [ "$size" = 3005800 ] || { echo "$s
 undo: only the copy is changed
 
 === settle wal apart
-seed-settle: at most 600.00058 s, 8388608 bytes, exit codes 0
+seed-settle: at most 600.0116 s, 8388608 bytes, exit codes 0
 set -eu
 # the first 29 lines are those of settle
 
 === settle wal apart on the survivor
-seed-settle: at most 600.00058 s, 8388608 bytes, exit codes 0
+seed-settle: at most 600.0116 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 { head -c 700 /from/member/snap/1.snap; } > /d.keep/r1/partial/member/snap/1.snap
@@ -145,7 +145,7 @@ rm -rf -- /d.keep/r1/work
 undo: only a temporary copy is removed, ends with the connection
 
 === copy_database small
-seed-database: at most 120.00000075 s, 8388608 bytes, exit codes 0
+seed-database: at most 120.000005 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 cp -a --reflink=auto /from/db /d.keep/r1/partial/member/snap/db 2>/dev/null || { rm -rf -- /d.keep/r1/partial/member/snap/db; cp -a /from/db /d.keep/r1/partial/member/snap/db; }
@@ -153,13 +153,13 @@ cmp /from/db /d.keep/r1/partial/member/snap/db >&2 || exit 70
 undo: only the copy is changed, ends with the connection
 
 === contents
-seed-contents: at most 60.15 s, 8388608 bytes, exit codes 0
+seed-contents: at most 63.0 s, 8388608 bytes, exit codes 0
 sha() { if command -v openssl >/dev/null 2>&1; then openssl dgst -sha256 -r; else sha256sum; fi | cut -d' ' -f1; }
 head -c 512 /from/a | od -An -v -tx1 | tr -d ' \n'; echo
 tail -c +65 '/from/b c' | head -c 3000000 | sha
 
 === settle with zeros
-seed-settle: at most 600.00058 s, 8388608 bytes, exit codes 0
+seed-settle: at most 600.0116 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 if [ -e /d.keep/r1/partial/files ]; then
@@ -233,4 +233,8 @@ tail -c +5242981 /from/b | head -c 524288
 === has_gzip
 has-gzip: at most 20.0 s, 8388608 bytes, exit codes 0
 command -v gzip || :
+
+=== noise
+link-sample: at most 60.0 s, 4194304 bytes, exit codes 0
+head -c 2097152 /dev/urandom
 

@@ -74,7 +74,7 @@ restore-state: at most 20.0 s, 8388608 bytes, exit codes 0
 [ ! -f /d.keep/r1/stopped ] || sed 's/^/stopped=/' /d.keep/r1/stopped
 
 === restore_into
-restore-restored: at most 240.1048576 s, 8388608 bytes, exit codes 0
+restore-restored: at most 242.097152 s, 8388608 bytes, exit codes 0
 set -eu
 [ ! -d /d.keep/r1/restored/member ] || exit 0
 rm -rf -- /d.keep/r1/restored.partial /d.keep/r1/restored
@@ -94,7 +94,7 @@ sync -f /d.keep/r1 2>/dev/null || sync
 undo: rm -rf /d.keep/r1/restored (made from the snapshot)
 
 === restore_into raised
-restore-restored: at most 240.1048576 s, 8388608 bytes, exit codes 0
+restore-restored: at most 242.097152 s, 8388608 bytes, exit codes 0
 set -eu
 [ ! -d /d.keep/r1/restored/member ] || exit 0
 rm -rf -- /d.keep/r1/restored.partial /d.keep/r1/restored
@@ -120,14 +120,14 @@ docker run --detach --name=etcd-q --network=none --restart=no --security-opt=lab
 undo: the container is removed
 
 === digest
-snapshot-digest: at most 60.0524288 s, 8388608 bytes, exit codes 0
+snapshot-digest: at most 61.048576 s, 8388608 bytes, exit codes 0
 sha() { if command -v openssl >/dev/null 2>&1; then openssl dgst -sha256 -r; else sha256sum; fi | cut -d' ' -f1; }
 [ "$(stat -L -c %s /f)" = 1048576 ] || { echo "its size changed" >&2; exit 1; }
 sha < /f
 printf ''; echo
 
 === digest no checksum
-snapshot-digest: at most 60.0524288 s, 8388608 bytes, exit codes 0
+snapshot-digest: at most 61.048576 s, 8388608 bytes, exit codes 0
 sha() { if command -v openssl >/dev/null 2>&1; then openssl dgst -sha256 -r; else sha256sum; fi | cut -d' ' -f1; }
 [ "$(stat -L -c %s /f)" = 1048576 ] || { echo "its size changed" >&2; exit 1; }
 sha < /f
@@ -528,7 +528,7 @@ fi
 echo "$text" >&2; exit 1
 
 === save_by_copy
-snapshot-save: at most 180.0005 s, 8388608 bytes, exit codes 0
+snapshot-save: at most 180.01 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 mkdir -p /w
@@ -546,7 +546,7 @@ mv /w/x.part /w/x
 undo: the file is removed
 
 === save_in_data_dir
-snapshot-save: at most 180.0005 s, 8388608 bytes, exit codes 0
+snapshot-save: at most 180.01 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 mkdir -p /w

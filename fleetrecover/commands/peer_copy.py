@@ -1,0 +1,99 @@
+"""Copy data from one host to another without passing through the bastion.
+
+Hosts rarely have SSH access to each other, but they do reach each other's peer port, and trust each other's peer certificates.
+While etcd is stopped, `openssl` can use both. Each side verifies the other as etcd would, and the receiver only receives.
+"""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from fleetrecover import limits
+from fleetrecover.commands import seed
+from fleetrecover.commands.base import Action, Probe
+from fleetrecover.commands.codes import DIFFERS
+from fleetrecover.commands.evidence import CertificateFiles
+from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.shell import quote
+from fleetrecover.model import Command
+
+_PAUSE = "sleep 0.1 2>/dev/null || sleep 1"
+_PAUSES = int(limits.PEER_SILENCE * 10)
+
+
+@dataclass(frozen=True)
+class PeerRoute:
+    """The receiver's peer address, and the peer TLS files on each host."""
+
+    host: str
+    port: int
+    sender: CertificateFiles
+    receiver: CertificateFiles
+
+
+def _tls(files: CertificateFiles) -> str:
+    return f"-quiet -cert {quote(files.cert)} -key {quote(files.key)} -CAfile {quote(files.ca)} -verify_return_error"
+
+
+def has_openssl() -> Probe[bool]:
+    """Check whether the node has an openssl with the options that are used here (1.0.2 and later)."""
+    script = "openssl s_server -help 2>&1 </dev/null | grep -e -naccept || :\n"
+    return Probe(Command("has-openssl", script, timeout=limits.PEEK), lambda result: bool(result.stdout))
+
+
+def receive(paths: RunPaths, part: str, size: int, route: PeerRoute) -> Action:
+    """Accept one connection and store its `size` bytes as `seed.receive` does. Give up when no more bytes arrive."""
+    bundle = seed.bundle(paths, part)
+    file, idle, errors = (quote(bundle + suffix) for suffix in ("", ".stdin", ".errors"))
+    listen = f"openssl s_server {_tls(route.receiver)} -Verify 9 -naccept 1 -accept {route.port}"
+    lines = [
+        # s_server closes the connection at the end of its input, so it gets a pipe that stays open.
+        f"rm -f {idle}; mkfifo {idle}; : > {file}",
+        f"{listen} 0<>{idle} >> {file} 2> {errors} & server=$!",
+        "size=0 silent=0",
+        f'while [ "$size" -lt {size} ] && [ "$silent" -lt {_PAUSES} ] && kill -0 "$server" 2>/dev/null; do',
+        f"  {_PAUSE}",
+        f'  before=$size size=$(stat -c %s {file}); [ "$size" = "$before" ] && silent=$((silent + 1)) || silent=0',
+        "done",
+        'kill "$server" 2>/dev/null || :; wait "$server" 2>/dev/null || :',
+        f"size=$(stat -c %s {file}) said=$(grep -i error {errors} | tail -n 1); rm -f {idle} {errors}",
+        f'[ "$size" = {size} ] || {{ echo "received $size of {size} bytes${{said:+: $said}}" >&2; exit {DIFFERS}; }}',
+    ]
+    action = Action.of(
+        "peer-receive",
+        lines,
+        timeout=limits.for_bytes(size),
+        undo="only the copy is changed",
+        shown=f"{listen} > {file}",
+        ends_alone=True,
+    )
+    return action.writing(bundle, size)
+
+
+def send(source: str, ranges: Sequence[seed.Range], route: PeerRoute) -> Probe[str]:
+    """Send ranges of the data at `source` once the receiver listens. The value is openssl's last error, if any."""
+    address = quote(f"[{route.host}]:{route.port}" if ":" in route.host else f"{route.host}:{route.port}")
+    connect = f"openssl s_client {_tls(route.sender)} {_name_check(route.host)} -connect {address}"
+    content = seed.send(source, ranges)
+    script = "\n".join(
+        [
+            "tries=0",
+            f"while said=$( ({content.script}) 2>/dev/null | {connect} 2>&1 >/dev/null); [ $tries -lt {_PAUSES} ]; do",
+            '  case $said in *"onnection refused"*) ;; *) break ;; esac',
+            f"  tries=$((tries + 1)); {_PAUSE}",
+            "done",
+            "printf '%s\\n' \"$said\" | grep -i error | head -n 1",
+            "",
+        ]
+    )
+    command = replace(content, name="peer-send", script=script, shown=f"{{ {content.display}\n}} | {connect}")
+    return Probe(command, lambda result: result.text.strip()[:200])
+
+
+def _name_check(host: str) -> str:
+    try:
+        return f"-verify_ip {ipaddress.ip_address(host)}"
+    except ValueError:
+        return f"-verify_hostname {quote(host)}"

@@ -1,0 +1,56 @@
+"""A database that is too large to pass through the bastion, on real hosts."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from fleetrecover.lab.client import encode
+from tests.e2e.outages import assert_whole, lose_most
+
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
+
+
+def large_outage(fleet, version):
+    """Lose two disks of a cluster with 40 MB, above the sizes up to which data is relayed and values are compared."""
+    lab, tool = fleet(3, version)
+    connection = lab.client().connect("etcd1")
+    for number in range(40):
+        connection.request("POST", "/v3/kv/put", {"key": encode(f"/large/{number}"), "value": encode("x" * 10**6)})
+    connection.close()
+    return lab, tool, *lose_most(lab)
+
+
+def commands_sent(tool, name):
+    lines = [json.loads(line) for journal in tool.state.rglob("*.jsonl") for line in journal.read_text().splitlines()]
+    return sorted(line["node"] for line in lines if line["event"] == "command" and line["name"] == name)
+
+
+def test_the_data_goes_from_host_to_host(fleet):
+    lab, tool, acknowledged, _, lost = large_outage(fleet, "3.5.16")
+    ran = tool.recover(lab.name)
+    assert (ran.code, ran.document["method"], ran.document["revision"]["action"]) == (0, "reseed", "raised")
+    assert (commands_sent(tool, "peer-receive"), commands_sent(tool, "seed-receive")) == (sorted(lost), [])
+    assert lab.client().get("/large/39", lost[0], serializable=True) == "x" * 10**6
+    assert_whole(lab, tool, acknowledged)
+
+
+@pytest.mark.slow
+def test_a_receiver_whose_certificate_names_another_address_is_served_through_the_bastion(fleet):
+    lab, tool, acknowledged, survivor, (wrong, right) = large_outage(fleet, "3.4.23")
+    # Make the survivor's openssl expect an address that this host's certificate does not have.
+    lab.shell(survivor, "cp /usr/bin/openssl /run/openssl")
+    wrapper = f'#!/bin/sh\nexec /run/openssl $(echo "$@" | sed "s/verify_ip {lab.host(wrong).address}/verify_ip 127.9.9.9/")\n'
+    lab.write(survivor, "/run/wrapper", wrapper.encode(), "755")
+    lab.shell(survivor, "mount --bind /run/wrapper /usr/bin/openssl")
+    try:
+        ran = tool.recover(lab.name)
+    finally:
+        lab.shell(survivor, "umount /usr/bin/openssl")
+    assert f"{wrong}: cannot copy directly from {survivor}" in " ".join(ran.err.split())
+    assert (commands_sent(tool, "peer-receive"), commands_sent(tool, "seed-receive")) == (
+        sorted([wrong, right]),
+        [wrong],
+    )
+    assert_whole(lab, tool, acknowledged)
