@@ -11,7 +11,7 @@ from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.language import _
 from fleetrecover.planning.conclusion import Conclusion
 
-CHECK = of_codes(kubernetes.CHECK, "Kubernetes API servers", *codes_of(kubernetes.CHECK))
+CHECK = of_codes(kubernetes.CHECK, _("Kubernetes API servers"), *codes_of(kubernetes.CHECK))
 
 
 def with_kubernetes(conclusion: Conclusion, health: kubernetes.KubernetesHealth) -> Conclusion:

@@ -20,7 +20,7 @@ AUTOSTART = of_codes("autostart", _("restart policies and second containers"))
 CERTIFICATES = of_codes("certificates", _("certificates and their files"))
 
 
-CLOCK = of_codes("clock", "clocks")
+CLOCK = of_codes("clock", _("clocks"))
 
 
 PORTS = of_codes("ports", _("peer ports between the hosts"))

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from types import FrameType
 
 from fleetrecover.errors import Interrupted
-from fleetrecover.language import _, joined
+from fleetrecover.language import _, formatted, joined
 from fleetrecover.report.waits import Wait, Waits
 
 READS = frozenset(
@@ -67,7 +67,7 @@ def listening(waits: Waits) -> Iterator[Interruption]:
 def told(command: str, steps: tuple[Wait, ...], ended: int, run: str, *, undoable: bool = True) -> Interrupted:
     """Return the error for an interruption of `run`, with `steps` in progress and `ended` steps completed."""
     if steps:
-        what = joined("; ", (f"{wait.node}: {wait.step}" for wait in steps))
+        what = joined("; ", (formatted("{}: {}", wait.node, wait.step) for wait in steps))
         where = ", ".join(dict.fromkeys(wait.node for wait in steps))
         message = _(
             "interrupted in the middle of {subject}. It may still run on {location}, and the next command will wait "

@@ -21,7 +21,7 @@ from fleetrecover.cluster.runs import Run, run_of, runs_of
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import RESET, KeptData, NodeFacts, Restored, RunDir, Survey
-from fleetrecover.language import _, formatted
+from fleetrecover.language import _, formatted, ngettext
 from fleetrecover.util.timestamps import seconds
 
 
@@ -45,14 +45,9 @@ class BackupLead:
     @property
     def told(self) -> str:
         """The count with its unit, for a message."""
-        number, _what = self.count, "revision" if self.revisions else _("log entry")
-        return (
-            (_("{number} revision", number=number) if self.revisions else _("{number} log entry", number=number))
-            if number == 1
-            else _("{number} revisions", number=number)
-            if self.revisions
-            else _("{number} log entries", number=number)
-        )
+        if self.revisions:
+            return ngettext("{number} revision", "{number} revisions", self.count, number=self.count)
+        return ngettext("{number} log entry", "{number} log entries", self.count, number=self.count)
 
 
 def ahead_of_serving(survey: Survey, run: str, *, originals_only: bool = False) -> BackupLead:

@@ -128,6 +128,6 @@ def _copy(target: str) -> list[str]:
         '    [ -e "$f" ] || continue',
         f'    cp -a "$f" {target}.new/',
         f'    diff -rq "$f" {target}.new/"$f" >&2 || exit {DIFFERS}',
-        "  done",
+        _("  done"),
         f"  sync; mv {target}.new {target}; sync",
     ]

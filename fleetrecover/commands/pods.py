@@ -350,7 +350,7 @@ def record(paths: RunPaths, ids: Sequence[str], data: str) -> Action:
             f'        printf \'%s{one}\' "$comma" "$i" "${{n%.yaml}}" "$s" "$r" "$(base64 "$f" | tr -d \'\\n\')"',
             "        comma=, ;;",
             "    esac",
-            "  done",
+            _("  done"),
             '  echo "]"',
             f"}} >{new}",
             f"if {wal_dir.data_there(paths, f'{data}/member')}; then rm -f {no_data}; else : >{no_data}; fi",

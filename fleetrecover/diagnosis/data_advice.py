@@ -276,10 +276,11 @@ KEEP = "everything"
 def save_and_restore_advice(*, serves: bool) -> str:
     """Return the advice that saves a snapshot from the member with the newest data and restores it on all."""
     restore = Rerun(("snapshot", "restore", KEEP))
+    command = f"{restore} --replace-living" if serves else restore
     return suggest(
         "`fleetrecover snapshot save {name}`, then `{restore}`, so that all members start from that database",
         name=KEEP,
-        restore=f"{restore} --replace-living" if serves else restore,
+        restore=command,
     )
 
 

@@ -78,7 +78,7 @@ def lines(fleet: Fleet, reached: Sequence[tuple[Host, Target]]) -> list[str]:
 def _through(target: Target) -> str:
     if target.proxy_command is not None:
         return target.proxy_command
-    return joined(" → ", (gateway.place for gateway in target.gateways)) or "directly"
+    return joined(" → ", (gateway.place for gateway in target.gateways)) or _("directly")
 
 
 def _rights(fleet: Fleet, host: Host, target: Target) -> str:
@@ -88,7 +88,7 @@ def _rights(fleet: Fleet, host: Host, target: Target) -> str:
     if target.user == "root":
         return "root"
     if (cli := fleet.root_engine(host)) is None:
-        return f"{target.user}'s"
+        return _("{user}'s", user=target.user)
     return _("{user}; root via {cli}, if {user} may use it", user=target.user, cli=cli)
 
 
@@ -104,4 +104,4 @@ def _keys(target: Target) -> str:
             if own
             else _("agent {agent}", agent=target.agent)
         )
-    return joined(", ", own) or "none"
+    return joined(", ", own) or _("none")

@@ -321,7 +321,7 @@ class _Run:
         try:
             return look(self.means, self.wish, run=plan.run)
         except (Undetermined, Refused) as error:
-            said = error.message.removesuffix("; nothing was changed")
+            said = error.message.removesuffix(_("; nothing was changed"))
             raise StoppedPartWay(
                 _("run {run} has started but cannot continue: {details}; nothing was lost", run=plan.run, details=said),
                 hint=go_on_or_back(error.hint, plan.run, undoable=plan.undoable),

@@ -55,7 +55,7 @@ from fleetrecover.flows.losses import losses_of_restore
 from fleetrecover.flows.new_hosts import DefinitionFinder, check_ready
 from fleetrecover.flows.salvage import more_than_a_restore, with_crash_loops
 from fleetrecover.flows.session import CHANGED, Flow, Observation, RunHandle, carry_out, new_run, unless_held
-from fleetrecover.language import _, counted, formatted, joined
+from fleetrecover.language import _, counted, formatted, joined, term
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning import restore as r
 from fleetrecover.planning.new_hosts import Made, data_places
@@ -183,7 +183,11 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
         if not result.judgement.ok:
             bad = joined(
                 "; ",
-                (formatted("{}: {}", check.name, check.detail) for check in result.judgement.checks if not check.ok),
+                (
+                    formatted("{}: {}", term(check.name), check.detail)
+                    for check in result.judgement.checks
+                    if not check.ok
+                ),
             )
             raise CheckFailed(
                 _("the snapshot was restored, but the final check failed: {bad}", bad=bad),

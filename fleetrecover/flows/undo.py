@@ -32,7 +32,7 @@ from fleetrecover.errors import (
 from fleetrecover.facts import RESTORE, Survey
 from fleetrecover.flows.losses import losses_of_undo
 from fleetrecover.flows.session import Flow, NothingToDo, Observation, RunHandle, carry_out, unless_held
-from fleetrecover.language import _, formatted, joined
+from fleetrecover.language import _, formatted, joined, term
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning import undo as u
 from fleetrecover.planning.clean import AcceptedLoss, CleanPlan, check_kept, make_clean
@@ -327,7 +327,8 @@ def _look_to_clean(means: UndoEnvironment, wanted: str, accepted: AcceptedLoss) 
         plan = make_clean(survey, run)
         if not judgement.ok:
             bad = joined(
-                "; ", (formatted("{}: {}", check.name, check.detail) for check in judgement.checks if not check.ok)
+                "; ",
+                (formatted("{}: {}", term(check.name), check.detail) for check in judgement.checks if not check.ok),
             )
             raise Refused(
                 _(

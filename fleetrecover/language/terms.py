@@ -15,8 +15,10 @@ CODES = (
     *(N_("error"), N_("warning"), N_("info")),
     # outcomes of a run
     *(N_("recovered"), N_("repaired"), N_("restored"), N_("interrupted"), N_("refused"), N_("undone"), N_("cleaned")),
+    # states of a snapshot, and effects on a Kubernetes object
+    *(N_("whole"), N_("damaged"), N_("unreadable"), N_("removed"), N_("reverted")),
     # names and results of checks
-    *(N_("members"), N_("clocks"), N_("ok"), N_("unknown")),
+    *(N_("members"), N_("ok"), N_("unknown")),
 )
 """Stored codes, which are shown with `term` or as a table cell of their own."""
 

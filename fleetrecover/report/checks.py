@@ -110,7 +110,13 @@ def check_document(report: CheckReport) -> dict[str, Any]:
 
 def print_clusters(out: Console, rows: Sequence[ClusterRow]) -> None:
     """Print one row per cluster, and the number that passed."""
-    columns = (Column(_("cluster")), Column("verdict"), Column("errors", 1), Column("warnings", 1), Column("first", 2))
+    columns = (
+        Column(_("cluster")),
+        Column(_("verdict")),
+        Column(_("errors"), 1),
+        Column(_("warnings"), 1),
+        Column(_("first"), 2),
+    )
     table = [
         Row(
             (row.cluster, row.verdict or _("not checked"), str(row.errors), str(row.warnings), row.error or row.first),

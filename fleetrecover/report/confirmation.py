@@ -67,7 +67,7 @@ def _goal(plan: Plan) -> str:
         return (
             _("reset {survivor}, then add {joins}", survivor=plan.survivor, joins=_names(plan.joins, "member"))
             if plan.joins
-            else f"reset {plan.survivor}"
+            else _("reset {survivor}", survivor=plan.survivor)
         )
     return {Remedy.START: _("start the members"), Remedy.FINISH: _("finish the run")}.get(
         plan.remedy, _("repair the cluster")
@@ -94,7 +94,9 @@ def _downtime(survey: Survey, plan: Plan | RestorePlan) -> str:
     serving = [node.name for node in survey.healthy if node.name in fenced]
     dependents = sorted({name for step in steps if isinstance(step, StopNeighbours) for name in step.names})
     stopped = [_("etcd is stopped on {serving}", serving=_names(serving, "host"))] if serving else []
-    stopped += [_("{dependents} will be restarted", dependents=_names(dependents, "container"))] if dependents else []
+    stopped += (
+        [_("{dependents} will be restarted", dependents=_names(dependents, _("container")))] if dependents else []
+    )
     if stopped:
         return joined("; ", stopped)
     return _("none (the cluster stays available)") if survey.healthy else _("none added (the cluster is already down)")

@@ -42,7 +42,7 @@ from fleetrecover.util.run_names import short_id
 
 _COLUMNS = (
     Column(_("node")),
-    Column("container", 1),
+    Column(_("container"), 1),
     Column("etcd", 1),
     Column(_("log: term, index (commit)"), 2),
     Column("revision", 2),
@@ -57,7 +57,7 @@ def print_survey(out: Console, survey: Survey, *, full: bool = True, narrow: boo
     out.print(_("Cluster {cluster}", cluster=escaped(survey.fleet.cluster)), soft_wrap=True)
     rows = [Row(_row(survey, node), note=_more(survey, node) if full else "") for node in survey.nodes]
     nouns = {runtime_of(survey.fleet, host).hand.noun for host in survey.fleet.hosts}
-    runs = nouns.pop() if len(nouns) == 1 else "container"
+    runs = nouns.pop() if len(nouns) == 1 else _("container")
     columns = [replace(each, title=runs) if each.title == "container" else each for each in _COLUMNS]
     print_table(out, [replace(each, droppable=True) for each in columns] if narrow else columns, rows)
     lacks: dict[tuple[str, str], list[str]] = {}
@@ -127,7 +127,7 @@ def _more(survey: Survey, node: NodeFacts) -> str:
     words += [finding.message.removeprefix(f"{node.name}: ") for finding in unit_findings(survey, node)]
     words += _stands_on(node)
     kept = [(keep.run if keep.closed else _("{run} (open)", run=keep.run)) for keep in node.keeps]
-    return joined("; ", [*words, *([_("backups of {kept}", kept=", ".join(kept))] if kept else [])])
+    return joined("; ", [*words, *([_("backups of {kept}", kept=joined(", ", kept))] if kept else [])])
 
 
 def _stands_on(node: NodeFacts) -> list[str]:
@@ -166,7 +166,7 @@ def print_plan(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *
     if plan.method is not None:
         prose(out, _("Method: {method}: {reason}.", method=plan.method.name, reason=plan.method.why))
     if plan.revision is not None:
-        prose(out, "Revision: " + revision_details(plan.revision))
+        prose(out, _("Revision: {details}", details=revision_details(plan.revision)))
     stages = [*plan.stages, *([plan.closing] if plan.closing else [])]
     if commands:
         print_stages(out, stages)
@@ -217,7 +217,7 @@ def print_steps(out: Console, title: str, steps: Sequence[Step], fleet: Fleet) -
     """Print some steps of a plan, each with its description."""
     out.print(formatted("\n[bold]{}[/]", escaped(title)))
     for step in steps:
-        prose(out, f"{step.node}: {headline(step, fleet)[0]}", first="   ", then=" " * 7)
+        prose(out, formatted("{}: {}", step.node, headline(step, fleet)[0]), first="   ", then=" " * 7)
 
 
 def print_stages(
@@ -420,7 +420,7 @@ class ConsoleEvents:
         with self._lock:
             self._keys[id(step)] = key
         if self.verbose:
-            self._say(f"   … {escaped(step.node)}: {name}, {limit}")
+            self._say(formatted("   … {}: {}, {}", escaped(step.node), name, limit))
 
     def step_ends(self, step: Step, outcome: StepResult) -> None:
         """Print a failure at once, and a stage's line when its last step has ended."""

@@ -197,13 +197,16 @@ def choice_lines(choice: Choice, remedy: Remedy) -> list[str]:
     if choice.proof is ProofKind.COMPLETE:
         read = ngettext("{count:,} log was read", "{count:,} logs were read", choice.logs_read, count=choice.logs_read)
         lines.append(
-            formatted(
-                "Provably complete: {} and {} {} enough for {}, so every acknowledged write is in the chosen one ({}).",
-                read,
+            ngettext(
+                "Provably complete: {read} and {logs_needed} is enough for {voters}, so every acknowledged write is "
+                "in the chosen one ({condition}).",
+                "Provably complete: {read} and {logs_needed} are enough for {voters}, so every acknowledged write is "
+                "in the chosen one ({condition}).",
                 choice.logs_needed,
-                "is" if choice.logs_needed == 1 else "are",
-                counted(choice.voters, "voter"),
-                CONDITION,
+                read=read,
+                logs_needed=choice.logs_needed,
+                voters=counted(choice.voters, "voter"),
+                condition=CONDITION,
             )
         )
     elif choice.logs_needed:  # 0 for a resumed run, which chose earlier

@@ -50,7 +50,7 @@ class Lines:
 
     def to_descriptor(self, fd: int) -> None:
         """Write to an inherited descriptor, which is made non-blocking. Raises UsageError."""
-        hint = "open one for it: fleetrecover --events 3 … 3>events.jsonl"
+        hint = _("open one for it: fleetrecover --events 3 … 3>events.jsonl")
         if fd < 3:
             raise UsageError(_("--events {fd}: that descriptor is used for normal output", fd=fd), hint=hint)
         try:
@@ -96,9 +96,9 @@ def _write(fd: int, data: bytes) -> str:
         except BlockingIOError:
             left = deadline - time.monotonic()
             if left <= 0 or not select.select([], [fd], [], left)[1]:
-                return "nobody reads it"
+                return _("nobody reads it")
         except OSError as error:
-            return error.strerror or "cannot be written"
+            return error.strerror or _("cannot be written")
     return ""
 
 

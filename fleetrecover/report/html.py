@@ -89,7 +89,7 @@ def _summary(body: Element, story: Timeline) -> None:
     lying = kept(story)
     if lying:
         SubElement(body, "h2").text = _("Backups")
-        _table(body, (_("node"), "what"), lying)
+        _table(body, (_("node"), _("what")), lying)
 
 
 def _session(body: Element, session: Session, number: int, of: int) -> None:
@@ -117,7 +117,7 @@ def _session(body: Element, session: Session, number: int, of: int) -> None:
     if session.report.get("checks"):
         SubElement(body, "h3").text = _("The final check")
         rows = [(check_mark(c), c.get("name"), c.get("detail")) for c in session.report["checks"]]
-        _table(body, ("", "check", _("result")), rows)
+        _table(body, ("", _("check"), _("result")), rows)
     if session.acts:
         SubElement(body, "h3").text = _("What was done")
         _acts(body, session.acts)
@@ -148,8 +148,8 @@ def _diagnosis(body: Element, found: Mapping[str, Any]) -> None:
             body,
             [
                 (_("survivor"), choice.get("name")),
-                ("why", choice.get("why")),
-                ("proof", choice.get("proof")),
+                (_("why"), choice.get("why")),
+                (_("proof"), choice.get("proof")),
                 (
                     _("logs read"),
                     _(
@@ -160,19 +160,19 @@ def _diagnosis(body: Element, found: Mapping[str, Any]) -> None:
                 ),
                 (_("logs missing"), ", ".join(choice.get("missing") or ())),
                 (_("may be missing"), joined("; ", choice.get("may_miss") or ())),
-                ("doubts", joined("; ", choice.get("doubts") or ())),
+                (_("doubts"), joined("; ", choice.get("doubts") or ())),
                 (_("what this choice loses"), choice.get("loses") or ""),
             ],
         )
     _table(
         body,
-        (_("node"), "reached", "container", "etcd", _("log: term, index (commit)"), "revision"),
+        (_("node"), _("reached"), _("container"), "etcd", _("log: term, index (commit)"), "revision"),
         [_node(node) for node in found.get("nodes") or ()],
     )
     findings = found.get("findings") or ()
     if findings:
         rows = [(f.get("severity"), f.get("node") or "", f.get("message"), f.get("advice") or "") for f in findings]
-        _table(body, ("", _("node"), "finding", _("what to do")), rows)
+        _table(body, ("", _("node"), _("finding"), _("what to do")), rows)
 
 
 def _node(node: Mapping[str, Any]) -> tuple[str, ...]:
@@ -194,7 +194,7 @@ def _node(node: Mapping[str, Any]) -> tuple[str, ...]:
 
 
 def _acts(body: Element, acts: Sequence[StepRecord]) -> None:
-    table = _head(body, (_("begun"), "stage", _("node"), "step", "seconds", _("result")))
+    table = _head(body, (_("begun"), _("stage"), _("node"), _("step"), _("seconds"), _("result")))
     stage = None
     for act in acts:
         row = SubElement(table, "tr")

@@ -8,17 +8,17 @@ from typing import Any
 from rich.console import Console
 
 from fleetrecover.cluster.losses import OTHER, Losses
-from fleetrecover.language import _, counted, formatted, joined
+from fleetrecover.language import _, counted, formatted, joined, term
 from fleetrecover.records.documents import losses_document
 from fleetrecover.report.tables import prose
 
-TITLES = {"removed": "Removed", "reverted": "Reverted", "restored": _("Comes back")}
+TITLES = {"removed": _("Removed"), "reverted": _("Reverted"), "restored": _("Comes back")}
 SHOWN = 4
 """The number of groups that a summary line names."""
 _DERIVED = ("pods", "replicasets", "endpoints", "endpointslices", "controllerrevisions")
 """Kinds that controllers recreate. A summary names the others first."""
 
-COLUMNS = ("effect", _("kind"), _("namespace or prefix"), "names")
+COLUMNS = (_("effect"), _("kind"), _("namespace or prefix"), _("names"))
 
 Document = Mapping[str, Any]
 
@@ -26,13 +26,13 @@ Document = Mapping[str, Any]
 def summary_rows(losses: Document) -> list[tuple[str, str]]:
     """Return a title and a line for each effect, such as ("Removed", "3 deployments, 1 secret in shop")."""
     if losses["problem"]:
-        return [("Objects", _("unknown: {problem}", problem=losses["problem"]))]
+        return [(_("Objects"), _("unknown: {problem}", problem=losses["problem"]))]
     rows = [
         (title, _sentence([group for group in losses["groups"] if group["effect"] == effect], total))
         for effect, title in TITLES.items()
         if (total := losses["totals"][effect])
     ]
-    rows = rows or [("Objects", _("none lost, apart from heartbeats") if losses["heartbeats"] else _("none lost"))]
+    rows = rows or [(_("Objects"), _("none lost, apart from heartbeats") if losses["heartbeats"] else _("none lost"))]
     return rows + [(_("Note"), note) for note in losses["notes"]]
 
 
@@ -42,7 +42,7 @@ def object_rows(losses: Document) -> list[tuple[str, str, str, str]]:
     for group in losses["groups"]:
         more = group["count"] - len(group["names"])
         names = joined(", ", [*group["names"], *([_("{more:,} not named", more=more)] if more else [])])
-        rows.append((group["effect"], group["kind"], group["namespace"] or group["prefix"] or "", names))
+        rows.append((term(group["effect"]), group["kind"], group["namespace"] or group["prefix"] or "", names))
     return rows
 
 

@@ -17,11 +17,11 @@ if TYPE_CHECKING:
 _RUN_COLUMNS = (
     Column(_("run")),
     Column(_("command"), 1),
-    Column("begun (UTC)", 2),
+    Column(_("begun (UTC)"), 2),
     Column(_("outcome"), 1),
     Column(_("survivor"), 3),
     Column(_("cluster"), 4),
-    Column("ended (UTC)", 5, droppable=True),
+    Column(_("ended (UTC)"), 5, droppable=True),
 )
 
 

@@ -305,7 +305,7 @@ _SCHEDULE = (
     Column(_("node")),
     Column(_("schedule"), 1),
     Column(_("run by"), 5),
-    Column("last", 2),
+    Column(_("last"), 2),
     Column(_("newest good"), 3),
     Column(_("RKE's own"), 4),
 )

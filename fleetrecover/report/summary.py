@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from fleetrecover.language import _, joined
+from fleetrecover.language import _, formatted, joined
 from fleetrecover.report.outcomes import outcome_name
 from fleetrecover.report.timeline import Session, Timeline
 from fleetrecover.survivor.choice import CONDITION
@@ -30,11 +30,11 @@ def summary(story: Timeline) -> list[tuple[str, str]]:
     choice: Mapping[str, Any] = (first.diagnosis.get("survivor") or {}) if first is not None else {}
     rows = [
         (_("outcome"), outcome_name(story.outcome) + story.shortfall),
-        (_("survivor"), f"{choice['name']}: {choice.get('why') or ''}" if choice.get("name") else ""),
+        (_("survivor"), formatted("{}: {}", choice["name"], choice.get("why") or "") if choice.get("name") else ""),
         (_("what may be lost"), _lost(choice, str(first.diagnosis.get("remedy") or "")) if first is not None else ""),
         (_("downtime"), _outage(story)),
         ("revision", _revisions(story)),
-        ("content", _content(story)),
+        (_("content"), _content(story)),
     ]
     return [(title, text) for title, text in rows if text]
 

@@ -138,7 +138,7 @@ def _boxes(parent: Element, title: str, nodes: Sequence[tuple[str, str, bool]]) 
     for at, (name, state, well) in enumerate(nodes):
         x = BESIDE + (width + 10) * at
         box = {"x": str(x), "y": "4", "width": str(width), "height": "54"}
-        SubElement(svg, "path", {"class": _("member well") if well else _("member ill"), "d": _box(box)})
+        SubElement(svg, "path", {"class": "member well" if well else "member ill", "d": _box(box)})
         SubElement(svg, "text", {"x": str(x + 10), "y": "26", "class": "name"}).text = name
         SubElement(svg, "text", {"x": str(x + 10), "y": "46"}).text = state
 

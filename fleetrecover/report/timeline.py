@@ -37,7 +37,7 @@ class StepRecord:
         """The step's result as text."""
         if not self.ended:
             return _("no result: the run was interrupted here")
-        return self.error or self.detail or "done"
+        return self.error or self.detail or _("done")
 
 
 @dataclass(frozen=True)

@@ -27,7 +27,7 @@ from fleetrecover.commands.units import SETTINGS
 from fleetrecover.errors import Unsupported
 from fleetrecover.etcd.config import EtcdConfig, client_endpoint
 from fleetrecover.facts import Container, Definition, Role
-from fleetrecover.language import _
+from fleetrecover.language import _, formatted
 from fleetrecover.model import Command, Result
 from fleetrecover.runtime import systemd_facts
 from fleetrecover.runtime.base import Defined, InstanceState, Listed, Read
@@ -199,7 +199,7 @@ class Systemd(ServiceDefinitions):
             return None
         one = systemd_facts.instance(found, read)
         if one.spec is None or one.config is None:
-            raise Unsupported(f"{plain}: {one.spec_problem}")
+            raise Unsupported(formatted("{}: {}", plain, one.spec_problem))
         return Defined(one.name, one.state, one.spec)
 
     def helpers(self, listed: Listed) -> tuple[tuple[str, str], ...]:

@@ -246,7 +246,7 @@ class BucketStore:
         except (exceptions.BotoCoreError, ValueError) as error:  # These can quote a header or a credentials file.
             raise StoreError(
                 _("{url}: the request failed ({kind})", url=url, kind=type(error).__name__),
-                hint=f"{_SETTINGS}; {_KEYS}",
+                hint=formatted("{}; {}", _SETTINGS, _KEYS),
             ) from None
 
 

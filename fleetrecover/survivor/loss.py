@@ -86,7 +86,7 @@ def _last_seen_on(survey: Survey, host: str | None) -> tuple[float, str] | None:
 
 def _unknown(labels: Sequence[str], survivor: str, ended: float | None, rate: float | None) -> str:
     """Describe the members that have no last-seen time."""
-    names, _were = joined(", ", labels), "it was" if len(labels) == 1 else "they were"
+    names = joined(", ", labels)
     more = _("{names} may have had more writes, and there is no evidence of how many", names=names)
     if ended is not None:
         more += _(": {survivor}'s WAL was last written {time}", survivor=survivor, time=iso(ended))

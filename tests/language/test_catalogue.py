@@ -81,10 +81,16 @@ def test_every_mark_has_a_literal_template_that_babel_finds(
         f"{name}:{call.lineno}"
         for name, module in modules.items()
         for call in calls(module, *KEYWORDS)
-        if getattr(call.args[0], "value", None) not in known
-        and name not in ("language/message.py", "diagnosis/finding.py")
+        if getattr(call.args[0], "value", None) not in known and not _passes_a_template_on(name, call)
     ]
     assert not missed
+
+
+def _passes_a_template_on(module: str, call: ast.Call) -> bool:
+    """Return whether the call is given a template that is marked somewhere else."""
+    if call.func.id == "suggest":
+        return not isinstance(call.args[0], ast.Constant | ast.JoinedStr)
+    return module in ("language/message.py", "diagnosis/finding.py")
 
 
 def test_every_message_is_given_its_fields(modules: dict[str, ast.Module]) -> None:

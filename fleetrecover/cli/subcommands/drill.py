@@ -10,7 +10,7 @@ import typer
 from fleetrecover.cli.context import environment, open_fleet, print_json, say, settings
 from fleetrecover.cli.params import Binaries, Interactive, KubernetesVersion, Method, Seed, recover_options
 from fleetrecover.errors import UsageError
-from fleetrecover.language import _, formatted
+from fleetrecover.language import _, formatted, term
 
 if TYPE_CHECKING:
     from fleetrecover.lab.drill import DrillResult
@@ -92,7 +92,7 @@ def practise(seed: int | None, *, nodes: int, version: str, name: str, keep: boo
         settings.inventory = inventory
         with open_fleet() as (fleet, transport):
             return [
-                formatted("{}: {}", check.name, check.detail)
+                formatted("{}: {}", term(check.name), check.detail)
                 for check in judged(fleet, transport)[1].checks
                 if not check.ok
             ]

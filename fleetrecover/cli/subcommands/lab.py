@@ -114,7 +114,7 @@ def status_document(now: LabStatus) -> dict[str, Any]:
 
 def render(now: LabStatus) -> str:
     """Format the status as a plain-text table."""
-    rows = [("HOST", "ADDRESS", "POWER", "CABLE", "RUNTIME", "ETCD")]
+    rows = [(_("HOST"), _("ADDRESS"), _("POWER"), _("CABLE"), _("RUNTIME"), "ETCD")]
     for host in now.hosts:
         etcd = (
             (_("{etcd}, healthy", etcd=host.etcd) if host.healthy else _("{etcd}, not healthy", etcd=host.etcd))

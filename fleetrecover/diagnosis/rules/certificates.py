@@ -47,11 +47,12 @@ def _file_finding(survey: Survey, node: NodeFacts, fault: FileFault) -> Finding:
     donor = next((other for other in survey.nodes if _has(other, fault.path)), None)
     advice = None
     if donor is not None:
+        read, write = (f"{program} {quote(fault.path)}" for program in ("cat", "tee"))
         advice = suggest(
             "copy it from {host}: `{read} | {write} >/dev/null`, then `{recover}`",
             host=donor.name,
-            read=OnHost(survey.fleet, donor.host, f"cat {quote(fault.path)}"),
-            write=OnHost(survey.fleet, node.host, f"tee {quote(fault.path)}"),
+            read=OnHost(survey.fleet, donor.host, read),
+            write=OnHost(survey.fleet, node.host, write),
         )
     return BAD_FILE.on(node.name, path=fault.path, problem=fault.what, advice=advice)
 

@@ -147,7 +147,7 @@ def disconnected_voter_advice(survey: Survey, listed: Sequence[Member]) -> str:
     away = [seat for seat in voting(found) if seat.host is None or not survey.node(seat.host).accessible]
     if not away:
         return ""
-    names, _verb = joined(_(" and "), (seat.label for seat in away)), "is" if len(away) == 1 else "are"
+    names = joined(_(" and "), (seat.label for seat in away))
     gone = Again("recover", frozenset()).with_dead(dead_argument_for(survey, seat) for seat in away)
     return ngettext(
         "etcd accepts no new member until every voter is connected, and {names} is unreachable: bring {names} back; "
