@@ -38,6 +38,7 @@ from fleetrecover.docker.parts import (
 from fleetrecover.docker.spec import FOREGROUND, ContainerSpec
 from fleetrecover.docker.values import parse_duration, show_duration
 from fleetrecover.errors import Unsupported, UsageError
+from fleetrecover.language import _
 from fleetrecover.util.text import harmful, words
 
 _ROWS: Mapping[str, Option] = {row.flag: row for row in TABLE}
@@ -152,7 +153,7 @@ def _attach_options(spec: ContainerSpec) -> Written:
     if spec.attach == usual:
         return []
     if not spec.attach or (spec.interactive and "stdin" not in spec.attach):
-        raise Unsupported(f"Config.AttachStdin: a foreground container attached to {spec.attach!r}")
+        raise Unsupported(_("Config.AttachStdin: a foreground container attached to {attach!r}", attach=spec.attach))
     return [("attach", stream) for stream in spec.attach]
 
 
@@ -198,8 +199,11 @@ def _health_options(check: Healthcheck | None) -> Written:
     if check.test is not None:
         if not check.writable:
             raise Unsupported(
-                f"Config.Healthcheck.Test: {list(check.test)!r} is not of the form CMD-SHELL, "
-                "the only form that `docker run --health-cmd` supports"
+                _(
+                    "Config.Healthcheck.Test: {test!r} is not of the form CMD-SHELL, the only form that `docker run "
+                    "--health-cmd` supports",
+                    test=list(check.test),
+                )
             )
         out.append(("health-cmd", check.test[1]))
     out += [(flag, show_duration(getattr(check, attr))) for flag, attr in _HEALTH if getattr(check, attr)]
@@ -211,7 +215,9 @@ def _security_words(spec: ContainerSpec, seccomp_file: str | None) -> list[str]:
     for option in spec.security_opts:
         if _is_profile(option):
             if seccomp_file is None:
-                raise Unsupported("HostConfig.SecurityOpt: seccomp={…}: the profile's text has to go through a file")
+                raise Unsupported(
+                    _("HostConfig.SecurityOpt: seccomp={{…}}: the profile's text has to go through a file")
+                )
             found.append(f"--security-opt=seccomp={seccomp_file}")
         else:
             found.append(f"--security-opt={option}")
@@ -266,7 +272,9 @@ def env_inherited(spec: ContainerSpec) -> dict[str, str | None]:
             continue
         name, equals, value = entry.partition("=")
         if not re.fullmatch(r"[A-Za-z_][A-Za-z0-9_]*", name):
-            raise Unsupported(f"Config.Env: the variable {name!r} cannot be passed in an env file or through a shell")
+            raise Unsupported(
+                _("Config.Env: the variable {name!r} cannot be passed in an env file or through a shell", name=name)
+            )
         found[name] = value if equals else None
     return found
 
@@ -399,7 +407,9 @@ def render(spec: ContainerSpec, *, cli: str = "docker", verb: Literal["run", "cr
     if profile is None:
         return text
     if harmful(profile):
-        raise Unsupported("HostConfig.SecurityOpt: the seccomp profile is not valid JSON (it has control characters)")
+        raise Unsupported(
+            _("HostConfig.SecurityOpt: the seccomp profile is not valid JSON (it has control characters)")
+        )
     end = "END-OF-PROFILE"
     while end in profile:
         end += "-"
@@ -505,7 +515,7 @@ def _split(argv: Sequence[str]) -> _Parsed:
     if line[1:2] == ["container"]:
         del line[1]
     if len(line) < 2 or line[1] not in ("run", "create"):
-        raise UsageError(f"not a `docker run`: {shlex.join(argv[:3])!r}")
+        raise UsageError(_("not a `docker run`: {argv!r}", argv=shlex.join(argv[:3])))
     values: dict[str, list[str]] = {}
     at = 2
     while at < len(line) and line[at].startswith("-") and line[at] != "-":
@@ -517,12 +527,12 @@ def _split(argv: Sequence[str]) -> _Parsed:
             value = "true" if given is None and flag in _BARE else given
             if value is None:
                 if at == len(line):
-                    raise UsageError(f"--{flag} needs a value")
+                    raise UsageError(_("--{flag} needs a value", flag=flag))
                 value = line[at]
                 at += 1
             values.setdefault(flag, []).append(value)
     if at == len(line):
-        raise UsageError("no image in `docker run`")
+        raise UsageError(_("no image in `docker run`"))
     return _Parsed(line[0], values, line[at], tuple(line[at + 1 :]))
 
 
@@ -547,7 +557,7 @@ def _flags(word: str) -> list[tuple[str, str | None]]:
 def _known(flag: str) -> str:
     flag = _SAME.get(flag, flag)
     if flag not in _ROWS and flag not in _SPECIAL and flag not in _CLIENT_ONLY:
-        raise Unsupported(f"`docker run`: the option {'--' if len(flag) > 1 else '-'}{flag}")
+        raise Unsupported(_("`docker run`: the option {count}{flag}", count="--" if len(flag) > 1 else "-", flag=flag))
     return flag
 
 
@@ -565,7 +575,7 @@ def _read_entrypoint(parsed: _Parsed) -> tuple[str, ...] | None:
 def _volumes(texts: list[str]) -> dict[str, Any]:
     for text in texts:
         if text.startswith((".", "~")):
-            raise Unsupported(f"`docker run`: --volume {text!r} depends on where the client runs")
+            raise Unsupported(_("`docker run`: --volume {text!r} depends on where the client runs", text=text))
     given = list(dict.fromkeys(texts))
     return {
         "binds": tuple(text for text in given if ":" in text),
@@ -609,17 +619,17 @@ def _labels_with_files(parsed: _Parsed, files: Mapping[str, str] | None) -> tupl
 
 def _file_lines(flag: str, path: str, files: Mapping[str, str] | None) -> list[str]:
     if files is None or path not in files:
-        raise Unsupported(f"`docker run`: --{flag}={path}: the file's content is not available")
+        raise Unsupported(_("`docker run`: --{flag}={path}: the file's content is not available", flag=flag, path=path))
     lines = (line.lstrip().removesuffix("\r") for line in files[path].split("\n"))
     return [line for line in lines if line and not line.startswith("#")]
 
 
 def _security_option(text: str, files: Mapping[str, str] | None) -> str:
-    key, _, value = text.partition("=")
+    key, __, value = text.partition("=")
     if key != "seccomp" or value in ("unconfined", "builtin") or _is_profile(text):
         return text
     if files is None or value not in files:
-        raise Unsupported(f"`docker run`: --security-opt={text}: the file's content is not available")
+        raise Unsupported(_("`docker run`: --security-opt={text}: the file's content is not available", text=text))
     return "seccomp=" + json.dumps(json.loads(files[value]), separators=(",", ":"))
 
 

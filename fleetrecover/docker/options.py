@@ -25,6 +25,7 @@ from fleetrecover.docker.parts import (
 )
 from fleetrecover.docker.values import parse_cpus, parse_size, show_cpus, show_size
 from fleetrecover.errors import Unsupported, UsageError
+from fleetrecover.language import _
 
 
 @dataclass(frozen=True)
@@ -42,7 +43,7 @@ def _integer(text: str) -> int:
     try:
         return int(text)
     except ValueError as error:
-        raise UsageError(f"not a whole number: {text!r}") from error
+        raise UsageError(_("not a whole number: {text!r}", text=text)) from error
 
 
 def _number(show: Callable[[int], str], parse: Callable[[str], int], default: int | None = 0) -> FieldKind:
@@ -74,7 +75,7 @@ def _table(show: Callable[[tuple[str, str]], str], parse: Callable[[str], tuple[
 
 def _show_tmpfs(pair: tuple[str, str]) -> str:
     if ":" in pair[0]:
-        raise Unsupported(f"HostConfig.Tmpfs: a colon in {pair[0]!r}")
+        raise Unsupported(_("HostConfig.Tmpfs: a colon in {pair!r}", pair=pair[0]))
     return f"{pair[0]}:{pair[1]}" if pair[1] else pair[0]
 
 

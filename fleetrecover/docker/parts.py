@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from fleetrecover.docker.values import parse_csv, parse_size, show_csv
 from fleetrecover.errors import Unsupported, UsageError
+from fleetrecover.language import _
 from fleetrecover.util.text import clean_path
 
 Pairs = tuple[tuple[str, str], ...]
@@ -22,7 +23,7 @@ def show_pair(pair: tuple[str, str]) -> str:
     """Format `key=value`. Raises Unsupported if the key has an equals sign, which no command line can express."""
     key, value = pair
     if not key or "=" in key:
-        raise Unsupported(f"the Docker CLI cannot express this key: {key!r}")
+        raise Unsupported(_("the Docker CLI cannot express this key: {key!r}", key=key))
     return f"{key}={value}"
 
 
@@ -64,7 +65,7 @@ class Bind:
         """Parse a bind. Raises Unsupported unless it has two or three parts, the only forms on Linux."""
         parts = text.split(":")
         if len(parts) not in (2, 3) or not all(parts):
-            raise Unsupported(f"HostConfig.Binds: {text!r} is not source:destination[:mode]")
+            raise Unsupported(_("HostConfig.Binds: {text!r} is not source:destination[:mode]", text=text))
         modes = tuple(parts[2].split(",")) if len(parts) == 3 else ()
         return cls(clean_path(parts[0]) if parts[0].startswith("/") else parts[0], clean_path(parts[1]), modes)
 
@@ -99,9 +100,9 @@ class Mount:
         fields += ["readonly"] if self.read_only else []
         fields += [f"{key}={value}" for key, value in self.options]
         for field in fields:
-            key, _, value = field.partition("=")
+            key, __, value = field.partition("=")
             if value != value.strip() or "\n" in value or "\r" in value:
-                raise Unsupported(f"HostConfig.Mounts: --mount cannot express {key}={value!r}")
+                raise Unsupported(_("HostConfig.Mounts: --mount cannot express {key}={value!r}", key=key, value=value))
         return show_csv(fields)
 
     @classmethod
@@ -132,7 +133,7 @@ class Mount:
             elif key in MOUNT_OPTIONS:
                 options.append((key, value))
             else:
-                raise UsageError(f"--mount: unknown option {key!r} in {text!r}")
+                raise UsageError(_("--mount: unknown option {key!r} in {text!r}", key=key, text=text))
         options.sort(key=lambda option: MOUNT_OPTIONS.index(option[0]))
         return cls(kind, source, target, read_only, tuple(options))
 
@@ -172,7 +173,7 @@ class Ulimit:
         """Read `name=soft[:hard]`."""
         found = re.fullmatch(r"([a-z]+)=(-?\d+)(?::(-?\d+))?", text)
         if not found:
-            raise UsageError(f"--ulimit: {text!r} is not name=soft[:hard]")
+            raise UsageError(_("--ulimit: {text!r} is not name=soft[:hard]", text=text))
         return cls(found[1], int(found[2]), int(found[3] or found[2]))
 
 
@@ -188,7 +189,9 @@ class Device:
     def text(self) -> str:
         """The form that `--device` takes."""
         if ":" in self.host + self.container:
-            raise Unsupported(f"HostConfig.Devices: a colon in {self.host!r} or {self.container!r}")
+            raise Unsupported(
+                _("HostConfig.Devices: a colon in {host!r} or {container!r}", host=self.host, container=self.container)
+            )
         if self.permissions != "rwm":
             return f"{self.host}:{self.container}:{self.permissions}"
         return self.host if self.host == self.container else f"{self.host}:{self.container}"
@@ -201,7 +204,7 @@ class Device:
         if _DEVICE_MODE.fullmatch(parts[-1]):
             permissions = parts.pop()
         if not parts or len(parts) > 2 or not parts[0]:
-            raise UsageError(f"--device: {text!r} is not host[:container][:permissions]")
+            raise UsageError(_("--device: {text!r} is not host[:container][:permissions]", text=text))
         return cls(parts[0], parts[-1], permissions)
 
 
@@ -224,7 +227,9 @@ class DeviceRequest:
         elif not self.ids:
             fields.append(f"count={self.count}")
         elif self.count:
-            raise Unsupported(f"HostConfig.DeviceRequests: both Count {self.count} and DeviceIDs {self.ids}")
+            raise Unsupported(
+                _("HostConfig.DeviceRequests: both Count {count} and DeviceIDs {ids}", count=self.count, ids=self.ids)
+            )
         fields += [f"device={','.join(self.ids)}"] if self.ids else []
         fields += [f"capabilities={','.join(self.capabilities)}"] if self.capabilities else []
         fields += [f"options={show_csv([show_pair(pair) for pair in self.options])}"] if self.options else []
@@ -236,7 +241,7 @@ class DeviceRequest:
         values = dict(parse_pair(field) if "=" in field else ("count", field) for field in parse_csv(text))
         unknown = values.keys() - {"driver", "count", "device", "capabilities", "options"}
         if unknown:
-            raise UsageError(f"--gpus: unknown key {sorted(unknown)[0]!r}")
+            raise UsageError(_("--gpus: unknown key {unknown!r}", unknown=sorted(unknown)[0]))
         ids = tuple(values["device"].split(",")) if "device" in values else ()
         count = values.get("count", "0" if ids else "1")
         return cls(
@@ -270,7 +275,7 @@ class Throttle:
         """Read `path:rate`; the rate may have a unit."""
         path, colon, rate = text.rpartition(":")
         if not colon or not path.startswith("/dev/"):
-            raise UsageError(f"{text!r} is not device-path:rate")
+            raise UsageError(_("{text!r} is not device-path:rate", text=text))
         return cls(path, parse_size(rate))
 
 
@@ -306,16 +311,16 @@ class Port:
             text = f"{values.get('published', '')}:{target}".lstrip(":")
         found = _PUBLISH.fullmatch(text)
         if not found:
-            raise UsageError(f"--publish: cannot read {text!r}")
+            raise UsageError(_("--publish: cannot read {text!r}", text=text))
         ip, host, protocol = found[1] or found[2] or "", found[3] or "", found[6] or "tcp"
         first, last = int(found[4]), int(found[5] or found[4])
         if first == last:
             return (cls(str(first), protocol, host, ip),)
         if not host:
             return tuple(cls(str(port), protocol, "", ip) for port in range(first, last + 1))
-        start, _, end = host.partition("-")
+        start, __, end = host.partition("-")
         if int(end or start) - int(start) != last - first:
-            raise UsageError(f"--publish: ranges of different length in {text!r}")
+            raise UsageError(_("--publish: ranges of different length in {text!r}", text=text))
         return tuple(cls(str(first + i), protocol, str(int(start) + i), ip) for i in range(last - first + 1))
 
 
@@ -323,7 +328,7 @@ def parse_exposed(text: str) -> tuple[str, ...]:
     """`--expose 8000-8001/udp` → (`8000/udp`, `8001/udp`)."""
     found = re.fullmatch(r"(\d+)(?:-(\d+))?(?:/(tcp|udp|sctp))?", text)
     if not found:
-        raise UsageError(f"--expose: cannot read {text!r}")
+        raise UsageError(_("--expose: cannot read {text!r}", text=text))
     return tuple(f"{port}/{found[3] or 'tcp'}" for port in range(int(found[1]), int(found[2] or found[1]) + 1))
 
 
@@ -347,7 +352,13 @@ class Endpoint:
     def long_form(self, target: str) -> str:
         """The form `name=net,alias=…,ip=…` of `--network`."""
         if self.links:
-            raise Unsupported(f"NetworkSettings.Networks.{target}.Links: --network name=… cannot express {self.links}")
+            raise Unsupported(
+                _(
+                    "NetworkSettings.Networks.{target}.Links: --network name=… cannot express {links}",
+                    target=target,
+                    links=self.links,
+                )
+            )
         fields = [f"name={target}", *(f"alias={alias}" for alias in self.aliases)]
         fields += [f"ip={self.ipv4}"] if self.ipv4 else []
         fields += [f"ip6={self.ipv6}"] if self.ipv6 else []
@@ -382,7 +393,7 @@ class Endpoint:
             else:
                 raise Unsupported(f"--network: {key}={value}")
         if not target:
-            raise UsageError(f"--network: no name in {text!r}")
+            raise UsageError(_("--network: no name in {text!r}", text=text))
         return target, cls(tuple(aliases), ipv4, ipv6, tuple(link_local), (), tuple(driver), priority)
 
 
@@ -416,4 +427,4 @@ def parse_bool(text: str) -> bool:
         return True
     if text in ("0", "f", "F", "false", "FALSE", "False"):
         return False
-    raise UsageError(f"not a boolean: {text!r}")
+    raise UsageError(_("not a boolean: {text!r}", text=text))

@@ -20,6 +20,7 @@ from fleetrecover.docker.argv import from_argv
 from fleetrecover.docker.parts import Bind
 from fleetrecover.docker.spec import ContainerSpec, ImageConfig, check_mounts, pinned, read_image, read_mount_points
 from fleetrecover.errors import Refused, Unsupported
+from fleetrecover.language import _, joined
 from fleetrecover.util.text import clean_path, version_numbers
 
 
@@ -63,8 +64,8 @@ def refuse_supervised(container: Mapping[str, Any]) -> None:
     said = [word for word in words if word.partition("=")[0] in ("--replace", *_SUPERVISED)]
     if said:
         raise Unsupported(
-            f"a systemd unit ({', '.join(said)}) recreates this container at every start",
-            hint="`systemctl cat` shows the unit; `fleetrecover recover` works with it as it is",
+            _("a systemd unit ({details}) recreates this container at every start", details=joined(", ", said)),
+            hint=_("`systemctl cat` shows the unit; `fleetrecover recover` works with it as it is"),
         )
 
 
@@ -72,15 +73,15 @@ def _create_command(config: Mapping[str, Any]) -> list[str]:
     words = [str(word) for word in config.get("CreateCommand") or ()]
     if not words:
         raise Unsupported(
-            "Config.CreateCommand: empty (the container was not created with the podman CLI)",
-            hint="inspect it through the docker-compatible socket that created it",
+            _("Config.CreateCommand: empty (the container was not created with the podman CLI)"),
+            hint=_("inspect it through the docker-compatible socket that created it"),
         )
     at = next((index for index, word in enumerate(words) if word in ("run", "create")), None)
     if at is None:
-        raise Unsupported(f"Config.CreateCommand: {words[:4]!r} is not a `podman run` command")
+        raise Unsupported(_("Config.CreateCommand: {text!r} is not a `podman run` command", text=words[:4]))
     extra = [word for word in words[1:at] if word != "container"]
     if extra:
-        raise Unsupported(f"Config.CreateCommand: podman's global options {extra!r} are not supported")
+        raise Unsupported(_("Config.CreateCommand: podman's global options {extra!r} are not supported", extra=extra))
     return ["podman", *_unsupervised(words[at:])]
 
 
@@ -143,23 +144,37 @@ def cannot_fence(cli: str, version: str) -> str:
         return ""
     if version_numbers(version, 2) >= (5, 1):
         return ""
-    return f"podman {version} cannot change the restart policy of a container, so a stopped etcd may restart"
+    return _(
+        "podman {version} cannot change the restart policy of a container, so a stopped etcd may restart",
+        version=version,
+    )
 
 
 def _check(spec: ContainerSpec, config: Mapping[str, Any], host: Mapping[str, Any], env: Mapping[str, str]) -> None:
     command = tuple(config.get("Cmd") or ())
     if spec.command is not None and command != spec.command:
-        raise Refused(f"Config.Cmd is {list(command)!r}, but Config.CreateCommand has {list(spec.command)!r}")
+        raise Refused(
+            _(
+                "Config.Cmd is {command!r}, but Config.CreateCommand has {spec_command!r}",
+                command=list(command),
+                spec_command=list(spec.command),
+            )
+        )
     for entry in spec.env:
-        name, _, value = entry.partition("=")
+        name, __, value = entry.partition("=")
         if spec.environment.get(name) == value and env.get(name) != value:
-            raise Refused(f"Config.Env: {name} differs from its value in Config.CreateCommand")
+            raise Refused(_("Config.Env: {name} differs from its value in Config.CreateCommand", name=name))
     for attr, key in (("memory", "Memory"), ("cpu_shares", "CpuShares"), ("cpuset_cpus", "CpusetCpus")):
         if getattr(spec, attr) != (host.get(key) or type(getattr(spec, attr))()):
             raise Refused(
-                f"HostConfig.{key} is {host.get(key)!r}, but Config.CreateCommand has {getattr(spec, attr)!r}"
+                _(
+                    "HostConfig.{key} is {other_key!r}, but Config.CreateCommand has {value!r}",
+                    key=key,
+                    other_key=host.get(key),
+                    value=getattr(spec, attr),
+                )
             )
-    tmpfs = tuple(path for path, _ in spec.tmpfs)
+    tmpfs = tuple(path for path, __ in spec.tmpfs)
     known = {Bind.parse(text).destination for text in spec.binds} | {clean_path(path) for path in tmpfs}
     images = spec.from_image.volumes if spec.from_image else ()
     extra = tuple(point.destination for point in spec.mount_points if point.kind == "volume")

@@ -23,6 +23,7 @@ from fleetrecover.docker.parts import NO_ENDPOINT, Bind, Endpoint, Mount
 from fleetrecover.docker.spec import ContainerSpec, host_path, mounted_at
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.config import EtcdCommand, EtcdConfig, is_true, parse_cluster, show_cluster
+from fleetrecover.language import _, formatted
 from fleetrecover.util.text import clean_path, inside, words
 
 CLIENT_URL = "http://127.0.0.1:2379"
@@ -70,23 +71,45 @@ def check_quarantine(spec: ContainerSpec) -> None:
         assert_isolated(spec, "--force-new-cluster")
 
 
-def assert_isolated(spec: ContainerSpec, what: str = "a test copy of the data") -> None:
+def assert_isolated(spec: ContainerSpec, what: str = _("a test copy of the data")) -> None:
     """Raise Refused if a container has a network, ports or a restart policy. `what` names its content in the message."""
     if spec.network != "none" or spec.endpoint != NO_ENDPOINT or spec.more_networks or spec.links:
         raise Refused(
-            f"{what} needs an isolated container, but {spec.name or spec.image} has --network={spec.network or 'default'}"
+            _(
+                "{subject} needs an isolated container, but {spec} has --network={network}",
+                subject=what,
+                spec=spec.name or spec.image,
+                network=spec.network or _("default"),
+            )
         )
     if spec.restart:
-        raise Refused(f"{what} needs an isolated container, but {spec.name or spec.image} has --restart={spec.restart}")
+        raise Refused(
+            _(
+                "{subject} needs an isolated container, but {spec} has --restart={restart}",
+                subject=what,
+                spec=spec.name or spec.image,
+                restart=spec.restart,
+            )
+        )
     if spec.publish or spec.publish_all:
-        raise Refused(f"{what} needs an isolated container, but {spec.name or spec.image} has published ports")
+        raise Refused(
+            _(
+                "{subject} needs an isolated container, but {spec} has published ports",
+                subject=what,
+                spec=spec.name or spec.image,
+            )
+        )
 
 
 def assert_no_force(spec: ContainerSpec) -> None:
     """Raise Refused if the force flag is set. Every container that will serve clients is checked."""
     if has_force(spec):
         raise Refused(
-            f"--force-new-cluster is set on {spec.name or spec.image}, which would serve clients: {' '.join(spec.argv)}"
+            _(
+                "--force-new-cluster is set on {spec}, which would serve clients: {argv}",
+                spec=spec.name or spec.image,
+                argv=" ".join(spec.argv),
+            )
         )
 
 
@@ -117,7 +140,9 @@ def quarantine(
     if config.wal_apart and wal_host_path is not None:
         copies[config.wal_dir] = wal_host_path
     elif config.wal_dir and not inside(config.wal_dir, config.data_dir):
-        raise Unsupported(f"--wal-dir={config.wal_dir} is outside the data directory, and no copy of it was given")
+        raise Unsupported(
+            _("--wal-dir={wal_dir} is outside the data directory, and no copy of it was given", wal_dir=config.wal_dir)
+        )
     settings: dict[str, str | None] = dict.fromkeys(_DROPPED_WHEN_ISOLATED)
     settings |= {
         "listen-client-urls": CLIENT_URL,
@@ -181,7 +206,11 @@ def _on_copies(spec: ContainerSpec, copies: Mapping[str, str]) -> ContainerSpec:
         point = mounted_at(spec, path)
         if point is None or host_path(spec, path) is None:
             raise Unsupported(
-                f"{path} of {spec.name or spec.image} is not mounted from the host, so it cannot be copied"
+                _(
+                    "{path} of {spec} is not mounted from the host, so it cannot be copied",
+                    path=path,
+                    spec=spec.name or spec.image,
+                )
             )
         dropped.add(point.destination)
         bind = next(
@@ -190,7 +219,7 @@ def _on_copies(spec: ContainerSpec, copies: Mapping[str, str]) -> ContainerSpec:
         modes[path] = tuple(mode for mode in bind.modes if mode != "ro") if bind else ()
     for path in copies:
         if any(inside(other.destination, path) and other.destination not in dropped for other in _points(spec)):
-            raise Unsupported(f"another mount is below {path}: a copy of that directory would miss it")
+            raise Unsupported(_("another mount is below {path}: a copy of that directory would miss it", path=path))
     binds = [Bind(source, clean_path(path), modes[path]).text for path, source in copies.items()]
     for text in spec.binds:
         bind = Bind.parse(text)
@@ -252,7 +281,7 @@ def joiner(
     text = show_cluster(dict(sorted(members.items(), key=lambda item: _rank(item[0], before))))
     own = member_name or config.name
     if own not in members:
-        raise Refused(f"--initial-cluster={text} does not list the joining member {own}")
+        raise Refused(_("--initial-cluster={text} does not list the joining member {own}", text=text, own=own))
     values: dict[str, str | None] = dict.fromkeys((*_DISCOVERY, "force-new-cluster"))
     values |= {"initial-cluster": text, "initial-cluster-state": "existing"}
     if member_name is not None:
@@ -328,7 +357,7 @@ class Replacement:
     @property
     def text(self) -> str:
         """Two lines of a diff."""
-        return f"- {self.place} {self.before}\n+ {self.place} {self.after}"
+        return formatted("- {} {}\n+ {} {}", self.place, self.before, self.place, self.after)
 
 
 def identity_of(spec: ContainerSpec, inspect: Mapping[str, Any] | None = None) -> Identity:
@@ -373,8 +402,10 @@ def exchange_identity(
     for entry in spec.env:
         name, equals, value = entry.partition("=")
         flag_name = name.removeprefix("ETCD_").lower().replace("_", "-") if name.startswith("ETCD_") else ""
-        env.append(f"{name}={swap.value(f'env {name}', value, flag_name)}" if equals else entry)
-    labels = tuple((key, swap.value(f"label {key}", value, "")) for key, value in spec.labels)
+        env.append(
+            formatted("{}={}", name, swap.value(_("env {name}", name=name), value, flag_name)) if equals else entry
+        )
+    labels = tuple((key, swap.value(_("label {key}", key=key), value, "")) for key, value in spec.labels)
     binds = tuple(":".join(swap.path("volume", part) for part in text.split(":")) for text in spec.binds)
     mounts = tuple(
         replace(mount, source=swap.path("mount", mount.source), target=swap.path("mount", mount.target))
@@ -416,11 +447,16 @@ class _Exchange:
 
     def __init__(self, old: Identity, new: Identity) -> None:
         if not old.addresses or not new.addresses:
-            raise Refused(f"no address of {old.name if not old.addresses else new.name} is known")
+            raise Refused(_("no address of {old} is known", old=old.name if not old.addresses else new.name))
         if len(new.addresses) not in (1, len(old.addresses)):
             raise Refused(
-                f"cannot match the addresses of {old.name} ({', '.join(old.addresses)}) "
-                f"to those of {new.name} ({', '.join(new.addresses)})"
+                _(
+                    "cannot match the addresses of {old} ({old_addresses}) to those of {new} ({new_addresses})",
+                    old=old.name,
+                    old_addresses=", ".join(old.addresses),
+                    new=new.name,
+                    new_addresses=", ".join(new.addresses),
+                )
             )
         self.done: list[Replacement] = []
         self.old, self.new = old, new
@@ -567,6 +603,6 @@ def files_named(spec: ContainerSpec) -> tuple[NamedPath, ...]:
         if name in ("ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY"):
             host = host_path(spec, value) if value else None
             if host is not None:
-                found.append(NamedPath(host, value, f"env {name}", "file"))
+                found.append(NamedPath(host, value, _("env {name}", name=name), "file"))
     unique = {(path.host, path.kind): path for path in reversed(found)}
     return tuple(path for path in found if unique[path.host, path.kind] is path)

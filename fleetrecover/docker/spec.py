@@ -31,6 +31,7 @@ from fleetrecover.docker.parts import (
     Ulimit,
 )
 from fleetrecover.errors import FormatError, Refused, Unsupported
+from fleetrecover.language import _
 from fleetrecover.util.text import clean_path, inside, words
 
 FOREGROUND = ("stdout", "stderr")
@@ -42,7 +43,7 @@ DEFAULT_SHM_SIZE = 64 << 20
 def container_spec(definition: object) -> ContainerSpec:
     """Return the definition as a ContainerSpec. Raises Unsupported for another runtime's."""
     if not isinstance(definition, ContainerSpec):
-        raise Unsupported("cannot create a container: this etcd does not run in one")
+        raise Unsupported(_("cannot create a container: this etcd does not run in one"))
     return definition
 
 
@@ -211,18 +212,18 @@ class ContainerSpec:
 
 DERIVED: Mapping[str, Mapping[str, str]] = {
     "Config": {
-        "AttachStdin": "read into `attach`",
-        "AttachStdout": "read into `attach`",
-        "AttachStderr": "read into `attach`",
-        "StdinOnce": "follows from attaching to an open stdin",
-        "OnBuild": "copied from the image, used only by builds",
-        "ArgsEscaped": "copied from the image, used only on Windows",
+        "AttachStdin": _("read into `attach`"),
+        "AttachStdout": _("read into `attach`"),
+        "AttachStderr": _("read into `attach`"),
+        "StdinOnce": _("follows from attaching to an open stdin"),
+        "OnBuild": _("copied from the image, used only by builds"),
+        "ArgsEscaped": _("copied from the image, used only on Windows"),
     },
     "HostConfig": {
-        "ContainerIDFile": "a file that the client wrote, of no effect on the container",
-        "ConsoleSize": "the size of the terminal that the client ran in",
-        "MaskedPaths": "the daemon's list, unless empty: checked",
-        "ReadonlyPaths": "the daemon's list, unless empty: checked",
+        "ContainerIDFile": _("a file that the client wrote, of no effect on the container"),
+        "ConsoleSize": _("the size of the terminal that the client ran in"),
+        "MaskedPaths": _("the daemon's list, unless empty: checked"),
+        "ReadonlyPaths": _("the daemon's list, unless empty: checked"),
     },
     "NetworkSettings": dict.fromkeys(
         words(
@@ -230,14 +231,14 @@ DERIVED: Mapping[str, Mapping[str, str]] = {
             " SecondaryIPAddresses SecondaryIPv6Addresses EndpointID Gateway GlobalIPv6Address GlobalIPv6PrefixLen"
             " IPAddress IPPrefixLen IPv6Gateway MacAddress"
         ),
-        "what the daemon assigned",
+        _("what the daemon assigned"),
     ),
     "NetworkSettings.Networks": dict.fromkeys(
         words(
             "NetworkID EndpointID Gateway IPAddress IPPrefixLen IPv6Gateway GlobalIPv6Address GlobalIPv6PrefixLen"
             " MacAddress DNSNames"
         ),
-        "what the daemon assigned",
+        _("what the daemon assigned"),
     ),
 }
 """Fields that are not reproduced because they follow from others, by section, with the reason."""
@@ -285,7 +286,7 @@ def from_docker(
     image_id = str(container.get("Image") or "")
     shell = _words(config, "Shell")
     if shell and (image_config is None or shell != image_config.shell):
-        raise Unsupported(f"Config.Shell: {list(shell)!r} cannot be given to `docker run`")
+        raise Unsupported(_("Config.Shell: {shell!r} cannot be given to `docker run`", shell=list(shell)))
     reference, image_config = pinned(str(config.get("Image") or image_id), image_id, image_config)
     values = {row.attr: row.kind.read((config if row.section == "Config" else host).get(row.key)) for row in TABLE}
     spec = ContainerSpec(
@@ -321,7 +322,7 @@ def from_docker(
 def _section(container: Mapping[str, Any], name: str) -> Mapping[str, Any]:
     section = container.get(name)
     if not isinstance(section, Mapping):
-        raise FormatError(f"no {name}: not an element of `docker inspect`", source="docker inspect")
+        raise FormatError(_("no {name}: not an element of `docker inspect`", name=name), source="docker inspect")
     return section
 
 
@@ -337,7 +338,9 @@ def _refuse_unknown(
             if key in rows or key in DERIVED[name] or key in SPECIAL[name]:
                 continue
             if not is_empty(value):
-                raise Unsupported(f"{name}.{key}: {value!r} cannot be given to `docker run`")
+                raise Unsupported(
+                    _("{name}.{key}: {value!r} cannot be given to `docker run`", name=name, key=key, value=value)
+                )
     if container.get("Platform") not in (None, "", "linux"):
         raise Unsupported(f"Platform: {container['Platform']!r}")
     if host.get("Isolation") not in (None, "", "default"):
@@ -349,7 +352,7 @@ def _refuse_unknown(
 def _words(section: Mapping[str, Any], key: str) -> tuple[str, ...]:
     value = section.get(key) or ()
     if isinstance(value, str):
-        raise Unsupported(f"{key}: {value!r} is one string, not a list of words")
+        raise Unsupported(_("{key}: {value!r} is one string, not a list of words", key=key, value=value))
     return tuple(str(word) for word in value)
 
 
@@ -391,11 +394,13 @@ def _security(host: Mapping[str, Any]) -> tuple[str, ...]:
         return (*options, "systempaths=unconfined")
     for path in masked or ():
         if not _MASKED.fullmatch(path):
-            raise Unsupported(f"HostConfig.MaskedPaths: {path!r} is not one of Docker's defaults")
+            raise Unsupported(_("HostConfig.MaskedPaths: {path!r} is not one of Docker's defaults", path=path))
     if masked is not None and "/proc/kcore" not in masked:
-        raise Unsupported(f"HostConfig.MaskedPaths: {masked!r} is not Docker's default list")
+        raise Unsupported(_("HostConfig.MaskedPaths: {masked!r} is not Docker's default list", masked=masked))
     if read_only is not None and not {"/proc/sys", "/proc/irq"} <= set(read_only) <= _READ_ONLY:
-        raise Unsupported(f"HostConfig.ReadonlyPaths: {read_only!r} is not Docker's default list")
+        raise Unsupported(
+            _("HostConfig.ReadonlyPaths: {read_only!r} is not Docker's default list", read_only=read_only)
+        )
     return options
 
 
@@ -405,7 +410,9 @@ def _device_request(document: Mapping[str, Any]) -> DeviceRequest:
     if driver == "cdi" and not lists and not document.get("Options"):
         return DeviceRequest("cdi", 0, ids)
     if len(lists) != 1 or lists[0][-1:] != ["gpu"]:
-        raise Unsupported(f"HostConfig.DeviceRequests.Capabilities: {lists!r} cannot be given to `docker run --gpus`")
+        raise Unsupported(
+            _("HostConfig.DeviceRequests.Capabilities: {lists!r} cannot be given to `docker run --gpus`", lists=lists)
+        )
     options = tuple(sorted((document.get("Options") or {}).items()))
     return DeviceRequest(driver, int(document.get("Count") or 0), ids, tuple(lists[0][:-1]), options)
 
@@ -444,22 +451,53 @@ def check_mounts(spec: ContainerSpec) -> None:
         source = clean_path(mount.source) if mount.kind == "bind" else mount.source
         wanted[clean_path(mount.target)] = ("HostConfig.Mounts", source, not mount.read_only)
     for destination, (field_name, source, writable) in wanted.items():
-        point = seen.get(destination)
-        if point is None:
-            raise Refused(f"{field_name} has {source} on {destination}, but Mounts has nothing there")
-        if source and source not in (point.source, point.name) and point.kind in ("bind", "volume"):
-            raise Refused(f"{field_name} has {source} on {destination}, but Mounts has {point.name or point.source}")
-        if point.writable != writable and point.kind in ("bind", "volume"):
-            mode = "writable" if point.writable else "read-only"
-            raise Refused(f"{field_name} and Mounts disagree: {destination} is mounted {mode}")
+        _check_mount(seen.get(destination), destination, field_name, source, writable=writable)
     anonymous = {clean_path(path) for path in spec.volumes}
-    tmpfs = {clean_path(path) for path, _ in spec.tmpfs}
+    tmpfs = {clean_path(path) for path, __ in spec.tmpfs}
     missing = anonymous - seen.keys() - tmpfs
     extra = seen.keys() - wanted.keys() - anonymous - tmpfs
     if missing and not spec.volumes_from:
-        raise Refused(f"Config.Volumes has {sorted(missing)[0]}, but Mounts has nothing there")
+        raise Refused(_("Config.Volumes has {missing}, but Mounts has nothing there", missing=sorted(missing)[0]))
     if extra and not spec.volumes_from:
-        raise Refused(f"Mounts has {sorted(extra)[0]}, which neither Binds, Mounts nor Volumes asked for")
+        raise Refused(
+            _("Mounts has {extra}, which neither Binds, Mounts nor Volumes asked for", extra=sorted(extra)[0])
+        )
+
+
+def _check_mount(point: MountPoint | None, destination: str, field_name: str, source: str, *, writable: bool) -> None:
+    if point is None:
+        raise Refused(
+            _(
+                "{field_name} has {source} on {destination}, but Mounts has nothing there",
+                field_name=field_name,
+                source=source,
+                destination=destination,
+            )
+        )
+    if source and source not in (point.source, point.name) and point.kind in ("bind", "volume"):
+        raise Refused(
+            _(
+                "{field_name} has {source} on {destination}, but Mounts has {point}",
+                field_name=field_name,
+                source=source,
+                destination=destination,
+                point=point.name or point.source,
+            )
+        )
+    if point.writable != writable and point.kind in ("bind", "volume"):
+        raise Refused(
+            _(
+                "{field_name} and Mounts disagree: {destination} is mounted writable",
+                field_name=field_name,
+                destination=destination,
+            )
+            if point.writable
+            else _(
+                "{field_name} and Mounts disagree: {destination} is mounted read-only",
+                field_name=field_name,
+                destination=destination,
+            )
+        )
 
 
 def _networks(
@@ -470,7 +508,13 @@ def _networks(
     main = "bridge" if mode in ("", "default") else mode
     first = endpoints.pop(main, Endpoint())
     if mode in ("host", "none") and (first != Endpoint() or endpoints):
-        raise Unsupported(f"NetworkSettings.Networks: {sorted(networks)} in addition to --network={mode}")
+        raise Unsupported(
+            _(
+                "NetworkSettings.Networks: {networks} in addition to --network={mode}",
+                networks=sorted(networks),
+                mode=mode,
+            )
+        )
     more = tuple(sorted(endpoints.items()))
     return replace(spec, network="" if mode == "default" else mode, endpoint=first, more_networks=more)
 
@@ -529,7 +573,9 @@ def read_image(document: Mapping[str, Any]) -> ImageConfig:
     if config is None:
         config = {}
     if not isinstance(config, Mapping) or "Id" not in document:
-        raise FormatError("no Id and Config: not an element of `docker image inspect`", source="docker image inspect")
+        raise FormatError(
+            _("no Id and Config: not an element of `docker image inspect`"), source="docker image inspect"
+        )
     return ImageConfig(
         id=str(document["Id"]),
         names=(*(document.get("RepoTags") or ()), *(document.get("RepoDigests") or ())),
@@ -660,7 +706,7 @@ def mounted_at(spec: ContainerSpec, path: str) -> MountPoint | None:
             points[target] = MountPoint("bind", clean_path(mount.source), target, "", not mount.read_only)
         elif mount.kind == "tmpfs":
             points[target] = MountPoint("tmpfs", "", target)
-    for target, _ in spec.tmpfs:
+    for target, __ in spec.tmpfs:
         points[clean_path(target)] = MountPoint("tmpfs", "", clean_path(target))
     covering = [point for point in points.values() if inside(path, point.destination)]
     return max(covering, key=lambda point: len(point.destination)) if covering else None

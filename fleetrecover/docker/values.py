@@ -12,6 +12,7 @@ from decimal import Decimal, InvalidOperation
 
 from fleetrecover._compat import keep_old_names
 from fleetrecover.errors import UsageError
+from fleetrecover.language import _
 
 _SIZES = {"": 1, "b": 1, "k": 1 << 10, "m": 1 << 20, "g": 1 << 30, "t": 1 << 40, "p": 1 << 50}
 _DURATIONS = (
@@ -37,7 +38,7 @@ def parse_size(text: str) -> int:
     """`64m`, `1.5GiB`, `512` → bytes. UsageError on anything else."""
     found = re.fullmatch(r"(-?\d+(?:\.\d+)?) ?([kmgtpKMGTP]?)(?:[iI]?[bB])?", text.strip())
     if not found:
-        raise UsageError(f"not a size: {text!r}")
+        raise UsageError(_("not a size: {text!r}", text=text))
     return int(Decimal(found[1]) * _SIZES[found[2].lower()])
 
 
@@ -55,7 +56,7 @@ def parse_duration(text: str) -> int:
         return 0
     parts = _DURATION.findall(text)
     if not parts or "".join(number + unit for number, unit in parts) != text:
-        raise UsageError(f"not a duration: {text!r}")
+        raise UsageError(_("not a duration: {text!r}", text=text))
     lengths = dict(_DURATIONS) | {"µs": 1_000, "μs": 1_000}
     return int(sum(Decimal(number) * lengths[unit] for number, unit in parts))
 
@@ -71,9 +72,9 @@ def parse_cpus(text: str) -> int:
     try:
         nano = Decimal(text) * 1_000_000_000
     except InvalidOperation as error:
-        raise UsageError(f"not a number of CPUs: {text!r}") from error
+        raise UsageError(_("not a number of CPUs: {text!r}", text=text)) from error
     if nano != nano.to_integral_value():
-        raise UsageError(f"too many decimal places in the number of CPUs: {text!r}")
+        raise UsageError(_("too many decimal places in the number of CPUs: {text!r}", text=text))
     return int(nano)
 
 

@@ -22,6 +22,7 @@ from urllib.parse import urlsplit
 from fleetrecover.errors import Unsupported
 from fleetrecover.etcd.config_file import flags_of
 from fleetrecover.etcd.wrappers import SHELLS, unwrap
+from fleetrecover.language import _
 from fleetrecover.util.text import clean_path, words
 
 _BOOLEANS = frozenset(
@@ -111,8 +112,11 @@ class EtcdCommand:
         if at is None:
             shown = " ".join(argv)[:200]
             raise Unsupported(
-                f"the command {shown!r} does not run etcd directly, so its flags cannot be read or changed",
-                hint="recreate the container with etcd and its flags as the command",
+                _(
+                    "the command {shown!r} does not run etcd directly, so its flags cannot be read or changed",
+                    shown=shown,
+                ),
+                hint=_("recreate the container with etcd and its flags as the command"),
             )
         return cls(argv[: at + 1], tuple(_flags(argv[at + 1 :])))
 
@@ -139,7 +143,9 @@ def _flags(argv: tuple[str, ...]) -> Iterable[Flag]:
         word = argv[at]
         found = re.fullmatch(r"--?([a-zA-Z0-9][^=]*)(?:=(.*))?", word, re.DOTALL)
         if not found:
-            raise Unsupported(f"etcd's command line has {word!r}, which is not a flag. etcd would refuse to start")
+            raise Unsupported(
+                _("etcd's command line has {word!r}, which is not a flag. etcd would refuse to start", word=word)
+            )
         name, value = found[1], found[2]
         at += 1
         if value is not None or name in _BOOLEANS:
@@ -230,9 +236,12 @@ class EtcdConfig:
         given = settings(started)
         if given.get("config-file"):
             raise Unsupported(
-                f"--config-file={given['config-file']}: etcd takes its settings from that file alone, "
-                "so they cannot be changed in the command",
-                hint="give etcd the file's settings as flags or ETCD_* variables",
+                _(
+                    "--config-file={config_file}: etcd takes its settings from that file alone, so they cannot be "
+                    "changed in the command",
+                    config_file=given["config-file"],
+                ),
+                hint=_("give etcd the file's settings as flags or ETCD_* variables"),
             )
         return cls._of_given(started, given)
 
@@ -248,7 +257,10 @@ class EtcdConfig:
         if path:
             if file is None:
                 raise Unsupported(
-                    f"--config-file={path}: etcd takes its settings from that file, which could not be read"
+                    _(
+                        "--config-file={path}: etcd takes its settings from that file, which could not be read",
+                        path=path,
+                    )
                 )
             given, opaque = flags_of(file, path), opaque or f"--config-file={path}"
         return replace(cls._of_given(started, given), opaque=opaque, scripted=scripted)
@@ -354,7 +366,7 @@ def parse_cluster(text: str) -> dict[str, tuple[str, ...]]:
     for element in (part.strip() for part in text.split(",") if part.strip()):
         name, equals, url = element.partition("=")
         if not equals or not name:
-            raise Unsupported(f"--initial-cluster: {element!r} is not name=url")
+            raise Unsupported(_("--initial-cluster: {element!r} is not name=url", element=element))
         found[name] = (*found.get(name, ()), url)
     return found
 
@@ -367,7 +379,7 @@ def show_cluster(members: Mapping[str, str | Iterable[str]]) -> str:
     pairs = []
     for name, value in members.items():
         if "," in name or "=" in name:
-            raise Unsupported(f"the member name {name!r} is not valid in --initial-cluster")
+            raise Unsupported(_("the member name {name!r} is not valid in --initial-cluster", name=name))
         urls = value.split(",") if isinstance(value, str) else value
         pairs += [f"{name}={url.strip()}" for url in urls if url.strip()]
     return ",".join(pairs)
@@ -379,14 +391,14 @@ def is_true(value: str | None) -> bool:
         return False
     if value in ("1", "t", "T", "true", "TRUE", "True"):
         return True
-    raise Unsupported(f"etcd does not accept {value!r} as a boolean")
+    raise Unsupported(_("etcd does not accept {value!r} as a boolean", value=value))
 
 
 def _integer(name: str, text: str) -> int:
     try:
         return int(text)
     except ValueError as error:
-        raise Unsupported(f"--{name}={text}: not a whole number") from error
+        raise Unsupported(_("--{name}={text}: not a whole number", name=name, text=text)) from error
 
 
 def _absolute(path: str, workdir: str) -> str:
@@ -412,7 +424,12 @@ def client_endpoint(config: EtcdConfig) -> str:
     """
     urls = [url for url in config.listen_client_urls if url.startswith(("http://", "https://"))]
     if not urls:
-        raise Unsupported(f"--listen-client-urls={','.join(config.listen_client_urls)}: no http or https URL")
+        raise Unsupported(
+            _(
+                "--listen-client-urls={listen_client_urls}: no http or https URL",
+                listen_client_urls=",".join(config.listen_client_urls),
+            )
+        )
     found = []
     for url in urls:
         parts = urlsplit(url)

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from fleetrecover.errors import Unsupported
+from fleetrecover.language import _
 from fleetrecover.util.documents import parse_yaml
 
 SECTIONS = {"client-transport-security": "", "peer-transport-security": "peer-", "socket-options": "socket-"}
@@ -23,19 +24,28 @@ _DURATION = re.compile(r"(?<!^heartbeat)(?<!^election)-(time|interval|timeout|du
 def flags_of(text: str, path: str) -> dict[str, str]:
     """The settings by the flag's name. Raises Unsupported that names the file and what is wrong with it."""
     if len(text) > MOST_BYTES:
-        raise Unsupported(f"--config-file={path}: it has more than {MOST_BYTES >> 20} MB")
+        raise Unsupported(
+            _("--config-file={path}: it has more than {most_bytes} MB", path=path, most_bytes=MOST_BYTES >> 20)
+        )
     import yaml  # noqa: PLC0415 - it takes longer to load than most of ours, and hardly any etcd has such a file
 
     try:
         found = parse_yaml(text)
     except (yaml.YAMLError, ValueError, RecursionError) as error:
         mark = getattr(error, "problem_mark", None)
-        place = f", line {mark.line + 1}" if mark is not None else ""
-        raise Unsupported(f"--config-file={path}{place}: it is not YAML: {getattr(error, 'problem', error)}") from error
+        place = _(", line {line}", line=mark.line + 1) if mark is not None else ""
+        raise Unsupported(
+            _(
+                "--config-file={path}{place}: it is not YAML: {value}",
+                path=path,
+                place=place,
+                value=getattr(error, "problem", error),
+            )
+        ) from error
     if found is None:
         return {}
     if not isinstance(found, Mapping):
-        raise Unsupported(f"--config-file={path}: the top level is not a mapping")
+        raise Unsupported(_("--config-file={path}: the top level is not a mapping", path=path))
     flags: dict[str, str] = {}
     for key, value in found.items():
         if key in SECTIONS:
@@ -49,7 +59,7 @@ def _section(name: str, table: Any, path: str) -> dict[str, str]:
     if table is None:
         return {}
     if not isinstance(table, Mapping):
-        raise Unsupported(f"--config-file={path}: {name} is not a mapping")
+        raise Unsupported(_("--config-file={path}: {name} is not a mapping", path=path, name=name))
     prefix = SECTIONS[name]
     return {
         PEER_ONLY.get(str(key), f"{prefix}{key}") if prefix else str(key): said

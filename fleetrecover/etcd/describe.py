@@ -9,6 +9,7 @@ from fleetrecover.etcd.local import Inspection
 from fleetrecover.etcd.log import Broken, Log
 from fleetrecover.etcd.membership import Configuration, Member, hex_id
 from fleetrecover.etcd.snapshot import SnapshotFacts
+from fleetrecover.language import _, formatted, joined
 
 # ---------------------------------------------------------------------------------------------------------------------
 # As JSON
@@ -132,107 +133,172 @@ def _db_json(db: DbFacts) -> dict[str, Any]:
 
 def describe(inspection: Inspection) -> str:
     """Several lines for a person, without a trailing line feed."""
-    packed = f", packed ({inspection.packed})" if inspection.packed else ""
-    lines = [f"{inspection.path}: {inspection.kind}{packed}"]
+    packed = _(", packed ({packed})", packed=inspection.packed) if inspection.packed else ""
+    lines = [formatted("{}: {}{}", inspection.path, inspection.kind, packed)]
     if isinstance(inspection.log, Broken):
-        lines += _broken_lines("log", inspection.log)
+        lines += _broken_lines(_("log"), inspection.log)
     elif inspection.log is not None:
         lines += _log_lines(inspection.log)
     if inspection.snap is not None:
-        lines.append(f"  covers      up to term {inspection.snap.term}, index {inspection.snap.index}")
+        lines.append(
+            _("  covers      up to term {term}, index {index}", term=inspection.snap.term, index=inspection.snap.index)
+        )
         lines += _configuration_lines(inspection.snap.configuration)
     if isinstance(inspection.db, Broken):
-        lines += _broken_lines("database", inspection.db)
+        lines += _broken_lines(_("database"), inspection.db)
     elif inspection.db is not None:
         lines += _db_lines(inspection.db)
     if inspection.snapshot is not None:
         lines += _snapshot_lines(inspection.snapshot)
     if inspection.contradiction:
-        lines.append(f"  WRONG       {inspection.contradiction}")
+        lines.append(_("  WRONG       {contradiction}", contradiction=inspection.contradiction))
     reasons = [part.reason for part in (inspection.log, inspection.db) if isinstance(part, Broken)]
     if inspection.damage and not any(reason in inspection.damage for reason in reasons):
-        lines.append(f"  DAMAGED     its {inspection.damage}")
-    return "\n".join(lines)
+        lines.append(_("  DAMAGED     its {damage}", damage=inspection.damage))
+    return joined("\n", lines)
 
 
 def _broken_lines(what: str, broken: Broken) -> list[str]:
-    place = broken.source if broken.offset is None else f"{broken.source} at offset {broken.offset}"
-    return [f"  {what:<11} DAMAGED and unusable: {broken.reason} ({place})"]
+    place = (
+        broken.source
+        if broken.offset is None
+        else _("{source} at offset {offset}", source=broken.source, offset=broken.offset)
+    )
+    return [
+        _("  {subject:<11} DAMAGED and unusable: {reason} ({place})", subject=what, reason=broken.reason, place=place)
+    ]
 
 
 def _log_lines(log: Log) -> list[str]:
     state = log.hard_state
     behind = log.last.index - state.commit
     lines = [
-        f"  member      {hex_id(log.node_id)} of cluster {hex_id(log.cluster_id)}",
-        f"  log ends    at term {log.last.term}, index {log.last.index}",
-        f"  commit      {state.commit}" + (f", {behind} behind the last entry" if behind else ", the last entry"),
-        f"  hard state  term {state.term}, vote {hex_id(state.vote) if state.vote else 'none'}",
+        _(
+            "  member      {log_node_id} of cluster {log_cluster_id}",
+            log_node_id=hex_id(log.node_id),
+            log_cluster_id=hex_id(log.cluster_id),
+        ),
+        _("  log ends    at term {term}, index {index}", term=log.last.term, index=log.last.index),
+        _("  commit      {commit}", commit=state.commit)
+        + (_(", {behind} behind the last entry", behind=behind) if behind else _(", the last entry")),
+        _(
+            "  hard state  term {term}, vote {member_id}",
+            term=state.term,
+            member_id=hex_id(state.vote) if state.vote else _("none"),
+        ),
     ]
     if log.above_commit:
-        lines.append("  above it    " + ", ".join(f"{count} {kind}" for kind, count in log.above_commit.items()))
+        entries = ", ".join(f"{count} {kind}" for kind, count in log.above_commit.items())
+        lines.append(_("  above it    {entries}", entries=entries))
     if log.snapshot.index:
-        where = log.snap_name or "WAL record only, no .snap file"
-        lines.append(f"  snapshot    at index {log.snapshot.index} ({where})")
-    lines += [f"  unusable    {name}: {reason}" for name, reason in log.unusable_snaps]
+        where = log.snap_name or _("WAL record only, no .snap file")
+        lines.append(_("  snapshot    at index {index} ({location})", index=log.snapshot.index, location=where))
+    lines += [_("  unusable    {name}: {reason}", name=name, reason=reason) for name, reason in log.unusable_snaps]
     if log.torn:
         lines.append(
-            f"  torn        {log.torn.segment} from offset {log.torn.offset} on, {log.torn.residue} bytes; "
-            "etcd repairs this"
+            _(
+                "  torn        {segment} from offset {offset} on, {residue} bytes; etcd repairs this",
+                segment=log.torn.segment,
+                offset=log.torn.offset,
+                residue=log.torn.residue,
+            )
         )
     if not log.complete:
-        lines.append("  incomplete  earlier segments were not read, so the membership may be incomplete")
-    lines += _configuration_lines(log.configuration)
+        lines.append(_("  incomplete  earlier segments were not read, so the membership may be incomplete"))
+    return lines + _membership_lines(log)
+
+
+def _membership_lines(log: Log) -> list[str]:
+    lines = _configuration_lines(log.configuration)
     for change in log.conf_changes_above_commit:
-        note = f", which etcd ignores: {change.rejected}" if change.rejected else ""
-        lines.append(f"  uncommitted {change.action} {hex_id(change.member_id)} at index {change.index}{note}")
+        note = _(", which etcd ignores: {rejected}", rejected=change.rejected) if change.rejected else ""
+        lines.append(
+            _(
+                "  uncommitted {action} {member_id} at index {index}{note}",
+                action=change.action,
+                member_id=hex_id(change.member_id),
+                index=change.index,
+                note=note,
+            )
+        )
     return lines
 
 
 def _configuration_lines(configuration: Configuration) -> list[str]:
     lines = []
     for member in configuration.members:
-        role = "voter" if member.id in configuration.voters else "learner"
+        role = _("voter") if member.id in configuration.voters else "learner"
         if member.id not in configuration.voters | configuration.learners:
-            role = "not in the Raft configuration"
+            role = _("not in the Raft configuration")
         lines.append(
-            f"  {role:<11} {hex_id(member.id)} {member.name or '(never started)'} {','.join(member.peer_urls)}"
+            formatted(
+                "  {:<11} {} {} {}",
+                role,
+                hex_id(member.id),
+                member.name or _("(never started)"),
+                ",".join(member.peer_urls),
+            )
         )
     known = {member.id for member in configuration.members}
     lines += [
-        f"  voter       {hex_id(each)} (not a member)" for each in sorted(configuration.voters) if each not in known
+        _("  voter       {member_id} (not a member)", member_id=hex_id(each))
+        for each in sorted(configuration.voters)
+        if each not in known
     ]
     if configuration.removed:
-        lines.append("  removed     " + ", ".join(hex_id(each) for each in sorted(configuration.removed)))
+        lines.append(_("  removed     ") + ", ".join(hex_id(each) for each in sorted(configuration.removed)))
     return lines
 
 
 def _db_lines(db: DbFacts) -> list[str]:
-    compacted = f"compacted at {db.compact_revision}" if db.compact_revision >= 0 else "never compacted"
+    compacted = (
+        _("compacted at {compact_revision}", compact_revision=db.compact_revision)
+        if db.compact_revision >= 0
+        else _("never compacted")
+    )
     lines = [
-        f"  database    revision {db.revision}, {compacted}, {db.size} bytes in use",
-        f"  applied     up to index {db.consistent_index}",
+        _(
+            "  database    revision {revision}, {compacted}, {size} bytes in use",
+            revision=db.revision,
+            compacted=compacted,
+            size=db.size,
+        ),
+        _("  applied     up to index {consistent_index}", consistent_index=db.consistent_index),
     ]
     if db.cluster_version:
-        lines.append(f"  version     {db.version}")
+        lines.append(_("  version     {version}", version=db.version))
     if db.downgrade:
-        lines.append(f"  DOWNGRADE   to {db.downgrade} is enabled")
-    lines += [f"  ALARM       {alarm.kind} on {hex_id(alarm.member_id)}" for alarm in db.alarms]
+        lines.append(_("  DOWNGRADE   to {downgrade} is enabled", downgrade=db.downgrade))
+    lines += [
+        _("  ALARM       {kind} on {member_id}", kind=alarm.kind, member_id=hex_id(alarm.member_id))
+        for alarm in db.alarms
+    ]
     if db.auth_enabled:
-        lines.append("  auth        enabled")
+        lines.append(_("  auth        enabled"))
     if not db.stable:
-        lines.append("  changing    etcd wrote to the file during the read; the numbers may be inconsistent")
+        lines.append(_("  changing    etcd wrote to the file during the read; the numbers may be inconsistent"))
     return lines
 
 
 def _snapshot_lines(facts: SnapshotFacts) -> list[str]:
     checksum = facts.checksum
     if not checksum.present:
-        verdict = "none: a bare database, restore it with --skip-hash-check"
+        verdict = _("none: a bare database, restore it with --skip-hash-check")
     else:
-        verdict = f"{checksum.sha256} matches" if checksum.sound else "DOES NOT MATCH: the file is damaged"
-    lines = [f"  checksum    {verdict}"]
+        verdict = (
+            _("{sha256} matches", sha256=checksum.sha256)
+            if checksum.sound
+            else _("DOES NOT MATCH: the file is damaged")
+        )
+    lines = [_("  checksum    {verdict}", verdict=verdict)]
     if facts.status is not None:
         status = facts.status
-        lines.append(f"  contents    hash {status.hash:08x}, {status.total_keys} keys, {status.total_size} bytes")
+        lines.append(
+            _(
+                "  contents    hash {hash:08x}, {total_keys} keys, {total_size} bytes",
+                hash=status.hash,
+                total_keys=status.total_keys,
+                total_size=status.total_size,
+            )
+        )
     return lines

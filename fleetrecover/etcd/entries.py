@@ -20,6 +20,7 @@ from fleetrecover.etcd.membership import (
     parse_member_id,
 )
 from fleetrecover.etcd.protobuf import BYTES, VARINT, read_varint
+from fleetrecover.language import _
 
 ENTRY_NORMAL, ENTRY_CONF_CHANGE = 0, 1
 
@@ -142,7 +143,7 @@ def publication(data: bytes, index: int, term: int, *, source: str, base: int) -
     key = protobuf.text(path[len(_MEMBERS_PREFIX) : -len(b"/attributes")], source=source, offset=base)
     parsed = parse_json(value, source=source, offset=base)
     if not isinstance(parsed, dict):
-        raise FormatError("a member's attributes are not an object", source=source, offset=base)
+        raise FormatError(_("a member's attributes are not an object"), source=source, offset=base)
     member_id = parse_member_id(key, source=source, offset=base)
     member = member_from_json(parsed, member_id, source=source, offset=base)
     return Attributes(index, term, member.id, member.name, member.client_urls)

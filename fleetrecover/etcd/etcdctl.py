@@ -15,6 +15,7 @@ from fleetrecover import bounds
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.bbolt import ALARMS, Alarm
 from fleetrecover.etcd.membership import Member, hex_id, member_from_json, parse_json
+from fleetrecover.language import _
 
 __all__ = [
     "Added",
@@ -194,7 +195,7 @@ def parse_endpoint_health(text: str) -> tuple[EndpointHealth, ...]:
         elif unhealthy:
             found.append(EndpointHealth(unhealthy["endpoint"], False, None, unhealthy["error"]))
     if not found:
-        raise FormatError("the output lists no endpoint", source="endpoint health")
+        raise FormatError(_("the output lists no endpoint"), source="endpoint health")
     return tuple(found)
 
 
@@ -286,21 +287,21 @@ def _rows(text: str, source: str) -> list[dict[str, Any]]:
     if value is None:
         return []
     if not isinstance(value, list) or not all(isinstance(row, dict) for row in value):
-        raise FormatError("not a list of objects", source=f"etcdctl {source}")
+        raise FormatError(_("not a list of objects"), source=f"etcdctl {source}")
     return value
 
 
 def _top(text: str, source: str) -> dict[str, Any]:
     value = _json(text, source)
     if not isinstance(value, dict):
-        raise FormatError("not an object", source=f"etcdctl {source}")
+        raise FormatError(_("not an object"), source=f"etcdctl {source}")
     return value
 
 
 def _object(row: dict[str, Any], key: str, source: str) -> dict[str, Any]:
     value = row.get(key)
     if not isinstance(value, dict):
-        raise FormatError(f"{key!r} is missing or not an object", source=f"etcdctl {source}")
+        raise FormatError(_("{key!r} is missing or not an object", key=key), source=f"etcdctl {source}")
     return value
 
 
@@ -309,7 +310,7 @@ def _list(row: dict[str, Any], key: str) -> list[dict[str, Any]]:
     if value is None:
         return []
     if not isinstance(value, list) or not all(isinstance(each, dict) for each in value):
-        raise FormatError(f"{key!r} is not a list of objects", source="etcdctl")
+        raise FormatError(_("{key!r} is not a list of objects", key=key), source="etcdctl")
     return value
 
 
@@ -319,28 +320,28 @@ def _number(row: dict[str, Any], key: str) -> int:
     if isinstance(value, str) and re.fullmatch(r"-?[0-9]{1,20}", value):
         value = int(value)
     if type(value) is not int:
-        raise FormatError(f"{key!r} is not a whole number", source="etcdctl")
+        raise FormatError(_("{key!r} is not a whole number", key=key), source="etcdctl")
     return value
 
 
 def _string(row: dict[str, Any], key: str) -> str:
     value = row.get(key) or ""
     if not isinstance(value, str):
-        raise FormatError(f"{key!r} is not a string", source="etcdctl")
+        raise FormatError(_("{key!r} is not a string", key=key), source="etcdctl")
     return value
 
 
 def _boolean(row: dict[str, Any], key: str) -> bool:
     value = row.get(key) or False
     if not isinstance(value, bool):
-        raise FormatError(f"{key!r} is neither true nor false", source="etcdctl")
+        raise FormatError(_("{key!r} is neither true nor false", key=key), source="etcdctl")
     return value
 
 
 def _strings(row: dict[str, Any], key: str) -> tuple[str, ...]:
     value = row.get(key) or []
     if not isinstance(value, list) or not all(isinstance(each, str) for each in value):
-        raise FormatError(f"{key!r} is not a list of strings", source="etcdctl")
+        raise FormatError(_("{key!r} is not a list of strings", key=key), source="etcdctl")
     return tuple(value)
 
 
@@ -349,7 +350,7 @@ def _header(row: dict[str, Any]) -> Header:
     if value is None:
         return Header()
     if not isinstance(value, dict):
-        raise FormatError("'header' is not an object", source="etcdctl")
+        raise FormatError(_("'header' is not an object"), source="etcdctl")
     return Header(*(_number(value, key) for key in ("cluster_id", "member_id", "revision", "raft_term")))
 
 
@@ -360,7 +361,7 @@ def _members(row: dict[str, Any]) -> tuple[Member, ...]:
 def _member(row: dict[str, Any]) -> Member:
     number = _number(row, "ID")
     if not 0 < number < 1 << 64:  # it goes into commands, in hex
-        raise FormatError(f"{number} is not a member id", source="etcdctl")
+        raise FormatError(_("{number} is not a member id", number=number), source="etcdctl")
     return member_from_json(row, number, source="etcdctl")
 
 

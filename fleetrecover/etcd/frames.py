@@ -15,6 +15,7 @@ from fleetrecover.etcd import protobuf
 from fleetrecover.etcd.crc import crc32c
 from fleetrecover.etcd.log import Torn
 from fleetrecover.etcd.protobuf import BYTES, VARINT, read_varint, write_varint
+from fleetrecover.language import _
 
 METADATA, ENTRY, STATE, CRC, SNAPSHOT = 1, 2, 3, 4, 5
 SECTOR = 512
@@ -69,7 +70,7 @@ def with_last(segments: Iterable[tuple[str, bytes]], last: str = "") -> Iterator
             yield (*held, False)
         held = segment
     if held is None:
-        raise FormatError("there is no WAL segment", source="wal")
+        raise FormatError(_("there is no WAL segment"), source="wal")
     yield (*held, True)
 
 
@@ -89,7 +90,7 @@ def parse_record(data: bytes, start: int, end: int, name: str) -> tuple[int, int
         # Not as etcd writes it, but perhaps a record all the same.
         found = protobuf.message(data[start:end], {1: VARINT, 2: VARINT, 3: BYTES}, source=name, base=start)
     except FormatError as error:
-        raise Damage(f"not a record: {error.reason}") from None
+        raise Damage(_("not a record: {reason}", reason=error.reason)) from None
     body = found.get(3)
     return (
         protobuf.number(found, 1),
@@ -143,11 +144,13 @@ def judge(name: str, data: bytes, offset: int, reason: str, is_last: bool) -> To
     (frame,) = FRAME.unpack_from(data, offset)
     start, end, after = span_of(frame, offset)
     if not is_last or (after <= size and not _has_zero_sector(data, start, after)):
-        raise FormatError(f"{reason}: the log is damaged", source=name, offset=offset)
+        raise FormatError(_("{reason}: the log is damaged", reason=reason), source=name, offset=offset)
     claimed = _claimed_length(data, start, min(after, size))
     if claimed is not None and claimed != end - start:
         raise FormatError(
-            f"{reason}, and its length does not match its frame: the log is damaged", source=name, offset=offset
+            _("{reason}, and its length does not match its frame: the log is damaged", reason=reason),
+            source=name,
+            offset=offset,
         )
     _refuse_later_flush(name, data, offset, after, reason)
     return Torn(name, offset, reason, _last_nonzero(data, offset) - offset)
@@ -164,14 +167,14 @@ def check_end(name: str, data: bytes, offset: int, is_last: bool) -> Torn | None
         if offset == size:
             return None
         if not is_last:
-            raise FormatError("the segment ends within a frame", source=name, offset=offset)
-        return Torn(name, offset, "a frame is cut off by the end of the file", size - offset)
+            raise FormatError(_("the segment ends within a frame"), source=name, offset=offset)
+        return Torn(name, offset, _("a frame is cut off by the end of the file"), size - offset)
     if not is_last:
         return None
     position = _first_nonzero(data, offset)
     if position == size:
         return None
-    reason = "non-zero bytes follow the last record"
+    reason = _("non-zero bytes follow the last record")
     _refuse_later_flush(name, data, offset, position & ~7, reason)
     return Torn(name, offset, reason, _last_nonzero(data, offset) - offset)
 
@@ -180,7 +183,13 @@ def _refuse_later_flush(name: str, data: bytes, offset: int, position: int, reas
     later = _later_flush(data, position)
     if later is not None:
         raise FormatError(
-            f"{reason}, but records of a later flush follow at {later}: the log is damaged", source=name, offset=offset
+            _(
+                "{reason}, but records of a later flush follow at {later}: the log is damaged",
+                reason=reason,
+                later=later,
+            ),
+            source=name,
+            offset=offset,
         )
 
 

@@ -19,6 +19,7 @@ from fleetrecover.etcd.frames import CRC
 from fleetrecover.etcd.log import Broken, Log
 from fleetrecover.etcd.snap import Snap
 from fleetrecover.etcd.snapshot import SnapshotFacts
+from fleetrecover.language import _, formatted
 
 # A segment is 64 MB and ends with the record that fills it; a .snap holds the v2 store. Larger ones are not etcd's.
 MAX_SEGMENT = 1 << 30
@@ -50,9 +51,11 @@ class Inspection:
             and isinstance(self.db, DbFacts)
             and self.db.consistent_index > self.log.last.index
         ):
-            return (
-                f"the database has applied entry {self.db.consistent_index}, "
-                f"but the log ends at {self.log.last.index}: the WAL has lost entries"
+            return _(
+                "the database has applied entry {consistent_index}, but the log ends at {index}: the WAL has lost "
+                "entries",
+                consistent_index=self.db.consistent_index,
+                index=self.log.last.index,
             )
         return ""
 
@@ -74,7 +77,7 @@ def inspect(path: Path, *, full: bool = False) -> Inspection:
     try:
         return _inspect_directory(path) if path.is_dir() else _inspect_file(path, full)
     except OSError as error:
-        raise InputError(f"{path}: {error.strerror or error}") from error
+        raise InputError(formatted("{}: {}", path, error.strerror or error)) from error
 
 
 def _inspect_directory(path: Path) -> Inspection:
@@ -82,13 +85,13 @@ def _inspect_directory(path: Path) -> Inspection:
     if (root / "wal").is_dir() or (root / "snap").is_dir():
         log, db = _log(root / "wal", root / "snap"), _database(root / "snap" / "db")
         log = _named(log, db)
-        return Inspection(path, "data directory", log=log, db=db, damage=_damage(root, log, db))
+        return Inspection(path, _("data directory"), log=log, db=db, damage=_damage(root, log, db))
     if any(wal.parse_name(each.name) for each in root.iterdir()):
         beside = root.parent / "snap"
         return Inspection(path, "WAL directory", log=_log(root, beside))
     raise InputError(
-        f"{path} is not an etcd data directory: it has neither member/ nor WAL segments",
-        hint="pass the directory that etcd's --data-dir names",
+        _("{path} is not an etcd data directory: it has neither member/ nor WAL segments", path=path),
+        hint=_("pass the directory that etcd's --data-dir names"),
     )
 
 
@@ -114,7 +117,7 @@ def _tree_damage(path: Path, db: DbFacts, log: Log | None = None, wal_directory:
         reason = salvage.database_damage(snapshot.reader(file), path.stat().st_size, log, files)
         # a running etcd reuses pages while they are read
         changed = bbolt.read_meta(snapshot.reader(file)).txid != db.txid
-    return f"database is damaged: {reason}" if reason and not changed else ""
+    return _("database is damaged: {reason}", reason=reason) if reason and not changed else ""
 
 
 def _sizes(directory: Path) -> dict[str, int]:
@@ -145,7 +148,7 @@ def _named(log: Log | Broken, db: DbFacts | Broken | None) -> Log | Broken:
 
 def _content(path: Path) -> bytes:
     if path.stat().st_size > MAX_SEGMENT:
-        raise FormatError(f"larger than {MAX_SEGMENT} bytes", source=path.name)
+        raise FormatError(_("larger than {max_segment} bytes", max_segment=MAX_SEGMENT), source=path.name)
     return path.read_bytes()
 
 
@@ -167,7 +170,7 @@ def _inspect_file(path: Path, full: bool) -> Inspection:
     if wal.parse_name(name):
         return Inspection(path, "WAL segment", log=wal.read_log([(name, _content(path))], partial=True))
     if name.endswith(".snap"):
-        return Inspection(path, ".snap file", snap=snap_format.read_snap(name, _content(path)))
+        return Inspection(path, _(".snap file"), snap=snap_format.read_snap(name, _content(path)))
     return inspect_database(path, path, full)
 
 

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from fleetrecover.etcd.membership import ConfChange, Configuration, ConfState, VoterChange, hex_id
+from fleetrecover.language import _
 
 
 @dataclass(frozen=True, order=True)
@@ -297,14 +298,20 @@ def compare_logs(one: Log, other: Log) -> Agreement:
     first = max(one.entries.first, other.entries.first)
     last = min(one.entries.last, other.entries.last)
     if one.cluster_id != other.cluster_id:
-        reason = f"cluster ids {hex_id(one.cluster_id)} and {hex_id(other.cluster_id)}"
+        reason = _(
+            "cluster ids {one_cluster_id} and {other_cluster_id}",
+            one_cluster_id=hex_id(one.cluster_id),
+            other_cluster_id=hex_id(other.cluster_id),
+        )
         return Agreement(first, first - 1, None, Fork(first, reason))
     differ, again = _term_differences(one.entries, other.entries, first, last)
     equal_to = last if differ is None else differ - 1
     content = _content_fork(one, other, first, equal_to)
     fork = _snapshot_fork(one, other) or content or _committed_fork(one, other, differ)
     if again is not None and fork is None:
-        fork = Fork(again, f"equal terms here but different terms at index {differ}, which Raft never produces")
+        fork = Fork(
+            again, _("equal terms here but different terms at index {differ}, which Raft never produces", differ=differ)
+        )
     for mine, theirs in ((one, other), (other, one)):
         fork = fork or _fallen_term(mine, theirs) or _leader_without(mine, theirs) or _came_back(mine, theirs)
         fork = fork or _stranger(mine, theirs)
@@ -320,7 +327,14 @@ def _snapshot_fork(one: Log, other: Log) -> Fork | None:
         place = mine.snapshot
         known = theirs.term_at(place.index) if place.index else None
         if known is not None and known != place.term and place.index <= committed:
-            return Fork(place.index, f"one has a snapshot of term {place.term}, the other an entry of term {known}")
+            return Fork(
+                place.index,
+                _(
+                    "one has a snapshot of term {term}, the other an entry of term {known}",
+                    term=place.term,
+                    known=known,
+                ),
+            )
     return None
 
 
@@ -333,14 +347,19 @@ def _content_fork(one: Log, other: Log, first: int, last: int) -> Fork | None:
     if left == right:
         return None
     index = first + next(at for at in range(count) if left[at] != right[at])
-    return Fork(index, "equal term and index, different content")
+    return Fork(index, _("equal term and index, different content"))
 
 
 def _committed_fork(one: Log, other: Log, differ: int | None) -> Fork | None:
     if differ is None or differ > min(one.commit, other.commit):
         return None
     return Fork(
-        differ, f"committed on both, with terms {one.entries.term_at(differ)} and {other.entries.term_at(differ)}"
+        differ,
+        _(
+            "committed on both, with terms {term_at} and {other_term_at}",
+            term_at=one.entries.term_at(differ),
+            other_term_at=other.entries.term_at(differ),
+        ),
     )
 
 
@@ -349,7 +368,12 @@ def _fallen_term(mine: Log, theirs: Log) -> Fork | None:
     known, begin = mine.term_at(mine.commit), theirs.first_known
     if known is None or not mine.commit < begin.index <= theirs.commit or begin.term >= known:
         return None
-    reason = f"committed in term {known}, but entry {begin.index} has term {begin.term}, and terms never decrease"
+    reason = _(
+        "committed in term {known}, but entry {index} has term {term}, and terms never decrease",
+        known=known,
+        index=begin.index,
+        term=begin.term,
+    )
     return Fork(mine.commit, reason)
 
 
@@ -362,7 +386,12 @@ def _leader_without(mine: Log, theirs: Log) -> Fork | None:
     known, own = mine.term_at(committed), theirs.term_at(committed)
     if later.first > committed and (own is None or known is None or own == known):
         return None
-    reason = f"committed by term {term}, but a leader of term {later.term} began at {later.first} without it"
+    reason = _(
+        "committed by term {term}, but a leader of term {later_term} began at {first} without it",
+        term=term,
+        later_term=later.term,
+        first=later.first,
+    )
     return Fork(committed, reason)
 
 
@@ -378,7 +407,13 @@ def _came_back(mine: Log, theirs: Log) -> Fork | None:
     for member_id in sorted(gone):
         index = mine.removed_at.get(member_id, mine.commit)
         if index <= theirs.commit or (index <= end and member_id in voters):
-            return Fork(index, f"member {hex_id(member_id)} was removed in one WAL but remains a member in the other")
+            return Fork(
+                index,
+                _(
+                    "member {member_id} was removed in one WAL but remains a member in the other",
+                    member_id=hex_id(member_id),
+                ),
+            )
     return None
 
 
@@ -394,7 +429,10 @@ def _stranger(mine: Log, theirs: Log) -> Fork | None:
     told = ", ".join(hex_id(member_id) for member_id in sorted(strange))
     return Fork(
         theirs.commit,
-        f"one WAL has member {told}, but the other, with an equal or higher commit index, has no record of it",
+        _(
+            "one WAL has member {details}, but the other, with an equal or higher commit index, has no record of it",
+            details=told,
+        ),
     )
 
 

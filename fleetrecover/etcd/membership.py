@@ -21,6 +21,7 @@ from fleetrecover import bounds
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
 from fleetrecover.etcd.protobuf import BYTES, VARINT
+from fleetrecover.language import _
 from fleetrecover.util.parsing import load_json
 
 ADD, REMOVE, UPDATE, ADD_LEARNER = 0, 1, 2, 3
@@ -161,7 +162,7 @@ def _object(value: Any, what: str, source: str, offset: int | None) -> dict[str,
     if value is None:
         return {}
     if not isinstance(value, dict):
-        raise FormatError(f"{what} is not an object", source=source, offset=offset)
+        raise FormatError(_("{subject} is not an object", subject=what), source=source, offset=offset)
     return value
 
 
@@ -169,7 +170,7 @@ def _urls(value: Any, source: str, offset: int | None) -> tuple[str, ...]:
     if value is None:
         return ()
     if not isinstance(value, list) or not all(isinstance(url, str) for url in value):
-        raise FormatError("expected a list of URLs", source=source, offset=offset)
+        raise FormatError(_("expected a list of URLs"), source=source, offset=offset)
     return tuple(value)
 
 
@@ -178,7 +179,7 @@ def member_from_json(value: Mapping[str, Any], member_id: int, *, source: str, o
     name = value.get("name") or ""
     learner = value.get("isLearner") or False
     if not isinstance(name, str) or not isinstance(learner, bool):
-        raise FormatError("a member's attributes have a wrong type", source=source, offset=offset)
+        raise FormatError(_("a member's attributes have a wrong type"), source=source, offset=offset)
     return Member(
         id=member_id,
         name=name,
@@ -191,14 +192,14 @@ def member_from_json(value: Mapping[str, Any], member_id: int, *, source: str, o
 def parse_member_id(text: str, *, source: str = "", offset: int | None = None) -> int:
     """Read an id as etcd spells it in keys, hexadecimal; FormatError when it is not one."""
     if not _ID.fullmatch(text):
-        raise FormatError(f"{text[:40]!r} is not a member id", source=source, offset=offset)
+        raise FormatError(_("{text!r} is not a member id", text=text[:40]), source=source, offset=offset)
     return int(text, 16)
 
 
 def conf_state(data: bytes, *, source: str = "", base: int = 0) -> ConfState:
     """Parse raftpb.ConfState: {1 voters (3.3: nodes), 2 learners, …}."""
     if len(data) > MAX_CONF_STATE:
-        raise FormatError(f"a configuration of {len(data)} bytes", source=source, offset=base)
+        raise FormatError(_("a configuration of {count} bytes", count=len(data)), source=source, offset=base)
     lists: dict[int, list[int]] = {1: [], 2: []}
     for item in protobuf.fields(data, source=source, base=base):
         if item.number in lists:
@@ -215,11 +216,13 @@ def conf_change(data: bytes, *, index: int, term: int, source: str, base: int = 
     found = protobuf.message(data, {1: VARINT, 2: VARINT, 3: VARINT, 4: BYTES}, source=source, base=base)
     kind, member_id = protobuf.number(found, 2), protobuf.number(found, 3)
     if kind not in ACTIONS:
-        raise FormatError(f"conf change of type {kind} is not one that etcd writes", source=source, offset=base)
+        raise FormatError(
+            _("conf change of type {kind} is not one that etcd writes", kind=kind), source=source, offset=base
+        )
     if kind == REMOVE:
         return ConfChange(index, term, ACTIONS[kind], member_id, forced=protobuf.number(found, 1) == 0)
     context = protobuf.content(found, 4)
-    value = _object(parse_json(context, source=source, offset=base), "the context of a conf change", source, base)
+    value = _object(parse_json(context, source=source, offset=base), _("the context of a conf change"), source, base)
     member = member_from_json(value, member_id, source=source, offset=base)
     promote = bool(value.get("isPromote")) and kind in (ADD, ADD_LEARNER)
     return ConfChange(index, term, "promote" if promote else ACTIONS[kind], member_id, member)
@@ -284,21 +287,21 @@ class Roster:
     def _reason_to_reject(self, change: ConfChange) -> str:
         """Say why etcd's ValidateConfigurationChange (3.3 to 3.5) would ignore this change; empty if it would not."""
         if change.member_id in self.removed:
-            return "the id was removed before"
+            return _("the id was removed before")
         known = self.members.get(change.member_id)
         if change.action == "promote":
             if known is None:
-                return "no such member"
-            return "" if known.learner else "the member is not a learner"
+                return _("no such member")
+            return "" if known.learner else _("the member is not a learner")
         if change.action in ("remove", "update"):
             if known is None:
-                return "no such member"
+                return _("no such member")
         elif known is not None:
-            return "the member exists"
+            return _("the member exists")
         if change.member is not None:
             own = {change.member_id}
             if any(self._owners.get(url, own) - own for url in change.member.peer_urls):
-                return "a peer URL is taken"
+                return _("a peer URL is taken")
         return ""
 
     def _take(self, change: ConfChange) -> None:
@@ -407,10 +410,10 @@ def members_from_v2store(
     JSON in a string; `removed_members` has one key per hex id. Written by 3.3 to 3.5 as the whole v2 store, by 3.6
     with just these three. Raises FormatError.
     """
-    top = _object(parse_json(data, source=source, offset=base, limit=MAX_STORE), "the v2 store", source, base)
+    top = _object(parse_json(data, source=source, offset=base, limit=MAX_STORE), _("the v2 store"), source, base)
 
     def child(node: dict[str, Any], name: str) -> dict[str, Any]:
-        children = _object(node.get("Children"), f"the parent of {name!r}", source, base)
+        children = _object(node.get("Children"), _("the parent of {name!r}", name=name), source, base)
         return _object(children.get(name), repr(name), source, base)
 
     def value_of(node: dict[str, Any]) -> str:
@@ -418,15 +421,15 @@ def members_from_v2store(
         if value is None:
             return ""
         if not isinstance(value, str):
-            raise FormatError("a value in the v2 store is not a string", source=source, offset=base)
+            raise FormatError(_("a value in the v2 store is not a string"), source=source, offset=base)
         return value
 
-    root = _object(top.get("Root"), "the v2 store's root", source, base)
+    root = _object(top.get("Root"), _("the v2 store's root"), source, base)
     cluster = child(root, "0")
     members: dict[int, Member] = {}
     for key, entry in _object(child(cluster, "members").get("Children"), "members", source, base).items():
         member_id = parse_member_id(key, source=source, offset=base)
-        node = _object(entry, f"member {key}", source, base)
+        node = _object(entry, _("member {key}", key=key), source, base)
         merged: dict[str, Any] = {}
         for part in ("raftAttributes", "attributes"):
             raw = value_of(child(node, part))
@@ -436,6 +439,6 @@ def members_from_v2store(
         members[member_id] = member_from_json(merged, member_id, source=source, offset=base)
     removed = frozenset(
         parse_member_id(key, source=source, offset=base)
-        for key in _object(child(cluster, "removed_members").get("Children"), "removed members", source, base)
+        for key in _object(child(cluster, "removed_members").get("Children"), _("removed members"), source, base)
     )
     return members, removed, value_of(child(cluster, "version")), top

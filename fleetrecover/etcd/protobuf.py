@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from fleetrecover.errors import FormatError
+from fleetrecover.language import _
 
 VARINT, FIXED64, BYTES, FIXED32 = 0, 1, 2, 5
 MASK64 = (1 << 64) - 1
@@ -33,7 +34,7 @@ def read_varint(data: bytes, position: int, end: int, *, source: str = "", base:
     at = position
     while True:
         if at >= end:
-            raise FormatError("a number is cut off", source=source, offset=base + position)
+            raise FormatError(_("a number is cut off"), source=source, offset=base + position)
         byte = data[at]
         at += 1
         value |= (byte & 0x7F) << shift
@@ -41,7 +42,7 @@ def read_varint(data: bytes, position: int, end: int, *, source: str = "", base:
             return value & MASK64, at
         shift += 7
         if shift >= 70:
-            raise FormatError("a number is longer than ten bytes", source=source, offset=base + position)
+            raise FormatError(_("a number is longer than ten bytes"), source=source, offset=base + position)
 
 
 _SHORT = tuple(bytes((value,)) for value in range(0x80))
@@ -50,7 +51,7 @@ _SHORT = tuple(bytes((value,)) for value in range(0x80))
 def write_varint(value: int) -> bytes:
     """Encode an unsigned 64-bit number."""
     if not 0 <= value <= MASK64:
-        raise ValueError(f"not an unsigned 64-bit number: {value}")
+        raise ValueError(_("not an unsigned 64-bit number: {value}", value=value))
     if value < 0x80:
         return _SHORT[value]
     if value < 0x4000:
@@ -91,7 +92,9 @@ def fields(data: bytes, *, source: str = "", base: int = 0) -> Iterator[Field]:
         key, position = read_varint(data, position, end, source=source, base=base)
         number, wire = key >> 3, key & 7
         if not 1 <= number <= _MAX_FIELD:
-            raise FormatError(f"field number {number} does not exist", source=source, offset=base + start)
+            raise FormatError(
+                _("field number {number} does not exist", number=number), source=source, offset=base + start
+            )
         if wire == VARINT:
             at = position
             value, position = read_varint(data, position, end, source=source, base=base)
@@ -104,10 +107,14 @@ def fields(data: bytes, *, source: str = "", base: int = 0) -> Iterator[Field]:
         elif wire == FIXED32:
             size = 4
         else:
-            raise FormatError(f"wire type {wire} is not one that etcd writes", source=source, offset=base + start)
+            raise FormatError(
+                _("wire type {wire} is not one that etcd writes", wire=wire), source=source, offset=base + start
+            )
         if size > end - position:
             raise FormatError(
-                f"field {number} claims {size} bytes, {end - position} are left", source=source, offset=base + start
+                _("field {number} claims {size} bytes, {end} are left", number=number, size=size, end=end - position),
+                source=source,
+                offset=base + start,
             )
         content = data[position : position + size]
         if wire == BYTES:
@@ -129,7 +136,14 @@ def message(data: bytes, wires: dict[int, int], *, source: str = "", base: int =
             continue
         if field.wire != wanted:
             raise FormatError(
-                f"field {field.number} has wire type {field.wire}, not {wanted}", source=source, offset=field.offset
+                _(
+                    "field {number} has wire type {wire}, not {wanted}",
+                    number=field.number,
+                    wire=field.wire,
+                    wanted=wanted,
+                ),
+                source=source,
+                offset=field.offset,
             )
         found[field.number] = field
     return found
@@ -152,7 +166,9 @@ def packed_or_single(field: Field, *, source: str = "") -> list[int]:
     if field.wire == VARINT:
         return [field.value]
     if field.wire != BYTES:
-        raise FormatError(f"field {field.number} is not a list of numbers", source=source, offset=field.offset)
+        raise FormatError(
+            _("field {number} is not a list of numbers", number=field.number), source=source, offset=field.offset
+        )
     values: list[int] = []
     position = 0
     while position < len(field.data):
@@ -166,4 +182,4 @@ def text(data: bytes, *, source: str = "", offset: int | None = None) -> str:
     try:
         return data.decode("utf-8")
     except UnicodeDecodeError as error:
-        raise FormatError(f"not UTF-8: {error.reason}", source=source, offset=offset) from None
+        raise FormatError(_("not UTF-8: {reason}", reason=error.reason), source=source, offset=offset) from None

@@ -16,6 +16,7 @@ from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.bbolt import DbFacts, Ranges
 from fleetrecover.etcd.crc import crc32c
+from fleetrecover.language import _
 
 TRAILER = 32
 _CHUNK = 1 << 20
@@ -116,7 +117,7 @@ def status(file: IO[bytes], *, source: str = "snapshot") -> Status:
             total += 1
             if bucket == b"key":
                 if len(key) < 17:
-                    raise FormatError("a key is not a revision", source=source)
+                    raise FormatError(_("a key is not a revision"), source=source)
                 revision = int.from_bytes(key[:8], "big")
     return Status(checksum, revision, total, meta.high_water * meta.page_size)
 

@@ -20,6 +20,7 @@ from fleetrecover.errors import FormatError
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import Configuration, Member
+from fleetrecover.language import _
 from fleetrecover.util.text import version_numbers
 
 
@@ -77,7 +78,7 @@ def named(log: Log, db: DbFacts | None) -> Log:
         return log
     if db is None or version_numbers(db.storage_version) < WITHOUT_SNAP:
         raise FormatError(
-            "the .snap file is missing, and etcd before 3.7 cannot start without it", source="member/snap"
+            _("the .snap file is missing, and etcd before 3.7 cannot start without it"), source="member/snap"
         )
     known = {member.id: member for member in db.members}
 

@@ -89,6 +89,7 @@ from fleetrecover.etcd.membership import (
     removals_behind,
 )
 from fleetrecover.etcd.protobuf import BYTES, VARINT, write_varint
+from fleetrecover.language import _
 
 __all__ = [
     "Agreement",
@@ -167,15 +168,19 @@ def needed_files(wal: Mapping[str, int], snaps: Mapping[str, int], unusable: Ite
     barred = set(unusable)
     segments = sorted(name for name in wal if parse_name(name))
     if not segments:
-        raise FormatError("there is no WAL segment", source="wal")
+        raise FormatError(_("there is no WAL segment"), source="wal")
     usable = sorted((name for name in snaps if snap_format.parse_name(name) and name not in barred), reverse=True)
     chosen = usable[0] if usable else None
     parsed = snap_format.parse_name(chosen) if chosen else None
     index = parsed[1] if parsed else 0
     start = _search(segments, index)
     if start is None:
-        what = f"the snapshot {chosen} at index {index}" if chosen else "index 0, and there is no usable snapshot"
-        raise NoSnapshot(f"the first segment starts after {what}", source=segments[0])
+        what = (
+            _("the snapshot {chosen} at index {index}", chosen=chosen, index=index)
+            if chosen
+            else _("index 0, and there is no usable snapshot")
+        )
+        raise NoSnapshot(_("the first segment starts after {subject}", subject=what), source=segments[0])
     picked = _contiguous(segments[start:])
     size = sum(wal[name] for name in picked) + (snaps[chosen] if chosen else 0)
     return Needed(tuple(picked), chosen, size)
@@ -184,14 +189,16 @@ def needed_files(wal: Mapping[str, int], snaps: Mapping[str, int], unusable: Ite
 def _contiguous(picked: Sequence[str]) -> Sequence[str]:
     for before, after in pairwise(picked):
         if _name(after)[0] != _name(before)[0] + 1:
-            raise FormatError(f"the segment between {before} and {after} is missing", source="wal")
+            raise FormatError(
+                _("the segment between {before} and {after} is missing", before=before, after=after), source="wal"
+            )
     return picked
 
 
 def _name(name: str) -> tuple[int, int]:
     parsed = parse_name(name)
     if parsed is None:
-        raise FormatError("not the name of a WAL segment", source=name)
+        raise FormatError(_("not the name of a WAL segment"), source=name)
     return parsed
 
 
@@ -361,9 +368,9 @@ class _Reader:
 
     def segment(self, name: str, data: bytes, is_last: bool) -> None:
         """Read one segment. This is the hot loop of the reader."""
-        sequence, _ = _name(name)
+        sequence, __ = _name(name)
         if self.names and sequence != _name(self.names[-1])[0] + 1:
-            raise FormatError(f"does not follow {self.names[-1]}", source=name)
+            raise FormatError(_("does not follow {names}", names=self.names[-1]), source=name)
         self.names.append(name)
         view = memoryview(data)
         size = len(data)
@@ -380,20 +387,22 @@ class _Reader:
             try:
                 if after & 7:
                     # etcd pads every record since 3.0; one that is not would end the log unnoticed, or garble it.
-                    raise FormatError("a frame is not aligned: the log is damaged", source=name, offset=offset)
+                    raise FormatError(_("a frame is not aligned: the log is damaged"), source=name, offset=offset)
                 if after > size:
-                    raise Damage(f"a record of {length} bytes runs over the end of the file")
+                    raise Damage(_("a record of {length} bytes runs over the end of the file", length=length))
                 kind, stored, body, span = parse_record(data, start, end, name)
                 if kind == CRC:
                     if crc and crc != stored:
                         raise FormatError(
-                            f"the checksum carried over is {stored:08x}, not {crc:08x}", source=name, offset=offset
+                            _("the checksum carried over is {stored:08x}, not {crc:08x}", stored=stored, crc=crc),
+                            source=name,
+                            offset=offset,
                         )
                     crc = stored
                 else:
                     rolled = checksum(view[body : body + span], crc)
                     if rolled != stored:
-                        raise Damage("the checksum does not match")
+                        raise Damage(_("the checksum does not match"))
                     crc = rolled
             except Damage as damage:
                 torn = judge(name, data, offset, damage.reason, is_last)
@@ -416,7 +425,7 @@ class _Reader:
         """Take an entry record; `data[start:end]` is raftpb.Entry."""
         kind, term, index, payload, end = parse_entry(name, data, start, end)
         if not 0 < index <= MAX_INDEX:
-            raise FormatError(f"an entry has the index {index}", source=name, offset=start)
+            raise FormatError(_("an entry has the index {index}", index=index), source=name, offset=start)
         stretch = self.stretch
         digests = stretch.digests
         expected = stretch.first + len(digests)
@@ -432,7 +441,12 @@ class _Reader:
         if not stretch.runs or stretch.runs[-1][0] != term:
             if stretch.runs and term < stretch.runs[-1][0]:
                 raise FormatError(
-                    f"entry {index} has term {term}, but the previous entry has term {stretch.runs[-1][0]}",
+                    _(
+                        "entry {index} has term {term}, but the previous entry has term {runs}",
+                        index=index,
+                        term=term,
+                        runs=stretch.runs[-1][0],
+                    ),
                     source=name,
                     offset=start,
                 )
@@ -458,31 +472,39 @@ class _Reader:
                 self._keep(change, name, payload)
             stretch.kinds.append(IS_CONF_CHANGE)
         else:
-            raise FormatError(f"an entry of type {kind} is not one that etcd writes", source=name, offset=payload)
+            raise FormatError(
+                _("an entry of type {kind} is not one that etcd writes", kind=kind), source=name, offset=payload
+            )
 
     def _keep(self, change: Change, name: str, offset: int) -> None:
         self.change_count += 1
         if self.change_count > MAX_CHANGES:
-            raise FormatError(f"more than {MAX_CHANGES} changes of membership", source=name, offset=offset)
+            raise FormatError(
+                _("more than {max_changes} changes of membership", max_changes=MAX_CHANGES), source=name, offset=offset
+            )
         self.stretch.changes.append(change)
 
     def _other(self, name: str, kind: int, data: bytes, offset: int) -> None:
         if kind == METADATA:
             if self.metadata is not None and self.metadata != data:
-                raise FormatError("the metadata differs from that of earlier records", source=name, offset=offset)
+                raise FormatError(_("the metadata differs from that of earlier records"), source=name, offset=offset)
             self.metadata = data
         elif kind == SNAPSHOT:
             self._snapshot(name, data, offset)
         else:
-            raise FormatError(f"a record of type {kind} is not one that etcd writes", source=name, offset=offset)
+            raise FormatError(
+                _("a record of type {kind} is not one that etcd writes", kind=kind), source=name, offset=offset
+            )
 
     def _snapshot(self, name: str, data: bytes, offset: int) -> None:
         found = protobuf.message(data, {1: VARINT, 2: VARINT, 3: BYTES}, source=name, base=offset)
         index, term = protobuf.number(found, 1), protobuf.number(found, 2)
         if len(self.records) >= MAX_SNAPSHOTS:
-            raise FormatError(f"more than {MAX_SNAPSHOTS} snapshots", source=name, offset=offset)
+            raise FormatError(
+                _("more than {max_snapshots} snapshots", max_snapshots=MAX_SNAPSHOTS), source=name, offset=offset
+            )
         if index > MAX_INDEX:
-            raise FormatError(f"a snapshot has the index {index}", source=name, offset=offset)
+            raise FormatError(_("a snapshot has the index {index}", index=index), source=name, offset=offset)
         state = conf_state(found[3].data, source=name, base=found[3].offset) if 3 in found else None
         self.records.append(SnapshotRecord(term, index, state))
         stretch = self.stretch
@@ -505,7 +527,7 @@ class _Reader:
         """Assemble the Log from the records."""
         name = self.names[0]
         if self.metadata is None:
-            raise FormatError("there is no metadata record", source=name, offset=0)
+            raise FormatError(_("there is no metadata record"), source=name, offset=0)
         metadata = protobuf.message(self.metadata, {1: VARINT, 2: VARINT}, source=name)
         state = self._hard_state()
         self._undo_invalid_snapshots(state.commit)
@@ -521,7 +543,11 @@ class _Reader:
             last = Position(stretch.runs[-1][0], stretch.next - 1)
         if state.commit > last.index and (complete or record or stretch.digests):
             raise FormatError(
-                f"commit is {state.commit}, but the log ends at {last.index}: it has lost entries",
+                _(
+                    "commit is {commit}, but the log ends at {index}: it has lost entries",
+                    commit=state.commit,
+                    index=last.index,
+                ),
                 source=self.tail.segment,
                 offset=self.tail.offset,
             )
@@ -571,7 +597,11 @@ class _Reader:
             position, before = self.replaced.pop()
             if self.stretch.digests:
                 raise FormatError(
-                    f"entries follow a snapshot at {position.index}, but commit is only {commit}",
+                    _(
+                        "entries follow a snapshot at {index}, but commit is only {commit}",
+                        index=position.index,
+                        commit=commit,
+                    ),
                     source=self.tail.segment,
                     offset=self.tail.offset,
                 )
@@ -590,15 +620,16 @@ class _Reader:
                 continue
             if (snap.term, snap.index) in recorded:
                 return Position(snap.term, snap.index), snap, tuple(unusable)
-            unusable.append((name, "the WAL has no record of it at or below commit"))
+            unusable.append((name, _("the WAL has no record of it at or below commit")))
         return None, None, tuple(unusable)
 
     def _explain_gap(self, stretch: _Stretch, base: Position, unusable: tuple[tuple[str, str], ...]) -> None:
         if unusable and base.index == 0:
             raise SnapshotUnusable(*unusable[0])
-        known = f"the snapshot at {base.index}" if base.index else "the beginning"
+        known = _("the snapshot at {index}", index=base.index) if base.index else _("the beginning")
         raise FormatError(
-            f"the entries start at {stretch.first}, after {known}: the log has a gap", source=self.names[0]
+            _("the entries start at {first}, after {known}: the log has a gap", first=stretch.first, known=known),
+            source=self.names[0],
         )
 
     def _record_base(self, commit: int) -> SnapshotRecord | None:

@@ -17,8 +17,9 @@ from fleetrecover.inventory.draft import Draft
 from fleetrecover.inventory.from_rke import config_of, from_rke, refuse_rancher
 from fleetrecover.inventory.loader import check_value
 from fleetrecover.inventory.spelling import nearest, passed_over
+from fleetrecover.language import _, formatted
 
-NODES, NO_WORD = "nodes", "not an RKE key"
+NODES, NO_WORD = "nodes", _("not an RKE key")
 DOCUMENTS = (".yml", ".yaml", ".json", ".rkestate")
 
 
@@ -36,7 +37,7 @@ def from_path(path: Path, cluster: str | None, *, group: str = GROUP) -> Draft:
     program = ansible_tool.installed()
     if program is not None and path.suffix == path.suffix.lower():  # Ansible knows lower-case endings only
         check_limits(path)
-        groups, notes = ansible_tool.ask(program, path), ["read with ansible-inventory"]
+        groups, notes = ansible_tool.ask(program, path), [_("read with ansible-inventory")]
     else:
         groups, notes = read_inventory(path)
     return from_groups(groups, path, cluster, group=group, notes=notes)
@@ -57,7 +58,7 @@ def _line_with(value: str, path: Path) -> tuple[Path, str] | None:
     for each in files_of(path):
         for number, line in enumerate(read_text(each).split("\n"), 1):
             if value in line and not line.lstrip().startswith(("#", ";")):
-                return each, f"line {number}"
+                return each, _("line {number}", number=number)
     return None
 
 
@@ -72,9 +73,11 @@ def _document(path: Path) -> Mapping[str, Any] | None:
     try:
         found = load(text)
     except ValueError as error:
-        raise InputError(f"{path}, {error}" if str(error).startswith("line ") else f"{path}: {error}") from error
+        raise InputError(
+            formatted("{}, {}", path, error) if str(error).startswith("line ") else formatted("{}: {}", path, error)
+        ) from error
     if not isinstance(found, Mapping):
-        raise InputError(f"{path}: neither an RKE cluster.yml nor an Ansible inventory")
+        raise InputError(_("{path}: neither an RKE cluster.yml nor an Ansible inventory", path=path))
     return found
 
 
@@ -82,7 +85,7 @@ def _refuse_misspelt(document: Mapping[str, Any], path: Path) -> None:
     """Raise InputError for a top-level list that looks like a misspelling of RKE's `nodes`. Ansible has no such lists."""
     for key, value in document.items():
         if isinstance(value, list) and nearest(str(key), [NODES]) is not None:
-            raise InputError(f"{path}: {passed_over(str(key), [NODES], NO_WORD)}")
+            raise InputError(formatted("{}: {}", path, passed_over(str(key), [NODES], NO_WORD)))
 
 
 def _listed(document: Mapping[str, Any], path: Path) -> Groups:
@@ -90,5 +93,5 @@ def _listed(document: Mapping[str, Any], path: Path) -> Groups:
     try:
         read_list(document, groups)
     except ValueError as error:
-        raise InputError(f"{path}: {error}") from error
+        raise InputError(formatted("{}: {}", path, error)) from error
     return groups

@@ -12,6 +12,7 @@ from typing import Any
 
 from fleetrecover.errors import InputError
 from fleetrecover.inventory.loader import parse_fleet
+from fleetrecover.language import _, formatted
 from fleetrecover.util.text import invisible, visible
 
 
@@ -63,8 +64,11 @@ def _login_notes(rows: tuple[HostRow, ...], ssh: Mapping[str, Any]) -> list[str]
         return []
     who = ", ".join(str(user) for user in others)
     return [
-        f"{who} is not root. If `sudo -n true` works for {who}, set sudo = true under [ssh]. Otherwise the user must be in "
-        "the docker group, and the host needs `nsenter`. `fleetrecover check` verifies this"
+        _(
+            "{user} is not root. If `sudo -n true` works for {user}, set sudo = true under [ssh]. Otherwise the user "
+            "must be in the docker group, and the host needs `nsenter`. `fleetrecover check` verifies this",
+            user=who,
+        )
     ]
 
 
@@ -74,7 +78,7 @@ def render(draft: Draft, source: Path) -> str:
     lines += ["# every key and its default: hosts.example.toml", f"cluster = {_quoted(draft.cluster)}", ""]
     for title, table in (("ssh", draft.ssh), ("etcd", draft.etcd), ("snapshots.s3", draft.s3)):
         if table:
-            lines += [f"[{title}]", *(f"{key} = {_value(value)}" for key, value in table.items()), ""]
+            lines += [formatted("[{}]", title), *(f"{key} = {_value(value)}" for key, value in table.items()), ""]
     for row in draft.rows:
         lines.append("[[hosts]]")
         for key in HostRow.__dataclass_fields__:
@@ -110,9 +114,14 @@ def port_of(value: Any, source: Path, host: str) -> int | None:
     try:
         number = int(value)
     except (TypeError, ValueError) as error:
-        raise InputError(f"{source}: {host}: the port {value!r} is not a number") from error
+        raise InputError(
+            _("{source}: {host}: the port {value!r} is not a number", source=source, host=host, value=value)
+        ) from error
     if not 1 <= number <= 65535:
-        raise InputError(f"{source}: {host}: {number} is not a port", hint="a port is between 1 and 65535")
+        raise InputError(
+            _("{source}: {host}: {number} is not a port", source=source, host=host, number=number),
+            hint=_("a port is between 1 and 65535"),
+        )
     return None if number == 22 else number
 
 
@@ -145,18 +154,26 @@ def cluster_name(given: str | None, default: str) -> tuple[str, list[str]]:
     if given in (None, "", name):
         return name, []
     return name, [
-        f"the cluster {_shown(str(given))} was renamed to {name}, because names must be ASCII. Override with --cluster NAME"
+        _(
+            "the cluster {shown} was renamed to {name}, because names must be ASCII. Override with --cluster NAME",
+            shown=_shown(str(given)),
+            name=name,
+        )
     ]
 
 
 def renamed(given: str, name: str) -> list[str]:
     """Return a note if a host's name was changed because of characters outside ASCII."""
-    return [] if given.isascii() else [f"the host {_shown(given)} was renamed to {name}, because names must be ASCII"]
+    return (
+        []
+        if given.isascii()
+        else [_("the host {shown} was renamed to {name}, because names must be ASCII", shown=_shown(given), name=name)]
+    )
 
 
 def _shown(name: str) -> str:
     hidden = invisible(name)
-    return f"{name!r} (with {hidden})" if hidden else repr(name)
+    return _("{name!r} (with {hidden})", name=name, hidden=hidden) if hidden else repr(name)
 
 
 def unique_name(name: str, taken: set[str]) -> str:

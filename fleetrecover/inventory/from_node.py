@@ -8,6 +8,7 @@ from fleetrecover.cluster.members import host_of_url
 from fleetrecover.errors import InputError
 from fleetrecover.facts import NodeFacts
 from fleetrecover.inventory.draft import Draft, HostRow, unique_name
+from fleetrecover.language import _, joined
 
 
 def from_node(node: NodeFacts, cluster: str) -> Draft:
@@ -17,13 +18,12 @@ def from_node(node: NodeFacts, cluster: str) -> Draft:
     """
     found, origin = _members(node)
     if not found:
-        why = (
-            "; ".join(p.message for p in (node.log_problem, node.status_problem, node.cli_problem) if p)
-            or "no etcd found"
+        why = joined("; ", (p.message for p in (node.log_problem, node.status_problem, node.cli_problem) if p)) or _(
+            "no etcd found"
         )
         raise InputError(
-            f"found no etcd members on {node.host.address}: {why}",
-            hint="name another etcd node, or copy hosts.example.toml and fill it in",
+            _("found no etcd members on {address}: {reason}", address=node.host.address, reason=why),
+            hint=_("name another etcd node, or copy hosts.example.toml and fill it in"),
         )
     rows: list[HostRow] = []
     names: set[str] = set()
@@ -37,8 +37,8 @@ def from_node(node: NodeFacts, cluster: str) -> Draft:
             )
         )
     notes = [
-        f"members read on {node.host.address} from {origin}",
-        "the addresses are etcd's peer addresses. Check that SSH can reach them",
+        _("members read on {address} from {origin}", address=node.host.address, origin=origin),
+        _("the addresses are etcd's peer addresses. Check that SSH can reach them"),
     ]
     ssh = {key: value for key in ("user", "port") if (value := getattr(node.host, key)) is not None}
     return Draft(cluster, tuple(rows), ssh=ssh, notes=tuple(notes))
@@ -48,14 +48,14 @@ def _members(node: NodeFacts) -> tuple[list[tuple[str, str]], str]:
     """Return each member's (name, address), and a description of the source."""
     if node.members:
         listed = [(member.name, list(member.peer_urls)) for member in node.members]
-        return _addresses(listed), "etcd's member list"
+        return _addresses(listed), _("etcd's member list")
     if node.log is not None and node.log.configuration.members:
         kept = [(member.name, list(member.peer_urls)) for member in node.log.configuration.members]
         return _addresses(kept), "the WAL"
     for container in node.containers:
         if container.config is not None and container.config.initial_cluster:
             told = [(name, list(urls)) for name, urls in container.config.initial_cluster.items()]
-            return _addresses(told), "the container's --initial-cluster, which may be out of date"
+            return _addresses(told), _("the container's --initial-cluster, which may be out of date")
     return [], ""
 
 

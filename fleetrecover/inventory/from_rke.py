@@ -24,6 +24,7 @@ from fleetrecover.inventory.draft import (
     unique_name,
 )
 from fleetrecover.inventory.spelling import near_words, unknown_words
+from fleetrecover.language import _, formatted, joined
 
 RKE_CONFIG = ("rancher_kubernetes_engine_config", "rancherKubernetesEngineConfig", "rkeConfig")
 SOCKET = "/var/run/docker.sock"
@@ -114,27 +115,40 @@ def refuse_rancher(data: Table, source: Path) -> None:
     is_rancher = any(True for each in _configs(data) if each is not data) or "cattle.io" in kind
     if is_rancher:
         raise InputError(
-            f"{source}: this Rancher cluster YAML lists no nodes",
-            hint="find an etcd node's address in Rancher under Cluster → Machines (or Nodes), then run "
-            "`fleetrecover init --from root@NODE`",
+            _("{source}: this Rancher cluster YAML lists no nodes", source=source),
+            hint=_(
+                "find an etcd node's address in Rancher under Cluster → Machines (or Nodes), then run `fleetrecover "
+                "init --from root@NODE`"
+            ),
         )
 
 
 def from_rke(data: Table, source: Path, cluster: str | None) -> Draft:
     """The inventory of the nodes with the role etcd. Raises InputError that names the node and what is wrong with it."""
     rows: list[HostRow] = []
-    notes = [f"from RKE's {source.name}", *near_words(map(str, data), _spelt(TOP), TOP_OTHERS, "not an RKE key")]
+    notes = [
+        _("from RKE's {source}", source=source.name),
+        *near_words(map(str, data), _spelt(TOP), TOP_OTHERS, _("not an RKE key")),
+    ]
     taken: set[str] = set()
     agent = _yes(get(data, "ssh_agent_auth"))
     shared_key = None if agent else text_of(get(data, "ssh_key_path"))
     for number, node in enumerate(data["nodes"], 1):
         if not isinstance(node, Mapping) or not node.get("address"):
-            raise InputError(f"{source}: node number {number} has no address", hint=_hint(node))
-        who = f"node number {number} ({node['address']})"
-        _refuse_tables(node, source, f"node number {number}")
+            raise InputError(
+                _("{source}: node number {number} has no address", source=source, number=number), hint=_hint(node)
+            )
+        who = _("node number {number} ({address})", number=number, address=node["address"])
+        _refuse_tables(node, source, _("node number {number}", number=number))
         roles = _roles(node.get("role"), source, number)
-        notes += [f"{who}: {told}" for told in unknown_words(map(str, node), _spelt(NODE), "not an RKE node key")]
-        notes += [f"{who}: the role {told}" for told in unknown_words(roles, ROLES, "not an RKE role")]
+        notes += [
+            formatted("{}: {}", who, told)
+            for told in unknown_words(map(str, node), _spelt(NODE), _("not an RKE node key"))
+        ]
+        notes += [
+            _("{user}: the role {details}", user=who, details=told)
+            for told in unknown_words(roles, ROLES, _("not an RKE role"))
+        ]
         if "etcd" in roles:
             rows.append(_row(node, source, taken, agent or _yes(get(node, "ssh_agent_auth"))))
             notes += renamed(str(get(node, "hostname_override") or ""), rows[-1].name)
@@ -142,12 +156,12 @@ def from_rke(data: Table, source: Path, cluster: str | None) -> Draft:
     if not rows:
         external = _external(data)
         raise InputError(
-            f"{source}: no node has the role etcd"
-            + (f": the cluster uses an external etcd ({external})" if external else ""),
-            hint="write hosts.toml for those hosts: see hosts.example.toml" if external else "; ".join(notes[1:]),
+            _("{source}: no node has the role etcd", source=source)
+            + (_(": the cluster uses an external etcd ({external})", external=external) if external else ""),
+            hint=_("write hosts.toml for those hosts: see hosts.example.toml") if external else joined("; ", notes[1:]),
         )
     if agent or any(_yes(get(node, "ssh_agent_auth")) for node in data["nodes"]):
-        notes.append("ssh_agent_auth: keys come from the ssh agent, so no key file is set")
+        notes.append(_("ssh_agent_auth: keys come from the ssh agent, so no key file is set"))
     ssh: dict[str, Any] = {"key": shared_key} if shared_key else {}
     gateway, told = _gateway(get(data, "bastion_host"), source)
     name, changed = cluster_name(cluster or text_of(get(data, "cluster_name")), "local")
@@ -165,10 +179,10 @@ def _s3(data: Table) -> tuple[dict[str, str], list[str]]:
         return {}, []
     names = {"bucket": "bucketname", "endpoint": "endpoint", "folder": "folder", "region": "region"}
     notes = [
-        "S3 credentials are not copied: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use ~/.aws/credentials"
+        _("S3 credentials are not copied: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use ~/.aws/credentials")
     ]
     if found.get("customca"):
-        notes.append("the bucket has a custom_ca: save it in a file and set ca_file under [snapshots.s3]")
+        notes.append(_("the bucket has a custom_ca: save it in a file and set ca_file under [snapshots.s3]"))
     return {key: str(found[name]) for key, name in names.items() if found.get(name)}, notes
 
 
@@ -186,8 +200,8 @@ def _spelt(words: Sequence[str]) -> list[str]:
 
 def _hint(node: Any) -> str:
     """Suggest the key that may be a misspelling of the node's address."""
-    told = unknown_words(map(str, node), _spelt(NODE), "not an RKE node key") if isinstance(node, Mapping) else []
-    return "; ".join(told)
+    told = unknown_words(map(str, node), _spelt(NODE), _("not an RKE node key")) if isinstance(node, Mapping) else []
+    return joined("; ", told)
 
 
 def _row(node: Table, source: Path, taken: set[str], agent: bool) -> HostRow:
@@ -209,7 +223,10 @@ def _roles(found: Any, source: Path, number: int) -> list[str]:
     if isinstance(found, str):
         return found.replace(",", " ").split()
     if not isinstance(found, list):
-        raise InputError(f"{source}: node number {number}: role is not a list", hint="write role: [etcd]")
+        raise InputError(
+            _("{source}: node number {number}: role is not a list", source=source, number=number),
+            hint=_("write role: [etcd]"),
+        )
     return [str(each) for each in found]
 
 
@@ -229,18 +246,32 @@ def _login_notes(who: str, table: Table, what: str = "key") -> list[str]:
     found = []
     if get(table, "ssh_key"):
         found.append(
-            f"{who}: its ssh_key is inline and is not copied: save it in a file of mode 0600 and set {what} to that path"
+            _(
+                "{user}: its ssh_key is inline and is not copied: save it in a file of mode 0600 and set {subject} to "
+                "that path",
+                user=who,
+                subject=what,
+            )
         )
     path = text_of(get(table, "ssh_cert_path"))
     if path or get(table, "ssh_cert"):
         where = path or "PATH"
         found.append(
-            f"{who}: to use its ssh certificate, add `CertificateFile {where}` under `Host {who}` in ~/.ssh/config"
+            _(
+                "{user}: to use its ssh certificate, add `CertificateFile {location}` under `Host {user}` in "
+                "~/.ssh/config",
+                user=who,
+                location=where,
+            )
         )
     socket = text_of(get(table, "docker_socket"))
     if socket not in (None, SOCKET):
         found.append(
-            f"{who}: its docker socket is {socket}. Check that `docker ps` works for the login user (DOCKER_HOST)"
+            _(
+                "{user}: its docker socket is {socket}. Check that `docker ps` works for the login user (DOCKER_HOST)",
+                user=who,
+                socket=socket,
+            )
         )
     return found
 
@@ -250,20 +281,29 @@ def _refuse_tables(table: Table, source: Path, who: str) -> None:
     for key in WORDS:
         found = get(table, key)
         if isinstance(found, list | Mapping | bool):
-            what = {list: "a list", bool: "true or false"}.get(type(found), "a table")
-            raise InputError(f"{source}: {who}: {key} is {what}, but must be a single value")
+            what = {list: _("a list"), bool: _("true or false")}.get(type(found), _("a table"))
+            raise InputError(
+                _(
+                    "{source}: {name}: {other_name} is {subject}, but must be a single value",
+                    source=source,
+                    name=who,
+                    other_name=key,
+                    subject=what,
+                )
+            )
 
 
 def _gateway(bastion: Any, source: Path) -> tuple[dict[str, Any], list[str]]:
     if bastion and not isinstance(bastion, Mapping):
         raise InputError(
-            f"{source}: bastion_host is not a mapping",
-            hint="put address, user and port on separate lines under bastion_host:",
+            _("{source}: bastion_host is not a mapping", source=source),
+            hint=_("put address, user and port on separate lines under bastion_host:"),
         )
     if not bastion:
         return {}, []
     odd = [
-        f"bastion_host: {each}" for each in unknown_words(map(str, bastion), _spelt(BASTION), "not a bastion_host key")
+        formatted("bastion_host: {}", each)
+        for each in unknown_words(map(str, bastion), _spelt(BASTION), _("not a bastion_host key"))
     ]
     if not bastion.get("address"):
         return {}, odd

@@ -20,6 +20,7 @@ from typing import Any
 
 from fleetrecover import bounds
 from fleetrecover.errors import InputError
+from fleetrecover.language import _, formatted
 from fleetrecover.model import EtcdSettings, Fleet, Host, KubernetesSettings, S3Settings, SshSettings
 from fleetrecover.util.documents import parse_toml
 from fleetrecover.util.files import read_text, unreadable
@@ -53,12 +54,12 @@ CHOICES: Mapping[str, tuple[str, ...]] = {
     "runtime": ("docker", "podman", "systemd", "static-pod"),
 }
 """Keys that take one of a few words."""
-_TYPE_NAMES = {str: "a string", int: "a whole number", float: "a number", bool: "true or false", Path: "a path"}
+_TYPE_NAMES = {str: "a string", int: _("a whole number"), float: "a number", bool: _("true or false"), Path: "a path"}
 
 
 def find(path: Path | None) -> Path:
     """Return the argument, else $FLEETRECOVER_INVENTORY, else the first of `places`. InputError if it does not exist."""
-    hint = "create one from any etcd node with `fleetrecover init --from HOST`, or copy hosts.example.toml"
+    hint = _("create one from any etcd node with `fleetrecover init --from HOST`, or copy hosts.example.toml")
     if path is not None:
         origin = "--inventory"
     elif os.environ.get(ENVIRONMENT):
@@ -68,12 +69,12 @@ def find(path: Path | None) -> Path:
         # an unreadable file is chosen too, so that it is reported instead of skipped
         path = next((each for each in looked if os.path.lexists(each)), looked[0])
         others = ", ".join(str(each) for each in looked[1:])
-        origin = f"the default path; also tried {others}"
+        origin = _("the default path; also tried {others}", others=others)
     path = Path(os.path.expanduser(path))  # noqa: PTH111  # raises nothing for a home of nobody
     try:
         path.stat()
     except (FileNotFoundError, NotADirectoryError) as error:
-        raise InputError(f"{path}: inventory not found ({origin})", hint=hint) from error
+        raise InputError(_("{path}: inventory not found ({origin})", path=path, origin=origin), hint=hint) from error
     except OSError as error:
         raise unreadable(path, error) from error
     return path
@@ -96,12 +97,14 @@ def parse_fleet(text: str, source: Path) -> Fleet:
     try:
         data = parse_toml(text)
     except tomllib.TOMLDecodeError as error:
-        raise InputError(f"{source}: {_syntax(error, text)}", hint="see hosts.example.toml for the syntax") from error
+        raise InputError(
+            formatted("{}: {}", source, _syntax(error, text)), hint=_("see hosts.example.toml for the syntax")
+        ) from error
     except ValueError as error:  # over a limit, or a number that Python cannot hold
-        raise InputError(f"{source}: {error}") from error
-    top = _Table(source, "the top of the file", data)
+        raise InputError(formatted("{}: {}", source, error)) from error
+    top = _Table(source, _("the top of the file"), data)
     top.refuse_unknown(["cluster", "hosts", "snapshots", *SECTIONS])
-    cluster = top.name("cluster", "the name that the operator types to confirm")
+    cluster = top.name("cluster", _("the name that the operator types to confirm"))
     sections = {key: _section(top, key, kind) for key, kind in SECTIONS.items()}
     hosts = _hosts(top)
     _refuse_duplicates(source, hosts, sections["ssh"].port or 22)
@@ -111,7 +114,11 @@ def parse_fleet(text: str, source: Path) -> Fleet:
 def _section(top: _Table, key: str, kind: type) -> Any:
     value = top.data.get(key, {})
     if not isinstance(value, dict):
-        raise top.error(key, f"is {_describe(value)}, but must be a table", f"write [{key}] on a line of its own")
+        raise top.error(
+            key,
+            _("is {state}, but must be a table", state=_describe(value)),
+            _("write [{key}] on a line of its own", key=key),
+        )
     return _Table(top.source, f"[{key}]", value).build(kind)
 
 
@@ -120,49 +127,62 @@ def _s3(top: _Table) -> S3Settings | None:
     outer = top.data.get("snapshots", {})
     if not isinstance(outer, dict) or not isinstance(outer.get("s3", {}), dict):
         raise top.error(
-            "snapshots", "is not a table", "the nodes' directory belongs under [etcd], a bucket under [snapshots.s3]"
+            "snapshots",
+            _("is not a table"),
+            _("the nodes' directory belongs under [etcd], a bucket under [snapshots.s3]"),
         )
     _Table(top.source, "[snapshots]", outer).refuse_unknown(["s3"])
     if "s3" not in outer:
         return None
     table = _Table(top.source, "[snapshots.s3]", outer["s3"])
     for key in filter(_CREDENTIAL.search, table.data):
-        hint = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use ~/.aws/credentials"
-        raise table.error(key, "is a credential, which does not belong in the inventory", hint)
-    table.name("bucket", "the bucket's name, without s3://")
+        hint = _("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use ~/.aws/credentials")
+        raise table.error(key, _("is a credential, which does not belong in the inventory"), hint)
+    table.name("bucket", _("the bucket's name, without s3://"))
     settings: S3Settings = table.build(S3Settings)
     if settings.url is not None and not _ENDPOINT.fullmatch(settings.url):
-        raise table.error("endpoint", "is not a valid URL", 'write it as endpoint = "https://s3.example.net:9000"')
+        raise table.error(
+            "endpoint", _("is not a valid URL"), _('write it as endpoint = "https://s3.example.net:9000"')
+        )
     return settings
 
 
 def _hosts(top: _Table) -> tuple[Host, ...]:
     value = top.data.get("hosts")
-    example = 'add, for each etcd node:\n[[hosts]]\nname = "etcd1"\naddress = "10.0.0.11"'
+    example = _('add, for each etcd node:\n[[hosts]]\nname = "etcd1"\naddress = "10.0.0.11"')
     if value is None or value == []:
-        raise InputError(f"{top.source}: there are no hosts", hint=example)
+        raise InputError(_("{source}: there are no hosts", source=top.source), hint=example)
     if not isinstance(value, list) or not all(isinstance(item, dict) for item in value):
-        raise top.error("hosts", "is not a list of tables", f"write [[hosts]], with two brackets; {example}")
+        raise top.error(
+            "hosts", _("is not a list of tables"), _("write [[hosts]], with two brackets; {example}", example=example)
+        )
     return tuple(_host(top.source, number, item) for number, item in enumerate(value, 1))
 
 
 def _host(source: Path, number: int, data: dict[str, Any]) -> Host:
     name = data.get("name")
-    title = f"[[hosts]] number {number}" + (f" ({name})" if isinstance(name, str) and name else "")
+    title = _("[[hosts]] number {number}", number=number) + (f" ({name})" if isinstance(name, str) and name else "")
     table = _Table(source, title, data)
     table.refuse_unknown([f.name for f in fields(Host)])
-    table.name("name", "it is used in file and container names")
+    table.name("name", _("it is used in file and container names"))
     host: Host = table.build(Host)
     address, port = table.address("address")
     if port is not None and host.port is not None and port != host.port:
-        hint = "write the port once, as port = …"
-        raise table.error("address", f"is {host.address!r}, but port is {host.port}", hint)
+        hint = _("write the port once, as port = …")
+        raise table.error(
+            "address", _("is {address!r}, but port is {port}", address=host.address, port=host.port), hint
+        )
     changes: dict[str, Any] = {"address": address, "port": port or host.port}
     if host.etcd_address is not None:
         changes["etcd_address"], port = table.address("etcd_address")
         if port is not None:
-            hint = f'write etcd_address = "{changes["etcd_address"]}": etcd\'s ports are read from its flags'
-            raise table.error("etcd_address", f"is {host.etcd_address!r}, but takes no port", hint)
+            hint = _(
+                'write etcd_address = "{etcd_address}": etcd\'s ports are read from its flags',
+                etcd_address=changes["etcd_address"],
+            )
+            raise table.error(
+                "etcd_address", _("is {etcd_address!r}, but takes no port", etcd_address=host.etcd_address), hint
+            )
     return replace(host, **changes)
 
 
@@ -172,8 +192,14 @@ def _refuse_duplicates(source: Path, hosts: Sequence[Host], port: int) -> None:
     for number, host in enumerate(hosts, 1):
         if host.name in names:
             raise InputError(
-                f"{source}: [[hosts]] number {number}: the name {host.name} is already used by number {names[host.name]}",
-                hint="give every host a name of its own",
+                _(
+                    "{source}: [[hosts]] number {number}: the name {host} is already used by number {names}",
+                    source=source,
+                    number=number,
+                    host=host.name,
+                    names=names[host.name],
+                ),
+                hint=_("give every host a name of its own"),
             )
         names[host.name] = number
         for key in ("address", "etcd_address"):
@@ -185,9 +211,18 @@ def _refuse_duplicates(source: Path, hosts: Sequence[Host], port: int) -> None:
             other = places.get(place)
             if other is not None:
                 raise InputError(
-                    f"{source}: [[hosts]] number {number} ({host.name}): its {key} {address} is already used by "
-                    f"number {other[0]} ({other[1]})",
-                    hint="list each node once. A duplicate would be counted, stopped and recovered twice",
+                    _(
+                        "{source}: [[hosts]] number {number} ({host}): its {key} {address} is already used by number "
+                        "{other} ({other2})",
+                        source=source,
+                        number=number,
+                        host=host.name,
+                        key=key,
+                        address=address,
+                        other=other[0],
+                        other2=other[1],
+                    ),
+                    hint=_("list each node once. A duplicate would be counted, stopped and recovered twice"),
                 )
             places[place] = (number, host.name)
 
@@ -233,7 +268,7 @@ class _Table:
     def error(self, key: str, what: str, hint: str) -> InputError:
         value = self.data.get(key)
         hidden = _hidden(key + (value if isinstance(value, str) else ""))
-        return InputError(f"{self.source}: {self.title}: {key} {what}{hidden}", hint=hint)
+        return InputError(formatted("{}: {}: {} {}{}", self.source, self.title, key, what, hidden), hint=hint)
 
     def refuse_unknown(self, known: Sequence[str]) -> None:
         for key in self.data:
@@ -244,25 +279,27 @@ class _Table:
                 name for name, kind in SECTIONS.items() if key in _keys(kind) and name != self.title.strip("[]")
             ]
             if close:
-                hint = f"did you mean {close[0]}?"
+                hint = _("did you mean {near}?", near=close[0])
             elif elsewhere:
-                hint = f"it belongs under [{elsewhere[0]}]"
+                hint = _("it belongs under [{elsewhere}]", elsewhere=elsewhere[0])
             else:
-                hint = f"valid keys: {', '.join(known)}. See hosts.example.toml"
-            raise self.error(key, "is not a known key", hint)
+                hint = _("valid keys: {known}. See hosts.example.toml", known=", ".join(known))
+            raise self.error(key, _("is not a known key"), hint)
 
     def name(self, key: str, purpose: str) -> str:
         """Return a required name that is safe in file names, labels and on command lines."""
         if key not in self.data:
-            raise self.error(key, "is missing", f'add {key} = "…": {purpose}')
+            raise self.error(key, _("is missing"), _('add {key} = "…": {purpose}', key=key, purpose=purpose))
         value = self.data[key]
         if not isinstance(value, str):
-            raise self.error(key, f"is {_describe(value)}, not a string", f'write {key} = "…", in quotes')
+            raise self.error(
+                key, _("is {state}, not a string", state=_describe(value)), _('write {key} = "…", in quotes', key=key)
+            )
         if not _SAFE_NAME.fullmatch(value):
             raise self.error(
                 key,
-                f"is {value!r}, which is not a safe name",
-                "use ASCII letters, digits, dots, underscores and hyphens, and begin with a letter or digit",
+                _("is {value!r}, which is not a safe name", value=value),
+                _("use ASCII letters, digits, dots, underscores and hyphens, and begin with a letter or digit"),
             )
         return value
 
@@ -272,14 +309,16 @@ class _Table:
         bracketed = _BRACKETED.fullmatch(value)
         host, port = (bracketed[1], bracketed[2]) if bracketed else (value, None)
         if bracketed is None and value.count(":") == 1:
-            host, _, port = value.partition(":")
+            host, __, port = value.partition(":")
         if port is not None and not (port.isascii() and port.isdigit() and len(port) < 10 and 1 <= int(port) <= 65535):
             raise self.error(
-                key, f"is {value!r}: {port!r} is not a port", "use a port from 1 to 65535. The SSH default is 22"
+                key,
+                _("is {value!r}: {port!r} is not a port", value=value, port=port),
+                _("use a port from 1 to 65535. The SSH default is 22"),
             )
         if not (_is_six(host) if bracketed or ":" in host else _is_four(host) or _is_name(host)):
-            hint = "write a host name or an IP address alone; the user and port have keys of their own"
-            raise self.error(key, f"is {value!r}, which is neither a host name nor an IP address", hint)
+            hint = _("write a host name or an IP address alone; the user and port have keys of their own")
+            raise self.error(key, _("is {value!r}, which is neither a host name nor an IP address", value=value), hint)
         return host, int(port) if port is not None else None
 
     def build(self, kind: type) -> Any:
@@ -291,7 +330,7 @@ class _Table:
             if field.name in self.data:
                 values[field.name] = self._value(field.name, hints[field.name])
             elif _required(field):
-                raise self.error(field.name, "is missing", f'add {field.name} = "…"')
+                raise self.error(field.name, _("is missing"), _('add {field} = "…"', field=field.name))
         return kind(**values)
 
     def _value(self, key: str, hint: Any) -> Any:
@@ -299,44 +338,64 @@ class _Table:
         wanted = _without_none(hint)
         if typing.get_origin(wanted) is tuple:
             if not isinstance(value, list) or not all(isinstance(item, str) and item for item in value):
-                raise self.error(key, f"is {_describe(value)}, not a list of strings", f'write {key} = ["…", "…"]')
+                raise self.error(
+                    key,
+                    _("is {state}, not a list of strings", state=_describe(value)),
+                    _('write {key} = ["…", "…"]', key=key),
+                )
             return tuple(value)
         if wanted is float and isinstance(value, int) and not isinstance(value, bool):
             value = float(value)
         # In Python True is an int; in an inventory it is a slip.
         if not isinstance(value, str if wanted is Path else wanted) or (isinstance(value, bool) and wanted is not bool):
-            raise self.error(key, f"is {_describe(value)}, not {_TYPE_NAMES[wanted]}", _correct(key, wanted))
+            raise self.error(
+                key,
+                _("is {state}, not {type_names}", state=_describe(value), type_names=_TYPE_NAMES[wanted]),
+                _correct(key, wanted),
+            )
         return self.checked(key, value, wanted)
 
     def checked(self, key: str, value: Any, wanted: Any) -> Any:
         if isinstance(value, str) and (not value or any(ord(letter) < 32 for letter in value)):
-            what = "is empty" if not value else "holds a control character"
-            raise self.error(key, what, f"give {key} a value, or remove the line")
+            what = _("is empty") if not value else _("holds a control character")
+            raise self.error(key, what, _("give {key} a value, or remove the line", key=key))
         if key == "port" and not 1 <= value <= 65535:
             raise self.error(
-                key, f"is {value}, which is not a port", "use a port from 1 to 65535. The SSH default is 22"
+                key,
+                _("is {value}, which is not a port", value=value),
+                _("use a port from 1 to 65535. The SSH default is 22"),
             )
         if key == "connect_timeout" and not 0 < value <= 3600:
             raise self.error(
-                key, f"is {value:g}", "give the seconds to wait for a connection: more than 0, at most 3600"
+                key,
+                _("is {value:g}", value=value),
+                _("give the seconds to wait for a connection: more than 0, at most 3600"),
             )
         if key == "user" and ":" in value:  # the rest may be a password, so it is not quoted
-            raise self.error(key, "is not a login name: it contains a colon", "give the login name alone")
+            raise self.error(key, _("is not a login name: it contains a colon"), _("give the login name alone"))
         if key == "user" and (value.startswith("-") or re.search(r"[\s@:]", value) or invisible(value)):
-            raise self.error(key, f"is {value!r}, which is not a login name", "give the login name alone")
+            raise self.error(
+                key, _("is {value!r}, which is not a login name", value=value), _("give the login name alone")
+            )
         if key in CHOICES and value not in CHOICES[key]:
-            raise self.error(key, f"is {value!r}", f"use one of {', '.join(CHOICES[key])}")
+            raise self.error(
+                key, _("is {value!r}", value=value), _("use one of {choices}", choices=", ".join(CHOICES[key]))
+            )
         if key == "gateway" and (
             value.startswith("-") or any(len(hop.split()) > 1 or invisible(hop.strip()) for hop in value.split(","))
         ):
-            raise self.error(key, f"is {value!r}", 'write it as gateway = "ops@bastion:22"')
+            raise self.error(key, _("is {value!r}", value=value), _('write it as gateway = "ops@bastion:22"'))
         if key == "unit" and not _UNIT_NAME.fullmatch(value):
             raise self.error(
-                key, f"is {value!r}, which is not a valid unit name", "`systemctl list-units '*etcd*'` shows the names"
+                key,
+                _("is {value!r}, which is not a valid unit name", value=value),
+                _("`systemctl list-units '*etcd*'` shows the names"),
             )
         if key == "container" and not _SAFE_NAME.fullmatch(value.removeprefix("/")):
             raise self.error(
-                key, f"is {value!r}, which is not a valid container name", "`docker ps -a` shows the names"
+                key,
+                _("is {value!r}, which is not a valid container name", value=value),
+                _("`docker ps -a` shows the names"),
             )
         if key == "container":
             return value.removeprefix("/")  # `docker inspect` prints names with a leading slash
@@ -349,14 +408,18 @@ class _Table:
             os.fsencode(value)
             return Path(value).expanduser()
         except UnicodeEncodeError as error:
-            raise self.error(key, f"is {value!r}, which this locale cannot encode", "set LC_ALL=C.UTF-8") from error
+            raise self.error(
+                key, _("is {value!r}, which this locale cannot encode", value=value), "set LC_ALL=C.UTF-8"
+            ) from error
         except RuntimeError as error:
-            raise self.error(key, f"is {value!r}: no such user on this machine", "use an absolute path") from error
+            raise self.error(
+                key, _("is {value!r}: no such user on this machine", value=value), _("use an absolute path")
+            ) from error
 
 
 def _hidden(text: str) -> str:
     name = invisible(text)
-    return f" (it contains the invisible character {name})" if name else ""
+    return _(" (it contains the invisible character {name})", name=name) if name else ""
 
 
 def check_value(source: Path, place: str, key: str, value: str) -> None:
@@ -386,29 +449,40 @@ def _describe(value: Any) -> str:
     if isinstance(value, bool):
         return str(value).lower()
     if isinstance(value, str):
-        return f"the string {value!r}"
+        return _("the string {value!r}", value=value)
     if isinstance(value, dict):
-        return "a table"
+        return _("a table")
     if isinstance(value, list):
-        return "a list"
+        return _("a list")
     return str(value)
 
 
 def _correct(key: str, wanted: Any) -> str:
     examples = {
-        str: f'write {key} = "…", in quotes',
-        int: f"write {key} = 22, without quotes",
-        Path: f'write {key} = "…"',
+        str: _('write {key} = "…", in quotes', key=key),
+        int: _("write {key} = 22, without quotes", key=key),
+        Path: _('write {key} = "…"', key=key),
     }
-    return examples.get(wanted, f"write {key} = {'true' if wanted is bool else '10'}, without quotes")
+    return examples.get(
+        wanted,
+        _("write {key} = true, without quotes", key=key)
+        if wanted is bool
+        else _("write {key} = 10, without quotes", key=key),
+    )
 
 
 def _syntax(error: tomllib.TOMLDecodeError, text: str) -> str:
     """Return `line 3: message`, and the line itself; Python 3.11 has the place in the message only."""
     match = re.search(r"\(at line (\d+), column (\d+)\)$", str(error))
     if match is None:
-        return f"line {text.count(chr(10)) + 1}: the file ends too early: {error}"
+        return _("line {count}: the file ends too early: {error}", count=text.count(chr(10)) + 1, error=error)
     line = int(match[1])
     written = text.split("\n")[line - 1]
     shown = written.strip()[:200]
-    return f"line {line}: {str(error)[: match.start()].strip()}: {shown}{_hidden(written)}"
+    return _(
+        "line {line}: {error}: {shown}{hidden}",
+        line=line,
+        error=str(error)[: match.start()].strip(),
+        shown=shown,
+        hidden=_hidden(written),
+    )

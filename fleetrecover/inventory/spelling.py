@@ -5,6 +5,8 @@ from __future__ import annotations
 import difflib
 from collections.abc import Iterable, Sequence
 
+from fleetrecover.language import _
+
 NEAR, VERY_NEAR = 0.7, 0.8
 """difflib similarity thresholds: for suggestions on every unknown key, and for reporting only likely typos."""
 
@@ -36,7 +38,9 @@ def near_words(words: Iterable[str], matters: Sequence[str], known: Sequence[str
 def passed_over(word: str, meant: Iterable[str], what: str) -> str:
     """Return the note that a key was ignored, with a suggestion if there is one."""
     near = nearest(word, meant)
-    return f"`{word}` is {what} and was ignored" + (f". Did you mean `{near}`?" if near is not None else "")
+    return _("`{word}` is {subject} and was ignored", word=word, subject=what) + (
+        _(". Did you mean `{near}`?", near=near) if near is not None else ""
+    )
 
 
 def _very_near(word: str, matters: Sequence[str]) -> bool:

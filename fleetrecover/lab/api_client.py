@@ -11,6 +11,7 @@ from typing import Any, Self
 
 from fleetrecover.lab.client import Tls
 from fleetrecover.lab.system import LabError
+from fleetrecover.language import formatted
 
 PORT = 6443
 NAMESPACE = "shop"
@@ -46,7 +47,7 @@ class ApiClient:
                     raise ApiFailed(f"{method} {path}: HTTP {response.status}: {text[-300:]}", response.status)
                 yield from response
             except (OSError, http.client.HTTPException) as error:
-                raise ApiFailed(f"{method} {path}: {error or type(error).__name__}") from error
+                raise ApiFailed(formatted("{} {}: {}", method, path, error or type(error).__name__)) from error
 
     def request(self, method: str, path: str, body: Mapping[str, Any] | None = None) -> Any:
         """Send a request and return the JSON response."""

@@ -18,6 +18,7 @@ from pathlib import Path
 
 from fleetrecover.errors import FormatError, InputError
 from fleetrecover.lab.system import find_tool, run
+from fleetrecover.language import _, formatted
 
 TIMEOUT = 60.0
 KEYRINGS = ("/usr/share/keyrings", "/etc/apt/trusted.gpg.d", "/etc/apt/keyrings")
@@ -141,9 +142,13 @@ def fetch(url: str) -> bytes | None:
     except urllib.error.HTTPError as error:
         if error.code in (403, 404, 410):
             return None
-        raise InputError(f"{url}: {error}", hint="apt-get update shows whether the mirror works") from error
+        raise InputError(
+            formatted("{}: {}", url, error), hint=_("apt-get update shows whether the mirror works")
+        ) from error
     except OSError as error:
-        raise InputError(f"{url}: {error}", hint="apt-get update shows whether the mirror works") from error
+        raise InputError(
+            formatted("{}: {}", url, error), hint=_("apt-get update shows whether the mirror works")
+        ) from error
 
 
 def _proxies() -> dict[str, str] | None:
@@ -156,7 +161,9 @@ def _proxies() -> dict[str, str] | None:
 def verified(data: bytes, sha256: str, source: str) -> bytes:
     """`data`, when its checksum is right."""
     if hashlib.sha256(data).hexdigest() != sha256:
-        raise FormatError("the checksum is not the expected one", source=source, hint="try again, or another mirror")
+        raise FormatError(
+            _("the checksum is not the expected one"), source=source, hint=_("try again, or another mirror")
+        )
     return data
 
 
@@ -180,7 +187,7 @@ def signed_text(release: bytes, source: str) -> bytes:
     keyrings = [str(path) for place in KEYRINGS for path in sorted(Path(place).glob("*.gpg"))]
     if gpgv is None or not keyrings:
         raise InputError(
-            "the mirror's signature cannot be checked", hint="apt-get install -y gpgv debian-archive-keyring"
+            _("the mirror's signature cannot be checked"), hint="apt-get install -y gpgv debian-archive-keyring"
         )
     with tempfile.TemporaryDirectory() as place:
         signed, plain = Path(place, "InRelease"), Path(place, "Release")
@@ -189,5 +196,5 @@ def signed_text(release: bytes, source: str) -> bytes:
         done = run([gpgv, *rings, "--output", str(plain), str(signed)], check=False)
         # gpgv ends with 2 when one of several signatures has no key here; a good one among them is enough.
         if b"Good signature" not in done.stderr or b"BAD signature" in done.stderr or not plain.exists():
-            raise FormatError("no valid signature from a trusted key", source=f"{source} InRelease")
+            raise FormatError(_("no valid signature from a trusted key"), source=f"{source} InRelease")
         return plain.read_bytes()

@@ -10,6 +10,7 @@ from fleetrecover.lab.hosts import Hosts
 from fleetrecover.lab.kinds import KINDS, kind_of
 from fleetrecover.lab.layout import HostSpec
 from fleetrecover.lab.system import run, wait_until
+from fleetrecover.language import _
 
 
 class Breakable(Hosts):
@@ -98,10 +99,18 @@ class Breakable(Hosts):
         """Stop the daemon and with it the containers; with `crash`, kill it and leave the containers running."""
         with self._lock():
             self.shell(name, f"lab-dockerd {'crash' if crash else 'stop'}")
-            wait_until(lambda: not KINDS["docker"].answers(self.pid(name)), f"{name}'s dockerd to stop", timeout=60)
+            wait_until(
+                lambda: not KINDS["docker"].answers(self.pid(name)),
+                _("{name}'s dockerd to stop", name=name),
+                timeout=60,
+            )
             if not crash:
                 gone = "! [ -e /run/docker.pid ]"
-                wait_until(lambda: self.exec(name, ["sh", "-c", gone]).returncode == 0, f"{name}'s dockerd to end", 60)
+                wait_until(
+                    lambda: self.exec(name, ["sh", "-c", gone]).returncode == 0,
+                    _("{name}'s dockerd to end", name=name),
+                    60,
+                )
 
     def start_dockerd(self, name: str) -> None:
         """Start the daemon; it starts the containers with restart=always."""
@@ -124,7 +133,9 @@ def _shape(argv: Sequence[str]) -> None:
     said = done.stderr.decode("utf-8", "replace").strip()
     if b"qdisc kind is unknown" in done.stderr:
         raise Refused(
-            "this machine's kernel has no netem", hint="load the module sch_netem, or use `cut` and `reconnect`"
+            _("this machine's kernel has no netem"), hint=_("load the module sch_netem, or use `cut` and `reconnect`")
         )
     if done.returncode != 0:
-        raise InputError(f"tc rejected the netem settings: {said}", hint="example: delay 80ms 20ms loss 5%")
+        raise InputError(
+            _("tc rejected the netem settings: {details}", details=said), hint=_("example: delay 80ms 20ms loss 5%")
+        )

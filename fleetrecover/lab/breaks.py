@@ -14,6 +14,7 @@ from fleetrecover.lab import damage
 from fleetrecover.lab import host as hosts
 from fleetrecover.lab.layout import PODS
 from fleetrecover.lab.system import wait_until
+from fleetrecover.language import _
 
 if TYPE_CHECKING:
     from fleetrecover.lab.fleet import Lab
@@ -74,7 +75,8 @@ def swap(lab: Lab, name: str) -> None:
     lab.host(name)  # raises for an unknown host
     if len(names) < 2:
         raise InputError(
-            f"lab {lab.name} has only one host", hint="build a larger lab with `fleetrecover lab up --nodes 3`"
+            _("lab {lab} has only one host", lab=lab.name),
+            hint=_("build a larger lab with `fleetrecover lab up --nodes 3`"),
         )
     other = names[(names.index(name) + 1) % len(names)]
     lab.power_off(name, other)
@@ -99,7 +101,7 @@ def rebootstrap(lab: Lab, name: str) -> None:
     lab.power_on(name)
     try:
         begun = lab.host(name).path(f"{DATA}/member/wal")
-        wait_until(lambda: any(begun.glob("*.wal")), f"{name}'s etcd to bootstrap", timeout=60)
+        wait_until(lambda: any(begun.glob("*.wal")), _("{name}'s etcd to bootstrap", name=name), timeout=60)
     finally:
         lab.reconnect(name)
 
@@ -142,7 +144,10 @@ def manager(lab: Lab, name: str) -> None:
     """Add a cron entry that starts the etcd container, which the container's own settings do not show."""
     lab.host(name)
     if authority(lab, name) != AUTHORITY["docker"]:
-        raise InputError(f"{name}: this fault needs etcd in a container", hint="choose a host whose runtime is docker")
+        raise InputError(
+            _("{name}: this fault needs etcd in a container", name=name),
+            hint=_("choose a host whose runtime is docker"),
+        )
     lab.write(name, CRON, MANAGER.encode())
 
 

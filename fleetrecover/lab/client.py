@@ -17,6 +17,7 @@ from typing import Any
 
 from fleetrecover._compat import keep_old_names
 from fleetrecover.lab.system import LabError
+from fleetrecover.language import _, formatted
 
 PORT = 2379
 PAGE = 2000
@@ -77,13 +78,13 @@ class Connection:
             text = answer.read()
         except (OSError, http.client.HTTPException) as error:
             self.close()
-            raise EtcdFailed(f"{self._address}: {error or type(error).__name__}") from error
+            raise EtcdFailed(formatted("{}: {}", self._address, error or type(error).__name__)) from error
         if answer.status != 200:
             raise EtcdFailed(f"{self._address}: HTTP {answer.status}: {text.decode('utf-8', 'replace').strip()[:300]}")
         try:
             parsed: dict[str, Any] = json.loads(text)
         except ValueError as error:
-            raise EtcdFailed(f"{self._address}: the response is not JSON") from error
+            raise EtcdFailed(_("{address}: the response is not JSON", address=self._address)) from error
         return parsed
 
     def close(self) -> None:
@@ -242,7 +243,14 @@ class Writer:
         """Return once `count` writes are acknowledged; LabError when that does not come in time."""
         with self._changed:
             if not self._changed.wait_for(lambda: len(self.acknowledged) >= count, timeout):
-                raise LabError(f"only {len(self.acknowledged)} of {count} writes were acknowledged in {timeout:g} s")
+                raise LabError(
+                    _(
+                        "only {acknowledged_count} of {count} writes were acknowledged in {timeout:g} s",
+                        acknowledged_count=len(self.acknowledged),
+                        count=count,
+                        timeout=timeout,
+                    )
+                )
 
     def stop(self) -> dict[str, str]:
         """Stop, wait for the requests under way, and return what was acknowledged. Can be called twice."""

@@ -14,6 +14,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from fleetrecover.errors import InputError
+from fleetrecover.language import _
 
 CHANNEL = "conda-forge"
 TIMEOUT = 900
@@ -32,7 +33,11 @@ def install(specs: Sequence[str], prefix: Path) -> None:
         _with_rattler(specs, prefix)
     else:
         raise InputError(
-            f"{', '.join(specs)} comes from {CHANNEL}, and neither micromamba nor py-rattler is installed",
+            _(
+                "{specs} comes from {channel}, and neither micromamba nor py-rattler is installed",
+                specs=", ".join(specs),
+                channel=CHANNEL,
+            ),
             hint=f"{sys.executable} -m pip install py-rattler",
         )
 
@@ -44,7 +49,7 @@ def _with_micromamba(program: str, specs: Sequence[str], prefix: Path) -> None:
             [*argv, *specs], stdin=subprocess.DEVNULL, capture_output=True, timeout=TIMEOUT, check=False
         )
     except subprocess.TimeoutExpired as error:
-        raise _failed(specs, f"micromamba did not finish in {TIMEOUT} s") from error
+        raise _failed(specs, _("micromamba did not finish in {timeout} s", timeout=TIMEOUT)) from error
     if done.returncode != 0:
         raise _failed(specs, (done.stderr or done.stdout).decode("utf-8", "replace"))
 
@@ -64,6 +69,11 @@ def _with_rattler(specs: Sequence[str], prefix: Path) -> None:
 
 def _failed(specs: Sequence[str], reason: str) -> InputError:
     return InputError(
-        f"could not install {', '.join(specs)} from {CHANNEL}: {reason.strip()[-400:]}",
-        hint=f"check that this machine can reach {CHANNEL}, then try again",
+        _(
+            "could not install {specs} from {channel}: {reason}",
+            specs=", ".join(specs),
+            channel=CHANNEL,
+            reason=reason.strip()[-400:],
+        ),
+        hint=_("check that this machine can reach {channel}, then try again", channel=CHANNEL),
     )

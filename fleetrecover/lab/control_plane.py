@@ -22,6 +22,7 @@ from fleetrecover.lab.layout import HostSpec, LabState
 from fleetrecover.lab.packages import KUBERNETES_VERSIONS, Progress, kubernetes_programs
 from fleetrecover.lab.rke import SSL
 from fleetrecover.lab.system import wait_until
+from fleetrecover.language import _
 
 API_SERVER, CONTROLLER_MANAGER = "kube-apiserver", "kube-controller-manager"
 KUBEADM_PKI = "/etc/kubernetes/pki"
@@ -36,14 +37,17 @@ def fetch(version: str, runtimes: Sequence[str], progress: Progress) -> None:
     """Download the programs and build their images. Raises InputError for a combination that the lab cannot run."""
     if set(runtimes) not in ({"docker"}, {"static-pod"}):
         raise InputError(
-            f"--kubernetes-version does not work with --runtime {','.join(dict.fromkeys(runtimes))}",
-            hint="use --runtime docker or --runtime static-pod",
+            _(
+                "--kubernetes-version does not work with --runtime {runtimes}",
+                runtimes=",".join(dict.fromkeys(runtimes)),
+            ),
+            hint=_("use --runtime docker or --runtime static-pod"),
         )
     newest = KUBERNETES_VERSIONS[0]
     if runtimes[0] == "static-pod" and version != newest:
         raise InputError(
-            f"the lab runs static pods only with the kubelet and kubeadm of Kubernetes {newest}",
-            hint=f"use --kubernetes-version {newest}, or --runtime docker",
+            _("the lab runs static pods only with the kubelet and kubeadm of Kubernetes {newest}", newest=newest),
+            hint=_("use --kubernetes-version {newest}, or --runtime docker", newest=newest),
         )
     kubernetes_programs(version, progress)
     for name in (API_SERVER, CONTROLLER_MANAGER):
@@ -110,7 +114,7 @@ def _kubeconfig(spec: HostSpec, authority: Mapping[str, str], user: Mapping[str,
 
 
 def _wait_until_ready(lab: HostAccess) -> None:
-    wait_until(client(lab.state).is_ready, "the API server to be ready", timeout=STARTUP, interval=0.5)
+    wait_until(client(lab.state).is_ready, _("the API server to be ready"), timeout=STARTUP, interval=0.5)
 
 
 def _start_containers(lab: HostAccess, spec: HostSpec, files: Mapping[str, bytes]) -> None:

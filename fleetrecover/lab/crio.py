@@ -16,6 +16,7 @@ from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.kubelets import GROUPS_SEEN
 from fleetrecover.lab.packages import Progress
 from fleetrecover.lab.pods import StaticPod
+from fleetrecover.language import _
 
 PROGRAMS = ("crio", "pinns", "crictl")
 SETTINGS = """\
@@ -87,7 +88,7 @@ class Crio(StaticPod):
     def fetch(self, version: str, progress: Progress) -> None:
         """Build the etcd image and the root filesystem. Raises InputError if CRI-O or the kubelet is missing."""
         if missing():
-            raise InputError(f"cannot build a CRI-O host: {missing()}", hint="see docs/lab.md")
+            raise InputError(_("cannot build a CRI-O host: {missing}", missing=missing()), hint=_("see docs/lab.md"))
         super().fetch(version, progress)
         podman.Podman().fetch(version, progress)
 

@@ -18,6 +18,7 @@ from fleetrecover.errors import CheckFailed, FleetRecoverError, UsageError
 from fleetrecover.lab import Lab, control_plane, workload
 from fleetrecover.lab.api_client import Watcher
 from fleetrecover.lab.layout import PODS
+from fleetrecover.language import _, formatted, joined
 from fleetrecover.records.results import RecoveryReport
 
 Say = Callable[[str], None]
@@ -55,15 +56,23 @@ class DrillResult:
             next((check.detail for check in judgement.checks if check.name == "same content"), "") if judgement else ""
         )
         return (
-            ("etcd", f"{self.version}, {self.nodes} members, disks of {', '.join(self.lost)} lost"),
-            ("keys acknowledged before", f"{self.acknowledged:,}"),
-            ("keys found after", f"{self.found:,} on every member"),
-            ("keys missing", f"{self.acknowledged - self.found:,}"),
+            (
+                "etcd",
+                _(
+                    "{version}, {nodes} members, disks of {lost} lost",
+                    version=self.version,
+                    nodes=self.nodes,
+                    lost=", ".join(self.lost),
+                ),
+            ),
+            (_("keys acknowledged before"), f"{self.acknowledged:,}"),
+            (_("keys found after"), _("{found:,} on every member", found=self.found)),
+            (_("keys missing"), f"{self.acknowledged - self.found:,}"),
             ("members", ", ".join(judgement.members) if judgement else ""),
             ("content", same),
-            ("accepts new writes", "yes" if self.new_writes else "no"),
-            ("seconds until writable", f"{self.report.seconds_to_writable}"),
-            ("seconds until healthy", f"{self.report.seconds_to_whole}"),
+            (_("accepts new writes"), "yes" if self.new_writes else "no"),
+            (_("seconds until writable"), f"{self.report.seconds_to_writable}"),
+            (_("seconds until healthy"), f"{self.report.seconds_to_whole}"),
             *(self.kubernetes.rows if self.kubernetes else ()),
         )
 
@@ -103,12 +112,15 @@ def drill(
     lose = nodes // 2 + 1 if lose is None else lose
     if not 1 <= lose < nodes:
         raise UsageError(
-            f"--lose {lose}: must be from 1 to {nodes - 1} with {nodes} nodes", hint="at least one disk must survive"
+            _(
+                "--lose {lose}: must be from 1 to {nodes} with {other_nodes} nodes",
+                lose=lose,
+                nodes=nodes - 1,
+                other_nodes=nodes,
+            ),
+            hint=_("at least one disk must survive"),
         )
-    daemon = "dockerd" if runtime == "docker" else runtime
-    say(f"Building {nodes} hosts, each with its own sshd, {daemon} and etcd {version} with TLS")
-    if kubernetes_version:
-        say(f"The first host also runs the API server and the controller manager of Kubernetes {kubernetes_version}")
+    _announce(say, nodes, runtime, version, kubernetes_version)
     Lab.clear(name)
     lab = Lab.up(name, nodes=nodes, etcd=version, runtime=runtime, kubernetes_version=kubernetes_version)
     try:
@@ -116,29 +128,61 @@ def drill(
     finally:
         if keep:
             say(
-                f"The lab is still running. Inspect it with `fleetrecover diagnose --inventory {quote(str(lab.inventory))}`, "
-                f"and remove it with `fleetrecover lab down --name {name}`"
+                _(
+                    "The lab is still running. Inspect it with `fleetrecover diagnose --inventory {inventory}`, and "
+                    "remove it with `fleetrecover lab down --name {name}`",
+                    inventory=quote(str(lab.inventory)),
+                    name=name,
+                )
             )
         else:
             lab.down()
-            say("The lab is removed. To practise on your own, run `fleetrecover lab up`")
-    if proof.kubernetes is not None and not proof.kubernetes.ok:
-        found = "; ".join(f"{title}: {value}" for title, value in proof.kubernetes.rows[1:])
-        raise CheckFailed(f"the drill failed: Kubernetes does not work after the recovery ({found})")
-    if not proof.ok:
-        raise CheckFailed(
-            f"the drill failed: of {proof.acknowledged} acknowledged keys {proof.acknowledged - proof.found} are missing "
-            f"and {proof.wrong} are wrong"
-        )
+            say(_("The lab is removed. To practise on your own, run `fleetrecover lab up`"))
+    _raise_if_failed(proof)
     return proof
 
 
+def _announce(say: Say, nodes: int, runtime: str, version: str, kubernetes_version: str) -> None:
+    daemon = "dockerd" if runtime == "docker" else runtime
+    say(
+        _(
+            "Building {nodes} hosts, each with its own sshd, {daemon} and etcd {version} with TLS",
+            nodes=nodes,
+            daemon=daemon,
+            version=version,
+        )
+    )
+    if kubernetes_version:
+        say(
+            _(
+                "The first host also runs the API server and the controller manager of Kubernetes {kubernetes_version}",
+                kubernetes_version=kubernetes_version,
+            )
+        )
+
+
+def _raise_if_failed(proof: DrillResult) -> None:
+    if proof.kubernetes is not None and not proof.kubernetes.ok:
+        found = joined("; ", (formatted("{}: {}", title, value) for title, value in proof.kubernetes.rows[1:]))
+        raise CheckFailed(_("the drill failed: Kubernetes does not work after the recovery ({found})", found=found))
+    if not proof.ok:
+        raise CheckFailed(
+            _(
+                "the drill failed: of {proof_acknowledged} acknowledged keys {other_proof_acknowledged} are missing "
+                "and {wrong} are wrong",
+                proof_acknowledged=proof.acknowledged,
+                other_proof_acknowledged=proof.acknowledged - proof.found,
+                wrong=proof.wrong,
+            )
+        )
+
+
 def _rehearse_with_kubernetes(lab: Lab, recover: Recover, say: Say, lose: int, keys: int) -> DrillResult:
-    say("Creating a deployment, and starting a watcher")
+    say(_("Creating a deployment, and starting a watcher"))
     workload.deploy(lab, "before")
     with Watcher(control_plane.client(lab.state)) as watcher:
         result = _rehearse(lab, recover, say, lose, keys)
-        say("Creating another deployment to see whether Kubernetes works")
+        say(_("Creating another deployment to see whether Kubernetes works"))
         return replace(result, kubernetes=workload.prove(lab, watcher))
 
 
@@ -147,7 +191,7 @@ def _rehearse(lab: Lab, recover: Recover, say: Say, lose: int, keys: int) -> Dri
     leader = leader_of(lab)
     lost = tuple(host.name for host in lab.hosts if host.name != leader)[-lose:]
     pods = [spec.name for spec in lab.state.hosts if spec.runtime in PODS and spec.name in lost]
-    say(f"Writing with 8 clients; the leader is {leader}")
+    say(_("Writing with 8 clients; the leader is {leader}", leader=leader))
     writer = client.writer(prefix="/drill/", threads=8)
     writer.start()
     writer.wait_for(keys)
@@ -155,10 +199,16 @@ def _rehearse(lab: Lab, recover: Recover, say: Say, lose: int, keys: int) -> Dri
         name
     ) in pods:  # as an operator would before replacing a disk: a kubelet would bootstrap a new etcd on the empty one
         lab.shell(name, "systemctl disable kubelet 2>/dev/null")
-    say("Cutting power to all hosts during the writes")
+    say(_("Cutting power to all hosts during the writes"))
     lab.kill_all_at_once(power=True)
     acknowledged = writer.stop()
-    say(f"{len(acknowledged):,} writes were acknowledged. Restoring power, with the disks of {', '.join(lost)} lost")
+    say(
+        _(
+            "{count:,} writes were acknowledged. Restoring power, with the disks of {lost} lost",
+            count=len(acknowledged),
+            lost=", ".join(lost),
+        )
+    )
     lab.power_on(*(host.name for host in lab.hosts))
     for name in lost:
         lab.wipe(name)
@@ -167,7 +217,7 @@ def _rehearse(lab: Lab, recover: Recover, say: Say, lose: int, keys: int) -> Dri
     for name in pods:
         lab.shell(name, "systemctl enable kubelet 2>/dev/null")
     verdicts = [client.verify(acknowledged, host.name) for host in lab.hosts]
-    client.put("/drill-after", "written after the recovery")
+    client.put("/drill-after", _("written after the recovery"))
     new = all(client.get("/drill-after", host.name) == "written after the recovery" for host in lab.hosts)
     return DrillResult(
         nodes=len(lab.hosts),
@@ -190,10 +240,10 @@ def leader_of(lab: Lab) -> str:
         status = json.loads(answer.stdout)[0]["Status"]
         if status["leader"] == status["header"]["member_id"]:
             return host.name
-    raise FleetRecoverError("the lab cluster has no leader; run the drill again")
+    raise FleetRecoverError(_("the lab cluster has no leader; run the drill again"))
 
 
 def check_root() -> None:
     """Raise UsageError unless we are root: namespaces and mounts need it."""
     if os.geteuid() != 0:
-        raise UsageError("a drill needs root to create Linux namespaces", hint="run it as root")
+        raise UsageError(_("a drill needs root to create Linux namespaces"), hint=_("run it as root"))

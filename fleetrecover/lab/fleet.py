@@ -19,6 +19,7 @@ from fleetrecover.lab.kinds import KINDS, kind_of
 from fleetrecover.lab.layout import HostSpec, LabState
 from fleetrecover.lab.lock import held
 from fleetrecover.lab.system import run
+from fleetrecover.language import _
 
 
 @dataclass(frozen=True)
@@ -111,7 +112,8 @@ class Lab(Breakable):
             text = (path / "lab.json").read_text()
         except FileNotFoundError as error:
             raise InputError(
-                f"there is no lab {name!r} in {path.parent}", hint=f"fleetrecover lab up --name {name}"
+                _("there is no lab {name!r} in {parent}", name=name, parent=path.parent),
+                hint=f"fleetrecover lab up --name {name}",
             ) from error
         return cls(layout.loads(text), progress)
 
@@ -141,18 +143,26 @@ class Lab(Breakable):
         state.path.mkdir(parents=True)
         state.path.chmod(0o700)
         self._save()
-        self._progress(f"building lab {state.name}: {len(state.hosts)} hosts on {state.subnet}, etcd {state.etcd}")
+        self._progress(
+            _(
+                "building lab {state}: {count} hosts on {subnet}, etcd {etcd}",
+                state=state.name,
+                count=len(state.hosts),
+                subnet=state.subnet,
+                etcd=state.etcd,
+            )
+        )
         identities = self._make_identities()
         host.ensure_bridge(state)
         self._each(lambda spec: self._make_host(spec, identities[spec.name]))
-        self._progress("hosts are up; starting etcd")
+        self._progress(_("hosts are up; starting etcd"))
         self._fetch()
         self._each(self._start_etcd)
         self.wait_healthy()
         self._start_kubernetes()
         self._state = replace(state, complete=True)
         self._save()
-        self._progress(f"lab {state.name} is up: {self.inventory}")
+        self._progress(_("lab {state} is up: {inventory}", state=state.name, inventory=self.inventory))
 
     def _save(self) -> None:
         target = self._state.path / "lab.json"
@@ -201,10 +211,10 @@ class Lab(Breakable):
 
     def _host_status(self, spec: HostSpec, client: Client) -> HostStatus:
         now = host.look(self._state, spec)
-        cable = "cut" if (now.directory / "cut").exists() else "plugged in"
+        cable = "cut" if (now.directory / "cut").exists() else _("plugged in")
         kind = kind_of(spec)
         answers = now.pid is not None and kind.answers(now.pid)
-        etcd = "power is off" if now.pid is None else f"{spec.runtime} is not responding"
+        etcd = _("power is off") if now.pid is None else _("{runtime} is not responding", runtime=spec.runtime)
         etcd = kind.state(self, spec.name) if answers else etcd
         healthy = etcd == "running" and client.healthy(spec.name)
         return HostStatus(spec.name, spec.hostname, spec.address, now.pid, cable, spec.runtime, answers, etcd, healthy)
@@ -257,7 +267,13 @@ class Lab(Breakable):
 
     def _start_kubernetes(self) -> None:
         if self._state.kubernetes_version:
-            self._progress(f"starting Kubernetes {self._state.kubernetes_version} on {self._state.hosts[0].name}")
+            self._progress(
+                _(
+                    "starting Kubernetes {kubernetes_version} on {hosts}",
+                    kubernetes_version=self._state.kubernetes_version,
+                    hosts=self._state.hosts[0].name,
+                )
+            )
             control_plane.start(self)
 
     def _start_etcd(self, spec: HostSpec) -> None:
@@ -293,7 +309,7 @@ def _refuse_if_alive(path: Path, name: str) -> None:
     except (FileNotFoundError, InputError):
         return
     if state.complete and any(host.look(state, spec).running for spec in state.hosts):
-        raise Refused(f"lab {name!r} is already running", hint=f"fleetrecover lab down --name {name}")
+        raise Refused(_("lab {name!r} is already running", name=name), hint=f"fleetrecover lab down --name {name}")
 
 
 def _taken(base: Path) -> list[str]:

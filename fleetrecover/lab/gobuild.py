@@ -18,6 +18,7 @@ from fleetrecover.errors import InputError
 from fleetrecover.lab.lock import held
 from fleetrecover.lab.rke import version_tuple
 from fleetrecover.lab.system import SEARCH_PATH, LabError
+from fleetrecover.language import _, joined
 
 MODULES = Path(__file__).parent / "modules"
 FIRST = (3, 6)
@@ -55,14 +56,14 @@ def build(version: str, target: Path, progress: Callable[[str], None]) -> None:
     folder = pinned().get(version)
     if folder is None:
         raise InputError(
-            f"the lab can build etcd {' and '.join(pinned())}, not {version}",
-            hint="choose one of these with --etcd, or pass your own build with --etcd-binaries DIR",
+            _("the lab can build etcd {pinned}, not {version}", pinned=joined(_(" and "), pinned()), version=version),
+            hint=_("choose one of these with --etcd, or pass your own build with --etcd-binaries DIR"),
         )
     with held(target.with_name(f".{target.name}.lock"), BUILD_SECONDS):
         if target.is_dir():
             return
         go = find_go(version)
-        progress(f"building etcd {version} from its Go modules (a minute or two, first time only)")
+        progress(_("building etcd {version} from its Go modules (a minute or two, first time only)", version=version))
         place = target.with_name(f".new-{target.name}")
         shutil.rmtree(place, ignore_errors=True)  # a build that was killed: nobody else has the lock
         for program, package in PROGRAMS.items():
@@ -78,16 +79,22 @@ def find_go(version: str) -> str:
     folder = pinned()[version]
     wanted = go_directive((folder / "go.mod").read_text())
     go = shutil.which("go") or shutil.which("go", path=f"/usr/local/go/bin:{SEARCH_PATH}")
-    hint = f"install Go {wanted} or newer, or pass your own build with --etcd-binaries DIR"
+    hint = _("install Go {wanted} or newer, or pass your own build with --etcd-binaries DIR", wanted=wanted)
     if go is None:
-        raise NoGo(f"etcd {version} is built from source, but Go is not installed", hint=hint)
+        raise NoGo(_("etcd {version} is built from source, but Go is not installed", version=version), hint=hint)
     asked = _run([go, "version"], folder, 120.0)
     said = asked.stdout.decode("utf-8", "replace").strip()
     found = re.search(r"\bgo(\d+(?:\.\d+)*)", said)
     if asked.returncode != 0 or not found:
-        raise NoGo(f"the installed Go cannot build etcd {version}: {_last_words(asked)}", hint=hint)
+        raise NoGo(
+            _("the installed Go cannot build etcd {version}: {output}", version=version, output=_last_words(asked)),
+            hint=hint,
+        )
     if version_tuple(found[1]) < version_tuple(wanted):
-        raise NoGo(f"etcd {version} needs Go {wanted}, but found {found[1]}", hint=hint)
+        raise NoGo(
+            _("etcd {version} needs Go {wanted}, but found {found}", version=version, wanted=wanted, found=found[1]),
+            hint=hint,
+        )
     return go
 
 
@@ -95,7 +102,7 @@ def go_directive(text: str) -> str:
     """The Go that a go.mod asks for: "go 1.25.0" → "1.25.0"."""
     found = re.search(r"^go (\d+(?:\.\d+)*)$", text, re.MULTILINE)
     if not found:
-        raise LabError("a go.mod of the lab has no go directive")
+        raise LabError(_("a go.mod of the lab has no go directive"))
     return found[1]
 
 
@@ -105,7 +112,7 @@ def _go_build(go: str, folder: Path, package: str, output: Path) -> None:
     done = _run([*argv, "-o", str(output), package], folder, BUILD_SECONDS)
     if done.returncode != 0:
         raise LabError(
-            f"{output.name} could not be built: {_last_words(done)}",
+            _("{output_name} could not be built: {output}", output_name=output.name, output=_last_words(done)),
             hint=f"try it: cd {folder} && go build -mod=readonly -o /dev/null {package}",
         )
 
@@ -117,10 +124,10 @@ def _run(argv: list[str], folder: Path, seconds: float) -> subprocess.CompletedP
     try:
         return subprocess.run(argv, cwd=folder, env=environment, capture_output=True, timeout=seconds, check=False)
     except subprocess.TimeoutExpired as expired:
-        raise LabError(f"`{' '.join(argv)}` timed out after {seconds:g} s") from expired
+        raise LabError(_("`{argv}` timed out after {seconds:g} s", argv=" ".join(argv), seconds=seconds)) from expired
 
 
 def _last_words(done: subprocess.CompletedProcess[bytes]) -> str:
     """Return the end of a program's output. Go's first lines only list downloads."""
     said = (done.stderr or done.stdout).decode("utf-8", "replace").strip().splitlines()
-    return "; ".join(said[-3:]) or f"exit code {done.returncode}"
+    return joined("; ", said[-3:]) or _("exit code {exit_code}", exit_code=done.returncode)

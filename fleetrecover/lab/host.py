@@ -15,6 +15,7 @@ from fleetrecover.lab import files, system
 from fleetrecover.lab.kinds import kind_of
 from fleetrecover.lab.layout import BINDS, MARK, HostSpec, LabState
 from fleetrecover.lab.system import LabError, run, wait_until
+from fleetrecover.language import _, formatted
 
 DISK_BYTES = 8 << 30
 NAMESPACES = ("--mount", "--uts", "--ipc", "--net", "--pid")
@@ -45,7 +46,7 @@ class LabHost:
     def path(self, inside: str) -> Path:
         """Return this machine's path of a host's file, which must be on the host's own disk (layout.BINDS)."""
         if not any(inside == bind or inside.startswith(f"{bind}/") for bind in BINDS):
-            raise ValueError(f"{inside} is not below one of {', '.join(BINDS)}")
+            raise ValueError(_("{inside} is not below one of {binds}", inside=inside, binds=", ".join(BINDS)))
         return self.disk / inside.lstrip("/")
 
 
@@ -193,7 +194,9 @@ def boot(state: LabState, spec: HostSpec) -> None:
     for name in ("init.pid", "go"):
         (directory / name).unlink(missing_ok=True)
     _spawn(directory)
-    wait_until(lambda: init_pid(directory) is not None, f"{spec.name}'s first process", timeout=20, interval=0.01)
+    wait_until(
+        lambda: init_pid(directory) is not None, _("{spec}'s first process", spec=spec.name), timeout=20, interval=0.01
+    )
     plug_in(state, spec, _require_pid(directory, spec))
     (directory / "go").touch()
     wait_for_services(state, spec)
@@ -215,16 +218,18 @@ def _spawn(directory: Path) -> None:
 def _require_pid(directory: Path, spec: HostSpec) -> int:
     pid = init_pid(directory)
     if pid is None:
-        raise LabError(f"{spec.name} is not running; {last_lines(directory / 'boot.log')}")
+        raise LabError(
+            _("{spec} is not running; {last_lines}", spec=spec.name, last_lines=last_lines(directory / "boot.log"))
+        )
     return pid
 
 
 def last_lines(log: Path) -> str:
     """The end of a log file, on one line."""
     try:
-        return "; ".join(log.read_text(errors="replace").strip().splitlines()[-3:]) or f"nothing in {log}"
+        return "; ".join(log.read_text(errors="replace").strip().splitlines()[-3:]) or _("nothing in {log}", log=log)
     except OSError:
-        return f"no {log}"
+        return _("no {log}", log=log)
 
 
 def plug_in(state: LabState, spec: HostSpec, pid: int) -> None:
@@ -284,7 +289,7 @@ def wait_for_services(state: LabState, spec: HostSpec) -> None:
     try:
         wait_until(lambda: kind.answers(alive()), f"{spec.name}'s {spec.runtime}", timeout=90)
     except LabError as error:
-        raise LabError(f"{error.message}; {last_lines(kind.log(directory))}") from error
+        raise LabError(formatted("{}; {}", error.message, last_lines(kind.log(directory)))) from error
 
 
 def greets(address: str) -> bool:

@@ -17,6 +17,7 @@ from fleetrecover.lab.kinds import kind_of
 from fleetrecover.lab.layout import HostSpec, LabState
 from fleetrecover.lab.lock import held
 from fleetrecover.lab.system import LabError, run, wait_until
+from fleetrecover.language import _
 
 Progress = Callable[[str], None]
 T = TypeVar("T")
@@ -124,7 +125,7 @@ class Hosts:
         """Wait until the members (default: all) are healthy, which needs quorum."""
         client = self.client()
         for name in names or [spec.name for spec in self._state.hosts]:
-            wait_until(lambda name=name: client.healthy(name), f"etcd on {name} to be healthy", timeout)  # type: ignore[misc]
+            wait_until(lambda name=name: client.healthy(name), _("etcd on {name} to be healthy", name=name), timeout)  # type: ignore[misc]
 
     def import_image(
         self, name: str, reference: str, tar: Path, changes: Sequence[str], engine: str = "docker"
@@ -147,14 +148,15 @@ class Hosts:
             if spec.name == name:
                 return spec
         raise InputError(
-            f"lab {self.name} has no host {name!r}", hint=", ".join(spec.name for spec in self._state.hosts)
+            _("lab {name} has no host {other_name!r}", name=self.name, other_name=name),
+            hint=", ".join(spec.name for spec in self._state.hosts),
         )
 
     def pid(self, name: str) -> int:
         """The host's first process; LabError when it is powered off."""
         pid = self.host(name).pid
         if pid is None:
-            raise LabError(f"{name} is powered off", hint=f"fleetrecover lab break {name} power-on")
+            raise LabError(_("{name} is powered off", name=name), hint=f"fleetrecover lab break {name} power-on")
         return pid
 
     def _each(self, work: Callable[[HostSpec], T], names: Iterable[str] | None = None) -> list[T]:

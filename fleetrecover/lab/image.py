@@ -14,6 +14,7 @@ from fleetrecover.errors import InputError
 from fleetrecover.lab.packages import Progress, cache_directory, etcd_programs
 from fleetrecover.lab.rke import version_tuple
 from fleetrecover.lab.system import find_tool, run
+from fleetrecover.language import _
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
@@ -62,7 +63,7 @@ def _busybox() -> dict[str, Path]:
     """The shell and what it links to: nothing when it is the static one."""
     found = find_tool("busybox")
     if found is None:
-        raise InputError("busybox is not installed", hint="apt-get install -y busybox-static")
+        raise InputError(_("busybox is not installed"), hint="apt-get install -y busybox-static")
     return {"bin/busybox": Path(found), **_libraries(Path(found), None)}
 
 

@@ -18,6 +18,7 @@ from pathlib import Path
 
 from fleetrecover.errors import FleetRecoverError, InputError
 from fleetrecover.lab.system import PACKAGES, SEARCH_PATH, MissingTools, find_tool, missing_tools, run
+from fleetrecover.language import _, formatted
 
 POLICY = Path("/usr/sbin/policy-rc.d")
 POLICY_TEXT = "#!/bin/sh\n# fleetrecover lab: no service is started while its packages are being installed\nexit 101\n"
@@ -45,13 +46,15 @@ def main(arguments: Sequence[str] | None = None) -> int:
     missing = missing_tools()
     try:
         if arguments not in ([], ["--check"]):
-            raise InputError(f"unknown argument: {' '.join(arguments)}", hint="the only option is --check")
+            raise InputError(
+                _("unknown argument: {arguments}", arguments=" ".join(arguments)), hint=_("the only option is --check")
+            )
         if missing and "--check" in arguments:
             raise MissingTools(missing)
         if missing:
             install(missing)
     except FleetRecoverError as error:
-        print(f"{error.message}\n{error.hint or ''}".rstrip(), file=sys.stderr)
+        print(formatted("{}\n{}", error.message, error.hint or "").rstrip(), file=sys.stderr)
         return error.code
     print("everything that the lab needs is installed", file=sys.stderr)
     return 0
@@ -60,9 +63,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
 def install(tools: Sequence[str]) -> None:
     """Install the packages of these tools; InputError when apt fails or a tool is still missing afterwards."""
     if os.geteuid() != 0:
-        raise InputError("installing packages needs root", hint=f"sudo {sys.executable} -m fleetrecover.lab.install")
+        raise InputError(_("installing packages needs root"), hint=f"sudo {sys.executable} -m fleetrecover.lab.install")
     if find_tool("apt-get") is None:
-        raise InputError(f"apt-get not found: install {', '.join(tools)} by hand")
+        raise InputError(_("apt-get not found: install {tools} by hand", tools=", ".join(tools)))
     candidates = sorted({name for tool in tools for name in PACKAGES[tool].split()})
     packages = packages_for(tools, [name for name in candidates if _is_available(name)])
     environment = {"PATH": SEARCH_PATH, "DEBIAN_FRONTEND": "noninteractive", "LANG": "C.UTF-8", "RUNLEVEL": "1"}
@@ -73,7 +76,7 @@ def install(tools: Sequence[str]) -> None:
         code = subprocess.run(argv, env=environment, stdout=sys.stderr, check=False).returncode
     _keep_down(tools)
     if code != 0:
-        raise InputError(f"apt-get failed with exit code {code}", hint="apt-get update, then try again")
+        raise InputError(_("apt-get failed with exit code {code}", code=code), hint=_("apt-get update, then try again"))
     left = missing_tools()
     if left:
         raise MissingTools(left)

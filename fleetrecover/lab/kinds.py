@@ -25,6 +25,7 @@ from fleetrecover.lab.pods import StaticPod
 from fleetrecover.lab.rancher import Distribution
 from fleetrecover.lab.services import SystemdHost
 from fleetrecover.lab.system import wait_until
+from fleetrecover.language import _
 
 
 class HostKind(Protocol):
@@ -154,7 +155,7 @@ class Docker:
     def state(self, lab: HostAccess, name: str) -> str:
         """Return the container's state as Docker reports it."""
         asked = lab.exec(name, ["docker", "inspect", "--format={{.State.Status}}", "etcd"])
-        return asked.stdout.decode().strip() if asked.returncode == 0 else "no container"
+        return asked.stdout.decode().strip() if asked.returncode == 0 else _("no container")
 
     def etcdctl(self, words: Sequence[str]) -> list[str]:
         """In the container, whose environment names endpoint and certificates."""
@@ -183,9 +184,14 @@ def runtimes(text: str, nodes: int) -> tuple[str, ...]:
     words = tuple(text.split(","))
     unknown = next((word for word in words if word not in KINDS), None)
     if unknown is not None:
-        raise InputError(f"unknown lab runtime {unknown!r}", hint=f"one of: {', '.join(KINDS)}")
+        raise InputError(
+            _("unknown lab runtime {unknown!r}", unknown=unknown), hint=_("one of: {kinds}", kinds=", ".join(KINDS))
+        )
     if len(words) not in (1, nodes):
-        raise InputError(f"{len(words)} runtimes for {nodes} hosts", hint="give one runtime, or one per host")
+        raise InputError(
+            _("{count} runtimes for {nodes} hosts", count=len(words), nodes=nodes),
+            hint=_("give one runtime, or one per host"),
+        )
     return words if len(words) == nodes else words * nodes
 
 

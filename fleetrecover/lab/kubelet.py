@@ -23,6 +23,8 @@ from typing import Any
 
 import yaml
 
+from fleetrecover.language import formatted
+
 ALONE = Path("/var/lib/kubelet/alone")
 GRACE = 30.0
 LOOK = 0.2
@@ -71,7 +73,7 @@ def wanted(directory: Path) -> dict[str, dict[str, Any]]:
             manifest = yaml.safe_load(text)
             found[hashlib.md5(f"{file}{text}".encode()).hexdigest()] = manifest | {"metadata": manifest["metadata"]}
         except (OSError, yaml.YAMLError, TypeError, KeyError) as error:
-            print(f"{file}: {error!r}", flush=True)
+            print(formatted("{}: {!r}", file, error), flush=True)
     return found
 
 

@@ -17,6 +17,7 @@ from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.layout import BINDS
 from fleetrecover.lab.packages import kubernetes_programs
 from fleetrecover.lab.system import LabError
+from fleetrecover.language import _
 
 HOME = "/usr/local/lib/lab-kubelet"
 ALONE = "/var/lib/kubelet/alone"
@@ -99,7 +100,7 @@ def python() -> Path:
     for each in found:
         if each.exists() and not any(each.resolve().is_relative_to(bind) for bind in BINDS):
             return each
-    raise LabError("the mock kubelet needs a system Python that the lab hosts can see", hint="apt install python3")
+    raise LabError(_("the mock kubelet needs a system Python that the lab hosts can see"), hint="apt install python3")
 
 
 def alone(lab: HostAccess, name: str) -> None:

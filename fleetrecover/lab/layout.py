@@ -12,6 +12,7 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
 from fleetrecover.errors import InputError
+from fleetrecover.language import _
 
 BASE = "/var/lib/fleetrecover-lab"
 CGROUP = "fleetrecover-lab"
@@ -33,7 +34,8 @@ def check_name(name: str) -> str:
     """A lab's name is a directory, a control group and part of the certificates: lower case, digits, dashes."""
     if not NAME_PATTERN.fullmatch(name):
         raise InputError(
-            f"{name!r} is not a valid lab name", hint="use lower-case letters, digits and dashes, at most 32"
+            _("{name!r} is not a valid lab name", name=name),
+            hint=_("use lower-case letters, digits and dashes, at most 32"),
         )
     return name
 
@@ -157,7 +159,9 @@ def loads(text: str) -> LabState:
         hosts = tuple(HostSpec(**host) for host in raw.pop("hosts"))
         return LabState(hosts=hosts, **raw)
     except (ValueError, TypeError, KeyError, AttributeError) as error:
-        raise InputError(f"the lab's state file cannot be read: {error}", hint="fleetrecover lab down") from error
+        raise InputError(
+            _("the lab's state file cannot be read: {error}", error=error), hint="fleetrecover lab down"
+        ) from error
 
 
 def tag_of(directory: Path) -> str:
@@ -168,7 +172,7 @@ def tag_of(directory: Path) -> str:
 def make_hosts(subnet: str, nodes: int, runtimes: Sequence[str] = ()) -> tuple[HostSpec, ...]:
     """Hosts etcd1… at .11…; `runtimes`: what runs etcd on each, docker by default."""
     if not 1 <= nodes <= MAX_NODES:
-        raise InputError(f"a lab has 1 to {MAX_NODES} hosts, not {nodes}")
+        raise InputError(_("a lab has 1 to {max_nodes} hosts, not {nodes}", max_nodes=MAX_NODES, nodes=nodes))
     network = ipaddress.ip_network(subnet)
     kinds = runtimes or ("docker",) * nodes
     return tuple(HostSpec(n, f"etcd{n}", f"node{n}", str(network[10 + n]), kinds[n - 1]) for n in range(1, nodes + 1))
@@ -183,7 +187,7 @@ def choose_subnet(tag: str, taken: Iterable[str]) -> str:
         subnet = ipaddress.ip_network(f"10.{second + 64}.{third}.0/24")
         if not any(network.version == 4 and network.overlaps(subnet) for network in networks):
             return str(subnet)
-    raise InputError("no free 10.x.y.0/24 network is left on this machine")
+    raise InputError(_("no free 10.x.y.0/24 network is left on this machine"))
 
 
 def taken_networks(routes_json: str) -> list[str]:

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from fleetrecover.errors import Held
+from fleetrecover.language import _
 
 WAIT = 60.0
 
@@ -48,7 +49,7 @@ def _acquire(path: Path, wait: float) -> int:
             os.close(handle)
             if time.monotonic() > end:
                 raise Held(
-                    f"another process is acting on the lab ({path})", hint="wait for it, then try again"
+                    _("another process is acting on the lab ({path})", path=path), hint=_("wait for it, then try again")
                 ) from error
             time.sleep(0.1)
             continue

@@ -22,6 +22,7 @@ from fleetrecover.lab import apt, conda, gobuild
 from fleetrecover.lab.apt import Package
 from fleetrecover.lab.rke import version_tuple
 from fleetrecover.lab.system import run
+from fleetrecover.language import _, joined
 
 Progress = Callable[[str], None]
 
@@ -114,34 +115,41 @@ def cache_directory() -> Path:
 def etcd_programs(version: str, progress: Progress) -> Programs:
     """The programs of one etcd version: from the cache, else from the pinned packages, else through the indexes."""
     if not re.fullmatch(r"\d+\.\d+\.\d+(\+[0-9a-f]{8})?", version):
-        raise InputError(f"{version!r} is not an etcd version", hint=f"example: {DEFAULT_VERSION}")
+        raise InputError(
+            _("{version!r} is not an etcd version", version=version),
+            hint=_("example: {default_version}", default_version=DEFAULT_VERSION),
+        )
     target = _home(version)
     if not target.is_dir() and "+" in version:
         raise InputError(
-            f"the custom build of etcd {version} is no longer cached", hint="pass it again with --etcd-binaries DIR"
+            _("the custom build of etcd {version} is no longer cached", version=version),
+            hint=_("pass it again with --etcd-binaries DIR"),
         )
     if not target.is_dir() and version_tuple(version) >= gobuild.FIRST:
         gobuild.build(version, target, progress)
     elif not target.is_dir() and version in FROM_CONDA:
-        progress(f"fetching etcd {version} from {conda.CHANNEL}")
+        progress(_("fetching etcd {version} from {channel}", version=version, channel=conda.CHANNEL))
         _copy_from_conda(f"etcd=={version}", ("etcd", "etcdctl"), target)
     elif not target.is_dir():
-        progress(f"fetching etcd {version} from this machine's package mirror")
+        progress(_("fetching etcd {version} from this machine's package mirror", version=version))
         _unpack_into(target, _fetch_version(version))
     files = tuple(sorted((target / "usr/bin").glob("etcd*")))
     return Programs(version, files, _newer_libc(files, progress))
 
 
-def kubernetes_programs(version: str, progress: Progress = lambda _: None) -> Path:
+def kubernetes_programs(version: str, progress: Progress = lambda __: None) -> Path:
     """Return the directory with KUBERNETES_PROGRAMS, downloading them first if needed. Raises InputError."""
     if version not in KUBERNETES_VERSIONS:
         raise InputError(
-            f"the lab has no Kubernetes {version!r}",
-            hint=f"use --kubernetes-version {' or '.join(KUBERNETES_VERSIONS)}",
+            _("the lab has no Kubernetes {version!r}", version=version),
+            hint=_(
+                "use --kubernetes-version {kubernetes_versions}",
+                kubernetes_versions=joined(_(" or "), KUBERNETES_VERSIONS),
+            ),
         )
     target = cache_directory() / f"kubernetes-{version}-{apt.architecture()}"
     if not target.is_dir():
-        progress(f"fetching Kubernetes {version} from {conda.CHANNEL}")
+        progress(_("fetching Kubernetes {version} from {channel}", version=version, channel=conda.CHANNEL))
         _copy_from_conda(f"kubernetes-server=={version}", KUBERNETES_PROGRAMS, target)
     return target / "usr/bin"
 
@@ -163,13 +171,15 @@ def adopt(directory: Path) -> str:
     missing = [name for name in ("etcd", "etcdctl") if not (directory / name).is_file()]
     if missing:
         raise InputError(
-            f"{directory} has no {' and no '.join(missing)}",
-            hint="--etcd-binaries needs a directory with etcd and etcdctl",
+            _("{directory} has no {missing}", directory=directory, missing=joined(_(" and no "), missing)),
+            hint=_("--etcd-binaries needs a directory with etcd and etcdctl"),
         )
     said = run([str(directory.absolute() / "etcd"), "--version"], check=False).stdout.decode("utf-8", "replace")
     version = re.search(r"^etcd Version: (\d+\.\d+\.\d+)", said, re.MULTILINE)
     if not version:
-        raise InputError(f"{directory / 'etcd'} did not report its version", hint="try `etcd --version`")
+        raise InputError(
+            _("{directory} did not report its version", directory=directory / "etcd"), hint=_("try `etcd --version`")
+        )
     bodies = {path.name: path.read_bytes() for path in sorted(directory.glob("etcd*")) if path.name in PROGRAMS}
     digest = hashlib.sha256(b"".join(hashlib.sha256(body).digest() for body in bodies.values())).hexdigest()
     label = f"{version[1]}+{digest[:8]}"
@@ -194,7 +204,7 @@ def _copy_from_conda(package: str, programs: Sequence[str], target: Path) -> Non
 def _fetch_version(version: str) -> list[bytes]:
     sources = apt.configured_sources()
     if not sources:
-        raise InputError("apt is not configured with any archive", hint="see /etc/apt/sources.list")
+        raise InputError(_("apt is not configured with any archive"), hint=_("see /etc/apt/sources.list"))
     pinned = [package for package in PINNED if package.upstream == version] if apt.architecture() == "amd64" else []
     if pinned:
         bodies = [_from_any_mirror(package, apt.mirrors(sources)) for package in pinned]
@@ -221,10 +231,14 @@ def _fetch_through_indexes(version: str, sources: Sequence[apt.Source]) -> list[
             bodies = [_from_any_mirror(package, [mirror]) for package in wanted.values()]
             if all(body is not None for body in bodies):
                 return [body for body in bodies if body is not None]
-    offered = ", ".join(sorted(seen, key=version_tuple)) or "no version of it"
+    offered = ", ".join(sorted(seen, key=version_tuple)) or _("no version of it")
     raise InputError(
-        f"this machine's package mirror has no etcd {version}; it has {offered}",
-        hint=f"choose with --etcd; {', '.join(FROM_CONDA)} come from {conda.CHANNEL}",
+        _("this machine's package mirror has no etcd {version}; it has {offered}", version=version, offered=offered),
+        hint=_(
+            "choose with --etcd; {from_conda} come from {channel}",
+            from_conda=", ".join(FROM_CONDA),
+            channel=conda.CHANNEL,
+        ),
     )
 
 
@@ -283,7 +297,7 @@ def _newer_libc(files: Sequence[Path], progress: Progress) -> Path | None:
         return None
     target = cache_directory() / f"libc-{'.'.join(map(str, needed))}-{apt.architecture()}"
     if not target.is_dir():
-        progress("fetching a newer C library for it")
+        progress(_("fetching a newer C library for it"))
         _unpack_into(target, [_fetch_libc(needed)])
     return target
 
@@ -294,4 +308,6 @@ def _fetch_libc(needed: tuple[int, ...]) -> bytes:
             body = _from_any_mirror(package, [mirror]) if version_tuple(package.upstream) >= needed else None
             if body is not None:
                 return body
-    raise InputError(f"no package of glibc {'.'.join(map(str, needed))} or newer is on this machine's mirror")
+    raise InputError(
+        _("no package of glibc {needed} or newer is on this machine's mirror", needed=".".join(map(str, needed)))
+    )

@@ -19,6 +19,7 @@ from fleetrecover.lab.layout import HostSpec, LabState
 from fleetrecover.lab.packages import Progress, cache_directory
 from fleetrecover.lab.services import SystemdHost
 from fleetrecover.lab.system import find_tool, run
+from fleetrecover.language import _
 
 SUITE = "trixie"
 PACKAGES = ("systemd", "podman", "crun", "openssh-server", "sudo", "iproute2", "procps", "psmisc", "ca-certificates")
@@ -54,13 +55,15 @@ class Podman(SystemdHost):
         debootstrap = find_tool("debootstrap")
         if debootstrap is None:
             raise InputError(
-                "a host with podman needs debootstrap", hint="apt-get install -y debootstrap debian-archive-keyring"
+                _("a host with podman needs debootstrap"), hint="apt-get install -y debootstrap debian-archive-keyring"
             )
         mirrors = apt.mirrors(apt.configured_sources())
         mirror = next((each for each in mirrors if apt.fetch(f"{each}/dists/{SUITE}/InRelease")), None)
         if mirror is None:
-            raise InputError(f"no package mirror of this machine has Debian's {SUITE}, whose podman is new enough")
-        progress(f"building a Debian {SUITE} image with podman (a minute or two, first time only)")
+            raise InputError(
+                _("no package mirror of this machine has Debian's {suite}, whose podman is new enough", suite=SUITE)
+            )
+        progress(_("building a Debian {suite} image with podman (a minute or two, first time only)", suite=SUITE))
         root_directory().parent.mkdir(parents=True, exist_ok=True)
         place = Path(tempfile.mkdtemp(prefix=".new-", dir=root_directory().parent))
         try:
@@ -101,7 +104,7 @@ class Podman(SystemdHost):
     def state(self, lab: HostAccess, name: str) -> str:
         """Return the container's state as Podman reports it."""
         asked = lab.exec(name, ["podman", "inspect", "--format={{.State.Status}}", "etcd"])
-        return asked.stdout.decode().strip() if asked.returncode == 0 else "no container"
+        return asked.stdout.decode().strip() if asked.returncode == 0 else _("no container")
 
     def etcdctl(self, words: Sequence[str]) -> list[str]:
         """In the container, whose environment names endpoint and certificates."""

@@ -24,6 +24,7 @@ from fleetrecover.lab.layout import HostSpec, LabState
 from fleetrecover.lab.packages import Progress, cache_directory
 from fleetrecover.lab.rke import SSL, version_tuple
 from fleetrecover.lab.system import LabError, wait_until
+from fleetrecover.language import _
 
 PKI = "/etc/kubernetes/pki/etcd"
 MANIFEST = f"{pods.MANIFESTS}/etcd.yaml"
@@ -273,7 +274,15 @@ class StaticPod:
             return
         done = lab.exec(spec.name, take, _archive(layer, name, entrypoint).read_bytes())
         if done.returncode != 0:
-            raise LabError(f"{spec.name}: {self.engine} rejected {name}: {done.stderr.decode()[-300:]}")
+            raise LabError(
+                _(
+                    "{spec}: {engine} rejected {name}: {stderr}",
+                    spec=spec.name,
+                    engine=self.engine,
+                    name=name,
+                    stderr=done.stderr.decode()[-300:],
+                )
+            )
 
     def images(self, name: str) -> tuple[Sequence[str], Sequence[str]]:
         """Return the commands that check for an image and that load one from standard input."""
@@ -290,7 +299,9 @@ class StaticPod:
         run, end = self.once(reference(version), ("/var/lib/etcd", PKI), f"etcd {words}")
         lab.shell(spec.name, run)
         client = lab.client()
-        wait_until(lambda: client.healthy(spec.name), f"the first start of etcd on {spec.name}", timeout=90)
+        wait_until(
+            lambda: client.healthy(spec.name), _("the first start of etcd on {spec}", spec=spec.name), timeout=90
+        )
         lab.shell(spec.name, end)
 
     def once(self, name: str, paths: Sequence[str], words: str) -> tuple[str, str]:
@@ -307,7 +318,9 @@ class StaticPod:
         """Have the kubelet stop the pod."""
         lab.shell(spec.name, f"rm -f {ALONE}; systemctl restart kubelet; rm -f {MANIFEST}")
         gone = ["sh", "-c", "! pgrep -x etcd"]
-        wait_until(lambda: lab.exec(spec.name, gone).returncode == 0, f"{spec.name}'s etcd to end", timeout=60)
+        wait_until(
+            lambda: lab.exec(spec.name, gone).returncode == 0, _("{spec}'s etcd to end", spec=spec.name), timeout=60
+        )
 
     def remove(self, lab: HostAccess, spec: HostSpec) -> None:
         """Remove the manifest and kill etcd."""
@@ -323,7 +336,7 @@ class StaticPod:
 
     def state(self, lab: HostAccess, name: str) -> str:
         """Whether its process runs."""
-        return "running" if lab.exec(name, ["pgrep", "-x", "etcd"]).returncode == 0 else "not running"
+        return "running" if lab.exec(name, ["pgrep", "-x", "etcd"]).returncode == 0 else _("not running")
 
     def etcdctl(self, words: Sequence[str]) -> list[str]:
         """As `crictl exec` would run it."""

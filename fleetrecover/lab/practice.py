@@ -24,6 +24,7 @@ from fleetrecover.lab import Lab
 from fleetrecover.lab.breaks import cert, exchange, manager, older, put_back, rebootstrap
 from fleetrecover.lab.client import Client, EtcdFailed, WriteAudit
 from fleetrecover.lab.drill import leader_of
+from fleetrecover.language import _, joined
 
 Say = Callable[[str], None]
 CHANGES = ("recover", "undo", "clean", "restore", "prune")
@@ -115,12 +116,14 @@ class Scene:
 
 
 SCENES = (
-    Scene("all members but one were lost with their disks", _two_gone),
-    Scene("one member's disk was rolled back, and only one other member is left", _forgotten, _copied),
-    Scene("two members' disks were swapped, and the other members were lost", _exchanged),
-    Scene("one member lost its CA certificate, and only one other member is left", _unknown),
-    Scene("cron restarts etcd on a wiped member, and only one other member is left", _managed),
-    Scene("one member bootstrapped a new cluster on an empty disk, and only one other member is left", _rebootstrapped),
+    Scene(_("all members but one were lost with their disks"), _two_gone),
+    Scene(_("one member's disk was rolled back, and only one other member is left"), _forgotten, _copied),
+    Scene(_("two members' disks were swapped, and the other members were lost"), _exchanged),
+    Scene(_("one member lost its CA certificate, and only one other member is left"), _unknown),
+    Scene(_("cron restarts etcd on a wiped member, and only one other member is left"), _managed),
+    Scene(
+        _("one member bootstrapped a new cluster on an empty disk, and only one other member is left"), _rebootstrapped
+    ),
 )
 
 
@@ -157,7 +160,7 @@ class Score:
     def wrong_steps(self) -> tuple[str, ...]:
         """The commands that were refused as unsafe."""
         refused = [words for code, words in self.typed if code == Refused.code and set(words.split()) & set(CHANGES)]
-        return tuple(f"`fleetrecover {words}` was refused as unsafe" for words in refused)
+        return tuple(_("`fleetrecover {text}` was refused as unsafe", text=words) for words in refused)
 
     @property
     def exit_code(self) -> int:
@@ -168,12 +171,22 @@ class Score:
     def rows(self) -> tuple[tuple[str, str], ...]:
         """The rows of the score table."""
         return (
-            ("injected fault", self.told),
-            ("all members available", "no" if self.seconds is None else f"after {self.seconds:.0f} s"),
-            ("writes lost", f"{self.acknowledged - self.found + self.changed:,} of {self.acknowledged:,}"),
-            ("unsafe commands", "; ".join(self.wrong_steps) or "none"),
-            ("remaining problems", "; ".join(self.left) or "nothing"),
-            ("repeat with", f"fleetrecover drill --interactive --seed {self.seed}"),
+            (_("injected fault"), self.told),
+            (
+                _("all members available"),
+                "no" if self.seconds is None else _("after {seconds:.0f} s", seconds=self.seconds),
+            ),
+            (
+                _("writes lost"),
+                _(
+                    "{acknowledged:,} of {other_acknowledged:,}",
+                    acknowledged=self.acknowledged - self.found + self.changed,
+                    other_acknowledged=self.acknowledged,
+                ),
+            ),
+            (_("unsafe commands"), joined("; ", self.wrong_steps) or "none"),
+            (_("remaining problems"), joined("; ", self.left) or "nothing"),
+            (_("repeat with"), f"fleetrecover drill --interactive --seed {self.seed}"),
         )
 
     @property
@@ -259,14 +272,14 @@ def prepare(
 def hand_over(environment: Mapping[str, str], say: Say) -> None:
     """Run an interactive shell. Without a terminal, print the environment for another shell and wait for Enter."""
     if sys.stdin.isatty():
-        say("`exit` ends the drill and scores it")
+        say(_("`exit` ends the drill and scores it"))
         shell = shutil.which("bash")
         argv = [shell, "--norc", "--noprofile", "-i"] if shell else ["sh", "-i"]
         subprocess.run(argv, env=dict(environment), stdout=sys.stderr, check=False)  # stdout is the score's
         return
     names = ("PATH", "FLEETRECOVER_INVENTORY")
     line = " ".join(f"{name}={shlex.quote(environment[name])}" for name in names)
-    say(f"In another shell: `export {line}`; when you are done, press Enter here")
+    say(_("In another shell: `export {line}`; when you are done, press Enter here", line=line))
     sys.stdin.readline()
 
 
@@ -287,19 +300,21 @@ def practise(
 ) -> Score:
     """Build a lab, break it, hand it to the operator, and score the result. `judge` lists a cluster's problems."""
     if nodes < 3:
-        raise UsageError(f"--nodes {nodes}: an interactive drill needs at least 3 nodes", hint="omit --nodes")
+        raise UsageError(
+            _("--nodes {nodes}: an interactive drill needs at least 3 nodes", nodes=nodes), hint=_("omit --nodes")
+        )
     seed = random.SystemRandom().randrange(10_000) if seed is None else seed
-    say(f"Building {nodes} hosts with etcd {version}, then injecting a hidden fault")
+    say(_("Building {nodes} hosts with etcd {version}, then injecting a hidden fault", nodes=nodes, version=version))
     Lab.clear(name)
     lab = Lab.up(name, nodes=nodes, etcd=version)
     try:
         return _played(lab, say, judge, drawn(seed), seed, keys, give)
     finally:
         if keep:
-            say(f"The lab is still running. Remove it with `fleetrecover lab down --name {name}`")
+            say(_("The lab is still running. Remove it with `fleetrecover lab down --name {name}`", name=name))
         else:
             lab.down()
-            say("The lab is removed. For another fault, run `fleetrecover drill --interactive`")
+            say(_("The lab is removed. For another fault, run `fleetrecover drill --interactive`"))
 
 
 def _played(
@@ -316,15 +331,20 @@ def _played(
     place = lab.directory / "practice"
     environment = prepare(place, lab.inventory, os.environ, {host: lab.ssh_argv(host) for host in names})
     say(
-        f"\nThe cluster is down. {len(acknowledged):,} writes were acknowledged, and all of them can be recovered.\n"
-        f"Recover {', '.join(names)}. The inventory is set in this shell. Start with `fleetrecover diagnose`.\n"
-        f"`ssh {names[0]}` logs in to a host, and `ssh {names[0]} COMMAND` runs a command on it.\n"
+        _(
+            "\nThe cluster is down. {count:,} writes were acknowledged, and all of them can be recovered.\nRecover "
+            "{names}. The inventory is set in this shell. Start with `fleetrecover diagnose`.\n`ssh {other_names}` "
+            "logs in to a host, and `ssh {other_names} COMMAND` runs a command on it.\n",
+            count=len(acknowledged),
+            names=", ".join(names),
+            other_names=names[0],
+        )
     )
     watch = Watch(lambda: all(client.healthy(host, timeout=limits.PRACTICE_ANSWER) for host in names))
     watch.start()
     give(environment, say)
     seconds = watch.stop()
-    say("Checking the result")
+    say(_("Checking the result"))
     verdicts = [seen for host in names if (seen := _verdict(client, acknowledged, host)) is not None]
     typed = place / "typed"
     return Score(

@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import IO, Any
 
 from fleetrecover.errors import FleetRecoverError, InputError
+from fleetrecover.language import _
 
 #: tool → the Debian and Ubuntu package that holds it; newer releases split some
 PACKAGES = {
@@ -52,7 +53,7 @@ class MissingTools(InputError):
     def __init__(self, tools: Sequence[str]) -> None:
         self.tools = tuple(tools)
         super().__init__(
-            f"the lab needs {', '.join(tools)}, not found on this machine",
+            _("the lab needs {tools}, not found on this machine", tools=", ".join(tools)),
             hint=f"{sys.executable} -m fleetrecover.lab.install",
         )
 
@@ -71,7 +72,7 @@ def require_tools() -> None:
     """Raise MissingTools, or InputError when not root, before anything is made."""
     if os.geteuid() != 0:
         raise InputError(
-            "the lab needs root to create namespaces, mounts and network links", hint="run the command with sudo"
+            _("the lab needs root to create namespaces, mounts and network links"), hint=_("run the command with sudo")
         )
     missing = missing_tools()
     if missing:
@@ -94,10 +95,17 @@ def run(
             list(argv), capture_output=True, timeout=timeout, check=False, env=environment, **source
         )
     except subprocess.TimeoutExpired as expired:
-        raise LabError(f"`{' '.join(argv)}` timed out after {timeout:g} s") from expired
+        raise LabError(_("`{argv}` timed out after {seconds:g} s", argv=" ".join(argv), seconds=timeout)) from expired
     if check and done.returncode != 0:
         said = (done.stderr or done.stdout).decode("utf-8", "replace").strip()
-        raise LabError(f"`{' '.join(argv)}` failed with exit code {done.returncode}: {said}")
+        raise LabError(
+            _(
+                "`{argv}` failed with exit code {returncode}: {details}",
+                argv=" ".join(argv),
+                returncode=done.returncode,
+                details=said,
+            )
+        )
     return done
 
 
@@ -106,7 +114,7 @@ def wait_until(check: Callable[[], bool], what: str, timeout: float = 60.0, inte
     end = time.monotonic() + timeout
     while not check():
         if time.monotonic() > end:
-            raise LabError(f"timed out after {timeout:g} s waiting for {what}")
+            raise LabError(_("timed out after {timeout:g} s waiting for {subject}", timeout=timeout, subject=what))
         time.sleep(interval)
 
 
@@ -123,7 +131,7 @@ def environment_has(pid: int, mark: str) -> bool:
 
     A process that becomes another program has none for a moment.
     """
-    for _ in range(20):
+    for __ in range(20):
         try:
             found = Path(f"/proc/{pid}/environ").read_bytes()
         except OSError:
@@ -153,9 +161,9 @@ def kill_and_wait(pids: Iterable[int], timeout: float = 30.0) -> None:
             _signal(handle)
         end = time.monotonic() + timeout
         for handle in handles:
-            ready, _, _ = select.select([handle], [], [], max(0.0, end - time.monotonic()))
+            ready, __, __ = select.select([handle], [], [], max(0.0, end - time.monotonic()))
             if not ready:
-                raise LabError(f"a killed process was still running after {timeout:g} s")
+                raise LabError(_("a killed process was still running after {timeout:g} s", timeout=timeout))
     finally:
         for handle in handles:
             os.close(handle)
@@ -277,7 +285,7 @@ def cgroup_directories(relative: str) -> list[Path]:
 def remove_cgroups(relative: str) -> None:
     """Remove a control group and all below it, in every hierarchy; groups that still hold a process stay."""
     for top in cgroup_directories(relative):
-        for directory, _, _ in os.walk(top, topdown=False):
+        for directory, __, __ in os.walk(top, topdown=False):
             _remove_cgroup(Path(directory))
 
 
@@ -289,7 +297,7 @@ def remove_empty_cgroups(relative: str) -> None:
 
 
 def _remove_cgroup(directory: Path) -> None:
-    for _ in range(20):
+    for __ in range(20):
         try:
             directory.rmdir()
         except FileNotFoundError:

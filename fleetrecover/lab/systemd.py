@@ -13,6 +13,7 @@ from pathlib import Path
 from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.layout import MARK, HostSpec, LabState
 from fleetrecover.lab.system import run, wait_until
+from fleetrecover.language import _
 
 PROGRAM = Path("/lib/systemd/systemd")
 SETTINGS = "/etc/systemd/system"
@@ -125,4 +126,8 @@ def boot(lab: HostAccess, name: str) -> None:
     detached = 'setsid --fork sh -c "$@" </dev/null >/dev/null 2>&1'
     started = lab.exec(name, ["sh", "-c", detached, "sh", _OUTSIDE, "boot", inside, _INSIDE])
     assert started.returncode == 0, started.stderr
-    wait_until(lambda: lab.exec(name, ["systemctl", "is-active", TARGET]).returncode == 0, f"systemd on {name}", 60)
+    wait_until(
+        lambda: lab.exec(name, ["systemctl", "is-active", TARGET]).returncode == 0,
+        _("systemd on {name}", name=name),
+        60,
+    )

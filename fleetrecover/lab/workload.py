@@ -13,6 +13,7 @@ from fleetrecover.lab import control_plane
 from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.api_client import GROUPS, NAMESPACE, ApiClient, Watcher
 from fleetrecover.lab.system import LabError, wait_until
+from fleetrecover.language import _
 
 PATIENCE = 420.0
 """Seconds for each part of the proof. A kubelet waits up to 300 before it restarts a controller manager."""
@@ -46,7 +47,7 @@ class KubernetesProof:
 def deploy(lab: HostAccess, name: str) -> None:
     """Create a config map, a secret and a deployment called `name`, and wait for the pods. Raises LabError."""
     _create(control_plane.client(lab.state), name)
-    wait_until(lambda: _has_pods(lab, name), f"the pods of deployment {name}", PATIENCE, 0.5)
+    wait_until(lambda: _has_pods(lab, name), _("the pods of deployment {name}", name=name), PATIENCE, 0.5)
 
 
 def prove(lab: HostAccess, watcher: Watcher, name: str = "after", patience: float = PATIENCE) -> KubernetesProof:

@@ -1,6 +1,6 @@
 """Store the templates of messages beside their English text, so that a journal can be shown in another language.
 
-A stored message has only text that its English form has too: each field is stored as it was rendered.
+Each field is stored as it was rendered, so a value that a message abbreviates or omits is not stored.
 """
 
 from __future__ import annotations

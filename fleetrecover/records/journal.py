@@ -16,7 +16,7 @@ from typing import Any
 
 from fleetrecover import bounds
 from fleetrecover.errors import InputError
-from fleetrecover.language import _, spoken
+from fleetrecover.language import _
 from fleetrecover.language.stored import templates_of, with_templates
 from fleetrecover.util.clock import now
 from fleetrecover.util.documents import OverLimit, parse_json
@@ -101,8 +101,12 @@ class PastRun:
         )
 
 
-def read_events(path: Path) -> list[dict[str, Any]]:
-    """Return a journal's events, skipping a last line that a crash truncated. Raises InputError."""
+def read_events(path: Path, *, translatable: bool = False) -> list[dict[str, Any]]:
+    """Return a journal's events, skipping a last line that a crash truncated. Raises InputError.
+
+    With `translatable`, texts are returned as messages where the journal has their templates. Such events must not be
+    redacted, because redaction does not reach the fields of a message.
+    """
     events: list[dict[str, Any]] = []
     try:
         lines = read_bytes(path, bounds.SAVED_FILE).decode("utf-8", "replace").split("\n")
@@ -123,7 +127,7 @@ def read_events(path: Path) -> list[dict[str, Any]]:
             ) from error
         if isinstance(event, dict):
             templates = event.pop(TEMPLATES, None)
-            events.append(with_templates(event, templates) if templates and spoken() else event)
+            events.append(with_templates(event, templates) if templates and translatable else event)
     return events
 
 

@@ -24,6 +24,7 @@ from pathlib import Path
 
 from fleetrecover import bounds, limits
 from fleetrecover._compat import keep_old_names
+from fleetrecover.language import _
 from fleetrecover.remote.config.settings import AGENT, Target
 
 SMALL = 8 * 1024 * 1024
@@ -159,12 +160,12 @@ class ProcessWire:
             for stream, data in self.read():
                 heard[stream] += data
             if max(map(len, heard.values())) > bounds.NOISE:
-                raise BulkUnavailable(f"the login shell printed more than {bounds.NOISE:,} bytes")
+                raise BulkUnavailable(_("the login shell printed more than {noise:,} bytes", noise=bounds.NOISE))
             out, err = (heard[stream][-_HEARD:].decode("utf-8", "replace").strip() for stream in (1, 2))
             if self.closed:
-                raise BulkUnavailable(err or "ssh exited", status=self._ended(), out=out, err=err)
+                raise BulkUnavailable(err or _("ssh exited"), status=self._ended(), out=out, err=err)
             if time.monotonic() > until:
-                raise BulkUnavailable(f"ssh did not connect within {timeout:g} s", out=out, err=err)
+                raise BulkUnavailable(_("ssh did not connect within {timeout:g} s", timeout=timeout), out=out, err=err)
             if token + b"\n" not in heard[1]:
                 self.wait(limits.WAKE, to_write=False)
 
@@ -269,13 +270,13 @@ class RelayPipe:
             except queue.Full:
                 continue
             return len(data)
-        raise BrokenPipeError("the receiving end has failed")
+        raise BrokenPipeError(_("the receiving end has failed"))
 
     def read(self, _size: int = -1) -> bytes:
         """Return the next data, b"" at the end; BrokenPipeError if the source has failed."""
         while True:
             if self._broken:
-                raise BrokenPipeError("the sending end has failed")
+                raise BrokenPipeError(_("the sending end has failed"))
             try:
                 return self._chunks.get(timeout=limits.GLANCE)
             except queue.Empty:

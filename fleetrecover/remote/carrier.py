@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from typing import IO, Any, TypeVar
 
 from fleetrecover.commands.login_shell import LoginShell
+from fleetrecover.language import _
 from fleetrecover.model import Command, Fleet, Host, Result
 from fleetrecover.remote import failures
 from fleetrecover.remote.bulk import SMALL, RelayPipe
@@ -79,7 +80,7 @@ class Carrier(ABC):
                 outcome.append(error)
             pipe.end(failed=not (isinstance(outcome[0], Result) and outcome[0].ok))
 
-        thread = threading.Thread(target=fetch, daemon=True, name=f"relay from {source.name}")
+        thread = threading.Thread(target=fetch, daemon=True, name=_("relay from {source}", source=source.name))
         thread.start()
         try:
             shell = self._shells.of(destination)
@@ -94,7 +95,7 @@ class Carrier(ABC):
         if not written.ok:
             raise failures.failed(destination.name, written)
         if isinstance(outcome[0], BrokenPipeError):
-            raise failures.failed(destination.name, written, "it exited before reading all its input")
+            raise failures.failed(destination.name, written, _("it exited before reading all its input"))
         if not isinstance(outcome[0], Result) or not outcome[0].ok:
             raise _relay_failure(source, outcome[0])
         return outcome[0], written

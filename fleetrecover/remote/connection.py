@@ -24,6 +24,7 @@ from fleetrecover import limits
 from fleetrecover.commands.base import SIGNALLED, TIMED_OUT
 from fleetrecover.commands.login_shell import LoginShell
 from fleetrecover.errors import RemoteError
+from fleetrecover.language import _
 from fleetrecover.model import Command, Fleet, Host, Result
 from fleetrecover.remote import failures, sockets
 from fleetrecover.remote.bulk import BulkUnavailable, ProcessWire, client_argv
@@ -442,7 +443,7 @@ class _Link:
         try:
             return self._gateway.connected()
         except RemoteError as error:
-            raise type(error)(self.target.label, f"its {error.message}", hint=error.hint) from error
+            raise type(error)(self.target.label, _("its {error}", error=error.message), hint=error.hint) from error
 
     def _transport(self, sock: Any, **options: Any) -> paramiko.Transport:
         """Make Paramiko's transport: ask for the kind of key that we know, use a fast cipher, never re-key.
@@ -465,7 +466,7 @@ class _Link:
         if (login.tried or isinstance(error, paramiko.AuthenticationException)) and not late:
             refused = isinstance(error, paramiko.AuthenticationException)
             # else sshd hung up on us after too many keys
-            why = (login.why or str(error)) if refused else (str(error) or "the server closed the connection")
+            why = (login.why or str(error)) if refused else (str(error) or _("the server closed the connection"))
             return failures.login_failed(
                 self.target,
                 login.tried,

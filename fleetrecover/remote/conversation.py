@@ -15,6 +15,7 @@ from fleetrecover import bounds, limits
 from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.login_shell import PLAIN, LoginShell
 from fleetrecover.errors import LoginFailed, OutcomeUnknown, RemoteError, SudoFailed, SudoHangs, TooMuch, Unreachable
+from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 from fleetrecover.remote.script import OPENING, Cutter, Flood, Script, batch_script, seconds
 
@@ -195,44 +196,58 @@ class Conversation:
         said = (self._err.rest() or self._out.rest()).decode("utf-8", "replace").strip()
         if status is None:
             if self._script_sent:
-                return unknown(self.host, self.commands, 0, "the connection was lost")
-            return Unreachable(self.host, "the connection was lost before anything was run", hint="run it again")
+                return unknown(self.host, self.commands, 0, _("the connection was lost"))
+            return Unreachable(self.host, _("the connection was lost before anything was run"), hint=_("run it again"))
         return no_start(self.host, self.user, status, said, self.shell)
 
     def _why_cut(self, status: int | None) -> str:
         """Explain why a running script was cut off. Stopping the container runtime kills the shell that it provided."""
         if status is None or not self.shell.engine:
-            return "the connection was lost"
-        return f"the `{self.shell.engine}` container that provided the root shell exited (exit code {status})"
+            return _("the connection was lost")
+        return _(
+            "the `{engine}` container that provided the root shell exited (exit code {status})",
+            engine=self.shell.engine,
+            status=status,
+        )
 
     def _dead(self, after: float) -> RemoteError:
         if self._done == 0 and not self._script_sent:
-            return Unreachable(self.host, f"no response for {after:.0f} s. Nothing was run", hint="run it again")
-        return unknown(self.host, self.commands, max(0, self._done - 1), f"no keepalive for {after:.0f} s")
+            return Unreachable(
+                self.host, _("no response for {after:.0f} s. Nothing was run", after=after), hint=_("run it again")
+            )
+        return unknown(
+            self.host, self.commands, max(0, self._done - 1), _("no keepalive for {after:.0f} s", after=after)
+        )
 
     def _endless(self, after: float) -> RemoteError:
         """Return the error for a node that keeps sending after the time limit."""
         if self._done == 0:
-            return self._too_much(f"the login shell printed for {after:.0f} s without starting `sh`")
+            return self._too_much(_("the login shell printed for {after:.0f} s without starting `sh`", after=after))
         name = self.commands[self._done - 1].name
-        return self._too_much(f"{name} was still printing after {after:.0f} s")
+        return self._too_much(_("{name} was still printing after {after:.0f} s", name=name, after=after))
 
     def _flooded(self, flood: Flood) -> RemoteError:
         if flood.index < 0:
-            return self._too_much(f"the login shell printed more than {flood.limit:,} bytes before starting `sh`")
+            return self._too_much(
+                _("the login shell printed more than {limit:,} bytes before starting `sh`", limit=flood.limit)
+            )
         name = self.commands[min(flood.index, len(self.commands) - 1)].name
-        return self._too_much(f"{name} printed more than {flood.limit:,} bytes")
+        return self._too_much(_("{name} printed more than {limit:,} bytes", name=name, limit=flood.limit))
 
     def _too_much(self, what: str) -> TooMuch:
-        hint = "log in and check the node's output, starting with shell startup files such as ~/.bashrc"
-        return TooMuch(self.host, f"output limit reached: {what}", hint=hint)
+        hint = _("log in and check the node's output, starting with shell startup files such as ~/.bashrc")
+        return TooMuch(self.host, _("output limit reached: {subject}", subject=what), hint=hint)
 
     def _stalled(self, after: float) -> RemoteError:
         if self._done == 0 and self.shell.by:
             return slow_start(self.host, self.user, self.commands, after, self.shell)
         if self._done == 0 and not self._script_sent:
-            return Unreachable(self.host, f"no response for {after:.0f} s. Nothing was run", hint="run it again")
-        return unknown(self.host, self.commands, max(0, self._done - 1), f"no response for {after:.0f} s")
+            return Unreachable(
+                self.host, _("no response for {after:.0f} s. Nothing was run", after=after), hint=_("run it again")
+            )
+        return unknown(
+            self.host, self.commands, max(0, self._done - 1), _("no response for {after:.0f} s", after=after)
+        )
 
 
 def unknown(host: str, commands: Sequence[Command], running: int, why: str) -> OutcomeUnknown:
@@ -242,11 +257,16 @@ def unknown(host: str, commands: Sequence[Command], running: int, why: str) -> O
     """
     what = commands[running].name
     after = len(commands) - running - 1
-    more = f" and the next {after}" if after else ""
+    more = _(" and the next {after}", after=after) if after else ""
     return OutcomeUnknown(
         host,
-        f"{why} while {what} was running. This command{more} may or may not have run",
-        hint="run the same fleetrecover command again. It checks the node's state before it changes anything",
+        _(
+            "{reason} while {subject} was running. This command{more} may or may not have run",
+            reason=why,
+            subject=what,
+            more=more,
+        ),
+        hint=_("run the same fleetrecover command again. It checks the node's state before it changes anything"),
     )
 
 
@@ -254,8 +274,13 @@ def no_shell(host: str, user: str, status: int, said: str) -> LoginFailed:
     """Return the error for a login that starts something else than `sh`, or nothing."""
     return LoginFailed(
         host,
-        f"{user or 'the login user'} logged in, but `sh` did not start (exit code {status}): {said or 'no error output'}",
-        hint="the login user needs a shell that can start `sh`. Check its entry in /etc/passwd",
+        _(
+            "{user} logged in, but `sh` did not start (exit code {status}): {details}",
+            user=user or _("the login user"),
+            status=status,
+            details=said or _("no error output"),
+        ),
+        hint=_("the login user needs a shell that can start `sh`. Check its entry in /etc/passwd"),
     )
 
 
@@ -272,10 +297,17 @@ def engine_failed(host: str, user: str, said: str, cli: str) -> LoginFailed:
     """Return the error for a container runtime that no longer provides a root shell."""
     return LoginFailed(
         host,
-        f"{user or 'the login user'} has no sudo, and getting a root shell through `{cli} run` failed: "
-        f"{said or 'no error output'}",
-        hint=f"run `systemctl start {cli}` as root on the node and try again. You can also log in as root, or "
-        "set `sudo = true` under [ssh] in hosts.toml",
+        _(
+            "{user} has no sudo, and getting a root shell through `{cli} run` failed: {details}",
+            user=user or _("the login user"),
+            cli=cli,
+            details=said or _("no error output"),
+        ),
+        hint=_(
+            "run `systemctl start {cli}` as root on the node and try again. You can also log in as root, or set `sudo "
+            "= true` under [ssh] in hosts.toml",
+            cli=cli,
+        ),
     )
 
 
@@ -284,17 +316,30 @@ def slow_start(host: str, user: str, commands: Sequence[Command], after: float, 
     if shell.engine:
         return OutcomeUnknown(
             host,
-            f"waited {after:.0f} s for `{shell.engine} run` to give {user or 'the login user'} a root shell. "
-            f"The command {commands[0].name} may still run",
-            hint=f"log in and try `time {shell.engine} version`. The container runtime may be overloaded, or its disk hung",
+            _(
+                "waited {after:.0f} s for `{engine} run` to give {user} a root shell. The command {commands} may "
+                "still run",
+                after=after,
+                engine=shell.engine,
+                user=user or _("the login user"),
+                commands=commands[0].name,
+            ),
+            hint=_(
+                "log in and try `time {engine} version`. The container runtime may be overloaded, or its disk hung",
+                engine=shell.engine,
+            ),
         )
     return SudoHangs(
         host,
-        f"waited {after:.0f} s for `sudo -n sh` to start for {user or 'the login user'}. "
-        f"The command {commands[0].name} may still run",
-        hint=(
-            "log in and try `time sudo -n true`. sudo may be waiting for DNS or LDAP. "
-            "To wait longer, raise connect_timeout under [ssh] in hosts.toml"
+        _(
+            "waited {after:.0f} s for `sudo -n sh` to start for {user}. The command {commands} may still run",
+            after=after,
+            user=user or _("the login user"),
+            commands=commands[0].name,
+        ),
+        hint=_(
+            "log in and try `time sudo -n true`. sudo may be waiting for DNS or LDAP. To wait longer, raise "
+            "connect_timeout under [ssh] in hosts.toml"
         ),
     )
 
@@ -303,11 +348,15 @@ def sudo_failed(host: str, user: str, said: str) -> SudoFailed:
     """Return the error for a refused `sudo -n`, with what to configure."""
     return SudoFailed(
         host,
-        f"`sudo -n sh` was refused for {user or 'the login user'}: {said or 'no error output'}",
-        hint=(
-            f"allow it on the node with `visudo -f /etc/sudoers.d/fleetrecover`: "
-            f"`{user or 'USER'} ALL=(root) NOPASSWD: ALL` and, if sudo requires a terminal, "
-            f"`Defaults:{user or 'USER'} !requiretty`. Or log in as root and set sudo = false"
+        _(
+            "`sudo -n sh` was refused for {user}: {details}",
+            user=user or _("the login user"),
+            details=said or _("no error output"),
+        ),
+        hint=_(
+            "allow it on the node with `visudo -f /etc/sudoers.d/fleetrecover`: `{user} ALL=(root) NOPASSWD: ALL` "
+            "and, if sudo requires a terminal, `Defaults:{user} !requiretty`. Or log in as root and set sudo = false",
+            user=user or "USER",
         ),
     )
 

@@ -17,27 +17,30 @@ from fleetrecover import bounds
 from fleetrecover.commands.etcdctl import LOGIN, WRONG_PASSWORD
 from fleetrecover.commands.shell import quote
 from fleetrecover.errors import InputError
+from fleetrecover.language import _
 from fleetrecover.model import Command, EtcdSettings, Host, Result, Transport
 from fleetrecover.util.files import read_text
 
-_SOURCES = "set ETCDCTL_USER=NAME:PASSWORD, or ETCDCTL_PASSWORD, or password_file under [etcd] in the inventory"
+_SOURCES = _("set ETCDCTL_USER=NAME:PASSWORD, or ETCDCTL_PASSWORD, or password_file under [etcd] in the inventory")
 
 
 def read_password(settings: EtcdSettings) -> str:
     """Return the password of `settings.user` from its file, else the environment, else a prompt. Raises InputError."""
-    name, _, password = os.environ.get("ETCDCTL_USER", "").partition(":")
+    name, __, password = os.environ.get("ETCDCTL_USER", "").partition(":")
     password = (os.environ.get("ETCDCTL_PASSWORD") or password) if name in ("", settings.user) else ""
     if settings.password_file is not None:
         password = read_text(settings.password_file, bounds.INVENTORY_FILE).rstrip("\r\n")
     elif not password and sys.stdin.isatty():
         try:
-            password = getpass.getpass(f"Password of etcd user {settings.user}: ")
+            password = getpass.getpass(_("Password of etcd user {user}: ", user=settings.user))
         except EOFError:
             password = ""
     if not password:
-        raise InputError(f"etcd user {settings.user} has no password", hint=_SOURCES)
+        raise InputError(_("etcd user {user} has no password", user=settings.user), hint=_SOURCES)
     if any(letter in password for letter in "\0\n"):
-        raise InputError(f"the password of etcd user {settings.user} must be one line of text", hint=_SOURCES)
+        raise InputError(
+            _("the password of etcd user {user} must be one line of text", user=settings.user), hint=_SOURCES
+        )
     return password
 
 
@@ -64,7 +67,9 @@ class LoginTransport:
 
     def _cleaned(self, host: Host, command: Command, result: Result) -> Result:
         if WRONG_PASSWORD in result.error_text:
-            raise InputError(f"{host.name}: etcd rejected the password of user {self._user}", hint=_SOURCES)
+            raise InputError(
+                _("{host}: etcd rejected the password of user {user}", host=host.name, user=self._user), hint=_SOURCES
+            )
         # etcdctl quotes its environment in some errors and warnings.
         return replace(result, command=command, stderr=result.stderr.replace(os.fsencode(self._login), b"***"))
 

@@ -12,26 +12,27 @@ from pathlib import Path
 from typing import Any
 
 from fleetrecover.errors import CommandFailed, HostKeyProblem, InputError, LoginFailed, Unreachable
+from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Result
 from fleetrecover.remote.config.settings import DEFAULT_PORT, Target
 from fleetrecover.remote.known_hosts import Trust, lookup_name
 from fleetrecover.remote.sockets import LookupTimeout
 
 _UNREACHABLE = {
-    errno.ECONNREFUSED: "connection refused (sshd is not listening)",
-    errno.EHOSTUNREACH: "no route to host",
-    errno.ENETUNREACH: "network is unreachable",
-    errno.ECONNRESET: "connection closed during the SSH handshake",
-    errno.EPIPE: "connection closed during the SSH handshake",
-    errno.ETIMEDOUT: "timed out",
+    errno.ECONNREFUSED: _("connection refused (sshd is not listening)"),
+    errno.EHOSTUNREACH: _("no route to host"),
+    errno.ENETUNREACH: _("network is unreachable"),
+    errno.ECONNRESET: _("connection closed during the SSH handshake"),
+    errno.EPIPE: _("connection closed during the SSH handshake"),
+    errno.ETIMEDOUT: _("timed out"),
 }
 
 
 _SHA1 = {
-    "kex_algo_list": ("key exchange", "KexAlgorithms", re.compile("sha1")),
-    "server_key_algo_list": ("host keys", "HostKeyAlgorithms", re.compile("ssh-rsa$|ssh-dss$")),
+    "kex_algo_list": (_("key exchange"), "KexAlgorithms", re.compile("sha1")),
+    "server_key_algo_list": (_("host keys"), "HostKeyAlgorithms", re.compile("ssh-rsa$|ssh-dss$")),
     "client_encrypt_algo_list": ("encryption", "Ciphers", re.compile(".")),
-    "client_mac_algo_list": ("integrity (MACs)", "MACs", re.compile(".")),
+    "client_mac_algo_list": (_("integrity (MACs)"), "MACs", re.compile(".")),
 }
 _INCOMPATIBLE = {"kex": "kex_algo_list", "host key": "server_key_algo_list", "ciphers": "client_encrypt_algo_list"}
 
@@ -40,33 +41,58 @@ def unreachable(target: Target, error: BaseException, timeout: float, said: str 
     """Return the error for a failed connection. `said` is the ProxyCommand's stderr."""
     from paramiko import ChannelException  # noqa: PLC0415 - ssh(1)'s failures load no Paramiko
 
-    where = f"{target.address} port {target.port}"
+    where = _("{address} port {port}", address=target.address, port=target.port)
     if target.proxy_command is not None:
-        shown = f": {said.splitlines()[-1]}" if said else ""
-        return Unreachable(
-            target.label,
-            f"{where}: ProxyCommand failed to connect{shown}",
-            hint=f"check that `{target.proxy_command} </dev/null` prints a line that starts with SSH-2.0",
-        )
+        return _proxy_failed(target, where, said)
     if isinstance(error, socket.gaierror):
         return Unreachable(
             target.label,
-            f"cannot resolve the host name {target.address!r} ({error.strerror or error})",
-            hint=f"try `getent hosts {shlex.quote(target.address)}`, or use an IP address in hosts.toml",
+            _(
+                "cannot resolve the host name {address!r} ({reason})",
+                address=target.address,
+                reason=error.strerror or error,
+            ),
+            hint=_(
+                "try `getent hosts {address}`, or use an IP address in hosts.toml", address=shlex.quote(target.address)
+            ),
         )
     if isinstance(error, TimeoutError):
-        reason = str(error) if isinstance(error, LookupTimeout) else f"{where} timed out after {timeout:g} s"
+        reason = (
+            str(error)
+            if isinstance(error, LookupTimeout)
+            else _("{location} timed out after {timeout:g} s", location=where, timeout=timeout)
+        )
         return Unreachable(target.label, reason, hint=try_it(target))
     if isinstance(error, OSError) and error.errno in _UNREACHABLE:
-        return Unreachable(target.label, f"{where}: {_UNREACHABLE[error.errno]}", hint=try_it(target))
+        return Unreachable(target.label, formatted("{}: {}", where, _UNREACHABLE[error.errno]), hint=try_it(target))
     if isinstance(error, ChannelException):
         return Unreachable(
             target.label,
-            f"the gateway could not reach {where}: {error.args[-1]}",
-            hint=f"log in to the gateway and try `nc -vz {target.address} {target.port}`. The gateway may forbid TCP forwarding",
+            _("the gateway could not reach {location}: {args}", location=where, args=error.args[-1]),
+            hint=_(
+                "log in to the gateway and try `nc -vz {address} {port}`. The gateway may forbid TCP forwarding",
+                address=target.address,
+                port=target.port,
+            ),
         )
     said = str(error) or type(error).__name__
-    return Unreachable(target.label, f"{where}: SSH handshake failed: {said}", hint=try_it(target))
+    return Unreachable(
+        target.label,
+        _("{location}: SSH handshake failed: {details}", location=where, details=said),
+        hint=try_it(target),
+    )
+
+
+def _proxy_failed(target: Target, where: str, said: str) -> Unreachable:
+    shown = f": {said.splitlines()[-1]}" if said else ""
+    return Unreachable(
+        target.label,
+        _("{location}: ProxyCommand failed to connect{shown}", location=where, shown=shown),
+        hint=_(
+            "check that `{proxy_command} </dev/null` prints a line that starts with SSH-2.0",
+            proxy_command=target.proxy_command,
+        ),
+    )
 
 
 def no_session(target: Target, error: BaseException, timeout: float) -> Unreachable:
@@ -82,8 +108,13 @@ def no_command(target: Target, why: str) -> Unreachable:
     """Return the error for a server that accepts the login but refuses a session."""
     return Unreachable(
         target.label,
-        f"{target.address} accepted the login of {target.user} but refused to start a command: {why}",
-        hint="check MaxSessions and ForceCommand in the node's sshd_config, and its memory and process limits",
+        _(
+            "{address} accepted the login of {user} but refused to start a command: {reason}",
+            address=target.address,
+            user=target.user,
+            reason=why,
+        ),
+        hint=_("check MaxSessions and ForceCommand in the node's sshd_config, and its memory and process limits"),
     )
 
 
@@ -93,8 +124,13 @@ def silent(target: Target, timeout: float, said: str = "") -> Unreachable:
         return unreachable(target, TimeoutError(), timeout, said)
     return Unreachable(
         target.label,
-        f"{target.address} port {target.port} accepted the connection, but sent nothing for {timeout:g} s",
-        hint=f"{try_it(target)}. The node may be overloaded, or its disk may be hung",
+        _(
+            "{address} port {port} accepted the connection, but sent nothing for {timeout:g} s",
+            address=target.address,
+            port=target.port,
+            timeout=timeout,
+        ),
+        hint=_("{command}. The node may be overloaded, or its disk may be hung", command=try_it(target)),
     )
 
 
@@ -108,8 +144,13 @@ def incompatible(target: Target, error: Exception, server: Any) -> Unreachable:
     wanted = [each for each in offered if old.search(each)] or offered
     return Unreachable(
         target.label,
-        f"{name} at {target.address} offers no algorithm for {what} that Paramiko supports. It offers "
-        f"{', '.join(offered) or 'nothing'}",
+        _(
+            "{name} at {address} offers no algorithm for {subject} that Paramiko supports. It offers {offered}",
+            name=name,
+            address=target.address,
+            subject=what,
+            offered=", ".join(offered) or _("nothing"),
+        ),
         hint=old_server(target, f"{option} +{','.join(wanted)}"),
     )
 
@@ -128,14 +169,15 @@ def signs_with_sha1_only(server: Any) -> str:
 def _software(server: Any) -> str:
     """Return what a server says it is: `OpenSSH_6.6.1p1 Ubuntu-2ubuntu2`."""
     found = str(server.remote_version or "").removeprefix("SSH-2.0-").removeprefix("SSH-1.99-")
-    return "".join(letter for letter in found[:60] if letter.isprintable()) or "the server"
+    return "".join(letter for letter in found[:60] if letter.isprintable()) or _("the server")
 
 
 def old_server(target: Target, line: str) -> str:
     """Return the hint for a server that only ssh(1) supports."""
-    return (
-        f'set client = "openssh" under [ssh] in hosts.toml, and add `{line}` under '
-        f"`Host {target.asked.host if target.asked else target.address}` in ~/.ssh/config"
+    return _(
+        'set client = "openssh" under [ssh] in hosts.toml, and add `{line}` under `Host {host}` in ~/.ssh/config',
+        line=line,
+        host=target.asked.host if target.asked else target.address,
     )
 
 
@@ -144,8 +186,12 @@ def refuse_beyond_us(target: Target) -> None:
     needed = [each for each in target.beyond_us if each.startswith(("BindInterface", "ProxyUseFdpass"))]
     if needed:
         raise InputError(
-            f"{target.label}: the ssh configuration uses {', '.join(needed)}, which only the OpenSSH client supports",
-            hint='set client = "openssh" under [ssh] in hosts.toml',
+            _(
+                "{target}: the ssh configuration uses {needed}, which only the OpenSSH client supports",
+                target=target.label,
+                needed=", ".join(needed),
+            ),
+            hint=_('set client = "openssh" under [ssh] in hosts.toml'),
         )
 
 
@@ -171,35 +217,50 @@ def unknown_key(target: Target, key: ShownKey, trust: Trust, offered: Sequence[s
     if revoked:
         return HostKeyProblem(
             target.label,
-            f"its host key {key} is revoked ({revoked.place})",
-            hint=f"the key may be compromised. Do not log in to {target.address} until you know why it was revoked",
+            _("its host key {key} is revoked ({place})", key=key, place=revoked.place),
+            hint=_(
+                "the key may be compromised. Do not log in to {address} until you know why it was revoked",
+                address=target.address,
+            ),
         )
     if trust.keys and key.kind not in trust.kinds:
         return _other_kind(target, key, trust, offered)
     if trust.keys:
-        known = ", ".join(f"{k.kind} {k.fingerprint} ({k.place})" for k in trust.keys)
+        known = joined(", ", (formatted("{} {} ({})", k.kind, k.fingerprint, k.place) for k in trust.keys))
         return HostKeyProblem(
             target.label,
-            f"its host key has changed: the server sent {key}, but the known key is {known}",
-            hint=(
-                "if the node was reinstalled, compare the new fingerprint on its console "
-                "(`ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`) and then remove the old one: "
-                f"`ssh-keygen -R {shlex.quote(name)} -f {_typed(files)}`. Otherwise suspect a man-in-the-middle attack"
+            _("its host key has changed: the server sent {key}, but the known key is {known}", key=key, known=known),
+            hint=_(
+                "if the node was reinstalled, compare the new fingerprint on its console (`ssh-keygen -lf "
+                "/etc/ssh/ssh_host_ed25519_key.pub`) and then remove the old one: `ssh-keygen -R {name} -f "
+                "{commands}`. Otherwise suspect a man-in-the-middle attack",
+                name=shlex.quote(name),
+                commands=_typed(files),
             ),
         )
+    return _not_in_known_hosts(target, key, trust)
+
+
+def _not_in_known_hosts(target: Target, key: ShownKey, trust: Trust) -> HostKeyProblem:
+    files = _first_file(target)
     authority = ""
     if trust.authorities:
-        authority = (
-            f". {trust.authorities[0].place} trusts a certificate authority for this host, but Paramiko cannot verify "
-            'host certificates. Add the host\'s own key, or set client = "openssh" under [ssh]'
+        authority = _(
+            ". {place} trusts a certificate authority for this host, but Paramiko cannot verify host certificates. "
+            'Add the host\'s own key, or set client = "openssh" under [ssh]',
+            place=trust.authorities[0].place,
         )
     return HostKeyProblem(
         target.label,
-        f"its host key {key} is not in {files}{authority}",
-        hint=(
-            f"log in once and compare the fingerprint with the one on the node's console: "
-            f"`ssh -o UserKnownHostsFile={_typed(files)} {route(target)}`, or collect it with "
-            f"`ssh-keyscan -p {target.port} {target.address}` over a network that you trust"
+        _("its host key {key} is not in {files}{authority}", key=key, files=files, authority=authority),
+        hint=_(
+            "log in once and compare the fingerprint with the one on the node's console: `ssh -o "
+            "UserKnownHostsFile={commands} {route}`, or collect it with `ssh-keyscan -p {port} {address}` over a "
+            "network that you trust",
+            commands=_typed(files),
+            route=route(target),
+            port=target.port,
+            address=target.address,
         ),
     )
 
@@ -208,20 +269,37 @@ def _other_kind(target: Target, key: ShownKey, trust: Trust, offered: Sequence[s
     """Return the error for a host key of another type than the known one, which proves nothing either way."""
     known = ", ".join(f"{k.kind} ({k.place})" for k in trust.keys)
     kind = key.kind.removeprefix("ssh-").split("-")[0]
-    compare = (
-        f"compare {key.fingerprint} with `ssh-keygen -lf /etc/ssh/ssh_host_{kind}_key.pub` on its console, and add that "
-        f"key: `ssh-keyscan -t {kind} -p {target.port} {target.address} >>{_typed(_first_file(target))}`"
+    compare = _(
+        "compare {fingerprint} with `ssh-keygen -lf /etc/ssh/ssh_host_{kind}_key.pub` on its console, and add that "
+        "key: `ssh-keyscan -t {kind} -p {port} {address} >>{commands}`",
+        fingerprint=key.fingerprint,
+        kind=kind,
+        port=target.port,
+        address=target.address,
+        commands=_typed(_first_file(target)),
     )
     if "ssh-rsa" in trust.kinds and "ssh-rsa" in offered and not any("rsa-sha2" in each for each in offered):
         return HostKeyProblem(
             target.label,
-            f"its host key {key} is unknown. The known ssh-rsa key ({trust.keys[0].place}) cannot be verified: the server "
-            "signs with SHA-1 only, as OpenSSH before 7.2 does, and Paramiko rejects SHA-1",
-            hint=f"{compare}; or {old_server(target, 'HostKeyAlgorithms +ssh-rsa')}",
+            _(
+                "its host key {key} is unknown. The known ssh-rsa key ({place}) cannot be verified: the server signs "
+                "with SHA-1 only, as OpenSSH before 7.2 does, and Paramiko rejects SHA-1",
+                key=key,
+                place=trust.keys[0].place,
+            ),
+            hint=_(
+                "{compare}; or {old_server}",
+                compare=compare,
+                old_server=old_server(target, "HostKeyAlgorithms +ssh-rsa"),
+            ),
         )
     return HostKeyProblem(
         target.label,
-        f"its host key {key} cannot be verified: known_hosts has only keys of another type, {known}",
+        _(
+            "its host key {key} cannot be verified: known_hosts has only keys of another type, {known}",
+            key=key,
+            known=known,
+        ),
         hint=compare,
     )
 
@@ -239,8 +317,12 @@ def unreadable_known_hosts(target: Target, error: OSError) -> HostKeyProblem:
     """Return the error for an unreadable known_hosts file."""
     return HostKeyProblem(
         target.label,
-        f"its host key cannot be checked: {error.filename} cannot be read: {error.strerror}",
-        hint="check known_hosts under [ssh] in hosts.toml",
+        _(
+            "its host key cannot be checked: {filename} cannot be read: {reason}",
+            filename=error.filename,
+            reason=error.strerror,
+        ),
+        hint=_("check known_hosts under [ssh] in hosts.toml"),
     )
 
 
@@ -257,25 +339,41 @@ def login_failed(
 
     `only_sha1` names a server that takes RSA keys with SHA-1 signatures alone; `rsa_refused`: it may be one of them.
     """
-    keys = ", ".join(tried) if tried else "no keys (none found)"
-    not_offered = f"; not offered: {', '.join(passed_over)}" if passed_over else ""
-    hint = f"`ssh -v {route(target)}` shows more. The user and key are set under [ssh] in hosts.toml"
+    keys = ", ".join(tried) if tried else _("no keys (none found)")
+    not_offered = _("; not offered: {passed_over}", passed_over=", ".join(passed_over)) if passed_over else ""
+    hint = _("`ssh -v {route}` shows more. The user and key are set under [ssh] in hosts.toml", route=route(target))
     beyond = [each for each in target.beyond_us if each.startswith("PKCS11Provider")]
     if only_sha1:
-        why = f"{only_sha1} accepts RSA keys only with SHA-1 signatures, which Paramiko does not support"
-        hint = f"use an ed25519 or ecdsa key; or {old_server(target, 'PubkeyAcceptedAlgorithms +ssh-rsa')}"
+        why = _(
+            "{only_sha1} accepts RSA keys only with SHA-1 signatures, which Paramiko does not support",
+            only_sha1=only_sha1,
+        )
+        hint = _(
+            "use an ed25519 or ecdsa key; or {old_server}",
+            old_server=old_server(target, "PubkeyAcceptedAlgorithms +ssh-rsa"),
+        )
     elif rsa_refused:
-        hint += (
+        hint += _(
             ". A server older than OpenSSH 7.2 accepts RSA keys only with SHA-1 signatures, which Paramiko does not "
-            f"support. Use an ed25519 or ecdsa key; or {old_server(target, 'PubkeyAcceptedAlgorithms +ssh-rsa')}"
+            "support. Use an ed25519 or ecdsa key; or {old_server}",
+            old_server=old_server(target, "PubkeyAcceptedAlgorithms +ssh-rsa"),
         )
     elif beyond:
-        hint = (
-            f'{beyond[0]} needs the OpenSSH client. Set client = "openssh", or load its keys with `ssh-add -s`. {hint}'
+        hint = _(
+            '{beyond} needs the OpenSSH client. Set client = "openssh", or load its keys with `ssh-add -s`. {hint}',
+            beyond=beyond[0],
+            hint=hint,
         )
     return LoginFailed(
         target.label,
-        f"{target.address} refused the login of {target.user}. Tried {keys}{f' ({why})' if why else ''}{not_offered}",
+        _(
+            "{address} refused the login of {user}. Tried {keys}{reason}{not_offered}",
+            address=target.address,
+            user=target.user,
+            keys=keys,
+            reason=formatted(" ({})", why) if why else "",
+            not_offered=not_offered,
+        ),
         hint=hint,
     )
 
@@ -284,17 +382,25 @@ def unreadable_key(target: Target, path: Path, why: str) -> LoginFailed:
     """Return the error for an unusable private key."""
     return LoginFailed(
         target.label,
-        f"the private key {path} cannot be used: {why}",
-        hint=f"check key under [ssh] in hosts.toml. If the key has a passphrase, run `ssh-add {_typed(str(path))}`",
+        _("the private key {path} cannot be used: {reason}", path=path, reason=why),
+        hint=_(
+            "check key under [ssh] in hosts.toml. If the key has a passphrase, run `ssh-add {commands}`",
+            commands=_typed(str(path)),
+        ),
     )
 
 
 def failed(host: str, result: Result, why: str = "") -> CommandFailed:
     """Return the error for a command that gave an exit code which it does not accept, or failed otherwise."""
-    said = why or result.error_text or "no error output"
+    said = why or result.error_text or _("no error output")
     return CommandFailed(
         host,
-        f"{result.command.name} failed with exit code {result.exit_code}: {said}",
+        _(
+            "{command} failed with exit code {exit_code}: {details}",
+            command=result.command.name,
+            exit_code=result.exit_code,
+            details=said,
+        ),
         exit_code=result.exit_code,
         stderr=result.error_text,
     )
@@ -302,7 +408,7 @@ def failed(host: str, result: Result, why: str = "") -> CommandFailed:
 
 def try_it(target: Target) -> str:
     """Return a hint with the ssh command that reproduces the failure."""
-    return f"try `ssh {route(target)} true`"
+    return _("try `ssh {route} true`", route=route(target))
 
 
 def route(target: Target) -> str:

@@ -10,6 +10,7 @@ from typing import TypeVar
 
 from fleetrecover import bounds
 from fleetrecover.errors import FormatError, OddAnswer, OutcomeUnknown, RemoteError
+from fleetrecover.language import _
 from fleetrecover.model import Host
 from fleetrecover.util.parsing import understood
 
@@ -58,7 +59,7 @@ def look_at(
 
     def one(host: Host) -> T:
         try:
-            return understood("its response", lambda: work(host))
+            return understood(_("its response"), lambda: work(host))
         except FormatError as error:
             raise OddAnswer.of(host.name, error) from error
 
@@ -120,4 +121,6 @@ def _judge(
 
 
 def _late(host: Host, timeout: float) -> OutcomeUnknown:
-    return OutcomeUnknown(host.name, f"timed out after {timeout:g} s", hint="check the node, then try again")
+    return OutcomeUnknown(
+        host.name, _("timed out after {timeout:g} s", timeout=timeout), hint=_("check the node, then try again")
+    )

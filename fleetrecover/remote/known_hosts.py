@@ -22,6 +22,7 @@ from functools import cache
 from pathlib import Path
 
 from fleetrecover import bounds
+from fleetrecover.language import _
 from fleetrecover.util.files import read_bytes
 
 _MARKERS = ("@revoked", "@cert-authority")
@@ -110,7 +111,7 @@ class KnownHosts:
     def add(self, text: str, source: str) -> None:
         """Take in the lines of one file."""
         for number, raw in enumerate(text.split("\n"), 1):
-            line = _parse(raw, f"{source}, line {number}")
+            line = _parse(raw, _("{source}, line {number}", source=source, number=number))
             if line is None:
                 continue
             if line.marker or any(_WILD.search(p) or p.startswith("|") for p in line.patterns):

@@ -26,6 +26,7 @@ from paramiko.pkey import PublicBlob, UnknownKeyType
 
 from fleetrecover import limits
 from fleetrecover._compat import keep_old_names
+from fleetrecover.language import _, formatted
 from fleetrecover.remote import failures
 from fleetrecover.remote.config.settings import Target
 
@@ -71,10 +72,10 @@ class Keys:
         for key in agent:
             found = known.get(_blob(key)) or known.get(key.asbytes())
             if found is not None:
-                yield OfferedKey(f"{found.path} (from the agent)", key)
+                yield OfferedKey(_("{path} (from the agent)", path=found.path), key)
         for key in () if target.only_keys else agent:
             if _blob(key) not in known and key.asbytes() not in known:
-                yield OfferedKey(f"agent: {key.comment or key.get_name()}", key)
+                yield OfferedKey(_("agent: {comment}", comment=key.comment or key.get_name()), key)
         for identity in identities:
             if not isinstance(identity.private, str) and identity.blob not in held:
                 yield OfferedKey(str(identity.path), identity.private)
@@ -83,7 +84,9 @@ class Keys:
         """Return the configured keys that could not be offered, each with the reason."""
         held = {key.asbytes() for key in self._agent(target.agent)} if target.agent else set()
         rows = [self._identity(path) for path in target.keys]
-        return [f"{i.path}: {i.private}" for i in rows if isinstance(i.private, str) and i.blob not in held]
+        return [
+            formatted("{}: {}", i.path, i.private) for i in rows if isinstance(i.private, str) and i.blob not in held
+        ]
 
     def _certified(
         self, target: Target, identities: list[_Identity], held: dict[bytes, paramiko.PKey]
@@ -187,7 +190,7 @@ class Login:
             try:
                 more = transport.auth_publickey(self._target.user, offer.key)
             except paramiko.BadAuthenticationType as error:
-                self.why = f"the server accepts only {', '.join(error.allowed_types)}"
+                self.why = _("the server accepts only {allowed_types}", allowed_types=", ".join(error.allowed_types))
                 raise
             except paramiko.AuthenticationException as error:
                 self._note(offer, error, transport)
@@ -196,9 +199,13 @@ class Login:
                 continue
             if not more:
                 return
-            self.why = f"the key {offer.name} was accepted, but the server also requires {', '.join(more)}"
+            self.why = _(
+                "the key {offer} was accepted, but the server also requires {more}",
+                offer=offer.name,
+                more=", ".join(more),
+            )
             break
-        raise paramiko.AuthenticationException("no key was accepted")
+        raise paramiko.AuthenticationException(_("no key was accepted"))
 
     def passed_over(self) -> list[str]:
         """What was configured and could not be offered, with the reasons."""
@@ -223,14 +230,14 @@ def _read_key(path: Path) -> paramiko.PKey | str:
         key.public_blob = None
         return key
     except paramiko.PasswordRequiredException:
-        return "it has a passphrase, and the agent does not hold it"
+        return _("it has a passphrase, and the agent does not hold it")
     except TypeError:  # what cryptography raises for an encrypted key, in some of its versions
-        return "it has a passphrase, and the agent does not hold it"
+        return _("it has a passphrase, and the agent does not hold it")
     except FileNotFoundError:
-        return "there is no such file"
+        return _("there is no such file")
     except (OSError, ValueError, paramiko.SSHException, UnknownKeyType) as error:
         if _public(path) is not None:
-            return "it is a public key, and the agent does not hold the private one"
+            return _("it is a public key, and the agent does not hold the private one")
         return str(error) or type(error).__name__
 
 
@@ -250,7 +257,7 @@ def _header_blob(path: Path) -> bytes | None:
         message = paramiko.Message(base64.b64decode("".join(lines[1:-1])))
         if message.get_bytes(15) != b"openssh-key-v1\0":
             return None
-        for _ in ("cipher", "key derivation", "its options"):
+        for __ in ("cipher", _("key derivation"), _("its options")):
             message.get_binary()
         message.get_int()
         return bytes(message.get_binary())
@@ -266,7 +273,7 @@ def _certified_key(certificate: PublicBlob) -> bytes:
     message.get_binary()  # the nonce
     plain = paramiko.Message()
     plain.add_string(f"{kind}@openssh.com" if kind.startswith("sk-") else kind)
-    for _ in range(fields.get(kind, 2)):
+    for __ in range(fields.get(kind, 2)):
         plain.add_string(message.get_binary())
     return bytes(plain.asbytes())
 

@@ -21,6 +21,7 @@ from fleetrecover.commands.login_shell import (
     without_root,
 )
 from fleetrecover.errors import FormatError, LoginFailed, OddAnswer, OutcomeUnknown
+from fleetrecover.language import _
 from fleetrecover.model import Command, Fleet, Host, Result
 
 _LOG = logging.getLogger(__name__)
@@ -66,24 +67,27 @@ class LoginShells:
         if offer.root:
             return PLAIN, True
         if offer.problem:
-            _LOG.info("%s: cannot get root through the container runtime: %s", host.name, offer.problem)
+            _LOG.info(_("%s: cannot get root through the container runtime: %s"), host.name, offer.problem)
             return without_root(offer.problem), not offer.passing
         shell = through_engine(cli, offer)
         probe = is_root()
         try:
             if probe.parse(self._ask(host, probe.command, shell)):
                 return shell, True
-            problem = f"a container of `{cli}` is not root on the host"
+            problem = _("a container of `{cli}` is not root on the host", cli=cli)
         except (LoginFailed, OutcomeUnknown) as error:
             problem = error.message
-        _LOG.info("%s: cannot get root through the container runtime: %s", host.name, problem)
+        _LOG.info(_("%s: cannot get root through the container runtime: %s"), host.name, problem)
         return without_root(not_enough(cli, problem)), False
 
     def _offer(self, host: Host, cli: str) -> RootAccess:
         probe = engine_offer(cli)
         result = self._ask(host, probe.command, PLAIN)
         if result.exit_code != 0:
-            return RootAccess(problem=not_enough(cli, f"the probe failed: {result.error_text[-200:]}"), passing=True)
+            return RootAccess(
+                problem=not_enough(cli, _("the probe failed: {error_text}", error_text=result.error_text[-200:])),
+                passing=True,
+            )
         try:
             return probe.parse(result)
         except FormatError as error:

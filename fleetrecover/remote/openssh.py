@@ -26,6 +26,7 @@ from fleetrecover import limits
 from fleetrecover.commands.base import TIMED_OUT
 from fleetrecover.commands.login_shell import LoginShell
 from fleetrecover.errors import InputError, RemoteError, Unreachable
+from fleetrecover.language import _
 from fleetrecover.model import Command, Fleet, Host, Result
 from fleetrecover.remote import failures, openssh_errors
 from fleetrecover.remote.bulk import BulkUnavailable, ProcessWire
@@ -136,8 +137,8 @@ class OpenSshTransport(Carrier):
         self._client = self._settings.client or find_client()
         if not self._client:
             raise InputError(
-                '[ssh] client = "openssh" in the inventory, but there is no `ssh` on this machine',
-                hint="install the OpenSSH client, or remove the line",
+                _('[ssh] client = "openssh" in the inventory, but there is no `ssh` on this machine'),
+                hint=_("install the OpenSSH client, or remove the line"),
             )
         self._sleep = sleep
         self._timeout = fleet.ssh.connect_timeout
@@ -219,7 +220,7 @@ class OpenSshTransport(Carrier):
                     master.leave()  # idle shells may have all the sessions that there are
                     pause = next(waits, None)
                     if pause is None and not master.in_use:
-                        raise failures.no_command(master.target, "too many open sessions") from error
+                        raise failures.no_command(master.target, _("too many open sessions")) from error
                     self._sleep(pause or limits.SESSION_PAUSES[-1])
                 elif error.status == 255 and again and not master.lives:
                     again = False  # it had died since the last batch; nothing was sent
@@ -240,7 +241,9 @@ class OpenSshTransport(Carrier):
             if shell.by:
                 return slow_start(host.name, target.user, commands, limit, shell)
             return Unreachable(
-                host.name, f"the host stopped responding ({error}). Nothing was run", hint="run it again"
+                host.name,
+                _("the host stopped responding ({error}). Nothing was run", error=error),
+                hint=_("run it again"),
             )
         if error.status == 255 or error.status < 0:
             return openssh_errors.explain(target, error.err, self._timeout)
@@ -314,7 +317,7 @@ class _Master:
         """End the sessions that are kept."""
         with self._count:
             idle, self._idle = self._idle, []
-        for _, wire in idle:
+        for __, wire in idle:
             wire.finish()
 
     def connected(self) -> Path:
@@ -332,7 +335,7 @@ class _Master:
 
     def _open(self) -> None:
         if self._closed:
-            raise Unreachable(self.target.label, "the connection was closed", hint="run it again")
+            raise Unreachable(self.target.label, _("the connection was closed"), hint=_("run it again"))
         argv = master_argv(self._client, self._config, self.target, self._socket, self._proxy(), self._timeout)
         with tempfile.TemporaryFile() as said:
             try:
@@ -344,7 +347,9 @@ class _Master:
                     start_new_session=True,  # Ctrl-C is ours to handle
                 )
             except OSError as error:
-                raise InputError(f"{self._client} cannot be run: {error.strerror}") from error
+                raise InputError(
+                    _("{argv} cannot be run: {reason}", argv=self._client, reason=error.strerror)
+                ) from error
             self._await(said)
 
     def _await(self, said: IO[bytes]) -> None:
@@ -382,7 +387,7 @@ class _Master:
         try:
             socket = self._gateway.connected()
         except RemoteError as error:
-            raise type(error)(self.target.label, f"its {error.message}", hint=error.hint) from error
+            raise type(error)(self.target.label, _("its {error}", error=error.message), hint=error.hint) from error
         address = f"[{self.target.address}]" if ":" in self.target.address else self.target.address
         argv = session_argv(self._client, self._gateway.target, socket, forward=f"{address}:{self.target.port}")
         return shlex.join(argv).replace("%", "%%")
@@ -391,7 +396,7 @@ class _Master:
         """End the process and what it has started, and remove its socket."""
         with self._count:
             idle, self._idle = self._idle, []
-        for _, wire in idle:
+        for __, wire in idle:
             wire.kill()
         process, self._process = self._process, None
         if process is not None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 
 from fleetrecover.errors import HostKeyProblem, LoginFailed, RemoteError, Unreachable
+from fleetrecover.language import _, joined
 from fleetrecover.remote import failures
 from fleetrecover.remote.config.settings import Target
 
@@ -45,7 +46,7 @@ def is_host_key(said: str) -> bool:
 def explain(target: Target, said: str, timeout: float) -> RemoteError:
     """Convert ssh's stderr to an error of the right type."""
     lines = [line.strip() for line in said.splitlines() if line.strip() and not _NOISE.search(line)]
-    shown = "; ".join(lines[-4:]) or "no error output"
+    shown = joined("; ", lines[-4:]) or _("no error output")
     cause = _cause(said)
     if cause == "host key":
         return _host_key(target, shown)
@@ -58,12 +59,26 @@ def explain(target: Target, said: str, timeout: float) -> RemoteError:
     if cause == "forward":
         return Unreachable(
             target.label,
-            f"the gateway could not reach {target.address} port {target.port}: {shown}",
-            hint=f"log in to the gateway and try `nc -vz {target.address} {target.port}`. The gateway may forbid TCP forwarding",
+            _(
+                "the gateway could not reach {address} port {port}: {shown}",
+                address=target.address,
+                port=target.port,
+                shown=shown,
+            ),
+            hint=_(
+                "log in to the gateway and try `nc -vz {address} {port}`. The gateway may forbid TCP forwarding",
+                address=target.address,
+                port=target.port,
+            ),
         )
     return Unreachable(
         target.label,
-        f"{target.address} port {target.port}: {_why(said, timeout) or f'ssh reports: {shown}'}",
+        _(
+            "{address} port {port}: {reason}",
+            address=target.address,
+            port=target.port,
+            reason=_why(said, timeout) or _("ssh reports: {shown}", shown=shown),
+        ),
         hint=failures.try_it(target),
     )
 
@@ -78,22 +93,31 @@ def _cause(said: str) -> str:
 
 
 def _login(target: Target, shown: str) -> LoginFailed:
-    keys = ", ".join(str(path) for path in target.keys) or "ssh's default keys"
+    keys = ", ".join(str(path) for path in target.keys) or _("ssh's default keys")
     return LoginFailed(
         target.label,
-        f"{target.address} refused the login of {target.user} with {keys}; ssh reports: {shown}",
-        hint=f"`ssh -v {failures.route(target)}` shows more. For a server older than OpenSSH 7.2, use an ed25519 key "
-        "or add `PubkeyAcceptedAlgorithms +ssh-rsa` to ~/.ssh/config",
+        _(
+            "{address} refused the login of {user} with {keys}; ssh reports: {shown}",
+            address=target.address,
+            user=target.user,
+            keys=keys,
+            shown=shown,
+        ),
+        hint=_(
+            "`ssh -v {route}` shows more. For a server older than OpenSSH 7.2, use an ed25519 key or add "
+            "`PubkeyAcceptedAlgorithms +ssh-rsa` to ~/.ssh/config",
+            route=failures.route(target),
+        ),
     )
 
 
 def _why(said: str, timeout: float) -> str:
     known = {
-        "Connection refused": "connection refused (sshd is not listening)",
-        "Could not resolve hostname": "cannot resolve the host name",
-        "No route to host": "no route to host",
-        "Network is unreachable": "network is unreachable",
-        "timed out": f"timed out after {timeout:g} s",
+        "Connection refused": _("connection refused (sshd is not listening)"),
+        "Could not resolve hostname": _("cannot resolve the host name"),
+        "No route to host": _("no route to host"),
+        "Network is unreachable": _("network is unreachable"),
+        "timed out": _("timed out after {timeout:g} s", timeout=timeout),
     }
     return next((words for sign, words in known.items() if sign in said), "")
 
@@ -109,8 +133,11 @@ def _host_key(target: Target, shown: str) -> HostKeyProblem:
     files = str(target.known_hosts[0]) if target.known_hosts else "known_hosts"
     return HostKeyProblem(
         target.label,
-        f"host key verification against {files} failed; ssh reports: {shown}",
-        hint=f"compare the key's fingerprint with the one on the node's console: `ssh -v {failures.route(target)}`",
+        _("host key verification against {files} failed; ssh reports: {shown}", files=files, shown=shown),
+        hint=_(
+            "compare the key's fingerprint with the one on the node's console: `ssh -v {route}`",
+            route=failures.route(target),
+        ),
     )
 
 
@@ -119,6 +146,16 @@ def _no_match(target: Target, found: re.Match[str]) -> Unreachable:
     host = target.asked.host if target.asked is not None else target.address
     return Unreachable(
         target.label,
-        f"{target.address} and ssh have no {found['what']} in common. The server offers {found['offer']}",
-        hint=f"add `{option} +{found['offer']}` under `Host {host}` in ~/.ssh/config",
+        _(
+            "{address} and ssh have no {subject} in common. The server offers {offer}",
+            address=target.address,
+            subject=found["what"],
+            offer=found["offer"],
+        ),
+        hint=_(
+            "add `{option} +{offer}` under `Host {host}` in ~/.ssh/config",
+            option=option,
+            offer=found["offer"],
+            host=host,
+        ),
     )

@@ -15,6 +15,7 @@ import tenacity
 from fleetrecover import limits
 from fleetrecover.commands.etcdctl import NOT_IN_SYNC, PASSING
 from fleetrecover.errors import CommandFailed, OutcomeUnknown, RemoteError, SudoHangs, TooMuch, Unreachable
+from fleetrecover.language import _, formatted
 
 T = TypeVar("T")
 Sleep = Callable[[float], None]
@@ -159,8 +160,12 @@ def wait_until(
             seen = seen or (describe() if describe is not None else "")
             raise WaitTimeout(
                 host,
-                f"timed out after {timeout:g} s waiting for {what}" + (f"; last seen: {seen}" if seen else ""),
-                hint=f"check the node's etcd log{f' (`{logs}`)' if logs else ''}, then run the same command again",
+                _("timed out after {timeout:g} s waiting for {subject}", timeout=timeout, subject=what)
+                + (_("; last seen: {seen}", seen=seen) if seen else ""),
+                hint=_(
+                    "check the node's etcd log{logs}, then run the same command again",
+                    logs=formatted(" (`{}`)", logs) if logs else "",
+                ),
             )
         if on_poll is not None:
             on_poll(seen)

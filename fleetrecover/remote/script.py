@@ -41,6 +41,7 @@ from fleetrecover import bounds, limits
 from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.base import NOT_RUN, TIMED_OUT
 from fleetrecover.commands.shell import quote
+from fleetrecover.language import _
 from fleetrecover.model import Command
 
 SHARED = 5
@@ -186,7 +187,7 @@ class Flood(Exception):
     """A command printed more than its limit. `index` counts from 0, and is -1 before the first command."""
 
     def __init__(self, index: int, limit: int) -> None:
-        super().__init__(f"more than {limit} bytes")
+        super().__init__(_("more than {limit} bytes", limit=limit))
         self.index = index
         self.limit = limit
 

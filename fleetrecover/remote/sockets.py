@@ -13,6 +13,7 @@ from contextlib import suppress
 from typing import Any
 
 from fleetrecover import limits
+from fleetrecover.language import _
 
 _SAID = 2048
 
@@ -49,8 +50,8 @@ def connect(
     `family` is AddressFamily, `source` BindAddress of ssh_config(5).
     """
     deadline = time.monotonic() + timeout
-    failure: OSError = TimeoutError("timed out")
-    for found, _, _, _, where in _lookup(address, port, timeout, family):
+    failure: OSError = TimeoutError(_("timed out"))
+    for found, __, __, __, where in _lookup(address, port, timeout, family):
         left = deadline - time.monotonic()
         if left <= 0:
             break
@@ -124,7 +125,7 @@ def _lookup(address: str, port: int, timeout: float, family: int) -> list[Any]:
         try:
             found.extend(socket.getaddrinfo(address, port, family, socket.SOCK_STREAM))
         except UnicodeError as error:
-            failed.append(socket.gaierror(socket.EAI_NONAME, f"not a host name: {error}"))
+            failed.append(socket.gaierror(socket.EAI_NONAME, _("not a host name: {error}", error=error)))
         except OSError as error:
             failed.append(error)
 
@@ -137,7 +138,9 @@ def _lookup(address: str, port: int, timeout: float, family: int) -> list[Any]:
     if failed:
         raise failed[0]
     if not found:
-        raise LookupTimeout(f"the DNS lookup of {address} timed out after {timeout:g} s")
+        raise LookupTimeout(
+            _("the DNS lookup of {address} timed out after {timeout:g} s", address=address, timeout=timeout)
+        )
     return list(found)
 
 

@@ -11,12 +11,12 @@ LOOK = _("`fleetrecover diagnose` says what to do")
 _BY_CHECK: Mapping[str, str] = {
     "members": _("`fleetrecover recover` adds the missing members; `fleetrecover diagnose` shows details"),
     "healthy": _("`fleetrecover diagnose` shows the cause; `fleetrecover recover` repairs what it can"),
-    _("same content"): _("`fleetrecover verify` once more"),
+    "same content": _("`fleetrecover verify` once more"),
     "revision": _("stop writing to the cluster; `fleetrecover diagnose` shows which side has more data"),
-    _("no force flag"): _("`fleetrecover recover` removes the flag"),
-    _("restart policies"): _("`fleetrecover recover` restores them"),
-    _("no second container"): _("`fleetrecover recover` removes the leftover container"),
-    _("no returned member"): _("`fleetrecover recover` fences it and adds it as a new member"),
+    "no force flag": _("`fleetrecover recover` removes the flag"),
+    "restart policies": _("`fleetrecover recover` restores them"),
+    "no second container": _("`fleetrecover recover` removes the leftover container"),
+    "no returned member": _("`fleetrecover recover` fences it and adds it as a new member"),
 }
 
 

@@ -11,7 +11,7 @@ from fleetrecover.language import _, term
 MARKS = {"ok": _("ok"), "failed": _("FAIL"), "unknown": _("unknown")}
 """The mark in front of a check, by its status."""
 _WORDS = {
-    _("step done"): _("one step done, unfinished"),
+    "step done": _("one step done, unfinished"),
     "stopped": _("stopped part-way"),
     "undo-stopped": _("undo stopped part-way"),
     "partial": _("partial, unfinished"),

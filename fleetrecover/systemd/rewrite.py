@@ -15,13 +15,14 @@ from fleetrecover.docker.etcd_config import change
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.config import EtcdConfig
+from fleetrecover.language import _
 from fleetrecover.systemd.unit import UnitSpec
 
 
 def unit_spec(definition: object) -> UnitSpec:
     """Return the definition as a UnitSpec. Raises Unsupported if it belongs to another runtime."""
     if not isinstance(definition, UnitSpec):
-        raise Unsupported("cannot create a systemd unit: this etcd does not run as a service")
+        raise Unsupported(_("cannot create a systemd unit: this etcd does not run as a service"))
     return definition
 
 
@@ -96,9 +97,9 @@ def files(spec: UnitSpec) -> tuple[str, ...]:
 def check_isolated(spec: UnitSpec) -> None:
     """Raise Refused unless the service has a private network and no autostart."""
     if not spec.isolated:
-        raise Refused(f"{spec.name}.service must be isolated, but it uses the host's network")
+        raise Refused(_("{spec}.service must be isolated, but it uses the host's network", spec=spec.name))
     if spec.policy != "no":
-        raise Refused(f"{spec.name}.service must be isolated, but it starts at boot")
+        raise Refused(_("{spec}.service must be isolated, but it starts at boot", spec=spec.name))
 
 
 def masked(spec: UnitSpec) -> UnitSpec:

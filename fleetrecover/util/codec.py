@@ -23,6 +23,7 @@ from pathlib import Path
 from typing import Any
 
 from fleetrecover.errors import InputError
+from fleetrecover.language import _
 
 DEPTH = 32
 VALUES = 2_000_000
@@ -85,7 +86,7 @@ class _Reading:
     def take(self, place: str) -> None:
         self.left -= 1
         if self.left < 0:
-            raise Malformed(f"{place}: more than the limit of {VALUES:,} values")
+            raise Malformed(_("{place}: more than the limit of {values:,} values", place=place, values=VALUES))
 
 
 def decode(data: Any, hint: Any, place: str) -> Any:
@@ -96,7 +97,7 @@ def decode(data: Any, hint: Any, place: str) -> Any:
 def _decode(data: Any, hint: Any, place: str, state: _Reading) -> Any:
     state.take(place)
     if place.count(".") + place.count("[") > DEPTH:
-        raise Malformed(f"{place}: nested too deeply")
+        raise Malformed(_("{place}: nested too deeply", place=place))
     origin, parts = typing.get_origin(hint), typing.get_args(hint)
     if origin in (types.UnionType, typing.Union):
         return _of_union(data, parts, place, state)
@@ -125,14 +126,14 @@ def _of_union(data: Any, parts: tuple[Any, ...], place: str, state: _Reading) ->
     if data is None:
         if type(None) in parts:
             return None
-        raise Malformed(f"{place}: the value is null")
+        raise Malformed(_("{place}: the value is null", place=place))
     hints = [part for part in parts if part is not type(None)]
     if len(hints) == 1:
         return _decode(data, hints[0], place, state)
     tag = _table(data, place).get(TYPE, "")
     hint = next((each for each in hints if _tag(each) == tag), None)
     if hint is None:
-        raise Malformed(f"{place}.{TYPE}: {str(tag)[:40]!r} is not known")
+        raise Malformed(_("{place}.{type}: {tag!r} is not known", place=place, type=TYPE, tag=str(tag)[:40]))
     return _decode(data, hint, place, state)
 
 
@@ -141,7 +142,9 @@ def _plain(data: Any, hint: type, place: str) -> Any:
         return float(data)
     # in Python True is an int
     if not isinstance(data, hint) or (isinstance(data, bool) and hint is not bool):
-        raise Malformed(f"{place}: expected {hint.__name__}, found {_what(data)}")
+        raise Malformed(
+            _("{place}: expected {kind}, found {subject}", place=place, kind=hint.__name__, subject=_what(data))
+        )
     return data
 
 
@@ -149,7 +152,9 @@ def _made(work: Callable[[], Any], data: Any, wanted: str, place: str) -> Any:
     try:
         return work()
     except ValueError as error:
-        raise Malformed(f"{place}: {str(data)[:40]!r} is not a valid {wanted}") from error
+        raise Malformed(
+            _("{place}: {data!r} is not a valid {wanted}", place=place, data=str(data)[:40], wanted=wanted)
+        ) from error
 
 
 def _of_class(data: Any, kind: Any, place: str, state: _Reading) -> Any:
@@ -158,11 +163,11 @@ def _of_class(data: Any, kind: Any, place: str, state: _Reading) -> Any:
         table = {key: each for key, each in table.items() if key != TYPE}
     for key in table:
         if key not in known:
-            raise Malformed(f"{place}: {key[:40]!r} is not a known key")
+            raise Malformed(_("{place}: {key!r} is not a known key", place=place, key=key[:40]))
     values = {key: _decode(table[key], known[key], f"{place}.{key}", state) for key in table}
     missing = [f.name for f in fields(kind) if f.name not in values and _required(f)]
     if missing:
-        raise Malformed(f"{place}: {missing[0]} is missing")
+        raise Malformed(_("{place}: {missing} is missing", place=place, missing=missing[0]))
     return kind(**values)
 
 
@@ -189,7 +194,14 @@ def _of_tuple(data: Any, parts: tuple[Any, ...], place: str, state: _Reading) ->
     if len(parts) == 2 and parts[1] is Ellipsis:
         return tuple(_decode(each, parts[0], f"{place}[{n}]", state) for n, each in enumerate(found))
     if len(found) != len(parts):
-        raise Malformed(f"{place}: expected {len(parts)} values, found {len(found)}")
+        raise Malformed(
+            _(
+                "{place}: expected {parts_count} values, found {found_count}",
+                place=place,
+                parts_count=len(parts),
+                found_count=len(found),
+            )
+        )
     return tuple(
         _decode(each, part, f"{place}[{n}]", state) for n, (each, part) in enumerate(zip(found, parts, strict=True))
     )
@@ -211,7 +223,7 @@ def _numbers(data: Any, place: str) -> array[int]:
     except binascii.Error as error:
         raise Malformed(f"{place}: not base64") from error
     if len(packed) % 4:
-        raise Malformed(f"{place}: {len(packed)} bytes, not a multiple of 4")
+        raise Malformed(_("{place}: {count} bytes, not a multiple of 4", place=place, count=len(packed)))
     made = array("I")
     made.frombytes(packed)
     return _little(made)
@@ -227,13 +239,13 @@ def _little(numbers: array[int]) -> array[int]:
 
 def _listed(data: Any, place: str) -> list[Any]:
     if not isinstance(data, list):
-        raise Malformed(f"{place}: expected a list, found {_what(data)}")
+        raise Malformed(_("{place}: expected a list, found {subject}", place=place, subject=_what(data)))
     return data
 
 
 def _table(data: Any, place: str) -> dict[str, Any]:
     if not isinstance(data, dict):
-        raise Malformed(f"{place}: expected an object, found {_what(data)}")
+        raise Malformed(_("{place}: expected an object, found {subject}", place=place, subject=_what(data)))
     return data
 
 

@@ -9,13 +9,14 @@ from dataclasses import dataclass
 from typing import Any
 
 from fleetrecover import bounds
+from fleetrecover.language import _
 
 
 class OverLimit(ValueError):
     """A document exceeds a limit. The message names the limit; the caller adds the file."""
 
 
-TOO_DEEP = f"it is nested too deeply (the limit is {bounds.FILE_DEPTH} levels)"
+TOO_DEEP = _("it is nested too deeply (the limit is {file_depth} levels)", file_depth=bounds.FILE_DEPTH)
 _LONG_KEY = (
     rf"""(?<![\w-])(?:(?:[\w-]++|"(?:[^"\\\n]|\\.){{0,256}}+"|'[^'\n]*+')[ \t]*+\.[ \t]*+){{{bounds.FILE_DEPTH}}}"""
 )
@@ -40,7 +41,9 @@ def parse_json(text: str, **options: Any) -> Any:
     """Return the document; `options` are those of `json.loads`. Raises ValueError: OverLimit, or JSONDecodeError."""
     containers = text.count("[") + text.count("{")
     if containers + text.count(",") > bounds.FILE_JSON_VALUES:
-        raise OverLimit(f"it has more than the limit of {bounds.FILE_JSON_VALUES:,} values")
+        raise OverLimit(
+            _("it has more than the limit of {file_json_values:,} values", file_json_values=bounds.FILE_JSON_VALUES)
+        )
     try:
         found = json.loads(text, **options)
     except RecursionError:
@@ -52,7 +55,7 @@ def parse_json(text: str, **options: Any) -> Any:
 
 def _check_depth(document: Any) -> None:
     level = [document]
-    for _ in range(bounds.FILE_DEPTH + 1):
+    for __ in range(bounds.FILE_DEPTH + 1):
         level = [each for each in level if isinstance(each, dict | list)]
         if not level:
             return
@@ -111,9 +114,12 @@ def _measure(events: Iterable[Any]) -> None:
             values += more
         stack[-1].deepest = max(stack[-1].deepest, len(stack) - 1 + levels)
         if stack[-1].deepest > bounds.FILE_DEPTH:
-            raise OverLimit(f"line {event.start_mark.line + 1}: {TOO_DEEP}")
+            raise OverLimit(_("line {line}: {too_deep}", line=event.start_mark.line + 1, too_deep=TOO_DEEP))
         if values > bounds.FILE_YAML_VALUES:
             raise OverLimit(
-                f"line {event.start_mark.line + 1}: with its aliases expanded it has more than the limit of "
-                f"{bounds.FILE_YAML_VALUES:,} values"
+                _(
+                    "line {line}: with its aliases expanded it has more than the limit of {file_yaml_values:,} values",
+                    line=event.start_mark.line + 1,
+                    file_yaml_values=bounds.FILE_YAML_VALUES,
+                )
             )

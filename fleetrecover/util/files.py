@@ -10,6 +10,7 @@ from pathlib import Path
 
 from fleetrecover import bounds
 from fleetrecover.errors import InputError
+from fleetrecover.language import _
 
 
 def read_bytes(path: Path, limit: int) -> bytes:
@@ -21,8 +22,8 @@ def read_bytes(path: Path, limit: int) -> bytes:
                 data += part
             if len(data) <= limit:
                 return bytes(data)
-    shown = f"{limit // bounds.MIB} MiB" if limit % bounds.MIB == 0 else f"{limit:,} bytes"
-    raise OSError(errno.EFBIG, f"larger than the limit of {shown}", str(path))
+    shown = f"{limit // bounds.MIB} MiB" if limit % bounds.MIB == 0 else _("{limit:,} bytes", limit=limit)
+    raise OSError(errno.EFBIG, _("larger than the limit of {shown}", shown=shown), str(path))
 
 
 def read_text(path: Path, limit: int, *, hint: str | None = None) -> str:
@@ -33,19 +34,22 @@ def read_text(path: Path, limit: int, *, hint: str | None = None) -> str:
         raise unreadable(path, error, hint) from error
     if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
         raise InputError(
-            f"{path}, line 1: the file is UTF-16 (it has a byte order mark)", hint="save the file in UTF-8"
+            _("{path}, line 1: the file is UTF-16 (it has a byte order mark)", path=path),
+            hint=_("save the file in UTF-8"),
         )
     data = data.removeprefix(codecs.BOM_UTF8)
     try:
         return data.decode("utf-8")
     except UnicodeDecodeError as error:
         line = data[: error.start].count(b"\n") + 1
-        raise InputError(f"{path}, line {line}: it is not UTF-8", hint="save the file in UTF-8") from error
+        raise InputError(
+            _("{path}, line {line}: it is not UTF-8", path=path, line=line), hint=_("save the file in UTF-8")
+        ) from error
 
 
 def unreadable(path: Path | str, error: OSError, hint: str | None = None) -> InputError:
     """Return the error for a path that cannot be read."""
-    return InputError(f"{path}: cannot be read: {error.strerror}", hint=hint)
+    return InputError(_("{path}: cannot be read: {reason}", path=path, reason=error.strerror), hint=hint)
 
 
 def write_private(path: Path, text: str, mode: int = 0o600) -> None:
@@ -71,4 +75,4 @@ def write_private_bytes(path: Path, data: bytes, mode: int = 0o600) -> None:
             Path(name).unlink(missing_ok=True)
             raise
     except OSError as error:
-        raise InputError(f"{path} cannot be written: {error.strerror}") from error
+        raise InputError(_("{path} cannot be written: {reason}", path=path, reason=error.strerror)) from error

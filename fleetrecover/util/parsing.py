@@ -19,6 +19,7 @@ from typing import Any, TypeVar
 
 from fleetrecover import bounds
 from fleetrecover.errors import FleetRecoverError, FormatError
+from fleetrecover.language import _, formatted
 
 T = TypeVar("T")
 
@@ -38,14 +39,14 @@ def understood(source: str, read: Callable[[], T]) -> T:
         raise
     except Exception as error:
         LOG.debug("%s: cannot parse the response", source, exc_info=True)
-        raise FormatError(f"unexpected content: {_what(error)}", source=source) from error
+        raise FormatError(_("unexpected content: {subject}", subject=_what(error)), source=source) from error
 
 
 def _what(error: Exception) -> str:
     """Describe an exception by its type, its location in this package and its message, which may quote node output."""
     ours = [frame for frame in traceback.extract_tb(error.__traceback__) if frame.filename.startswith(_PACKAGE)]
-    place = f" at {Path(ours[-1].filename).name}:{ours[-1].lineno}" if ours else ""
-    return f"{type(error).__name__}{place}: {str(error)[:200]}"
+    place = _(" at {path}:{lineno}", path=Path(ours[-1].filename).name, lineno=ours[-1].lineno) if ours else ""
+    return formatted("{}{}: {}", type(error).__name__, place, str(error)[:200])
 
 
 def load_json(
@@ -61,16 +62,18 @@ def load_json(
     `limit` is in bytes, or in characters for a str. `values` counts opening brackets and commas.
     """
     if len(data) > limit:
-        raise FormatError(f"{len(data)} bytes of JSON, more than {limit}", source=source, offset=offset)
+        raise FormatError(
+            _("{count} bytes of JSON, more than {limit}", count=len(data), limit=limit), source=source, offset=offset
+        )
     opening, commas = _counts(data)
     if opening + commas > values:
-        raise FormatError(f"JSON with more than {values} values", source=source, offset=offset)
+        raise FormatError(_("JSON with more than {values} values", values=values), source=source, offset=offset)
     try:
         value = json.loads(data, parse_constant=_no_constant, parse_float=_finite, parse_int=whole)
         if opening > bounds.JSON_DEPTH:
             _check_depth(value)
     except (ValueError, RecursionError) as error:
-        raise FormatError(f"not JSON: {error}", source=source, offset=offset) from None
+        raise FormatError(_("not JSON: {error}", error=error), source=source, offset=offset) from None
     return value
 
 
@@ -81,13 +84,13 @@ def _counts(data: str | bytes) -> tuple[int, int]:
 
 
 def _no_constant(word: str) -> float:
-    raise ValueError(f"{word} is not a number")
+    raise ValueError(_("{text} is not a number", text=word))
 
 
 def _finite(word: str) -> float:
     value = float(word)
     if not math.isfinite(value):
-        raise ValueError(f"{word[:40]} is too large a number")
+        raise ValueError(_("{word} is too large a number", word=word[:40]))
     return value
 
 
@@ -99,7 +102,7 @@ def whole(word: str) -> int:
     """Parse an integer from a node. Raises ValueError, which `understood` turns into FormatError."""
     value = int(word)
     if abs(value) > LARGEST:
-        raise ValueError(f"{word[:40]} is too large a number")
+        raise ValueError(_("{word} is too large a number", word=word[:40]))
     return value
 
 
@@ -108,7 +111,7 @@ def _check_depth(value: Any) -> None:
     while level:
         depth += 1
         if depth > bounds.JSON_DEPTH:
-            raise ValueError(f"nested deeper than {bounds.JSON_DEPTH} levels")
+            raise ValueError(_("nested deeper than {json_depth} levels", json_depth=bounds.JSON_DEPTH))
         inner = [each for each in level if isinstance(each, dict | list)]
         level = [part for each in inner for part in (each.values() if isinstance(each, dict) else each)]
 
@@ -123,12 +126,14 @@ def unzipped(data: bytes, size: int, source: str) -> bytes:
                 piece = stream.decompress(rest, _PIECE)
                 rest = stream.unconsumed_tail
                 if out.tell() + len(piece) > size:
-                    raise FormatError(f"it decompresses to more than the {size} bytes requested", source=source)
+                    raise FormatError(
+                        _("it decompresses to more than the {size} bytes requested", size=size), source=source
+                    )
                 out.write(piece)
     except zlib.error as error:
-        raise FormatError(f"not gzip: {error}", source=source) from error
+        raise FormatError(_("not gzip: {error}", error=error), source=source) from error
     if not stream.eof:
-        raise FormatError("truncated gzip data", source=source)
+        raise FormatError(_("truncated gzip data"), source=source)
     return out.getvalue()
 
 
@@ -139,7 +144,7 @@ def json_object(text: str, source: str) -> dict[str, Any]:
     """Parse a JSON object. Raises FormatError for anything else."""
     value = load_json(text, source)
     if not isinstance(value, dict):
-        raise FormatError("not a JSON object", source=source)
+        raise FormatError(_("not a JSON object"), source=source)
     return value
 
 

@@ -6,6 +6,7 @@ import difflib
 from collections.abc import Collection
 
 from fleetrecover.errors import InputError
+from fleetrecover.language import _
 
 
 def short_id(run: str) -> str:
@@ -34,11 +35,14 @@ def match_run(wanted: str, runs: Collection[str], *, where: str) -> str:
     known = sorted(runs)
     if not known and wanted == LAST:
         raise InputError(
-            f"--last: there is no run {where}",
-            hint="`fleetrecover runs` lists the runs that this bastion has seen",
+            _("--last: there is no run {location}", location=where),
+            hint=_("`fleetrecover runs` lists the runs that this bastion has seen"),
         )
     if not known:
-        raise InputError(f"run {wanted} is not known: there is no run {where}", hint="`fleetrecover runs` lists them")
+        raise InputError(
+            _("run {wanted} is not known: there is no run {location}", wanted=wanted, location=where),
+            hint=_("`fleetrecover runs` lists them"),
+        )
     if wanted == LAST:
         return known[-1]
     found = [run for run in known if run == wanted]
@@ -50,11 +54,18 @@ def match_run(wanted: str, runs: Collection[str], *, where: str) -> str:
     if found:
         shown = ", ".join(found[-NEAREST:])
         raise InputError(
-            f"run {wanted} is ambiguous: it matches {len(found)} runs {where}", hint=f"among them: {shown}"
+            _(
+                "run {wanted} is ambiguous: it matches {count} runs {location}",
+                wanted=wanted,
+                count=len(found),
+                location=where,
+            ),
+            hint=_("among them: {shown}", shown=shown),
         )
     near = ", ".join(nearest(wanted, known))
     raise InputError(
-        f"run {wanted} is not known {where}", hint=f"closest matches: {near}; `fleetrecover runs` lists them all"
+        _("run {wanted} is not known {location}", wanted=wanted, location=where),
+        hint=_("closest matches: {near}; `fleetrecover runs` lists them all", near=near),
     )
 
 

@@ -19,6 +19,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from types import FrameType
 
+from fleetrecover.language import _
+
 HEEDED = (signal.SIGTERM, signal.SIGHUP)
 
 
@@ -26,7 +28,7 @@ class Terminated(BaseException):
     """The process received a termination signal. `code` is the shell's exit code for that signal."""
 
     def __init__(self, number: int) -> None:
-        super().__init__(f"terminated by {signal.Signals(number).name}")
+        super().__init__(_("terminated by {signals}", signals=signal.Signals(number).name))
         self.number = number
         self.code = 128 + number
 

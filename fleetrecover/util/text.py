@@ -14,6 +14,9 @@ import unicodedata
 from collections.abc import Mapping
 from typing import Any
 
+from fleetrecover.language import counted as counted  # noqa: PLC0414 - released under this path
+from fleetrecover.language import formatted, joined
+
 _UNSAFE = r"\x7f-\x9f\u061c\u200b-\u200f\u2028-\u202e\u2060-\u2069\ufeff\ud800-\udfff"
 _CONTROL = re.compile(rf"[\x00-\x08\x0b-\x1f{_UNSAFE}]")
 _IN_JSON = re.compile(rf"[{_UNSAFE}]")
@@ -81,25 +84,13 @@ def version_text(numbers: tuple[int, ...]) -> str:
     return ".".join(map(str, numbers))
 
 
-def counted(number: int, noun: str, plural: str = "") -> str:
-    """Format a number with its noun in the singular or plural.
-
-    >>> counted(1, "entry"), counted(2, "entry"), counted(1234, "key")
-    ('1 entry', '2 entries', '1,234 keys')
-    """
-    if number == 1:
-        return f"1 {noun}"
-    many = plural or (noun[:-1] + "ies" if noun.endswith("y") and noun[-2:-1] not in "aeiou" else noun + "s")
-    return f"{number:,} {many}"
-
-
 def by_host(said: Mapping[str, str]) -> str:
     """Join messages by host, each prefixed with the host's name exactly once.
 
     >>> by_host({"n1": "n1: no answer", "n2": "declared dead"})
     'n1: no answer; n2: declared dead'
     """
-    return "; ".join(f"{name}: {why.removeprefix(f'{name}: ')}" for name, why in said.items())
+    return joined("; ", (formatted("{}: {}", name, why.removeprefix(f"{name}: ")) for name, why in said.items()))
 
 
 def clean_path(path: str) -> str:

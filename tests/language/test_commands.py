@@ -10,7 +10,7 @@ from tests.golden.scenes import scene
 from tests.golden.stage import say
 
 COMMAND = re.compile(r"`[^`\n]*`")
-ENGLISH = re.compile(r"(?<![\w/`.=-])[A-Za-z][a-z']+ [a-z][a-z']+ [a-z][a-z']+(?![\w/`=-])")
+ENGLISH = re.compile(r"(?<![\w/`.=-])[A-Za-z][a-z']+ [a-z][a-z']+ [a-z][a-z']+(?![\w/`=-]|\.\w)")
 """Three words in a row. The Chinese texts keep single terms, such as `leader`, and pairs, such as `etcd learner`."""
 
 

@@ -161,7 +161,7 @@ def ssh(
 @app.command(name="break")
 def break_(
     host: Annotated[str, typer.Argument(help="etcd1, etcd2, …")],
-    what: Annotated[str, typer.Argument(help=_("One of: {faults}.", faults=", ".join(FAULTS)))],
+    what: Annotated[str, typer.Argument(help=told(_("One of: {faults}.", faults=", ".join(FAULTS))))],
     name: Name = "lab",
 ) -> None:
     """Break a host, or undo that."""

@@ -161,7 +161,7 @@ def report(
     from fleetrecover.util.run_names import LAST
 
     journal = find_run(_one(run, LAST if last else None, "--last"))
-    told = timeline.tell(journal.stem, journal.parent.name, read_events(journal))
+    told = timeline.tell(journal.stem, journal.parent.name, read_events(journal, translatable=True))
     for path, text in ((html, render), (markdown, ticket.render)):
         if path is not None:
             write_private(path, text(told))

@@ -27,6 +27,7 @@ from fleetrecover.inventory.draft import (
     unique_name,
 )
 from fleetrecover.inventory.spelling import VERY_NEAR, near_words, nearest
+from fleetrecover.language import _, formatted, joined
 from fleetrecover.util.text import words
 
 GROUP = "etcd"
@@ -71,8 +72,14 @@ class _Host:
                 continue
             if secret(found):
                 raise InputError(
-                    f"{self.source}: {self.name}: {name} is encrypted with ansible-vault, which fleetrecover cannot decrypt",
-                    hint="write the host into hosts.toml by hand",
+                    _(
+                        "{source}: {name}: {other_name} is encrypted with ansible-vault, which fleetrecover cannot "
+                        "decrypt",
+                        source=self.source,
+                        name=self.name,
+                        other_name=name,
+                    ),
+                    hint=_("write the host into hosts.toml by hand"),
                 )
             return self._filled(name, found)
         return None
@@ -85,22 +92,49 @@ class _Host:
 
     def _filled(self, name: str, found: Any) -> Any:
         if isinstance(found, list | Mapping):
-            what = "a list" if isinstance(found, list) else "a table"
-            raise InputError(f"{self.source}: {self.name}: {name} is {what}, but must be a single value")
+            _("a list") if isinstance(found, list) else _("a table")
+            raise InputError(
+                _(
+                    "{source}: {name}: {other_name} is a list, but must be a single value",
+                    source=self.source,
+                    name=self.name,
+                    other_name=name,
+                )
+                if isinstance(found, list)
+                else _(
+                    "{source}: {name}: {other_name} is a table, but must be a single value",
+                    source=self.source,
+                    name=self.name,
+                    other_name=name,
+                )
+            )
         if not isinstance(found, str) or "{" not in found:
             return found
         text = found
-        for _ in range(MOST_TURNS):
+        for __ in range(MOST_TURNS):
             text, count = _TEMPLATE.subn(self._of_variable, text)
             if not count:
                 break
         if "{{" in text or "{%" in text:
             raise InputError(
-                f"{self.source}: {self.name}: {name} is a template ({found}) that fleetrecover cannot evaluate",
-                hint="replace the template with its value",
+                _(
+                    "{source}: {name}: {other_name} is a template ({found}) that fleetrecover cannot evaluate",
+                    source=self.source,
+                    name=self.name,
+                    other_name=name,
+                    found=found,
+                ),
+                hint=_("replace the template with its value"),
             )
         if text != found:
-            self.notes.append(f"{self.name}: the template in {name} evaluates to {text}")
+            self.notes.append(
+                _(
+                    "{name}: the template in {other_name} evaluates to {text}",
+                    name=self.name,
+                    other_name=name,
+                    text=text,
+                )
+            )
         return text
 
     def _of_variable(self, match: re.Match[str]) -> str:
@@ -123,7 +157,7 @@ def from_groups(
     names = _members(groups, group, source)
     hosts = [_Host(source, name, groups.variables_of(name)) for name in names]
     bastion = _bastion(groups, source)
-    told: list[str] = [f"from the Ansible inventory {source.name}", *notes]
+    told: list[str] = [_("from the Ansible inventory {source}", source=source.name), *notes]
     taken: set[str] = set()
     rows = [_row(host, unique_name(host.name, taken), bastion) for host in hosts]
     told += _odd_groups(groups)
@@ -131,7 +165,9 @@ def from_groups(
     sudo = [host.name for host in hosts if host.yes("ansible_become")]
     told += _collected(host.notes + (_become_notes(host) if host.name in sudo else []) for host in hosts)
     if sudo and len(sudo) < len(hosts):
-        told.append(f"sudo in hosts.toml applies to all hosts, but Ansible uses it only for {', '.join(sudo)}")
+        told.append(
+            _("sudo in hosts.toml applies to all hosts, but Ansible uses it only for {sudo}", sudo=", ".join(sudo))
+        )
     told += bastion.notes if bastion else []
     told += [note for host, row in zip(hosts, rows, strict=True) for note in renamed(host.name, row.name)]
     called, changed = cluster_name(cluster or text_of(hosts[0].variables.get("cluster_name")), "etcd")
@@ -147,9 +183,9 @@ def _odd_variables(hosts: Iterable[_Host]) -> list[str]:
     """Report likely misspellings of the relevant variables, each with the hosts that have it."""
     having: dict[str, list[str]] = {}
     for host in hosts:
-        for told in near_words(host.variables, MATTERS, ANSIBLES_OWN, "not an Ansible variable"):
+        for told in near_words(host.variables, MATTERS, ANSIBLES_OWN, _("not an Ansible variable")):
             having.setdefault(told, []).append(host.name)
-    return [f"{', '.join(names)}: {told}" for told, names in having.items()]
+    return [formatted("{}: {}", ", ".join(names), told) for told, names in having.items()]
 
 
 def _odd_groups(groups: Groups) -> list[str]:
@@ -157,19 +193,30 @@ def _odd_groups(groups: Groups) -> list[str]:
     if BASTION in groups.groups:
         return []
     near = [name for name in groups.groups if nearest(name, [BASTION], least=VERY_NEAR)]
-    return [f"there is no group {BASTION} for the jump host. Did you mean the group {name}?" for name in near]
+    return [
+        _("there is no group {bastion} for the jump host. Did you mean the group {name}?", bastion=BASTION, name=name)
+        for name in near
+    ]
 
 
 def _members(groups: Groups, group: str, source: Path) -> list[str]:
     if group not in groups.groups:
         known = ", ".join(sorted(name for name in groups.groups if name not in ("all", "ungrouped"))) or "none"
         raise InputError(
-            f"{source}: no group {group} in this Ansible inventory (groups: {known})",
-            hint="name the group of the etcd hosts with --group. If this is an RKE cluster.yml, its name must end in .yml",
+            _(
+                "{source}: no group {group} in this Ansible inventory (groups: {known})",
+                source=source,
+                group=group,
+                known=known,
+            ),
+            hint=_(
+                "name the group of the etcd hosts with --group. If this is an RKE cluster.yml, its name must end in "
+                ".yml"
+            ),
         )
     names = groups.hosts_below(group)
     if not names:
-        raise InputError(f"{source}: the group {group} has no hosts")
+        raise InputError(_("{source}: the group {group} has no hosts", source=source, group=group))
     return names
 
 
@@ -191,13 +238,26 @@ def _bastion(groups: Groups, source: Path) -> _Bastion | None:
     user, port = host.text("ansible_ssh_user", "ansible_user"), host.value("ansible_ssh_port", "ansible_port")
     key = host.text("ansible_ssh_private_key_file", "ansible_private_key_file")
     more = (
-        [f"the group {BASTION} has more hosts ({', '.join(names[1:])}). Only the first is used as the jump host"]
+        [
+            _(
+                "the group {bastion} has more hosts ({names}). Only the first is used as the jump host",
+                bastion=BASTION,
+                names=", ".join(names[1:]),
+            )
+        ]
         if names[1:]
         else []
     )
     gateway = gateway_of(address, user, port)
     return _Bastion(
-        gateway, key, names[0], [f"the jump host {gateway} comes from the group {BASTION}", *more, *host.notes]
+        gateway,
+        key,
+        names[0],
+        [
+            _("the jump host {gateway} comes from the group {bastion}", gateway=gateway, bastion=BASTION),
+            *more,
+            *host.notes,
+        ],
     )
 
 
@@ -233,51 +293,71 @@ def _arguments(host: _Host) -> SshOptions:
         try:
             words = read_words(text)
         except ValueError as error:
-            raise InputError(f"{host.source}: {host.name}: {variable}: {error}: {text}") from error
+            raise InputError(formatted("{}: {}: {}: {}: {}", host.source, host.name, variable, error, text)) from error
         for name in ("gateway", "user", "port", "key", "config"):
             if getattr(found, name) is None:
                 setattr(found, name, getattr(words, name))
                 if name == "gateway":
                     found.gateway_key = words.gateway_key
         found.unchecked = found.unchecked or words.unchecked
-        found.left += [f"{variable}: {left}" for left in words.left]
+        found.left += [formatted("{}: {}", variable, left) for left in words.left]
     return found
 
 
 def _further_notes(host: _Host, words: SshOptions) -> None:
     """Add notes on settings that hosts.toml cannot express, with what to do instead."""
     if words.left:
-        where = f"add it under `Host {host.name}` in ~/.ssh/config, or in the file that $FLEETRECOVER_SSH_CONFIG names"
-        host.notes.append(f"not imported: {'; '.join(words.left)}: {where}")
+        where = _(
+            "add it under `Host {host}` in ~/.ssh/config, or in the file that $FLEETRECOVER_SSH_CONFIG names",
+            host=host.name,
+        )
+        host.notes.append(_("not imported: {left}: {location}", left=joined("; ", words.left), location=where))
     if words.config is not None:
         host.notes.append(
-            f"Ansible uses the ssh configuration {words.config}. To use it too: export FLEETRECOVER_SSH_CONFIG={words.config}"
+            _(
+                "Ansible uses the ssh configuration {config}. To use it too: export FLEETRECOVER_SSH_CONFIG={config}",
+                config=words.config,
+            )
         )
     if words.unchecked or host.variables.get("ansible_host_key_checking") in (False, "false", "False", "no"):
-        host.notes.append("Ansible skips host key checks, but fleetrecover does not. Add the keys to known_hosts")
+        host.notes.append(_("Ansible skips host key checks, but fleetrecover does not. Add the keys to known_hosts"))
     passwords = [name for name in PASSWORDS if host.variables.get(name)]
     if passwords:
-        host.notes.append(f"{passwords[0]}: password login is not supported. Install a key with ssh-copy-id")
+        host.notes.append(
+            _("{passwords}: password login is not supported. Install a key with ssh-copy-id", passwords=passwords[0])
+        )
     connection = str(host.variables.get("ansible_connection") or "ssh")
     if connection in NO_SSH or connection.rsplit(".", 1)[-1] in NO_SSH:
-        host.notes.append(f"ansible_connection={connection}: ignored, because fleetrecover reaches every host over SSH")
+        host.notes.append(
+            _(
+                "ansible_connection={connection}: ignored, because fleetrecover reaches every host over SSH",
+                connection=connection,
+            )
+        )
     for name in ("ansible_ssh_executable", "ansible_scp_executable", "ansible_ssh_pkcs11_provider"):
         if host.variables.get(name):
-            host.notes.append(f"not imported: {name}={host.variables[name]}")
+            host.notes.append(_("not imported: {name}={variables}", name=name, variables=host.variables[name]))
     kind = host.variables.get("etcd_deployment_type")
     if kind in ("host", "kubeadm"):
-        host.notes.append(f"etcd_deployment_type={kind}: etcd does not run under Docker on this host")
+        host.notes.append(_("etcd_deployment_type={kind}: etcd does not run under Docker on this host", kind=kind))
 
 
 def _become_notes(host: _Host) -> list[str]:
     found = []
     user, method = host.text("ansible_become_user"), host.text("ansible_become_method")
     if user not in (None, "root"):
-        found.append(f"ansible_become_user={user}: ignored, because fleetrecover always uses sudo to become root")
+        found.append(
+            _("ansible_become_user={user}: ignored, because fleetrecover always uses sudo to become root", user=user)
+        )
     if method not in (None, "sudo", "ansible.builtin.sudo"):
-        found.append(f"ansible_become_method={method}: only sudo is supported. Set sudo = false if you log in as root")
+        found.append(
+            _(
+                "ansible_become_method={method}: only sudo is supported. Set sudo = false if you log in as root",
+                method=method,
+            )
+        )
     if any(host.variables.get(name) for name in SUDO_PASSWORDS):
-        found.append("sudo passwords are not supported. Add a NOPASSWD rule to sudoers")
+        found.append(_("sudo passwords are not supported. Add a NOPASSWD rule to sudoers"))
     return found
 
 

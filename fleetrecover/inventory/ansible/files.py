@@ -16,6 +16,7 @@ from fleetrecover.errors import InputError
 from fleetrecover.inventory.ansible.groups import Groups, Variables
 from fleetrecover.inventory.ansible.ini import read_ini
 from fleetrecover.inventory.ansible.yaml import Vaulted, load, read_list, read_yaml
+from fleetrecover.language import _, formatted
 from fleetrecover.util import files as input_files
 from fleetrecover.util.documents import OverLimit, check_yaml
 
@@ -31,7 +32,11 @@ def read_text(path: Path) -> str:
     """A file's text, without a byte order mark. Raises InputError that names the file."""
     try:
         if not path.is_file():
-            raise InputError(f"{path} is not a file" if path.exists() else f"{path}: there is no such file")
+            raise InputError(
+                _("{path} is not a file", path=path)
+                if path.exists()
+                else _("{wanted}: there is no such file", wanted=path)
+            )
     except OSError as error:
         raise input_files.unreadable(path, error) from error
     return input_files.read_text(path, MAX_BYTES)
@@ -53,7 +58,7 @@ def check_limits(path: Path) -> None:
             with suppress(yaml.YAMLError):
                 check_yaml(input_files.read_bytes(each, MAX_BYTES).decode("utf-8", "replace"))
         except OverLimit as error:
-            raise InputError(f"{each}, {error}") from error
+            raise InputError(formatted("{}, {}", each, error)) from error
         except OSError as error:
             raise input_files.unreadable(each, error) from error
 
@@ -61,7 +66,7 @@ def check_limits(path: Path) -> None:
 def _at_most(folder: Path, files: Iterator[Path]) -> list[Path]:
     found = list(islice(files, MOST_FILES + 1))
     if len(found) > MOST_FILES:
-        raise InputError(f"{folder} has more than {MOST_FILES} files")
+        raise InputError(_("{folder} has more than {most_files} files", folder=folder, most_files=MOST_FILES))
     return found
 
 
@@ -70,12 +75,12 @@ def read_inventory(path: Path) -> tuple[Groups, list[str]]:
     groups, notes = Groups(), []
     files = _at_most(path, _sources(path)) if path.is_dir() else [path]
     if not files:
-        raise InputError(f"{path}: there is no inventory in this directory")
+        raise InputError(_("{path}: there is no inventory in this directory", path=path))
     for each in files:
         _read(each, groups)
     loop = groups.loop()
     if loop is not None:
-        raise InputError(f"{path}: the group {loop} is its own ancestor")
+        raise InputError(_("{path}: the group {loop} is its own ancestor", path=path, loop=loop))
     _close(groups)
     base = path if path.is_dir() else path.parent
     notes += _read_variables(base, groups)
@@ -106,12 +111,12 @@ def _read(path: Path, groups: Groups) -> None:
     text = read_text(path)
     if os.access(path, os.X_OK) and text.startswith("#!"):
         raise InputError(
-            f"{path} is a dynamic inventory script, which fleetrecover does not run",
-            hint=f"{path} --list > inventory.json, then --from inventory.json",
+            _("{path} is a dynamic inventory script, which fleetrecover does not run", path=path),
+            hint=_("{path} --list > inventory.json, then --from inventory.json", path=path),
         )
     if path.suffix.lower() == ".toml":
         raise InputError(
-            f"{path}: only Ansible can read a TOML inventory",
+            _("{path}: only Ansible can read a TOML inventory", path=path),
             hint="ansible-inventory -i … --list > inventory.json",
         )
     try:
@@ -122,7 +127,9 @@ def _read(path: Path, groups: Groups) -> None:
         else:
             read_ini(text, groups)
     except ValueError as error:
-        raise InputError(f"{path}, {error}" if str(error).startswith("line ") else f"{path}: {error}") from error
+        raise InputError(
+            formatted("{}, {}", path, error) if str(error).startswith("line ") else formatted("{}: {}", path, error)
+        ) from error
 
 
 def _document(text: str) -> Any:
@@ -137,7 +144,7 @@ def _document(text: str) -> Any:
 
 def _read_document(found: Any, groups: Groups) -> None:
     if not isinstance(found, Mapping):
-        raise ValueError("neither an RKE cluster.yml nor an Ansible inventory")
+        raise ValueError(_("neither an RKE cluster.yml nor an Ansible inventory"))
     if "_meta" in found:
         read_list(found, groups)
     else:
@@ -159,7 +166,9 @@ def _read_variables(base: Path, groups: Groups) -> list[str]:
             for path in _variable_files(folder / name):
                 budget -= 1
                 if budget < 0:
-                    raise InputError(f"{folder} has more than {MOST_FILES} files")
+                    raise InputError(
+                        _("{folder} has more than {most_files} files", folder=folder, most_files=MOST_FILES)
+                    )
                 found, told = _variables(path)
                 target.update(found)
                 notes += told
@@ -192,13 +201,19 @@ def _folder(path: Path) -> Iterator[Path]:
 def _variables(path: Path) -> tuple[Variables, list[str]]:
     text = read_text(path)
     if text.startswith(VAULT):
-        return {}, [f"{path} is encrypted with ansible-vault and was not read. Check it for connection settings"]
+        return {}, [
+            _("{path} is encrypted with ansible-vault and was not read. Check it for connection settings", path=path)
+        ]
     try:
         found = load(text)
     except ValueError as error:
-        raise InputError(f"{path}, {error}" if str(error).startswith("line ") else f"{path}: {error}") from error
+        raise InputError(
+            formatted("{}, {}", path, error) if str(error).startswith("line ") else formatted("{}: {}", path, error)
+        ) from error
     if found is not None and not isinstance(found, Mapping):
-        raise InputError(f"{path}: expected a mapping of variables, found a {type(found).__name__}")
+        raise InputError(
+            _("{path}: expected a mapping of variables, found a {kind}", path=path, kind=type(found).__name__)
+        )
     return {str(key): value for key, value in (found or {}).items()}, []
 
 

@@ -14,6 +14,8 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from fleetrecover.language import _
+
 Variables = dict[str, Any]
 
 MOST_HOSTS = 10_000
@@ -101,7 +103,7 @@ class Groups:
 
     def _depths(self, parents: Mapping[str, set[str]]) -> dict[str, int]:
         depths = {name: 0 if name == "all" else 1 for name in self.groups}
-        for _ in self.groups:  # as many rounds as there are groups: a loop of groups has been refused before
+        for __ in self.groups:  # as many rounds as there are groups: a loop of groups has been refused before
             for child, above in parents.items():
                 if child in depths:
                     depths[child] = max(depths[child], *(depths[each] + 1 for each in above if each in depths))
@@ -147,9 +149,11 @@ def host_pattern(text: str) -> tuple[list[str], int | None]:
     if not (_NAME.fullmatch(name) or _SIX.fullmatch(name)):
         name, port = text, None  # Ansible takes it literally
         if name.endswith(":"):
-            raise ValueError(f"{text}: expected a port after the colon. If this is YAML, rename the file to .yml")
+            raise ValueError(
+                _("{text}: expected a port after the colon. If this is YAML, rename the file to .yml", text=text)
+            )
         if name.strip() == "---":
-            raise ValueError("--- starts a YAML document. Rename the file to .yml")
+            raise ValueError(_("--- starts a YAML document. Rename the file to .yml"))
     return list(_expand(name)), port
 
 
@@ -159,32 +163,32 @@ def _expand(name: str) -> Iterator[str]:
         yield name
         return
     if end < begin:
-        raise ValueError(f"{name}: the range has no closing ]")
+        raise ValueError(_("{name}: the range has no closing ]", name=name))
     count = 0
     for each in _range(name[begin + 1 : end]):
         for rest in _expand(name[end + 1 :]):
             count += 1
             if count > MOST_HOSTS:
-                raise ValueError(f"{name} expands to more than {MOST_HOSTS} hosts")
+                raise ValueError(_("{name} expands to more than {most_hosts} hosts", name=name, most_hosts=MOST_HOSTS))
             yield name[:begin] + each + rest
 
 
 def _range(text: str) -> Iterator[str]:
     first, last, *more = text.split(":") if ":" in text else (text, "")
     if len(more) > 1 or not last or (more and not more[0].isdigit()) or (more and int(more[0]) == 0):
-        raise ValueError(f"[{text}] is not a range: write it [first:last] or [first:last:step]")
+        raise ValueError(_("[{text}] is not a range: write it [first:last] or [first:last:step]", text=text))
     step = int(more[0]) if more else 1
     first = first or "0"
     letters = string.ascii_letters
     if first in letters and last in letters and len(first) == len(last) == 1:
         if letters.index(first) > letters.index(last):
-            raise ValueError(f"[{text}]: the range ends before it begins")
+            raise ValueError(_("[{text}]: the range ends before it begins", text=text))
         yield from letters[letters.index(first) : letters.index(last) + 1 : step]
         return
     if not (first.isdigit() and last.isdigit()):
-        raise ValueError(f"[{text}] is not a range: use numbers or single letters")
+        raise ValueError(_("[{text}] is not a range: use numbers or single letters", text=text))
     width = len(first) if first[0] == "0" and len(first) > 1 else 0
     if width and width != len(last):
-        raise ValueError(f"[{text}]: with leading zeros, both ends must have the same length")
+        raise ValueError(_("[{text}]: with leading zeros, both ends must have the same length", text=text))
     for number in range(int(first), int(last) + 1, step):
         yield str(number).zfill(width)

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from fleetrecover.inventory.ansible.groups import Groups, host_pattern
+from fleetrecover.language import _
 
 _SECTION = re.compile(r"\[([^:\]\s]+)(?::(\w+))?\]\s*(?:#.*)?")
 _GROUP_NAME = re.compile(r"([^\s:\]]+)\s*(?:#.*)?")
@@ -36,10 +37,17 @@ def read_ini(text: str, into: Groups) -> None:
         try:
             _take(reading, line)
         except ValueError as error:
-            raise ValueError(f"line {number}: {error}") from error
+            raise ValueError(_("line {number}: {error}", number=number, error=error)) from error
     for name, (number, how) in reading.wanted.items():
         if name not in reading.declared:
-            raise ValueError(f"line {number}: [{how}] refers to the undefined group {name}. Add a line [{name}]")
+            raise ValueError(
+                _(
+                    "line {number}: [{method}] refers to the undefined group {name}. Add a line [{name}]",
+                    number=number,
+                    method=how,
+                    name=name,
+                )
+            )
 
 
 def _take(reading: _Reading, line: str) -> None:
@@ -47,17 +55,19 @@ def _take(reading: _Reading, line: str) -> None:
     if header is not None:
         _open(reading, header[1], header[2] or "hosts", f"{header[1]}:{header[2]}")
     elif line.startswith("[") and line.endswith("]"):
-        raise ValueError(f"{line} is not a section header: write [group], [group:vars] or [group:children]")
+        raise ValueError(
+            _("{line} is not a section header: write [group], [group:vars] or [group:children]", line=line)
+        )
     elif reading.kind == "children":
         name = _GROUP_NAME.fullmatch(line)
         if name is None:
-            raise ValueError(f"{line} is not the name of a group")
+            raise ValueError(_("{line} is not the name of a group", line=line))
         reading.into.group(reading.section).children.setdefault(name[1])
         reading.wanted.setdefault(name[1], (reading.line, f"{reading.section}:children"))
     elif reading.kind == "vars":
         key, found, value = line.partition("=")
         if not found:
-            raise ValueError(f"{line}: expected key=value")
+            raise ValueError(_("{line}: expected key=value", line=line))
         reading.into.group(reading.section).variables[key.strip()] = value_of(value.strip())
     else:
         _host(reading, line)
@@ -65,7 +75,9 @@ def _take(reading: _Reading, line: str) -> None:
 
 def _open(reading: _Reading, name: str, kind: str, written: str) -> None:
     if kind not in ("hosts", "children", "vars"):
-        raise ValueError(f"[{written}] is of an unknown kind: write [group], [group:vars] or [group:children]")
+        raise ValueError(
+            _("[{written}] is of an unknown kind: write [group], [group:vars] or [group:children]", written=written)
+        )
     reading.section, reading.kind = name, kind
     reading.into.group(name)
     if kind == "vars":
@@ -83,7 +95,7 @@ def _host(reading: _Reading, line: str) -> None:
     for word in words[1:]:
         key, found, value = word.partition("=")
         if not found:
-            raise ValueError(f"{word}: expected key=value after the host name")
+            raise ValueError(_("{word}: expected key=value after the host name", word=word))
         variables[key] = value_of(value)
     for host in hosts:
         reading.into.add_host(reading.section, host, port, variables)

@@ -12,6 +12,7 @@ from fleetrecover import limits
 from fleetrecover.errors import InputError
 from fleetrecover.inventory.ansible.groups import Groups
 from fleetrecover.inventory.ansible.yaml import read_list
+from fleetrecover.language import _
 
 TOOL = "ansible-inventory"
 MOST_BYTES = 64 << 20
@@ -25,6 +26,45 @@ def installed() -> str | None:
 
 def ask(program: str, inventory: Path) -> Groups:
     """Return the groups and host variables as Ansible sees them. Raises InputError with Ansible's message."""
+    done = _list_inventory(program, inventory)
+    said = done.stderr.decode("utf-8", "replace").strip()
+    if done.returncode != 0:
+        named = _("Ansible recognises YAML by the file name. Rename the file to {stem}.yml", stem=inventory.stem)
+        hint = named if _is_yaml(inventory) else None
+        raise InputError(
+            _(
+                "{inventory}: {tool} rejected the file: {output}",
+                inventory=inventory,
+                tool=TOOL,
+                output=_last_words(said),
+            ),
+            hint=hint,
+        )
+    if len(done.stdout) > MOST_BYTES:
+        raise InputError(
+            _(
+                "{inventory}: {tool} printed more than {most_bytes} MB",
+                inventory=inventory,
+                tool=TOOL,
+                most_bytes=MOST_BYTES >> 20,
+            )
+        )
+    groups = Groups()
+    try:
+        read_list(json.loads(done.stdout), groups)
+    except (ValueError, AttributeError) as error:
+        raise InputError(
+            _(
+                "{inventory}: the output of {tool} is not an inventory: {error}",
+                inventory=inventory,
+                tool=TOOL,
+                error=error,
+            )
+        ) from error
+    return groups
+
+
+def _list_inventory(program: str, inventory: Path) -> subprocess.CompletedProcess[bytes]:
     environment = os.environ | {
         "ANSIBLE_NOCOLOR": "1",
         "ANSIBLE_FORCE_COLOR": "0",
@@ -43,22 +83,24 @@ def ask(program: str, inventory: Path) -> Groups:
             check=False,
         )
     except subprocess.TimeoutExpired as error:
-        raise InputError(f"{inventory}: {TOOL} timed out after {limits.ANSIBLE:.0f} s") from error
+        raise InputError(
+            _(
+                "{inventory}: {tool} timed out after {ansible:.0f} s",
+                inventory=inventory,
+                tool=TOOL,
+                ansible=limits.ANSIBLE,
+            )
+        ) from error
     except OSError as error:
-        raise InputError(f"{inventory}: {program} cannot be run: {error.strerror}") from error
-    said = done.stderr.decode("utf-8", "replace").strip()
-    if done.returncode != 0:
-        named = f"Ansible recognises YAML by the file name. Rename the file to {inventory.stem}.yml"
-        hint = named if _is_yaml(inventory) else None
-        raise InputError(f"{inventory}: {TOOL} rejected the file: {_last_words(said)}", hint=hint)
-    if len(done.stdout) > MOST_BYTES:
-        raise InputError(f"{inventory}: {TOOL} printed more than {MOST_BYTES >> 20} MB")
-    groups = Groups()
-    try:
-        read_list(json.loads(done.stdout), groups)
-    except (ValueError, AttributeError) as error:
-        raise InputError(f"{inventory}: the output of {TOOL} is not an inventory: {error}") from error
-    return groups
+        raise InputError(
+            _(
+                "{inventory}: {program} cannot be run: {reason}",
+                inventory=inventory,
+                program=program,
+                reason=error.strerror,
+            )
+        ) from error
+    return done
 
 
 def _is_yaml(inventory: Path) -> bool:
@@ -75,4 +117,4 @@ def _last_words(said: str) -> str:
     """Extract the error from Ansible's output, which begins with multi-line warnings."""
     lines = [line.strip() for line in said.splitlines() if line.strip()]
     told = [line for line in lines if line.startswith(("[ERROR]", "ERROR!", "[WARNING]"))] or lines
-    return " ".join(told[-3:])[:600] or "no error output"
+    return " ".join(told[-3:])[:600] or _("no error output")

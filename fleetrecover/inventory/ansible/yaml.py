@@ -8,6 +8,7 @@ from typing import Any
 import yaml
 
 from fleetrecover.inventory.ansible.groups import Groups, host_pattern
+from fleetrecover.language import _
 from fleetrecover.util.documents import OverLimit, parse_yaml
 
 SECTIONS = ("vars", "children", "hosts")
@@ -26,7 +27,7 @@ class Loader(yaml.SafeLoader):
 
 
 def _vault(loader: Loader, node: yaml.ScalarNode) -> Vaulted:
-    return Vaulted("a value encrypted with ansible-vault")
+    return Vaulted(_("a value encrypted with ansible-vault"))
 
 
 def _unsafe(loader: Loader, node: yaml.Node) -> Any:
@@ -48,17 +49,17 @@ def load(text: str) -> Any:
         raise
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)
-        place = f"line {mark.line + 1}: " if mark is not None else ""
+        place = _("line {line}: ", line=mark.line + 1) if mark is not None else ""
         problem = getattr(error, "problem", None) or str(error).splitlines()[0]
-        raise ValueError(f"{place}not YAML: {problem}") from error
+        raise ValueError(_("{place}not YAML: {problem}", place=place, problem=problem)) from error
     except ValueError as error:  # a date or a number that Python cannot hold
-        raise ValueError(f"not YAML: {error}") from error
+        raise ValueError(_("not YAML: {error}", error=error)) from error
 
 
 def read_yaml(data: Mapping[Any, Any], into: Groups) -> None:
     """Add the groups of a YAML inventory. Raises ValueError that names the group and what is wrong with it."""
     if data.get("plugin"):
-        raise ValueError("this file configures an inventory plugin, which only Ansible can run")
+        raise ValueError(_("this file configures an inventory plugin, which only Ansible can run"))
     for name, body in data.items():
         _group(str(name), body, into, 0)
 
@@ -67,7 +68,9 @@ def _group(name: str, body: Any, into: Groups, depth: int) -> None:
     if body is not None and not isinstance(body, Mapping):
         return  # Ansible skips what is no group, with a warning
     if depth > MOST_DEPTH:
-        raise ValueError(f"group {name}: groups are nested deeper than {MOST_DEPTH}")
+        raise ValueError(
+            _("group {name}: groups are nested deeper than {most_depth}", name=name, most_depth=MOST_DEPTH)
+        )
     group = into.group(name)
     parts = {section: _section(name, section, (body or {}).get(section)) for section in SECTIONS}
     group.variables.update({str(key): value for key, value in parts["vars"].items()})
@@ -88,9 +91,13 @@ def _children(name: str, children: Mapping[Any, Any], into: Groups, depth: int) 
 def _hosts(name: str, found: Mapping[Any, Any], into: Groups) -> None:
     for pattern, variables in found.items():
         if not isinstance(pattern, str):
-            raise ValueError(f"group {name}: the host {pattern!r} is not a string: write it in quotes")
+            raise ValueError(
+                _("group {name}: the host {pattern!r} is not a string: write it in quotes", name=name, pattern=pattern)
+            )
         if variables is not None and not isinstance(variables, Mapping):
-            raise ValueError(f"group {name}: the variables of host {pattern} are not a mapping")
+            raise ValueError(
+                _("group {name}: the variables of host {pattern} are not a mapping", name=name, pattern=pattern)
+            )
         hosts, port = host_pattern(pattern)
         for host in hosts:
             into.add_host(name, host, port, {str(key): value for key, value in (variables or {}).items()})
@@ -101,8 +108,13 @@ def _section(group: str, section: str, found: Any) -> Mapping[Any, Any]:
         return {found: None}
     if found is not None and not isinstance(found, Mapping):
         raise ValueError(
-            f'group {group}: "{section}" is a {type(found).__name__}, but must be a mapping '
-            "(one name per line, each ending in a colon)"
+            _(
+                'group {group}: "{section}" is a {kind}, but must be a mapping (one name per line, each ending in a '
+                "colon)",
+                group=group,
+                section=section,
+                kind=type(found).__name__,
+            )
         )
     return found or {}
 
@@ -120,7 +132,7 @@ def read_list(data: Mapping[Any, Any], into: Groups) -> None:
         )
         for key in ("hosts", "children"):
             if not isinstance(table.get(key) or [], list | tuple | Mapping):
-                raise ValueError(f'group {name}: "{key}" is not a list')
+                raise ValueError(_('group {name}: "{key}" is not a list', name=name, key=key))
         for host in table.get("hosts") or ():
             into.add_host(str(name), str(host), None, {})
         for child in table.get("children") or ():

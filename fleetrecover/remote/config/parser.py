@@ -22,6 +22,7 @@ from pathlib import Path
 
 from fleetrecover import bounds
 from fleetrecover.errors import InputError
+from fleetrecover.language import _
 from fleetrecover.remote.config.resolve import Query, Resolved
 from fleetrecover.remote.config.tokens import Tokens, home, login, without_tilde
 from fleetrecover.util.files import read_bytes
@@ -113,9 +114,11 @@ class _Place:
 
     def error(self, what: str) -> InputError:
         return InputError(
-            f"{self.path}, line {self.line}: {what}",
-            hint="install the OpenSSH client. Without it only basic ssh_config is supported, so you can also put "
-            "the settings of these hosts in a separate file and set $FLEETRECOVER_SSH_CONFIG to it",
+            _("{path}, line {line}: {subject}", path=self.path, line=self.line, subject=what),
+            hint=_(
+                "install the OpenSSH client. Without it only basic ssh_config is supported, so you can also put the "
+                "settings of these hosts in a separate file and set $FLEETRECOVER_SSH_CONFIG to it"
+            ),
         )
 
 
@@ -206,13 +209,15 @@ class _Reading:
     def _include(self, words: list[str], place: _Place, depth: int, base: Path) -> None:
         """Read the files in place; whatever Host lines they have end with them."""
         if depth >= _DEEPEST:
-            raise place.error(f"Include is nested more than {_DEEPEST} deep. Look for a file that includes itself")
+            raise place.error(
+                _("Include is nested more than {deepest} deep. Look for a file that includes itself", deepest=_DEEPEST)
+            )
         if not words:
-            raise place.error("Include without a file")
+            raise place.error(_("Include without a file"))
         before = self.active
         for word in words:
             if "%" in word or "$" in word:
-                raise place.error(f"Include {word}: tokens and variables are not supported")
+                raise place.error(_("Include {word}: tokens and variables are not supported", word=word))
             path = without_tilde(word, "Include")
             path = path if path.is_absolute() else base / path
             for each in sorted(Path(path.anchor).glob(str(path.relative_to(path.anchor)))):
@@ -223,32 +228,32 @@ class _Reading:
         if keyword in _REFUSED:
             if keyword.startswith("canonical") and [w.lower() for w in words] in (["no"], ["false"]):
                 return
-            raise place.error(f"{keyword} is not supported")
+            raise place.error(_("{keyword} is not supported", keyword=keyword))
         if keyword in _IGNORED:
             return
         if keyword in _RAW:
             self._take_raw(keyword, raw, place)
         elif keyword in _SINGLE | _FLAGS:
             if len(words) != 1 or not words[0]:
-                raise place.error(f"{keyword} takes one value, and has {len(words)}")
+                raise place.error(_("{keyword} takes one value, and has {count}", keyword=keyword, count=len(words)))
             self._set(keyword, (_checked(keyword, words[0], place),))
         elif keyword in _ADDING:
             if len(words) != 1 or not words[0]:
-                raise place.error(f"{keyword} takes one path, and has {len(words)}")
+                raise place.error(_("{keyword} takes one path, and has {count}", keyword=keyword, count=len(words)))
             if self.active and words[0] not in self.values.get(keyword, ()):
                 self.values[keyword] = (*self.values.get(keyword, ()), words[0])
         elif keyword in _PATHS:
             if not words or not all(words) or ("none" in (w.lower() for w in words) and len(words) > 1):
-                raise place.error(f"{keyword} needs one or more non-empty paths, or `none` alone")
+                raise place.error(_("{keyword} needs one or more non-empty paths, or `none` alone", keyword=keyword))
             self._set(keyword, tuple(words))
         else:
-            raise place.error(f"{keyword} is not a known keyword")
+            raise place.error(_("{keyword} is not a known keyword", keyword=keyword))
 
     def _take_raw(self, keyword: str, raw: str, place: _Place) -> None:
         value = raw.lstrip(" \t\r=")
         if keyword == "proxyjump":
             if not _JUMP.fullmatch(value):
-                raise place.error(f"ProxyJump {value!r} is not of the form user@host:port")
+                raise place.error(_("ProxyJump {value!r} is not of the form user@host:port", value=value))
             if "proxycommand" not in self.values:
                 self._set(keyword, (value,))
         elif self.values.get("proxyjump", ("none",))[0].lower() == "none":
@@ -260,7 +265,7 @@ class _Reading:
 
     def _host_matches(self, words: list[str], place: _Place) -> bool:
         if not words or not all(words):
-            raise place.error("Host without a pattern, or with an empty one")
+            raise place.error(_("Host without a pattern, or with an empty one"))
         matched = False
         for word in words:
             negated = word.startswith("!")
@@ -282,7 +287,7 @@ class _Reading:
             if name == "all":
                 following = _delimited(rest, place)[0] if rest else ""
                 if criteria > 1 or (following and not following.startswith("#")):
-                    raise place.error("Match all cannot be combined with other criteria")
+                    raise place.error(_("Match all cannot be combined with other criteria"))
                 return result and not negated
             criteria += 1
             if name in ("canonical", "final"):
@@ -291,13 +296,13 @@ class _Reading:
             else:
                 argument, rest = _delimited(rest, place) if rest else ("", "")
                 if not argument or argument.startswith("#"):
-                    raise place.error(f"Match {name} without a pattern")
+                    raise place.error(_("Match {name} without a pattern", name=name))
                 if name == "exec" and (dead or not result):
                     continue
                 holds = self._criterion(name, argument, place)
             result = result and holds is not negated
         if not criteria:
-            raise place.error("Match without a criterion")
+            raise place.error(_("Match without a criterion"))
         return result
 
     def _criterion(self, name: str, argument: str, place: _Place) -> bool:
@@ -310,7 +315,7 @@ class _Reading:
             return _match_list(argument, user)
         if name == "localuser":
             return _match_list(argument, login())
-        raise place.error(f"Match {name} is not supported")
+        raise place.error(_("Match {name} is not supported", name=name))
 
     def _host_now(self, place: _Place) -> str:
         """Return what `Match host` looks at: HostName, if a line above has set it."""
@@ -327,13 +332,14 @@ def _lines(path: Path, *, must_exist: bool) -> Iterator[tuple[_Place, str, str]]
     except (FileNotFoundError, NotADirectoryError, PermissionError) as error:
         if must_exist:
             raise InputError(
-                f"{path}: the ssh configuration cannot be read: {error.strerror}",
+                _("{path}: the ssh configuration cannot be read: {reason}", path=path, reason=error.strerror),
                 hint="check $FLEETRECOVER_SSH_CONFIG",
             ) from error
         return
     except OSError as error:
         raise InputError(
-            f"{path}: cannot be read: {error.strerror}", hint="it is part of the ssh configuration"
+            _("{path}: cannot be read: {reason}", path=path, reason=error.strerror),
+            hint=_("it is part of the ssh configuration"),
         ) from error
     for number, line in enumerate(text.split("\n"), 1):
         place, shown = _Place(path, number), line.strip(" \t\r\f")
@@ -341,9 +347,9 @@ def _lines(path: Path, *, must_exist: bool) -> Iterator[tuple[_Place, str, str]]
             continue
         match = _LINE.fullmatch(line.rstrip(" \t\r\f"))
         if match is None or "\0" in line:
-            raise place.error(f"{shown!r} is not a keyword and its value")
+            raise place.error(_("{shown!r} is not a keyword and its value", shown=shown))
         if not match["rest"] or not match["gap"]:
-            raise place.error(f"{match['keyword']} has no value")
+            raise place.error(_("{keyword} has no value", keyword=match["keyword"]))
         yield place, match["keyword"].lower(), match["rest"]
 
 
@@ -355,8 +361,11 @@ def _refuse_foreign(path: Path) -> None:
         return
     if found.st_uid not in (0, os.getuid()) or found.st_mode & 0o022:
         raise InputError(
-            f"Bad owner or permissions on {path}",
-            hint=f"the file must be owned by you or root, and not writable by others: `chmod go-w {shlex.quote(str(path))}`",
+            _("Bad owner or permissions on {path}", path=path),
+            hint=_(
+                "the file must be owned by you or root, and not writable by others: `chmod go-w {path}`",
+                path=shlex.quote(str(path)),
+            ),
         )
 
 
@@ -386,7 +395,7 @@ def _split(text: str, place: _Place) -> list[str]:
                 word += letter
             at += 1
         if quote:
-            raise place.error("a quote is not closed")
+            raise place.error(_("a quote is not closed"))
         words.append(word)
     return words
 
@@ -397,27 +406,27 @@ def _delimited(text: str, place: _Place) -> tuple[str, str]:
     if text.startswith('"'):
         word, closed, rest = text[1:].partition('"')
         if not closed:
-            raise place.error("a quote is not closed")
+            raise place.error(_("a quote is not closed"))
         return word, rest.lstrip(" \t\r")
     match = re.match(r'([^ \t\r="]*)([ \t\r]*=?[ \t\r]*)', text)
     assert match is not None
     rest = text[match.end() :]
     if not match[1] or (not match[2] and rest):
-        raise place.error(f"{text!r} is not supported")
+        raise place.error(_("{text!r} is not supported", text=text))
     return match[1], rest
 
 
 def _checked(keyword: str, value: str, place: _Place) -> str:
     if keyword == "port":
         if not value.isascii() or not value.isdigit() or not 1 <= int(value) <= 65535:
-            raise place.error(f"Port {value!r} is not a port")
+            raise place.error(_("Port {value!r} is not a port", value=value))
         return str(int(value))
     if keyword == "addressfamily" and value.lower() not in ("any", "inet", "inet6"):
-        raise place.error(f"AddressFamily {value!r} is not any, inet or inet6")
+        raise place.error(_("AddressFamily {value!r} is not any, inet or inet6", value=value))
     if keyword in _FLAGS and value.lower() not in ("yes", "no", "true", "false"):
-        raise place.error(f"{keyword} {value!r} is not yes or no")
+        raise place.error(_("{keyword} {value!r} is not yes or no", keyword=keyword, value=value))
     if keyword == "hostname" and re.search(r"%(?![%h])", value):
-        raise place.error(f"HostName {value!r} has an unsupported % token")
+        raise place.error(_("HostName {value!r} has an unsupported % token", value=value))
     if keyword in _FLAGS:
         return "yes" if value.lower() in ("yes", "true") else "no"
     return value.lower() if keyword == "addressfamily" else value

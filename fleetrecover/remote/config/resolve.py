@@ -24,6 +24,7 @@ from pathlib import Path
 
 from fleetrecover import limits
 from fleetrecover.errors import InputError
+from fleetrecover.language import _, joined
 
 ENVIRONMENT = "FLEETRECOVER_SSH_CONFIG"
 """Names the user's ssh configuration, which is then read alone, as with `ssh -F`."""
@@ -153,7 +154,9 @@ def _run(argv: Sequence[str], host: str) -> tuple[int, str, str]:
             start_new_session=True,  # Ctrl-C is ours to handle; and what `Match exec` has started ends with it
         )
     except OSError as error:
-        raise InputError(f"{argv[0]} cannot be run: {error.strerror}", hint="see `command -v ssh`") from error
+        raise InputError(
+            _("{argv} cannot be run: {reason}", argv=argv[0], reason=error.strerror), hint=_("see `command -v ssh`")
+        ) from error
     try:
         out, err = process.communicate(timeout=limits.SSH_CONFIG)
     except subprocess.TimeoutExpired:
@@ -161,8 +164,8 @@ def _run(argv: Sequence[str], host: str) -> tuple[int, str, str]:
             os.killpg(process.pid, signal.SIGKILL)
         process.communicate()
         raise InputError(
-            f"{host}: `ssh -G` timed out after {limits.SSH_CONFIG:g} s",
-            hint=f"try `ssh -G {host}`. A `Match exec` command or a DNS lookup may be hanging",
+            _("{host}: `ssh -G` timed out after {ssh_config:g} s", host=host, ssh_config=limits.SSH_CONFIG),
+            hint=_("try `ssh -G {host}`. A `Match exec` command or a DNS lookup may be hanging", host=host),
         ) from None
     return process.returncode, out.decode("utf-8", "surrogateescape"), err.decode("utf-8", "replace")
 
@@ -171,10 +174,12 @@ def _refused(host: str, config: str | None, said: str, code: int) -> Exception:
     lines = [line.strip() for line in said.splitlines() if line.strip() and not line.startswith(_NOISE)]
     if any(_NO_DUMP.search(line) for line in lines):
         return NoDump()
-    shown = "; ".join(lines[:6]) or f"exit code {code}, no error output"
+    shown = joined("; ", lines[:6]) or _("exit code {code}, no error output", code=code)
     where = f"-F {shlex.quote(config)} " if config else ""
     kind = JumpLoop if any("jumphost loop" in line for line in lines) else InputError
     return kind(
-        f"{host}: ssh rejects its configuration: {shown}",
-        hint=f"`ssh {where}-G {host}` reports the same error. Fix the line that it names",
+        _("{host}: ssh rejects its configuration: {shown}", host=host, shown=shown),
+        hint=_(
+            "`ssh {location}-G {host}` reports the same error. Fix the line that it names", location=where, host=host
+        ),
     )

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Generic, TypeVar
 
 from fleetrecover.errors import InputError
+from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host
 from fleetrecover.remote.config import parser
 from fleetrecover.remote.config.resolve import (
@@ -81,7 +82,7 @@ class Target:
     @property
     def place(self) -> str:
         """What a person would type after `ssh`."""
-        return f"{self.user}@{self.address}" + (f" port {self.port}" if self.port != DEFAULT_PORT else "")
+        return f"{self.user}@{self.address}" + (_(" port {port}", port=self.port) if self.port != DEFAULT_PORT else "")
 
     @property
     def known_port(self) -> int:
@@ -151,8 +152,8 @@ class TargetResolver:
     def _target(self, label: str, query: Query, key: Path | None, gateway_key: _GatewayKey, hops: int) -> Target:
         if hops > _MAX_HOPS:
             raise InputError(
-                f"{label}: more than {_MAX_HOPS} jump hosts in a row",
-                hint="look for a ProxyJump that leads back to itself in the ssh configuration",
+                _("{label}: more than {max_hops} jump hosts in a row", label=label, max_hops=_MAX_HOPS),
+                hint=_("look for a ProxyJump that leads back to itself in the ssh configuration"),
             )
         found = self._resolve(query)
         address = found.one("hostname") or query.host
@@ -197,12 +198,12 @@ class TargetResolver:
 
         As with ssh(1), each jump host is resolved by itself: what is given for the host does not count for it.
         """
-        before, _, last = spec.rpartition(",")
+        before, __, last = spec.rpartition(",")
         match = _parse_gateway(last)
         address = match["bracketed"] or match["host"]
         port = int(match["port"]) if match["port"] else None
         query = Query(address, match["user"], port, before or None)
-        gateway = self._target(f"gateway {address}", query, key.own, key, hops + 1)
+        gateway = self._target(_("gateway {address}", address=address), query, key.own, key, hops + 1)
         if key.own is None and key.hosts is not None and key.hosts not in gateway.keys:
             # [ssh] key is for the hosts; a gateway is tried with its own keys first.
             gateway = replace(gateway, keys=(*gateway.keys, key.hosts), own_keys=True)
@@ -283,11 +284,14 @@ def _parse_gateway(spec: str) -> re.Match[str]:
     address = (match["bracketed"] or match["host"]) if match is not None else "-"
     if match is None or address.startswith("-") or (match["user"] or "").startswith("-"):
         raise InputError(
-            f"gateway {spec!r} is not of the form user@host:port",
-            hint='write it as gateway = "ops@bastion:22" in hosts.toml, an IPv6 address as "ops@[fd00::1]:22"',
+            _("gateway {spec!r} is not of the form user@host:port", spec=spec),
+            hint=_('write it as gateway = "ops@bastion:22" in hosts.toml, an IPv6 address as "ops@[fd00::1]:22"'),
         )
     if match["port"] and not 1 <= int(match["port"]) <= 65535:
-        raise InputError(f"gateway {spec!r}: {match['port']} is not a port", hint="the default SSH port is 22")
+        raise InputError(
+            _("gateway {spec!r}: {port} is not a port", spec=spec, port=match["port"]),
+            hint=_("the default SSH port is 22"),
+        )
     return match
 
 

@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from fleetrecover.errors import InputError
+from fleetrecover.language import _
 
 _FILE_TOKENS = "CLdhiklnpruj"
 _PROXY_TOKENS = "hknpr"
@@ -86,13 +87,15 @@ class Tokens:
         def one(match: re.Match[str]) -> str:
             if match[0].startswith("$"):
                 if not match["end"] or match["name"] not in os.environ:
-                    raise _bad(self.original, keyword, text, f"the variable {match[0]} is not set")
+                    raise _bad(self.original, keyword, text, _("the variable {match} is not set", match=match[0]))
                 return os.environ[match["name"]]
             letter = match["token"]
             if letter == "%":
                 return "%"
             if not letter or letter not in allowed or (letter == "C" and not self.digest):
-                raise _bad(self.original, keyword, text, f"%{letter} is not a valid token for this keyword")
+                raise _bad(
+                    self.original, keyword, text, _("%{letter} is not a valid token for this keyword", letter=letter)
+                )
             return values[letter]
 
         return (_BOTH if variables else _PERCENT).sub(one, text)
@@ -109,7 +112,13 @@ def _without_tilde(text: str, keyword: str) -> str:
         return pwd.getpwnam(user).pw_dir + slash + rest
     except KeyError:
         raise InputError(
-            f"{keyword} {text} in the ssh configuration: there is no user {user}", hint="write the path in full"
+            _(
+                "{keyword} {text} in the ssh configuration: there is no user {user}",
+                keyword=keyword,
+                text=text,
+                user=user,
+            ),
+            hint=_("write the path in full"),
         ) from None
 
 
@@ -120,6 +129,12 @@ def without_tilde(text: str, keyword: str) -> Path:
 
 def _bad(host: str, keyword: str, text: str, why: str) -> InputError:
     return InputError(
-        f"{host}: {keyword} {text} in the ssh configuration: {why}",
-        hint=f"`ssh -v {host}` reports the same error. See TOKENS in ssh_config(5)",
+        _(
+            "{host}: {keyword} {text} in the ssh configuration: {reason}",
+            host=host,
+            keyword=keyword,
+            text=text,
+            reason=why,
+        ),
+        hint=_("`ssh -v {host}` reports the same error. See TOKENS in ssh_config(5)", host=host),
     )
