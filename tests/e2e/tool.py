@@ -60,7 +60,7 @@ class Tool:
 
     def argv(self, *words: str) -> list[str]:
         """The command line."""
-        return [sys.executable, "-m", "fleetrecover.cli.root", *words]
+        return [sys.executable, "-m", "fleetrecover", *words]
 
     def run(self, *words: str, timeout: float = 300) -> Ran:
         """Run it to its end."""
