@@ -98,6 +98,16 @@ From = Annotated[
 Yes = Annotated[str | None, typer.Option("--yes", metavar="CLUSTER", help=_("Confirm with the cluster's name."))]
 
 
+def _check_method(method: str) -> None:
+    from fleetrecover.planning.methods.registry import METHODS
+
+    if method not in METHODS:
+        raise UsageError(
+            _("--method {method}: unknown method", method=method),
+            hint=_("one of: {methods}", methods=", ".join(METHODS)),
+        )
+
+
 def recover_options(
     dead: Sequence[str] | None,
     survivor: str | None,
@@ -110,15 +120,11 @@ def recover_options(
     accept_damage: bool = False,
 ) -> RecoverOptions:
     """Validate the options and return them as RecoverOptions. Raises UsageError."""
-    from fleetrecover.cluster.options import RecoverOptions
+    from fleetrecover.cluster.options import AUTO, RecoverOptions
     from fleetrecover.facts import RESET
-    from fleetrecover.planning.methods.registry import METHODS
 
-    if method not in METHODS:
-        raise UsageError(
-            _("--method {method}: unknown method", method=method),
-            hint=_("one of: {methods}", methods=", ".join(METHODS)),
-        )
+    if method != AUTO:  # the planners are slow to import, and `recover` otherwise loads them while the hosts respond
+        _check_method(method)
     if work_dir is not None and not work_dir.startswith("/"):
         raise UsageError(_("--work-dir {work_dir}: must be an absolute path on the node", work_dir=work_dir))
     if writable_first and (method == RESET or work_dir is not None):

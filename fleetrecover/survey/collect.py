@@ -26,7 +26,6 @@ from fleetrecover.commands.base import Probe
 from fleetrecover.commands.etcdctl import NOT_ACCEPTING, Etcdctl
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.snapshots import listing
-from fleetrecover.diagnosis.advice import permission_advice
 from fleetrecover.errors import OddAnswer, RemoteError, TooMuch
 from fleetrecover.etcd import stores, wal
 from fleetrecover.etcd.etcdctl import EndpointStatus, tells_alarms
@@ -418,6 +417,8 @@ def _second_look(
 
 
 def _not_allowed(node: NodeFacts, data: DataDir) -> NodeFacts:
+    from fleetrecover.diagnosis.advice import permission_advice  # noqa: PLC0415 - it loads every rule before the first query
+
     problem = Problem(
         FORBIDDEN,
         f"the login user {data.who} is not root and may not read {data.forbidden}, so the state of the data is unknown",
