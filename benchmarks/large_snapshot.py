@@ -47,7 +47,7 @@ def measured(lab: Lab, state: Path, *words: str) -> tuple[float, float, dict[str
     with tempfile.TemporaryFile() as out, tempfile.TemporaryFile() as err:
         begun = time.monotonic()
         running = subprocess.Popen(
-            [sys.executable, "-m", "fleetrecover.cli.root", *words, "--json"],
+            [sys.executable, "-m", "fleetrecover", *words, "--json"],
             env=environment,
             stdin=subprocess.DEVNULL,
             stdout=out,
