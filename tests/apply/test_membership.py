@@ -325,7 +325,7 @@ def test_a_learner_is_promoted_when_it_has_caught_up(bench: Bench) -> None:
     assert bench.names().count("member-promote") == 7
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_one_that_never_catches_up_is_told(bench: Bench) -> None:
     bench.cluster.lagging = 10**6
     with pytest.raises(FleetRecoverError, match="in sync with leader"):

@@ -175,6 +175,7 @@ def test_undo_that_is_killed_anywhere_after_the_copy_was_adopted(place: Place) -
     assert stop > 8
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("place", ["inside"], indirect=True)
 def test_an_adoption_that_is_killed_anywhere(place: Place) -> None:
     """The copy's log comes to its own place before its data; nothing of it stays in `member`."""

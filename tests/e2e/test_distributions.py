@@ -43,7 +43,8 @@ def lose_two(lab: Lab, own: str, *, start: bool) -> tuple[dict[str, str], str, l
     return lose_two_at_rest(lab, f"systemctl disable {UNITS[own]} 2>/dev/null", enable)
 
 
-@pytest.mark.parametrize(("own", "start"), [("k3s", False), pytest.param("rke2", True, marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize(("own", "start"), [("k3s", False), ("rke2", True)])
 def test_two_disks_of_three_are_lost(fleet: Fleet, own: str, start: bool) -> None:
     """Whole by its own service, nothing lost, whole again after a power cut, and taken back, byte for byte where none ran."""
     lab, tool = fleet(3, "3.5.30", runtime=own)

@@ -23,7 +23,9 @@ from tests.wheels import installed_by_uv, wheelhouse
 pytestmark = pytest.mark.lab
 
 
-@pytest.mark.parametrize(("words", "method"), [((), "reseed"), (("--method", "reset"), "reset")])
+@pytest.mark.parametrize(
+    ("words", "method"), [((), "reseed"), pytest.param(("--method", "reset"), "reset", marks=pytest.mark.slow)]
+)
 def test_the_drill_goes_either_way(tmp_path: Path, words: tuple[str, ...], method: str) -> None:
     """What `make drill` runs, and `make drill ARGS="--method reset"`."""
     tool = Tool(tmp_path / "none.toml", tmp_path / "state")

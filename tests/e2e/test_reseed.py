@@ -114,6 +114,7 @@ def test_one_that_remains_alone_starts_on_what_was_booted(fleet: Fleet) -> None:
     assert_whole(lab, tool, acknowledged)
 
 
+@pytest.mark.slow
 def test_hosts_whose_containers_were_removed_are_reseeded(fleet: Fleet) -> None:
     """The runbook's `docker rm -f etcd` on one host, a replaced machine for the other. A reset would leave stale learners."""
     lab, tool = fleet(3, "3.5.16")
