@@ -134,6 +134,7 @@ def test_the_wheel_is_complete_with_the_oldest_declared_versions(tmp_path):
     [example] = venv.glob("lib/*/site-packages/fleetrecover/hosts.example.toml")
     assert "etcd1" in run("fleetrecover", "--inventory", example, "hosts")
     assert "--survivor" in run("fleetrecover", "recover", "--help")
+    assert run("fleetrecover", "--lang", "zh", "--help").startswith("用法：")
     (tmp_path / "cluster.yml").write_text("nodes: [{address: 127.0.0.1, port: 1, role: [etcd]}]\n")
     run("fleetrecover", "init", "--from", "cluster.yml")
     assert '"undetermined"' in run("fleetrecover", "diagnose", "--json", code=12)

@@ -37,6 +37,7 @@ def test_one_file_runs_in_a_clean_home(tmp_path: Path) -> None:
     asked = run(archive, home, "diagnose", "--json")  # imports Paramiko and cryptography
     assert (asked.returncode, '"undetermined"' in asked.stdout) == (12, True), asked.stderr
     assert run(archive, home, "--help").stdout.startswith("Usage: fleetrecover")
+    assert run(archive, home, "--lang", "zh", "--help").stdout.startswith("用法：fleetrecover")
     with zipfile.ZipFile(archive) as packed:
         names = packed.namelist()
     assert not [name for name in names if "/tests/e2e" in name or name.endswith(".pyc") or "/pytest/" in name]

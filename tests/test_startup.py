@@ -66,6 +66,12 @@ def test_runs_and_their_json_import_nothing_that_judges(tmp_path: Path) -> None:
         assert not ours(modules) & {"lab", "remote", "etcd", "docker", "facts", "survey", "flows", "snapshots"}
 
 
+def test_english_loads_no_catalogue(tmp_path: Path) -> None:
+    for language in ("en", "zh"):
+        _, modules = imported(tmp_path, "--lang", language, "runs")
+        assert ("fleetrecover.language.translator" in modules) == (language == "zh")
+
+
 def test_a_part_is_imported_when_it_is_wanted(tmp_path: Path) -> None:
     told, modules = imported(tmp_path, "lab", "--help")
     assert "power-off" not in told and "break" in told

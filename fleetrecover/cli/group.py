@@ -10,6 +10,7 @@ from typing import Any
 import typer
 from typer.core import TyperGroup
 
+from fleetrecover.cli.usage import unknown_command
 from fleetrecover.errors import Interrupted
 from fleetrecover.language import told
 
@@ -32,6 +33,13 @@ class CommandGroup(TyperGroup):
             options = command.get_params
             setattr(command, "get_params", lambda within: [spared(each) for each in options(within)])  # noqa: B010
         return command
+
+    def resolve_command(self, ctx: Any, args: list[str]) -> Any:
+        """Return the command that the arguments name. An unknown one is a usage error."""
+        name = args[0]
+        if not ctx.resilient_parsing and not name.startswith("-") and self.get_command(ctx, name) is None:
+            ctx.fail(unknown_command(name, list(self.commands)))
+        return super().resolve_command(ctx, args)
 
     def invoke(self, ctx: Any) -> Any:
         """Run the command. Raises Interrupted if the operator interrupts it."""

@@ -345,6 +345,15 @@ class _Stretch:
         return Entries(self.first, runs, self.digests)
 
 
+def _falling_term(index: int, term: int, previous: int) -> str:
+    return _(
+        "entry {index} has term {term}, but the previous entry has term {previous}",
+        index=index,
+        term=term,
+        previous=previous,
+    )
+
+
 @dataclass
 class _Reader:
     """Goes over the records once, in the order in which they were written.
@@ -440,16 +449,7 @@ class _Reader:
                 digests = stretch.digests
         if not stretch.runs or stretch.runs[-1][0] != term:
             if stretch.runs and term < stretch.runs[-1][0]:
-                raise FormatError(
-                    _(
-                        "entry {index} has term {term}, but the previous entry has term {runs}",
-                        index=index,
-                        term=term,
-                        runs=stretch.runs[-1][0],
-                    ),
-                    source=name,
-                    offset=start,
-                )
+                raise FormatError(_falling_term(index, term, stretch.runs[-1][0]), source=name, offset=start)
             stretch.runs.append((term, index))
         digests.append(crc32c(view[payload:end], kind))
         if kind == ENTRY_NORMAL:

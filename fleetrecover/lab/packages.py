@@ -170,8 +170,9 @@ def adopt(directory: Path) -> str:
     """
     missing = [name for name in ("etcd", "etcdctl") if not (directory / name).is_file()]
     if missing:
+        programs = joined(_(" and no "), missing)
         raise InputError(
-            _("{directory} has no {missing}", directory=directory, missing=joined(_(" and no "), missing)),
+            _("{directory} has no {missing}", directory=directory, missing=programs),
             hint=_("--etcd-binaries needs a directory with etcd and etcdctl"),
         )
     said = run([str(directory.absolute() / "etcd"), "--version"], check=False).stdout.decode("utf-8", "replace")

@@ -12,8 +12,10 @@ from collections.abc import Iterator
 import pytest
 from babel.messages import Catalog
 
+from fleetrecover import errors
 from fleetrecover.language.message import Placeholder, parse
 from tests.language.catalogue import KEYWORDS, MO, PACKAGE, compiled, extracted, forms, translations, untranslated
+from tests.language.test_commands import english_in
 
 pytestmark = pytest.mark.long
 
@@ -104,6 +106,27 @@ def test_every_message_is_given_its_fields(modules: dict[str, ast.Module]) -> No
         != {keyword.arg for keyword in call.keywords}
     ]
     assert not wrong
+
+
+def test_errors_findings_and_layouts_have_no_unmarked_sentence(modules: dict[str, ast.Module]) -> None:
+    takers = [name for name, value in vars(errors).items() if isinstance(value, type)]
+    unmarked = [
+        f"{name}:{call.lineno}"
+        for name, module in modules.items()
+        if not name.startswith("_legacy/")
+        for call in calls(module, *takers, "FindingType", "prose", "formatted")
+        for argument in (*call.args, *(keyword.value for keyword in call.keywords))
+        if isinstance(argument, ast.Constant | ast.JoinedStr) and _is_sentence(argument)
+    ]
+    assert not unmarked
+
+
+def _is_sentence(literal: ast.Constant | ast.JoinedStr) -> bool:
+    """Return whether a literal has three English words in a row, and is not a command to type."""
+    text = "{}".join(
+        str(part.value) for part in getattr(literal, "values", [literal]) if isinstance(part, ast.Constant)
+    )
+    return bool(english_in(text)) and not text.startswith(("fleetrecover ", "apt ", "apt-get "))
 
 
 def test_no_variable_hides_the_mark(modules: dict[str, ast.Module]) -> None:

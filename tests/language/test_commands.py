@@ -6,6 +6,9 @@ import re
 
 import pytest
 
+from fleetrecover.cli import root
+from fleetrecover.cli.context import settings
+from fleetrecover.cli.manpage import all_entries
 from tests.golden.scenes import scene
 from tests.golden.stage import say
 
@@ -30,3 +33,30 @@ def test_a_scene_has_the_same_result_and_no_english(name: str) -> None:
         assert (english.code, english.plan) == (chinese.code, chinese.plan)
         assert sorted(COMMAND.findall(english.text)) == sorted(COMMAND.findall(chinese.text))
         assert not english_in(chinese.text)
+
+
+@pytest.mark.long
+def test_no_help_has_english(capsys: pytest.CaptureFixture[str]) -> None:
+    for entry in all_entries(root.program()):
+        assert root.run(["--lang", "zh", *entry.path.split(), "--help"]) == 0
+        lines = english_in(capsys.readouterr().out)
+        assert not [line for line in lines if not re.match(r"(用法：| *)fleetrecover ", line)]
+
+
+@pytest.mark.parametrize(
+    ("words", "expected"),
+    [
+        ("diagnos", "没有 'diagnos' 这个命令。是否想输入 'diagnose'？"),
+        ("diagnose --ded n1", "没有这个选项：--ded（可能是：--dead）"),
+        ("diagnose --dead", "选项 '--dead' 需要一个参数。"),
+        ("inspect", "缺少参数 'DIR-OR-FILE'。"),
+    ],
+)
+def test_a_usage_error_is_translated_but_not_in_json(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, words: str, expected: str
+) -> None:
+    monkeypatch.setattr(settings, "_consoles", {})
+    assert root.run(["--lang", "zh", "--json", *words.split()]) == 2
+    printed = capsys.readouterr()
+    assert expected in printed.err
+    assert printed.out.isascii()
