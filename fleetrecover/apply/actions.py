@@ -7,7 +7,7 @@ from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import ssh_command
 from fleetrecover.commands import probes
 from fleetrecover.errors import CommandFailed
-from fleetrecover.util.text import counted
+from fleetrecover.language import _, counted
 
 
 def run_actions(driver: Driver, step: s.ActionStep) -> str:
@@ -20,28 +20,30 @@ def ensure_image(driver: Driver, step: s.EnsureImage) -> str:
     """Copy the etcd image from another host if this host lacks it."""
     here, other = driver.rt(step.node), driver.rt(step.source)
     if driver.read(step.node, here.has_image(step.image)):
-        return "already present"
+        return _("already present")
     there = driver.read(step.source, other.has_image(step.image))
     wanted = step.image if there and (not step.image_id or there == step.image_id) else step.image_id
     if not wanted or not driver.read(step.source, other.has_image(wanted)):
         fetch = ssh_command(driver, step.node, here.hand.get_image(step.image))
         raise CommandFailed(
             step.node,
-            f"the image {step.image} is missing here and on {step.source}",
+            _("the image {image} is missing here and on {source}", image=step.image, source=step.source),
             exit_code=1,
-            hint=f"fetch it with `{fetch}`, then run the same command again",
+            hint=_("fetch it with `{fetch}`, then run the same command again", fetch=fetch),
         )
-    driver.events.note(f"{step.node}: copying the image {step.image} from {step.source}")
-    what = f"{step.image} from {step.source} to {step.node}"
+    driver.events.note(
+        _("{node}: copying the image {image} from {source}", node=step.node, image=step.image, source=step.source)
+    )
+    what = _("{image} from {source} to {node}", image=step.image, source=step.source, node=step.node)
     load = here.load_image(step.image, step.image_id)
     moved = driver.relay(step, step.source, other.save_image(wanted), load, what)
-    return f"{step.image} from {step.source}, {moved / 1e6:,.0f} MB"
+    return _("{image} from {source}, {moved:,.0f} MB", image=step.image, source=step.source, moved=moved / 1e6)
 
 
 def check_files(driver: Driver, step: s.CheckFiles) -> str:
     """Check that the files which etcd needs exist."""
     missing = driver.read(step.node, probes.missing_files(step.files))
     if missing:
-        reason = f"files that etcd needs are missing: {', '.join(missing)}"
+        reason = _("files that etcd needs are missing: {missing}", missing=", ".join(missing))
         raise CommandFailed(step.node, reason, exit_code=1, hint=step.hint or None)
     return counted(len(step.files), "file")

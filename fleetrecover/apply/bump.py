@@ -32,9 +32,12 @@ from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.bump import bump_plan
 from fleetrecover.etcd.log import Position
 from fleetrecover.facts import Proof
+from fleetrecover.language import _
 from fleetrecover.survey.reader import read_remote_db
 
-WITHOUT = "only a copy was changed; if it fails again, `fleetrecover recover --keep-revision` recovers without a bump"
+WITHOUT = _(
+    "only a copy was changed; if it fails again, `fleetrecover recover --keep-revision` recovers without a bump"
+)
 WITH_VALUES = 32 * bounds.MIB
 """The largest database whose values are compared across a bump too. etcdctl prints about 20 MB of them a second."""
 
@@ -63,7 +66,9 @@ def bump_seed(driver: Driver, step: s.BumpSeed) -> str:
     covered = driver.heritage.layout(driver, staged, step.node).log.snapshot.index
     if covered < step.end.index:
         driver.act(step, throw_away(step.paths, commands.BUMPED))
-        raise _failed(step, f"the copy's snapshot covers entry {covered} of {step.end.index}")
+        raise _failed(
+            step, _("the copy's snapshot covers entry {covered} of {index}", covered=covered, index=step.end.index)
+        )
     driver.heritage.bumped = bumped
     return str(bumped)
 
@@ -107,7 +112,12 @@ def restore_and_bump(driver: Driver, step: s.RestoreAndBump) -> str:
     driver.act_all(step, step.restore(driver.rt(step.node)), passing=False)
     raise_revision(driver, step, step.staged, step.bump)
     driver.act(step, step.finish())
-    return f"{step.tool.name}, as {step.identity.name}, revision raised by {step.bump}"
+    return _(
+        "{tool}, as {identity}, revision raised by {bump}",
+        tool=step.tool.name,
+        identity=step.identity.name,
+        bump=step.bump,
+    )
 
 
 def bump_running(
@@ -128,7 +138,7 @@ def raise_revision(driver: Driver, step: s.Step, part: str, bump: int) -> int:
     files = reader.read(listing)
     database = next((file for file in files if file.path.endswith("/snap/db")), None)
     if database is None or not any(file.path.endswith(".snap") for file in files):
-        raise _failed(step, f"{step.paths.at(part)} lacks a database or a .snap file")
+        raise _failed(step, _("{position} lacks a database or a .snap file", position=step.paths.at(part)))
     before = read_remote_db(reader, database)
     target = before.revision + bump
     patches = bbolt.drive(
@@ -139,7 +149,9 @@ def raise_revision(driver: Driver, step: s.Step, part: str, bump: int) -> int:
     after = read_remote_db(driver.reader(step.node), replace(database, size=size))
     marked = replace(before, revision=target, compact_revision=target, scheduled_compact_revision=target)
     if after != replace(marked, size=after.size):
-        raise _failed(step, f"the patched database does not read back as written (revision {after.revision})")
+        raise _failed(
+            step, _("the patched database does not read back as written (revision {revision})", revision=after.revision)
+        )
     return before.revision
 
 
@@ -148,8 +160,8 @@ def read_content(driver: Driver, step: s.Step, container: str) -> commands.KeyDi
     ctl = isolated_ctl(driver, step.node, container)
     wait(
         driver,
-        isolated_answer(driver, step.node, container, ctl, "the isolated etcd exited"),
-        what="the isolated etcd to respond",
+        isolated_answer(driver, step.node, container, ctl, _("the isolated etcd exited")),
+        what=_("the isolated etcd to respond"),
         timeout=limits.TRIAL,
         host=step.node,
         interval=limits.POLL_QUARANTINE,
@@ -163,13 +175,23 @@ def check_content(driver: Driver, step: s.Step, container: str, bumped: Bumped) 
     """Raise CommandFailed unless the isolated etcd has the keys that the data had before the bump."""
     found = read_content(driver, step, container)
     if found != bumped.content:
-        raise _failed(step, f"the copy had {bumped.content} before the bump, and has {found} after it")
+        raise _failed(
+            step,
+            _("the copy had {content} before the bump, and has {found} after it", content=bumped.content, found=found),
+        )
 
 
 def bumped_proof(step: s.Step, proof: Proof, bumped: Bumped) -> Proof:
     """Split the revision of a bumped copy's proof into the data's own revision and the bump."""
     if proof.revision < bumped.served:
-        raise _failed(step, f"the copy is at revision {proof.revision} after the bump; expected {bumped.served}")
+        raise _failed(
+            step,
+            _(
+                "the copy is at revision {revision} after the bump; expected {served}",
+                revision=proof.revision,
+                served=bumped.served,
+            ),
+        )
     return replace(proof, revision=proof.revision - bumped.bump, bump=bumped.bump)
 
 
@@ -194,13 +216,16 @@ def _await_applied(driver: Driver, step: s.BumpSeed) -> None:
         except (Unreachable, OutcomeUnknown, FormatError):
             return False
         if state is not None and state.ended:
-            raise _failed(step, f"the isolated etcd exited: {describe_instance(driver, step.node, container)}")
+            raise _failed(
+                step,
+                _("the isolated etcd exited: {instance}", instance=describe_instance(driver, step.node, container)),
+            )
         return False
 
     wait(
         driver,
         applied,
-        what="the isolated etcd to apply its log",
+        what=_("the isolated etcd to apply its log"),
         timeout=limits.TRIAL,
         host=step.node,
         interval=limits.POLL_HEALTH,

@@ -41,6 +41,7 @@ from fleetrecover.errors import (
 )
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import Survey
+from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.records.journal import Journal
 from fleetrecover.records.results import StepResult
@@ -173,7 +174,7 @@ class Driver:
         for kind in type(step).__mro__:
             if kind in self.handlers:
                 return self.handlers[kind](self, step)
-        raise FleetRecoverError(f"{step.node}: this step has no handler: {step.words}")
+        raise FleetRecoverError(_("{node}: this step has no handler: {text}", node=step.node, text=step.words))
 
     # --- services for handlers ---
 
@@ -215,7 +216,7 @@ class Driver:
             return self.clients[name]
         own = own_of(self.survey.fleet, self.survey.node(name))
         if own is None:
-            raise FleetRecoverError(f"{name}: cannot work out how to query its etcd")
+            raise FleetRecoverError(_("{name}: cannot work out how to query its etcd", name=name))
         return replace(self.rt(name).ctl(own), container=self.container(name))
 
     def can_ask(self, name: str) -> bool:
@@ -264,7 +265,12 @@ class Driver:
             result = self.transport.batch(self.host(step.node), [command])[0]
             if result.exit_code == TIMED_OUT:
                 raise OutcomeUnknown(
-                    step.node, f"{command.name} did not finish on the node within {command.timeout:.0f} s"
+                    step.node,
+                    _(
+                        "{command} did not finish on the node within {timeout:.0f} s",
+                        command=command.name,
+                        timeout=command.timeout,
+                    ),
                 )
             return result
 
@@ -330,8 +336,12 @@ class Driver:
         """Journal and report that a command's outcome is unknown and that the node will be checked."""
         self.journal.write("unknown", node=step.node, name=name, error=error.message)
         self.events.note(
-            f"{step.node}: {error.reason}; re-checking the node before continuing (timeout "
-            f"{RECONNECT_POLICY.tries.total:.0f} s)"
+            _(
+                "{node}: {reason}; re-checking the node before continuing (timeout {total:.0f} s)",
+                node=step.node,
+                reason=error.reason,
+                total=RECONNECT_POLICY.tries.total,
+            )
         )
 
     def unhindered(self, step: s.Step, result: Result, attempt: Callable[[], Result]) -> Result:
@@ -347,14 +357,24 @@ class Driver:
             if now >= deadline:
                 raise OutcomeUnknown(
                     step.node,
-                    f"an earlier fleetrecover command ({busy.name}) is still running there after {now - begun:.0f} s",
-                    hint="wait until it exits on the node, then run the same command again",
+                    _(
+                        "an earlier fleetrecover command ({busy}) is still running there after {now:.0f} s",
+                        busy=busy.name,
+                        now=now - begun,
+                    ),
+                    hint=_("wait until it exits on the node, then run the same command again"),
                 )
             if not told or now - told >= limits.TELL_AGAIN:
                 told = now
                 self.events.note(
-                    f"{step.node}: waiting for an earlier fleetrecover command ({busy.name}) to exit "
-                    f"({now - begun:.0f} s elapsed, timeout {deadline - begun:.0f} s)"
+                    _(
+                        "{node}: waiting for an earlier fleetrecover command ({busy}) to exit ({now:.0f} s elapsed, "
+                        "timeout {deadline:.0f} s)",
+                        node=step.node,
+                        busy=busy.name,
+                        now=now - begun,
+                        deadline=deadline - begun,
+                    )
                 )
             self.sleep(limits.BUSY)
             result = self.retry(attempt)
@@ -380,7 +400,7 @@ class Driver:
             with open_it() as content:
                 result = self.transport.upload(self.host(step.node), command, content, told)
             if result.exit_code in MAY_RUN_STILL:
-                raise OutcomeUnknown(step.node, f"{command.name} timed out")
+                raise OutcomeUnknown(step.node, _("{command} timed out", command=command.name))
             return result
 
         self.judge(step, command, self.retry(attempt))
@@ -418,13 +438,13 @@ class Driver:
             return result
         if result.exit_code == LOST_HOLD:
             raise Held(
-                f"{step.node}: this run lost its lock on the node to another run",
-                hint="this run has stopped; see `fleetrecover survey`",
+                _("{node}: this run lost its lock on the node to another run", node=step.node),
+                hint=_("this run has stopped; see `fleetrecover survey`"),
             )
         said = scrubbed(self.survey, result.error_text or result.text.strip())
         full = "No space left on device" in said
-        why = "no space is left on the disk" if full else self.refusals.get(result.exit_code, "")
-        message = f"{command.name}: " + "; ".join(part for part in (why, said[-400:]) if part)
+        why = _("no space is left on the disk") if full else self.refusals.get(result.exit_code, "")
+        message = f"{command.name}: " + joined("; ", (part for part in (why, said[-400:]) if part))
         raise CommandFailed(step.node, message, exit_code=result.exit_code, stderr=said)
 
 
@@ -446,17 +466,17 @@ def scrubbed(survey: Survey, said: str) -> str:
 def stopped(stage: s.Stage, error: FleetRecoverError, *, undoable: bool = True) -> FleetRecoverError:
     """Return the error that ends the run after an essential node failed."""
     return StoppedPartWay(
-        f"{stage.title}: {error.message}",
+        formatted("{}: {}", stage.title, error.message),
         hint=(error.hint + "; " if error.hint else "")
-        + "nothing was lost, and the original data is preserved; run the same command again to resume"
-        + (", or `fleetrecover undo`" if undoable else ""),
+        + _("nothing was lost, and the original data is preserved; run the same command again to resume")
+        + (_(", or `fleetrecover undo`") if undoable else ""),
     )
 
 
 # --- lanes ---
 
 
-NOT_BEGUN = "skipped, because the previous step failed"
+NOT_BEGUN = _("skipped, because the previous step failed")
 
 
 def in_one_go(lane: Sequence[s.Step]) -> list[s.ActionStep]:

@@ -11,6 +11,7 @@ from fleetrecover.commands.base import Action
 from fleetrecover.diagnosis.advice import on_host
 from fleetrecover.errors import Unsupported
 from fleetrecover.facts import Definition
+from fleetrecover.language import _, formatted, joined
 from fleetrecover.runtime import InstanceState
 
 SAID_LINES = 20
@@ -52,7 +53,13 @@ def describe_instance(driver: Driver, node: str, container: str) -> str:
     fatal = [line for line in lines if FATAL.search(line)]
     said = fatal[-1].strip()[:600] if fatal else "\n".join(lines[-5:]).strip()[-600:]
     status = state.status if state else "gone"
-    return f"{driver.rt(node).hand.noun} {container} is {status}; last log output: {said}"
+    return _(
+        "{noun} {container} is {status}; last log output: {details}",
+        noun=driver.rt(node).hand.noun,
+        container=container,
+        status=status,
+        details=said,
+    )
 
 
 def describe_member(driver: Driver, node: str) -> str:
@@ -61,8 +68,12 @@ def describe_member(driver: Driver, node: str) -> str:
     state, lines = instance_state(driver, node, container), last_lines(driver, node, container)
     status = state.status if state else "gone"
     reason, rest = reason_of(lines)
-    told = [f"{driver.rt(node).hand.noun} {container} is {status}" + (f": {reason}" if reason else ""), *rest[-2:]]
-    return "\n".join(f"  {node}: {line.strip()[:300]}" for line in told)
+    told = [
+        _("{noun} {container} is {status}", noun=driver.rt(node).hand.noun, container=container, status=status)
+        + (formatted(": {}", reason) if reason else ""),
+        *rest[-2:],
+    ]
+    return joined("\n", (formatted("  {}: {}", node, line.strip()[:300]) for line in told))
 
 
 def launch(driver: Driver, step: s.Step, name: str, definition: Definition, before: Sequence[Action] = ()) -> None:
@@ -70,7 +81,7 @@ def launch(driver: Driver, step: s.Step, name: str, definition: Definition, befo
     try:
         action = driver.rt(step.node).launch(definition, name)
     except Unsupported as error:
-        raise Unsupported(f"{step.node}: {error.message}", hint=error.hint) from error
+        raise Unsupported(formatted("{}: {}", step.node, error.message), hint=error.hint) from error
     if before and driver.tried_all(step, [*before, action]) > len(before):
         return
     for each in before:

@@ -19,6 +19,7 @@ from fleetrecover.commands.base import Action
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.shell import write_file
 from fleetrecover.facts import Definition
+from fleetrecover.language import _
 from fleetrecover.runtime import LOOPBACK, with_flags
 
 SECURE_LOOPBACK = "https://127.0.0.1:2379"
@@ -63,7 +64,9 @@ def grant_root(driver: Driver, node: str, name: str, inside: str, on_host: str) 
         "trusted-ca-file": certificate,
         "client-cert-auth": "true",
     }
-    return Action.of("isolated-certificate", lines, shown=f"write a throwaway certificate into {on_host}"), flags
+    return Action.of(
+        "isolated-certificate", lines, shown=_("write a throwaway certificate into {on_host}", on_host=on_host)
+    ), flags
 
 
 def _root_pair() -> tuple[bytes, bytes]:

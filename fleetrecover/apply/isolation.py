@@ -18,6 +18,7 @@ from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.errors import CommandFailed, FormatError, OutcomeUnknown, Unreachable
 from fleetrecover.etcd.etcdctl import EndpointStatus
 from fleetrecover.facts import Proof
+from fleetrecover.language import _, formatted
 from fleetrecover.survey.reader import NodeReader
 
 
@@ -36,7 +37,9 @@ def isolated_answer(
             reader.foresee([stands, healthy, *(probe.after_good() for probe in more)])
             state, _ = reader.attempt(stands, reader.batch([stands])[0])
             if state is not None and state.ended:
-                raise CommandFailed(node, f"{ended}: {describe_instance(driver, node, name)}", exit_code=1)
+                raise CommandFailed(
+                    node, formatted("{}: {}", ended, describe_instance(driver, node, name)), exit_code=1
+                )
             return reader if reader.read(healthy) else None
         except (Unreachable, OutcomeUnknown, FormatError):
             return None
@@ -71,8 +74,8 @@ def await_proof(driver: Driver, step: s.Quarantine | s.ProveSeed, copy: BootResu
     soon = (ctl.status(), ctl.members(), ctl.hashkv(0), *([copy.written] if copy else []))
     reader = wait(
         driver,
-        isolated_answer(driver, step.node, step.container, ctl, "the isolated etcd exited", soon),
-        what="the isolated etcd to respond",
+        isolated_answer(driver, step.node, step.container, ctl, _("the isolated etcd exited"), soon),
+        what=_("the isolated etcd to respond"),
         timeout=limits.QUARANTINE,
         host=step.node,
         interval=limits.POLL_QUARANTINE,
@@ -83,14 +86,24 @@ def await_proof(driver: Driver, step: s.Quarantine | s.ProveSeed, copy: BootResu
     if [member.id for member in members] != [step.member_id] or status.header.member_id != step.member_id:
         told = ", ".join(f"{member.id:x}" for member in members)
         raise CommandFailed(
-            step.node, f"after the reset the members are {told}; expected only {step.member_id:x}", exit_code=0
+            step.node,
+            _(
+                "after the reset the members are {details}; expected only {member_id:x}",
+                details=told,
+                member_id=step.member_id,
+            ),
+            exit_code=0,
         )
     revision = status.header.revision
     # A lower revision means that the copy lost writes which the survivor had applied.
     if revision < step.min_revision:
         raise CommandFailed(
             step.node,
-            f"after the reset the revision is {revision}; its database was at {step.min_revision} before",
+            _(
+                "after the reset the revision is {revision}; its database was at {min_revision} before",
+                revision=revision,
+                min_revision=step.min_revision,
+            ),
             exit_code=0,
         )
     if copy is not None:

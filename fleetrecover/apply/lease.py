@@ -37,6 +37,7 @@ from fleetrecover.errors import (
 )
 from fleetrecover.facts import Lease as HoldFacts
 from fleetrecover.facts import NodeFacts
+from fleetrecover.language import _
 from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.remote import READ_POLICY, fan_out, look_at
 from fleetrecover.survey.reader import NodeReader, ReadCache, run
@@ -91,21 +92,44 @@ def not_taken(node: NodeFacts, keep_root: str, result: Result) -> FleetRecoverEr
     full = "No space left on device" in said or "Disk quota exceeded" in said
     if full or (node.data is not None and node.data.free < 1 << 20):
         return Refused(
-            f"{node.name}: no space is left on the filesystem of {keep_root}, so neither etcd nor fleetrecover "
-            "can write there; nothing was changed",
-            hint=f"free some space on the filesystem of {where} on {node.name}, then run the same command again",
+            _(
+                "{node}: no space is left on the filesystem of {keep_root}, so neither etcd nor fleetrecover can "
+                "write there; nothing was changed",
+                node=node.name,
+                keep_root=keep_root,
+            ),
+            hint=_(
+                "free some space on the filesystem of {location} on {node}, then run the same command again",
+                location=where,
+                node=node.name,
+            ),
         )
     if result.exit_code in actions.REFUSALS:
         return Refused(
-            f"{node.name}: {keep_root}: {actions.REFUSALS[result.exit_code]}; nothing was changed",
-            hint=(
-                f"check the owner and mode of {keep_root} on {node.name}: backups need a directory that only the "
-                "login user can write to"
+            _(
+                "{node}: {keep_root}: {refusals}; nothing was changed",
+                node=node.name,
+                keep_root=keep_root,
+                refusals=actions.REFUSALS[result.exit_code],
+            ),
+            hint=_(
+                "check the owner and mode of {keep_root} on {node}: backups need a directory that only the login user "
+                "can write to",
+                keep_root=keep_root,
+                node=node.name,
             ),
         )
     return StoppedPartWay(
-        f"{node.name}: cannot lock the node: {said or f'exit code {result.exit_code}'}; nothing else was changed",
-        hint=f"check that {keep_root} is writable on {node.name}, then run the same command again",
+        _(
+            "{node}: cannot lock the node: {details}; nothing else was changed",
+            node=node.name,
+            details=said or _("exit code {exit_code}", exit_code=result.exit_code),
+        ),
+        hint=_(
+            "check that {keep_root} is writable on {node}, then run the same command again",
+            keep_root=keep_root,
+            node=node.name,
+        ),
     )
 
 
@@ -154,8 +178,8 @@ class NodeLease:
         except RemoteError as error:
             self._end()
             raise Undetermined(
-                f"{error.message}; the node could not be locked, so nothing was changed",
-                hint="run the same command again",
+                _("{error}; the node could not be locked, so nothing was changed", error=error.message),
+                hint=_("run the same command again"),
             ) from error
         except BaseException:
             self._end()
@@ -211,7 +235,7 @@ class NodeLease:
     def _take(self, node: NodeFacts, *, ahead: bool) -> None:
         action = actions.take_hold(self.paths[node.name], asdict(self.holder), self.token)
         still = replace(actions.still_held().guarded(self.paths[node.name].hold, self.token), after_good=True)
-        for _ in range(3):
+        for __ in range(3):
             wanted, begun = self._ahead(node.name) if ahead else (), time.time()
             result, quiet, *told = self._run(node.host, action.command, still, *wanted)
             if result.exit_code == 0:
@@ -224,7 +248,7 @@ class NodeLease:
             if result.exit_code != actions.HELD:
                 raise not_taken(node, self.paths[node.name].keep_root, result)
             self._break_if_dead(node)
-        raise Held(f"{node.name} keeps being locked by another run")
+        raise Held(_("{node} keeps being locked by another run", node=node.name))
 
     def _settle(self, node: NodeFacts, still: Result) -> None:
         """Wait until no script of an earlier run is running on the node, up to that script's timeout.
@@ -240,15 +264,26 @@ class NodeLease:
             limit = busy.seconds if limit is None else limit
             if waited >= limit:
                 raise Held(
-                    f"{node.name}: a command of an earlier run ({busy.name}) is still running after "
-                    f"{waited:.0f} s; nothing was changed",
-                    hint="wait until it exits on the node, then run the same command again",
+                    _(
+                        "{node}: a command of an earlier run ({busy}) is still running after {waited:.0f} s; nothing "
+                        "was changed",
+                        node=node.name,
+                        busy=busy.name,
+                        waited=waited,
+                    ),
+                    hint=_("wait until it exits on the node, then run the same command again"),
                 )
             if waited - told >= limits.TELL_HOLD:
                 told = waited
                 self._note(
-                    f"{node.name}: waiting for a command of an earlier run ({busy.name}) to exit ({waited:.0f} "
-                    f"s elapsed, timeout {limit:.0f} s)"
+                    _(
+                        "{node}: waiting for a command of an earlier run ({busy}) to exit ({waited:.0f} s elapsed, "
+                        "timeout {limit:.0f} s)",
+                        node=node.name,
+                        busy=busy.name,
+                        waited=waited,
+                        limit=limit,
+                    )
                 )
             self._sleep(limits.HEARTBEAT)
             waited += limits.HEARTBEAT
@@ -278,8 +313,14 @@ class NodeLease:
     def _watch(self, node: NodeFacts, hold: HoldFacts) -> None:
         """Watch the lock's heartbeat for `limits.WATCH` seconds, and raise Held if it changes."""
         self._note(
-            f"{node.name} is locked by run {hold.run} of {hold.who} since {hold.since}; waiting up to "
-            f"{limits.WATCH:.0f} s for its heartbeat"
+            _(
+                "{node} is locked by run {run} of {user} since {since}; waiting up to {watch:.0f} s for its heartbeat",
+                node=node.name,
+                run=hold.run,
+                user=hold.who,
+                since=hold.since,
+                watch=limits.WATCH,
+            )
         )
         before = self._beats(hold.token)
         waited = 0.0
@@ -291,9 +332,16 @@ class NodeLease:
             if any(after[name] not in {"", beat} for name, beat in before.items() if name in after):
                 machine = hold.host.split(" ")[0]
                 raise Held(
-                    f"{node.name} is locked by run {hold.run}: {hold.who} on {machine}, process {hold.pid}, "
-                    f"since {hold.since}",
-                    hint="wait for that run to finish, or stop its process. The lock of a dead run does not block",
+                    _(
+                        "{node} is locked by run {run}: {user} on {machine}, process {pid}, since {since}",
+                        node=node.name,
+                        run=hold.run,
+                        user=hold.who,
+                        machine=machine,
+                        pid=hold.pid,
+                        since=hold.since,
+                    ),
+                    hint=_("wait for that run to finish, or stop its process. The lock of a dead run does not block"),
                 )
 
     def _beat(self, host: Host) -> None:

@@ -22,6 +22,7 @@ from fleetrecover.diagnosis.rules.reachability import disconnected_voter_advice
 from fleetrecover.errors import CommandFailed, FormatError, RemoteError
 from fleetrecover.etcd.etcdctl import parse_member_add
 from fleetrecover.etcd.membership import Member, hex_id
+from fleetrecover.language import _
 from fleetrecover.remote import MEMBER_ADD_POLICY, PROMOTE_POLICY, Policy
 from fleetrecover.survey.wal import read_remote_log
 
@@ -29,7 +30,7 @@ from fleetrecover.survey.wal import read_remote_log
 def remove_member(driver: Driver, step: s.RemoveMember) -> str:
     """Remove a member, unless it is already gone."""
     if not driver.is_member(step.leader, step.member_id):
-        return "already removed"
+        return _("already removed")
 
     def gone() -> bool:
         return not driver.is_member(step.leader, step.member_id)
@@ -60,7 +61,13 @@ def change_membership(
 
     retry_change(driver, MEMBER_ADD_POLICY, attempt, done)
     if voter != step.leader:  # the following steps read the member list there
-        wait(driver, done, what=f"{step.leader} to apply the change", timeout=limits.HEALTHY, host=step.leader)
+        wait(
+            driver,
+            done,
+            what=_("{leader} to apply the change", leader=step.leader),
+            timeout=limits.HEALTHY,
+            host=step.leader,
+        )
     return said
 
 
@@ -79,7 +86,14 @@ def next_voter(driver: Driver, step: s.AddMember | s.RemoveMember, current: str)
         if status is None or not status.leader or status.header.cluster_id != home.header.cluster_id:
             continue
         if status.header.member_id in voters:
-            driver.events.note(f'{current} keeps answering "{UNHEALTHY}"; asking {node.name} instead')
+            driver.events.note(
+                _(
+                    '{current} keeps answering "{unhealthy}"; asking {node} instead',
+                    current=current,
+                    unhealthy=UNHEALTHY,
+                    node=node.name,
+                )
+            )
             return node.name
     return current
 
@@ -91,9 +105,14 @@ def update_member(driver: Driver, step: s.UpdateMember) -> str:
         listed = driver.try_read(step.leader, driver.ctl(step.leader).members()) or ()
         return any(m.id == step.member_id and set(m.peer_urls) == set(step.peer_urls) for m in listed)
 
-    said = f"{step.member_name} ({step.member_id:x}) at {', '.join(step.peer_urls)}"
+    said = _(
+        "{member_name} ({member_id:x}) at {peer_urls}",
+        member_name=step.member_name,
+        member_id=step.member_id,
+        peer_urls=", ".join(step.peer_urls),
+    )
     if so():
-        return f"{said} already"
+        return _("{details} already", details=said)
     asked = replace(step, node=step.leader, paths=driver.paths_on(step, step.leader))
     update = driver.ctl(step.leader).update(step.member_id, step.peer_urls)
     retry_change(driver, MEMBER_ADD_POLICY, lambda: driver.act(asked, update, look=so), so)
@@ -116,7 +135,7 @@ def add_member(driver: Driver, step: s.AddMember) -> str:
     there = driver.member_at(step.leader, step.peer_urls)
     if there is not None:
         refuse_other(driver, step, there)
-        return f"already a member ({there.id:x})"
+        return _("already a member ({existing_id:x})", existing_id=there.id)
 
     def there_now() -> bool:
         return driver.member_at(step.leader, step.peer_urls) is not None
@@ -133,7 +152,11 @@ def add_member(driver: Driver, step: s.AddMember) -> str:
         added: Member | None = parse_member_add(said).member
     except FormatError:  # the connection was lost before its answer came
         added = driver.member_at(step.leader, step.peer_urls)
-    return f"{'learner' if step.learner else 'voter'} {added.id:x}" if added else "added"
+    return (
+        (_("learner {added_id:x}", added_id=added.id) if step.learner else _("voter {added_id:x}", added_id=added.id))
+        if added
+        else "added"
+    )
 
 
 def refuse_other(driver: Driver, step: s.AddMember, there: Member) -> None:
@@ -145,9 +168,14 @@ def refuse_other(driver: Driver, step: s.AddMember, there: Member) -> None:
         given = to_give_url(driver.survey, asked, there.id, step.peer_urls, home)
         raise CommandFailed(
             step.node,
-            f"its peer URL {', '.join(step.peer_urls)} belongs to member {there.id:x}, which runs on {other}",
+            _(
+                "its peer URL {peer_urls} belongs to member {existing_id:x}, which runs on {other}",
+                peer_urls=", ".join(step.peer_urls),
+                existing_id=there.id,
+                other=other,
+            ),
             exit_code=1,
-            hint=f"set that member's peer URL to that of {other}: {given}",
+            hint=_("set that member's peer URL to that of {other}: {given}", other=other, given=given),
         )
 
 
@@ -156,7 +184,9 @@ def start_joiner(driver: Driver, step: s.Join) -> str:
     listed = driver.known_members(step.leader)
     me = member_with(listed, step.peer_urls)
     if me is None:
-        raise CommandFailed(step.node, f"{step.member_name} is not in the member list", exit_code=0)
+        raise CommandFailed(
+            step.node, _("{member_name} is not in the member list", member_name=step.member_name), exit_code=0
+        )
     if not is_joining(driver, step):
         cluster = labelled(listed, me, step.member_name)
         definition = driver.rt(step.node).joiner(step.spec, name=step.name, initial_cluster=cluster)
@@ -166,7 +196,7 @@ def start_joiner(driver: Driver, step: s.Join) -> str:
         launch(driver, step, step.name, definition, before=[*s.together(step, driver.rt(step.node)), made, gone])
     driver.clients[step.node] = driver.rt(step.node).ctl_of(step.spec, step.name)
     await_joined(driver, step, me)
-    return f"started as {step.member_name}"
+    return _("started as {member_name}", member_name=step.member_name)
 
 
 def is_joining(driver: Driver, step: s.Join) -> bool:
@@ -182,14 +212,16 @@ def await_joined(driver: Driver, step: s.Join, me: Member) -> None:
         state = instance_state(driver, step.node, step.name)
         if state is not None and state.ended:
             raise CommandFailed(
-                step.node, f"the joining etcd exited: {describe_instance(driver, step.node, step.name)}", exit_code=1
+                step.node,
+                _("the joining etcd exited: {instance}", instance=describe_instance(driver, step.node, step.name)),
+                exit_code=1,
             )
         return has_own_log(driver, step, me) or None
 
     wait(
         driver,
         started,
-        what=f"{step.member_name} to start",
+        what=_("{member_name} to start", member_name=step.member_name),
         timeout=limits.JOINED,
         host=step.node,
         interval=limits.POLL_JOIN,
@@ -216,10 +248,10 @@ def promote(driver: Driver, step: s.Promote) -> str:
     """Promote a learner once it has caught up."""
     me = driver.member_at(step.leader, step.peer_urls)
     if me is None:
-        raise CommandFailed(step.node, "it is no longer in the member list", exit_code=0)
+        raise CommandFailed(step.node, _("it is no longer in the member list"), exit_code=0)
     if not me.learner:
         await_voter(driver, step)
-        return f"already a voter ({me.id:x})"
+        return _("already a voter ({id:x})", id=me.id)
     asked = replace(step, node=step.leader, paths=driver.paths_on(step, step.leader))
 
     def voting() -> bool:
@@ -238,7 +270,7 @@ def promote(driver: Driver, step: s.Promote) -> str:
 
     retry_change(driver, PROMOTE_POLICY, attempt, voting)
     await_voter(driver, step)
-    return f"voter {me.id:x}"
+    return _("voter {id:x}", id=me.id)
 
 
 def await_voter(driver: Driver, step: s.Promote) -> None:
@@ -256,7 +288,7 @@ def remove_failed_learner(driver: Driver, stage: s.Stage) -> None:
     me = driver.member_at(join.leader, join.peer_urls)
     if me is None or not me.learner:
         return
-    driver.events.note(f"{join.node} failed to join; removing its learner so that the others can join")
+    driver.events.note(_("{node} failed to join; removing its learner so that the others can join", node=join.node))
     remove = s.RemoveMember(
         join.leader,
         driver.paths_on(join, join.leader),
@@ -264,7 +296,7 @@ def remove_failed_learner(driver: Driver, stage: s.Stage) -> None:
         join.leader,
         me.id,
         join.member_name,
-        "did not join",
+        _("did not join"),
     )
     driver.step(remove)
 
@@ -310,7 +342,14 @@ def retry_change(driver: Driver, policy: Policy, work: Callable[[], Any], done: 
         nonlocal told
         if driver.clock() - told >= limits.TELL_AGAIN:
             told = driver.clock()
-            driver.events.note(f"retrying ({told - begun:.0f} s elapsed, timeout {policy.tries.total:.0f} s): {error}")
+            driver.events.note(
+                _(
+                    "retrying ({details:.0f} s elapsed, timeout {total:.0f} s): {error}",
+                    details=told - begun,
+                    total=policy.tries.total,
+                    error=error,
+                )
+            )
 
     policy.with_sleep(driver.sleep, driver.clock).run(attempt, before_retry=tell)
 

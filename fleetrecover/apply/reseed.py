@@ -27,6 +27,7 @@ from fleetrecover.errors import CommandFailed, FormatError
 from fleetrecover.etcd.log import HardState, Log, Position, compare_logs
 from fleetrecover.etcd.seed import Piece
 from fleetrecover.facts import Proof
+from fleetrecover.language import _
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
 
@@ -38,16 +39,24 @@ def make(applier: Driver, step: s.SeedData) -> str:
     if (legacy.log.last, legacy.log.cluster_id) != (step.end, step.seed.cluster_id):
         raise CommandFailed(
             step.source,
-            f"its WAL ends at term {legacy.log.last.term}, index {legacy.log.last.index}; expected "
-            f"{step.end.term}, {step.end.index}",
+            _(
+                "its WAL ends at term {last_term}, index {last_index}; expected {end_term}, {end_index}",
+                last_term=legacy.log.last.term,
+                last_index=legacy.log.last.index,
+                end_term=step.end.term,
+                end_index=step.end.index,
+            ),
             exit_code=0,
-            hint="run the same command again",
+            hint=_("run the same command again"),
         )
-    said, pieces = f"member {step.seed.node_id:x}, {legacy.size / 1e6:,.1f} MB", legacy.pieces(step.seed)
+    said, pieces = (
+        _("member {node_id:x}, {size:,.1f} MB", node_id=step.seed.node_id, size=legacy.size / 1e6),
+        legacy.pieces(step.seed),
+    )
     keep = applier.survey.node(step.node).keep(step.paths.run)
     ready = keep is not None and keep.work and not keep.booted
     if ready and not _flaw(applier.reader(step.node), step, legacy, pieces, "work"):
-        return f"{said}, already staged"
+        return _("{details}, already staged", details=said)
     acts = [
         *([actions.ensure_data_dir(step.data, step.owner, step.mode, step.label, step.paths)] if step.mode else []),
         *_cleared(applier, step),
@@ -66,7 +75,7 @@ def make(applier: Driver, step: s.SeedData) -> str:
     reader = applier.act_all(step, acts, _to_read(step, legacy, pieces, "partial"))
     flaw = _flaw(reader, step, legacy, pieces, "partial")
     if flaw:
-        raise CommandFailed(step.node, f"the staged data failed verification: {flaw}", exit_code=0)
+        raise CommandFailed(step.node, _("the staged data failed verification: {flaw}", flaw=flaw), exit_code=0)
     applier.act(step, actions.rename_part(step.paths, "partial", "work"))
     applier.heritage.whole[step.node] = step.seed
     return said
@@ -79,7 +88,7 @@ def _cleared(applier: Driver, step: s.SeedData | s.BootSeed | s.AdoptSeed) -> tu
 def _bring(applier: Driver, step: s.SeedData, legacy: SeedPayload, pieces: Sequence[Piece]) -> None:
     """Transfer the content that all hosts share from the survivor's host to this one."""
     ranges = commands.common(legacy.sent, pieces)
-    size = sum(most for _, _, most in ranges)
+    size = sum(most for *__, most in ranges)
     if legacy.content:
         applier.push(step, commands.receive(step.paths, "partial", size), lambda: BytesIO(legacy.content))
         return
@@ -89,7 +98,14 @@ def _bring(applier: Driver, step: s.SeedData, legacy: SeedPayload, pieces: Seque
     packed = packed and applier.read(step.node, commands.has_gzip())
     action = commands.receive(step.paths, "partial", size, packed=packed)
     read = commands.send(legacy.place, ranges, packed=packed)
-    applier.relay(step, step.source, read, action, f"data from {step.source} to {step.node}", again=True)
+    applier.relay(
+        step,
+        step.source,
+        read,
+        action,
+        _("data from {source} to {node}", source=step.source, node=step.node),
+        again=True,
+    )
 
 
 def _to_read(
@@ -114,12 +130,17 @@ def _flaw(reader: NodeReader, step: s.SeedData, legacy: SeedPayload, pieces: Seq
     sizes = {piece.path: piece.length for piece in pieces} | {commands.DATABASE: legacy.size}
     for path in sorted(there.keys() | sizes.keys()):
         if there.get(path) != sizes.get(path):
-            return f"{path} has {there.get(path, 'no')} bytes, expected {sizes.get(path, 'none')}"
+            return _(
+                "{path} has {other_path} bytes, expected {path3}",
+                path=path,
+                other_path=there.get(path, "no"),
+                path3=sizes.get(path, "none"),
+            )
     found = reader.read(contents)
     edges = [edge for piece in pieces for edge in (piece.head, piece.behind)]
     expected = [*edges, *(legacy.hashes[path] for path in (commands.DATABASE, *(piece.path for piece in pieces)))]
     if list(found) != expected:
-        return f"it differs from the data on {step.source}"
+        return _("it differs from the data on {source}", source=step.source)
     if step.node != step.source:
         return ""
     try:
@@ -133,14 +154,25 @@ def _wrong_log(step: s.SeedData, legacy: SeedPayload, log: Log) -> str:
     last = Position(step.seed.term, step.seed.end) if step.seed.removed else legacy.log.last
     wanted = (step.seed.node_id, step.seed.cluster_id, last, HardState(step.seed.term, 0, step.seed.end))
     if (log.node_id, log.cluster_id, log.last, log.hard_state) != wanted:
-        return f"its WAL belongs to member {log.node_id:x}, ends at {log.last}, and has state {log.hard_state}"
+        return _(
+            "its WAL belongs to member {node_id:x}, ends at {last}, and has state {hard_state}",
+            node_id=log.node_id,
+            last=log.last,
+            hard_state=log.hard_state,
+        )
     if (log.snap_name, log.segments) != (legacy.log.snap_name, legacy.log.segments):
-        return f"it begins at {log.snap_name or 'no snapshot'}, not at {legacy.log.snap_name or 'none'}"
+        return _(
+            "it begins at {log_snap_name}, not at {other_log_snap_name}",
+            log_snap_name=log.snap_name or _("no snapshot"),
+            other_log_snap_name=legacy.log.snap_name or _("none"),
+        )
     if compare_logs(legacy.log, log).differ_from is not None:
-        return f"its WAL differs from that of {step.source}"
+        return _("its WAL differs from that of {source}", source=step.source)
     if log.configuration.voters != step.voters:
-        return (
-            f"its WAL lists the voters {_ids(sorted(log.configuration.voters))}, expected {_ids(sorted(step.voters))}"
+        return _(
+            "its WAL lists the voters {ids}, expected {other_ids}",
+            ids=_ids(sorted(log.configuration.voters)),
+            other_ids=_ids(sorted(step.voters)),
         )
     return ""
 
@@ -177,14 +209,20 @@ def prove(applier: Driver, step: s.ProveSeed) -> str:
     proof = replace(proof, term=step.term, index=step.index, ended=step.ended)
     remove = applier.rt(step.node).remove(step.container, step.paths.run)
     applier.act_all(step, [remove, step.afterwards(), actions.write_proof(step.paths, asdict(proof))])
-    return f"revision {proof.served}, hash {proof.hash}, etcd {proof.version}"
+    return _(
+        "revision {served}, hash {hash}, etcd {version}", served=proof.served, hash=proof.hash, version=proof.version
+    )
 
 
 def _bumped_proof(applier: Driver, step: s.ProveSeed) -> Proof:
     bumped = applier.heritage.bumped
     assert bumped is not None, "a plan that proves a bump also makes it"
     if bumped.revision < step.min_revision:
-        reason = f"the copy was at revision {bumped.revision} before the bump; expected at least {step.min_revision}"
+        reason = _(
+            "the copy was at revision {revision} before the bump; expected at least {min_revision}",
+            revision=bumped.revision,
+            min_revision=step.min_revision,
+        )
         raise CommandFailed(step.node, reason, exit_code=0)
     proof = await_proof(applier, replace(step, min_revision=bumped.served), applier.heritage.booted)
     if not step.itself:  # BumpBooted has compared these already
@@ -226,7 +264,14 @@ def _look_at_ready(applier: Driver, step: s.AdoptSeed) -> None:
     if found != (step.member_id, step.cluster_id, HardState(step.term, 0, step.index)):
         raise CommandFailed(
             step.node,
-            f"the staged WAL belongs to member {log.node_id:x}, with state {log.hard_state}; expected member "
-            f"{step.member_id:x}, term {step.term}, commit {step.index}",
+            _(
+                "the staged WAL belongs to member {node_id:x}, with state {hard_state}; expected member "
+                "{member_id:x}, term {term}, commit {index}",
+                node_id=log.node_id,
+                hard_state=log.hard_state,
+                member_id=step.member_id,
+                term=step.term,
+                index=step.index,
+            ),
             exit_code=0,
         )

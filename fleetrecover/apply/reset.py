@@ -12,6 +12,7 @@ from fleetrecover.apply.isolated_access import launch_isolated
 from fleetrecover.apply.isolation import await_proof
 from fleetrecover.commands import actions, probes
 from fleetrecover.errors import CommandFailed
+from fleetrecover.language import _
 from fleetrecover.survey.wal import read_remote_log
 
 
@@ -25,12 +26,19 @@ def raise_commit(driver: Driver, step: s.RaiseCommit) -> str:
     if (log.last.term, log.last.index, log.commit) != (step.term, step.last, step.last):
         raise CommandFailed(
             step.node,
-            f"the copy's WAL ends at term {log.last.term}, index {log.last.index}, commit {log.commit}; "
-            f"expected term {step.term}, index and commit {step.last}",
+            _(
+                "the copy's WAL ends at term {last_term}, index {index}, commit {commit}; expected term {step_term}, "
+                "index and commit {last}",
+                last_term=log.last.term,
+                index=log.last.index,
+                commit=log.commit,
+                step_term=step.term,
+                last=step.last,
+            ),
             exit_code=0,
         )
     driver.act(step, actions.rename_part(step.paths, "partial", "work"))
-    return f"commit {step.last}"
+    return _("commit {last}", last=step.last)
 
 
 def reset_in_isolation(driver: Driver, step: s.Quarantine) -> str:
@@ -48,4 +56,6 @@ def reset_in_isolation(driver: Driver, step: s.Quarantine) -> str:
     proof = replace(proof, ended=step.ended)
     end = [rt.stop(step.container), actions.write_proof(step.paths, asdict(proof))]
     driver.act_all(step, [*end, actions.rename_part(step.paths, "booted", "reset"), remove])
-    return f"revision {proof.served}, hash {proof.hash}, etcd {proof.version}"
+    return _(
+        "revision {served}, hash {hash}, etcd {version}", served=proof.served, hash=proof.hash, version=proof.version
+    )

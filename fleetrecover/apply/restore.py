@@ -18,6 +18,7 @@ from fleetrecover.commands.restore import TRIAL_MOUNT, remove_part, write_note
 from fleetrecover.errors import CommandFailed, FleetRecoverError
 from fleetrecover.etcd.config import variable
 from fleetrecover.facts import Proof
+from fleetrecover.language import _
 from fleetrecover.remote import wait_until
 from fleetrecover.runtime import named_by_unit
 
@@ -27,13 +28,15 @@ def send_snapshot(
 ) -> str:
     """Upload the snapshot, unless the node already has a copy with the same SHA-256."""
     if file is None:
-        raise FleetRecoverError("the snapshot to upload is not available on this machine")
+        raise FleetRecoverError(_("the snapshot to upload is not available on this machine"))
     there = driver.try_read(step.node, commands.digest(step.paths.at("snapshot.db"), step.size, checksum=False))
     if there is not None and there.body == step.sha256:
-        return "already uploaded, SHA-256 verified"
+        return _("already uploaded, SHA-256 verified")
     action = commands.receive(step.paths.at("snapshot.db"), step.size, step.sha256)
-    driver.push(step, action, lambda: file.open("rb"), lambda done: progress(f"to {step.node}", done, step.size))
-    return f"{step.size / 1e6:,.1f} MB, SHA-256 verified"
+    driver.push(
+        step, action, lambda: file.open("rb"), lambda done: progress(_("to {node}", node=step.node), done, step.size)
+    )
+    return _("{size:,.1f} MB, SHA-256 verified", size=step.size / 1e6)
 
 
 def trial_boot(driver: Driver, step: s.TrialBoot, *, auth: bool = False) -> str:
@@ -57,11 +60,17 @@ def trial_boot(driver: Driver, step: s.TrialBoot, *, auth: bool = False) -> str:
     if proof.revision != step.revision:
         raise CommandFailed(
             step.node,
-            f"etcd reports revision {proof.revision} for the snapshot, but its database records {step.revision}",
+            _(
+                "etcd reports revision {proof_revision} for the snapshot, but its database records {step_revision}",
+                proof_revision=proof.revision,
+                step_revision=step.revision,
+            ),
             exit_code=0,
         )
     driver.act(step, write_note(step.paths, "trial.json", asdict(proof)))
-    return f"revision {proof.revision}, hash {proof.hash}, etcd {proof.version}"
+    return _(
+        "revision {served}, hash {hash}, etcd {version}", served=proof.revision, hash=proof.hash, version=proof.version
+    )
 
 
 def _with_root_access(driver: Driver, step: s.TrialBoot) -> s.TrialBoot:
@@ -80,8 +89,8 @@ def ask_trial(driver: Driver, step: s.TrialBoot) -> Proof:
     ctl = isolated_ctl(driver, step.node, step.container)
 
     wait_until(
-        isolated_answer(driver, step.node, step.container, ctl, "etcd fails to run on this snapshot"),
-        what="the snapshot's test etcd to respond",
+        isolated_answer(driver, step.node, step.container, ctl, _("etcd fails to run on this snapshot")),
+        what=_("the snapshot's test etcd to respond"),
         timeout=limits.TRIAL,
         host=step.node,
         interval=limits.POLL_QUARANTINE,

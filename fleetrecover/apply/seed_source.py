@@ -20,6 +20,7 @@ from fleetrecover.etcd.etcdctl import EndpointStatus
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.seed import HEAD, Piece, Seed, leases_ended, segments
 from fleetrecover.facts import Survey
+from fleetrecover.language import _
 from fleetrecover.model import Host, Transport
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
@@ -123,7 +124,7 @@ class Bumped:
         return self.revision + self.bump
 
     def __str__(self) -> str:
-        return f"revision {self.revision} raised to {self.served}"
+        return _("revision {revision} raised to {served}", revision=self.revision, served=self.served)
 
 
 @dataclass
@@ -191,7 +192,11 @@ def _read_layout(applier: NodeAccess, step: SourceStep, source: str) -> SeedPayl
     reader.foresee([probes.member_files(member), _begins(place, log)])
     sizes = {posixpath.relpath(file.path, place): file.size for file in reader.read(probes.member_files(member))}
     if commands.DATABASE not in sizes:
-        raise CommandFailed(source, f"there is no database at {posixpath.join(place, commands.DATABASE)}", exit_code=0)
+        raise CommandFailed(
+            source,
+            _("there is no database at {database}", database=posixpath.join(place, commands.DATABASE)),
+            exit_code=0,
+        )
     return SeedPayload(place, log, sizes, dict(zip(log.segments, reader.read(_begins(place, log)), strict=True)), {})
 
 

@@ -11,6 +11,7 @@ from fleetrecover.cluster.members import quorum
 from fleetrecover.commands import units
 from fleetrecover.commands.restore import restore_state
 from fleetrecover.errors import CommandFailed
+from fleetrecover.language import _, formatted, joined
 from fleetrecover.remote import WaitTimeout
 
 
@@ -19,7 +20,7 @@ def release_unit(driver: Driver, step: s.ReleaseUnit) -> str:
     started = units.STARTED in driver.act(step, step.release(driver.rt(step.node))).text.split()
     if step.waits:
         wait_healthy(driver, step.node, step.name)
-    return f"{step.unit}, started" if started else step.unit
+    return _("{unit}, started", unit=step.unit) if started else step.unit
 
 
 def start_original(driver: Driver, step: s.StartOriginal) -> str:
@@ -36,7 +37,7 @@ def start_original(driver: Driver, step: s.StartOriginal) -> str:
     if step.waits_for == "health":
         wait_healthy(driver, step.node, step.name)
         driver.moments.setdefault("writable", driver.clock())
-    return f"{step.name}, restart policy {step.restart_policy}"
+    return _("{step}, restart policy {restart_policy}", step=step.name, restart_policy=step.restart_policy)
 
 
 def start_rebuilt(driver: Driver, step: s.StartRebuilt) -> str:
@@ -50,7 +51,7 @@ def start_rebuilt(driver: Driver, step: s.StartRebuilt) -> str:
         driver.act(step, driver.rt(step.node).start(step.name))
     wait_healthy(driver, step.node, step.name)
     driver.moments.setdefault("writable", driver.clock())
-    return f"{step.name}, rebuilt: {step.reason}"
+    return _("{step}, rebuilt: {reason}", step=step.name, reason=step.reason)
 
 
 def start_new(driver: Driver, step: s.StartNew) -> str:
@@ -65,17 +66,17 @@ def start_new(driver: Driver, step: s.StartNew) -> str:
     driver.clients[step.node] = rt.ctl_of(step.spec, step.name)
     if step.waits_for == "health":
         wait_healthy(driver, step.node, step.name)
-    return f"{step.name}: {step.reason}"
+    return formatted("{}: {}", step.name, step.reason)
 
 
 def reopen(driver: Driver, step: s.Reopen) -> str:
     """Restart a joined member whose client port is still closed."""
     driver.clients[step.node] = driver.rt(step.node).ctl_of(step.spec, step.name)
     if driver.try_read(step.node, driver.ctl(step.node).status()) is not None:
-        return "accepts clients"
+        return _("accepts clients")
     driver.act(step, step.restart(driver.rt(step.node)))
     wait_healthy(driver, step.node, step.name)
-    return f"{step.name}, restarted"
+    return _("{step}, restarted", step=step.name)
 
 
 def await_quorum(driver: Driver, step: s.AwaitQuorum) -> str:
@@ -85,20 +86,23 @@ def await_quorum(driver: Driver, step: s.AwaitQuorum) -> str:
     watched = [has_failed(driver, node, driver.container(node)) for node in step.nodes]
 
     def describe() -> str:
-        return "status of each member:\n" + "\n".join(describe_member(driver, node) for node in step.nodes)
+        return _("status of each member:\n") + joined("\n", (describe_member(driver, node) for node in step.nodes))
 
     def has_quorum() -> bool:
         if serves():
             return True
         if len(watched) - sum(failed() for failed in watched) < quorum(len(watched)):
-            raise WaitTimeout(step.node, f"too few of {', '.join(step.nodes)} stay up for a quorum; {describe()}")
+            raise WaitTimeout(
+                step.node,
+                _("too few of {nodes} stay up for a quorum; {state}", nodes=", ".join(step.nodes), state=describe()),
+            )
         return False
 
     try:
         wait(
             driver,
             has_quorum,
-            what=f"a leader among {', '.join(step.nodes)}",
+            what=_("a leader among {nodes}", nodes=", ".join(step.nodes)),
             timeout=limits.HEALTHY,
             host=step.node,
             interval=limits.POLL_HEALTH,
@@ -106,13 +110,13 @@ def await_quorum(driver: Driver, step: s.AwaitQuorum) -> str:
             describe=describe,
         )
     except WaitTimeout as error:
-        other = "reset one of them: --survivor NAME"
+        other = _("reset one of them: --survivor NAME")
         if not step.else_reset:
-            other = f"roll back: `fleetrecover undo {step.paths.run}`"
-        hint = f"fix the errors that the members report, then run the same command again; or {other}"
+            other = _("roll back: `fleetrecover undo {run}`", run=step.paths.run)
+        hint = _("fix the errors that the members report, then run the same command again; or {other}", other=other)
         raise WaitTimeout(error.host, error.reason, hint=hint) from error
     driver.moments.setdefault("writable", driver.clock())
-    return "leader elected (election triggered)" if called else "leader elected"
+    return _("leader elected (election triggered)") if called else _("leader elected")
 
 
 def start_dependents(driver: Driver, step: s.StartNeighbours) -> str:
@@ -120,7 +124,7 @@ def start_dependents(driver: Driver, step: s.StartNeighbours) -> str:
     stopped = driver.read(step.node, restore_state(step.paths)).stopped
     names = [name for name in step.names if name in stopped]
     if not names:
-        return "none was running"
+        return _("none was running")
     # Start the snapshot container last, after everything else is up.
     names.sort(key=lambda name: name == s.ROLLING)
     driver.act(step, driver.rt(step.node).start_neighbours(names))
@@ -131,8 +135,10 @@ def start_dependents(driver: Driver, step: s.StartNeighbours) -> str:
     ill = [n for n in names if n not in after or not after[n].stayed_since(before.get(n))]
     if ill:
         told = describe_instance(driver, step.node, ill[0])
-        raise CommandFailed(step.node, f"{', '.join(ill)} did not stay up: {told}", exit_code=1)
-    return f"{', '.join(names)} running"
+        raise CommandFailed(
+            step.node, _("{unhealthy} did not stay up: {details}", unhealthy=", ".join(ill), details=told), exit_code=1
+        )
+    return _("{names} running", names=", ".join(names))
 
 
 def let_go(applier: Driver, held: s.Stage) -> None:

@@ -13,6 +13,7 @@ from fleetrecover.apply.start import release_unit
 from fleetrecover.apply.waiting import wait
 from fleetrecover.commands.restore import restore_state
 from fleetrecover.errors import RemoteError
+from fleetrecover.language import _
 
 
 def put_container_back(driver: Driver, step: s.PutContainerBack) -> str | None:
@@ -39,9 +40,9 @@ def give_head_start(driver: Driver, node: str, name: str) -> None:
         return (state is not None and state.ended) or driver.try_read(node, driver.ctl(node).status()) is not None
 
     try:
-        wait(driver, told, what=f"etcd on {node} to respond", timeout=limits.HEAD_START, host=node)
+        wait(driver, told, what=_("etcd on {node} to respond", node=node), timeout=limits.HEAD_START, host=node)
     except RemoteError as error:
-        driver.events.note(f"{error.message}; starting the others anyway")
+        driver.events.note(_("{error}; starting the others anyway", error=error.message))
 
 
 def restart_dependents(driver: Driver, step: s.StartStopped) -> str:
@@ -50,4 +51,4 @@ def restart_dependents(driver: Driver, step: s.StartStopped) -> str:
     names = [name for name in step.names if name in stopped]
     if names:
         driver.act(step, driver.rt(step.node).start_neighbours(names))
-    return ", ".join(names) or "none had been stopped"
+    return ", ".join(names) or _("none had been stopped")

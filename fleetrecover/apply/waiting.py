@@ -12,6 +12,7 @@ from fleetrecover.apply.instances import FATAL, describe_instance, instance_stat
 from fleetrecover.commands import activity, election
 from fleetrecover.commands.election import ElectionCandidate
 from fleetrecover.errors import FormatError, RemoteError
+from fleetrecover.language import _, formatted
 from fleetrecover.remote import WaitTimeout, look_at, wait_until
 
 T = TypeVar("T")
@@ -45,8 +46,16 @@ def wait(driver: Driver, probe: Callable[[], T | None], *, what: str, timeout: f
         nonlocal told
         if driver.clock() - told >= limits.TELL_AGAIN:
             told = driver.clock()
-            lost = f"; {seen}" if seen else ""
-            driver.events.note(f"waiting for {what} ({told - begun:.0f} s elapsed, timeout {timeout:g} s){lost}")
+            lost = formatted("; {}", seen) if seen else ""
+            driver.events.note(
+                _(
+                    "waiting for {subject} ({details:.0f} s elapsed, timeout {timeout:g} s){lost}",
+                    subject=what,
+                    details=told - begun,
+                    timeout=timeout,
+                    lost=lost,
+                )
+            )
 
     logs = ssh_command(driver, host, driver.rt(host).hand.logs(driver.container(host)))
     return wait_until(
@@ -89,7 +98,11 @@ def call_election(driver: Driver, step: s.Step, candidate: ElectionCandidate) ->
     if said == election.CALLED:
         return True
     driver.events.note(
-        f"{step.node}: could not trigger an election ({said or 'no answer'}); waiting for the election timeout"
+        _(
+            "{node}: could not trigger an election ({details}); waiting for the election timeout",
+            node=step.node,
+            details=said or _("no answer"),
+        )
     )
     return False
 
@@ -100,7 +113,7 @@ def wait_healthy(driver: Driver, node: str, container: str) -> None:
     wait(
         driver,
         lambda: serves() or check(),
-        what=f"etcd on {node} to answer a linearizable read",
+        what=_("etcd on {node} to answer a linearizable read", node=node),
         timeout=limits.HEALTHY,
         host=node,
         interval=limits.POLL_HEALTH,
@@ -147,8 +160,8 @@ def failure_check(driver: Driver, node: str, container: str) -> Callable[[], Non
             logs = ssh_command(driver, node, driver.rt(node).hand.logs(container))
             raise WaitTimeout(
                 node,
-                f"etcd keeps exiting: {describe_instance(driver, node, container)}",
-                hint=f"fix the cause (`{logs}` shows the log), then run the same command again",
+                _("etcd keeps exiting: {instance}", instance=describe_instance(driver, node, container)),
+                hint=_("fix the cause (`{logs}` shows the log), then run the same command again", logs=logs),
             )
 
     return check

@@ -32,6 +32,7 @@ from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import copied, octal, quote, synced, write_file
 from fleetrecover.commands.space import kib_for, unless_free
 from fleetrecover.etcd.log import Append
+from fleetrecover.language import _
 
 __all__ = [
     "DIFFERS",
@@ -70,7 +71,7 @@ def open_run(paths: RunPaths, pin: Mapping[str, object]) -> Action:
             "fi",
             write_file(paths.pin, content, 0o600),
         ],
-        undo="the directory stays, as the record of the run",
+        undo=_("the directory stays, as the record of the run"),
         shown=f"mkdir -p {quote(paths.root)}; write {quote(paths.pin)}",
     )
 
@@ -129,7 +130,7 @@ def probe_reflink(paths: RunPaths) -> Action:
             f"rm -f {one} {two}",
             "exit $code",
         ],
-        undo="no files remain",
+        undo=_("no files remain"),
     )
 
 
@@ -191,7 +192,7 @@ def keep_elsewhere(quiet: Quiet, paths: RunPaths, data: str, *, work: str, need:
             synced(paths.root),
         ],
         timeout=limits.COPY,
-        undo=f"copy the data back from {there} and verify it",
+        undo=_("copy the data back from {existing} and verify it", existing=there),
     )
 
 
@@ -229,7 +230,7 @@ def copy_original(paths: RunPaths, data: str, *, need: int, reflink: bool = Fals
             synced(paths.root),
         ],
         timeout=limits.for_bytes(need, limits.COMPARE),
-        undo=f"rm -rf {quote(partial)} (a temporary copy)",
+        undo=_("rm -rf {partial} (a temporary copy)", partial=quote(partial)),
         ends_alone=True,
     ).writing(partial, need)
 
@@ -271,7 +272,7 @@ def append_to_wal(paths: RunPaths, append: Append) -> Action:
             synced(paths.root),
             f"[ \"$({written} | od -An -v -tx1 | tr -d ' \\n')\" = {append.data.hex()} ] || exit {MISWRITTEN}",
         ],
-        undo="only the copy is changed",
+        undo=_("only the copy is changed"),
     )
 
 
@@ -285,7 +286,7 @@ def rename_part(paths: RunPaths, source: str, target: str) -> Action:
             f"mv {old} {new}",
             synced(paths.root),
         ],
-        undo="only the copy is changed",
+        undo=_("only the copy is changed"),
     )
 
 
@@ -298,8 +299,8 @@ def write_proof(paths: RunPaths, proof: Mapping[str, object]) -> Action:
     return Action.of(
         "write-proof",
         [write_file(paths.proof, _json(proof))],
-        shown=f"write {paths.proof}",
-        undo="nothing to undo",
+        shown=_("write {proof}", proof=paths.proof),
+        undo=_("nothing to undo"),
     )
 
 
@@ -322,7 +323,11 @@ def adopt(paths: RunPaths, data: str, part: str = "reset") -> Action:
             synced(data),
         ],
         timeout=limits.MOVE if paths.wal else limits.CHANGE,
-        undo=f"mv {quote(member)} to {quote(paths.at('withdrawn'))}, then mv the original back",
+        undo=_(
+            "mv {member} to {position}, then mv the original back",
+            member=quote(member),
+            position=quote(paths.at("withdrawn")),
+        ),
     )
 
 
@@ -335,7 +340,7 @@ def _nothing_kept(paths: RunPaths) -> str:
 def reunite(quiet: Quiet, paths: RunPaths, data: str) -> Action:
     """Move a separate WAL back in place if an interruption separated it from its data. Run this before starting etcd."""
     lines = wal_dir.reunite(paths, data, quiet(data, paths.wal))
-    return Action.of("reunite", lines or [":"], shown="check that the WAL is in place", undo="nothing to undo")
+    return Action.of("reunite", lines or [":"], shown="check that the WAL is in place", undo=_("nothing to undo"))
 
 
 def ensure_data_dir(
@@ -359,7 +364,7 @@ def ensure_data_dir(
             f"[ -e {quote(posixpath.join(data, 'member'))} ] || {{ {_nothing_kept(paths)}; }}",
             *wal_dir.empty(paths, data),
         ]
-    return Action.of("data-dir", lines, undo="an empty directory remains")
+    return Action.of("data-dir", lines, undo=_("an empty directory remains"))
 
 
 def mark(paths: RunPaths, word: str, proof: Mapping[str, object] | None = None) -> Action:
@@ -506,7 +511,7 @@ def remove_run(paths: RunPaths) -> Action:
             f"rm -rf -- {root}",
         ],
         timeout=limits.MOVE,
-        undo="cannot be undone",
+        undo=_("cannot be undone"),
     )
 
 

@@ -19,6 +19,7 @@ from fleetrecover.commands.shell import printf, quote, synced, write_file
 from fleetrecover.commands.snapshots import SHA
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.bump import Patch
+from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 
 BUMPED = "bumped"
@@ -73,7 +74,10 @@ def content(ctl: Etcdctl, page: int = PAGE, *, values: bool = True) -> Probe[Key
     def parse(result: Result) -> KeyDigest:
         keys, digest = (re.search(line, result.text, re.MULTILINE) for line in (r"^keys (\d+)$", r"^[0-9a-f]{64}$"))
         if keys is None or digest is None:
-            raise FormatError(f"the keys could not be read: {result.error_text.strip()[-300:]}", source=ctl.container)
+            raise FormatError(
+                _("the keys could not be read: {error_text}", error_text=result.error_text.strip()[-300:]),
+                source=ctl.container,
+            )
         return KeyDigest(int(keys[1]), digest[0])
 
     return Probe(Command("bump-content", script, timeout=limits.HASH_KEYS, shown=shown), parse)
@@ -82,7 +86,7 @@ def content(ctl: Etcdctl, page: int = PAGE, *, values: bool = True) -> Probe[Key
 def write_record(paths: RunPaths, part: str, record: Mapping[str, object]) -> Action:
     """Write RECORD into a copy."""
     path = posixpath.join(paths.at(part), RECORD)
-    return Action.of("bump-record", [write_file(path, json.dumps(record).encode())], shown=f"write {path}")
+    return Action.of("bump-record", [write_file(path, json.dumps(record).encode())], shown=_("write {path}", path=path))
 
 
 def read_record(paths: RunPaths) -> Probe[Any]:
@@ -119,7 +123,7 @@ def patch_database(paths: RunPaths, part: str, patches: Sequence[Patch]) -> Acti
         # A link could lead to the original.
         [f"[ -f {quote(database)} ] && [ ! -L {quote(database)} ] || exit {NOT_OURS}", *writes, synced(database)],
         timeout=limits.SETTLED,
-        undo="only the copy is changed",
+        undo=_("only the copy is changed"),
         shown=patch_shown(paths, part),
     )
 

@@ -17,6 +17,7 @@ from fleetrecover.commands.codes import DIFFERS
 from fleetrecover.commands.evidence import CertificateFiles
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import quote
+from fleetrecover.language import _
 from fleetrecover.model import Command
 
 _PAUSE = "sleep 0.1 2>/dev/null || sleep 1"
@@ -65,7 +66,7 @@ def receive(paths: RunPaths, part: str, size: int, route: PeerRoute) -> Action:
         "peer-receive",
         lines,
         timeout=limits.for_bytes(size),
-        undo="only the copy is changed",
+        undo=_("only the copy is changed"),
         shown=f"{listen} > {file}",
         ends_alone=True,
     )

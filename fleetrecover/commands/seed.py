@@ -19,6 +19,7 @@ from fleetrecover.commands.shell import copied, printf, quote
 from fleetrecover.commands.snapshots import SHA
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.seed import Piece
+from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 
 SNAP, WAL = "member/snap", "member/wal"
@@ -34,7 +35,7 @@ def begin(paths: RunPaths, part: str, gone: Sequence[str], *, need: int) -> Acti
         "seed-begin",
         lines,
         timeout=limits.SETTLED,
-        undo=f"rm -rf {quote(paths.at(part))} (a temporary copy)",
+        undo=_("rm -rf {partial} (a temporary copy)", partial=quote(paths.at(part))),
         ends_alone=True,
     )
 
@@ -65,10 +66,13 @@ def contents(root: str, read: Sequence[Range], hashed: Sequence[Range]) -> Probe
     def parse(result: Result) -> tuple[bytes | str, ...]:
         said = result.text.splitlines()
         if len(said) != len(read) + len(hashed):
-            raise FormatError(f"{len(said)} lines came of {len(read) + len(hashed)}", source=root)
+            raise FormatError(
+                _("{count} lines came of {read_count}", count=len(said), read_count=len(read) + len(hashed)),
+                source=root,
+            )
         return *map(bytes.fromhex, said[: len(read)]), *said[len(read) :]
 
-    timeout = limits.for_bytes(sum(most for _, _, most in hashed))
+    timeout = limits.for_bytes(sum(most for *__, most in hashed))
     return Probe(Command("seed-contents", SHA + "\n".join([*lines, ""]), timeout=timeout), parse)
 
 
@@ -82,7 +86,7 @@ def copy_database(paths: RunPaths, source: str, part: str, size: int, *, compare
     if compare:
         lines.append(f"cmp {quote(source)} {quote(target)} >&2 || exit {DIFFERS}")
     timeout = limits.for_bytes(size, limits.RUN)
-    action = Action.of("seed-database", lines, timeout=timeout, undo="only the copy is changed", ends_alone=True)
+    action = Action.of("seed-database", lines, timeout=timeout, undo=_("only the copy is changed"), ends_alone=True)
     return action.writing(target, size)
 
 
@@ -142,7 +146,7 @@ def receive(paths: RunPaths, part: str, size: int, *, packed: bool = False) -> A
         "seed-receive",
         [f"{'gzip -d' if packed else 'cat'} > {file}", came],
         timeout=limits.RUN + limits.for_line(size),
-        undo="only the copy is changed",
+        undo=_("only the copy is changed"),
     ).writing(bundle(paths, part), size)
 
 
@@ -178,7 +182,7 @@ def settle(
         f"sync -f {whole} 2>/dev/null || sync",
     ]
     timeout = limits.for_bytes(2 * sum(piece.size for piece in pieces), limits.SETTLED)
-    return Action.of("seed-settle", lines, timeout=timeout, undo="only the copy is changed", ends_alone=True)
+    return Action.of("seed-settle", lines, timeout=timeout, undo=_("only the copy is changed"), ends_alone=True)
 
 
 def _unpacked(root: str, database: int, pieces: Sequence[Piece]) -> Iterator[str]:
@@ -209,6 +213,6 @@ def throw_away(paths: RunPaths, part: str) -> Action:
         "seed-remove",
         [f"rm -rf -- {quote(paths.at(part))}"],
         timeout=limits.SETTLED,
-        undo="only a temporary copy is removed",
+        undo=_("only a temporary copy is removed"),
         ends_alone=True,
     )

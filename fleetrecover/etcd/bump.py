@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.bbolt import _BUCKET, _HEADER, _LEAF_ELEMENT, _META, MetaPage, Plan, _metas, _Page, _Tree
+from fleetrecover.language import _
 
 COMPACTION_KEYS = (b"finishedCompactRev", b"scheduledCompactRev")
 
@@ -35,12 +36,12 @@ def bump_plan(source: str, revision: int) -> Plan[tuple[Patch, ...]]:
     pointer, value = yield from _find_meta_bucket(tree)
     bucket = tree.bucket(value)
     (leaf,) = [bucket.inline] if bucket.inline is not None else (yield from tree.load([bucket.root]))
-    stored = {key: each for _, key, each in tree.pairs(leaf)} if leaf.flags == bbolt.LEAF else {}
+    stored = {key: each for __, key, each in tree.pairs(leaf)} if leaf.flags == bbolt.LEAF else {}
     stored |= dict.fromkeys(COMPACTION_KEYS, revision.to_bytes(8, "big") + b"_" + bytes(8))
     page_id = bucket.root or meta.high_water
     page = _leaf_page(page_id, stored)
     if leaf.flags != bbolt.LEAF or max(len(leaf.data), len(page)) > meta.page_size:
-        raise FormatError("the bucket `meta` is larger than one page", source=source)
+        raise FormatError(_("the bucket `meta` is larger than one page"), source=source)
     written = Patch(page_id * meta.page_size, page.ljust(meta.page_size, b"\0"))
     if bucket.inline is None:
         return (written,)
@@ -52,13 +53,13 @@ def bump_plan(source: str, revision: int) -> Plan[tuple[Patch, ...]]:
 def _find_meta_bucket(tree: _Tree) -> Plan[tuple[int, bytes]]:
     """Return the file offset and the value of the root bucket's entry for `meta`."""
     page_id = tree.meta.root
-    for _ in range(bbolt.MAX_DEPTH):
+    for __ in range(bbolt.MAX_DEPTH):
         (page,) = yield from tree.load([page_id])
         if page.flags == bbolt.LEAF:
             return _entry(tree, page)
         children = list(tree.ranges(page))
-        page_id = next((child for child, first, _ in reversed(children) if first <= b"meta"), children[0][0])
-    raise tree.fail(f"the tree is more than {bbolt.MAX_DEPTH} levels deep", 0)
+        page_id = next((child for child, first, __ in reversed(children) if first <= b"meta"), children[0][0])
+    raise tree.fail(_("the tree is more than {max_depth} levels deep", max_depth=bbolt.MAX_DEPTH), 0)
 
 
 def _entry(tree: _Tree, page: _Page) -> tuple[int, bytes]:
@@ -67,7 +68,7 @@ def _entry(tree: _Tree, page: _Page) -> tuple[int, bytes]:
             element = _HEADER.size + position * _LEAF_ELEMENT.size
             start = _LEAF_ELEMENT.unpack_from(page.data, element)[1]
             return page.offset + element + start + len(key), value
-    raise tree.fail("the database has no bucket `meta`", page.offset)
+    raise tree.fail(_("the database has no bucket `meta`"), page.offset)
 
 
 def _leaf_page(page_id: int, pairs: Mapping[bytes, bytes]) -> bytes:
@@ -88,4 +89,4 @@ def _one_more_page(meta: MetaPage, source: str) -> Plan[Patch]:
         if txid == meta.txid and checksum == bbolt.fnv64a(data[:-8]):
             body = _META.pack(*fields, high_water + 1, txid, 0)[:-8]
             return Patch(offset, body + bbolt.fnv64a(body).to_bytes(8, "little"))
-    raise FormatError("the database changed while it was read", source=source)
+    raise FormatError(_("the database changed while it was read"), source=source)

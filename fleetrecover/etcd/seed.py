@@ -38,6 +38,7 @@ from fleetrecover.etcd.frames import (
 )
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.protobuf import write_varint
+from fleetrecover.language import _
 
 MARGIN = 1_000_000_000
 """The new term exceeds the highest term on any disk by this much. A log with such a term comes from a reseed."""
@@ -202,7 +203,7 @@ def _record(name: str, data: bytes, offset: int, kind: int) -> tuple[tuple[bytes
             found, crc, at, size = parse_record(data, start, end, name)
             if found == kind:
                 return (data[at : at + size], crc), after
-    raise FormatError("the segment does not begin with its checksum and its member", source=name, offset=offset)
+    raise FormatError(_("the segment does not begin with its checksum and its member"), source=name, offset=offset)
 
 
 _SKIPPED = b"\x7d"
@@ -218,6 +219,6 @@ def reaching(crc: int, wanted: int) -> bytes:
     True
     """
     state = wanted ^ 0xFFFFFFFF
-    for _ in range(32):  # run the CRC backwards over 32 zero bits; the top bit shows which bit was shifted out
+    for __ in range(32):  # run the CRC backwards over 32 zero bits; the top bit shows which bit was shifted out
         state = ((state ^ _POLYNOMIAL) << 1 | 1) if state >> 31 else state << 1
     return ((state ^ crc ^ 0xFFFFFFFF) & 0xFFFFFFFF).to_bytes(4, "little")

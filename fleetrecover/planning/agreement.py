@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from fleetrecover.errors import StoppedPartWay
+from fleetrecover.language import _, joined
 from fleetrecover.planning.plan import Plan
 from fleetrecover.survivor.choice import Choice, ProofKind
 
@@ -13,33 +14,45 @@ def check_agreement(agreed: Plan, choice: Choice | None, fresh: Plan | None, jud
     `agreed` and `choice` were confirmed; `fresh` and `judged` come from a survey of the stopped nodes, whose logs are
     final. Raises StoppedPartWay otherwise: etcd is stopped, but no data has been moved.
     """
-    undo = "`fleetrecover undo` to start etcd again"
+    undo = _("`fleetrecover undo` to start etcd again")
     if fresh is None or fresh.survivor != agreed.survivor:
         other = (fresh.survivor if fresh else None) or "nobody"
         raise StoppedPartWay(
-            f"the survivor changed after etcd was stopped: the WALs now point to {other}, not "
-            f"{agreed.survivor}. etcd is stopped, and no data was moved",
-            hint=f"run the same command again to review and confirm the new plan, or {undo}",
+            _(
+                "the survivor changed after etcd was stopped: the WALs now point to {other}, not {survivor}. etcd is "
+                "stopped, and no data was moved",
+                other=other,
+                survivor=agreed.survivor,
+            ),
+            hint=_("run the same command again to review and confirm the new plan, or {undo}", undo=undo),
         )
     if fresh.method is not None and agreed.method is not None and fresh.method.name != agreed.method.name:
         raise StoppedPartWay(
-            f"the method changed from {agreed.method.name} to {fresh.method.name} after etcd was stopped; no "
-            "data was moved",
-            hint=f"run the same command again to review and confirm the new plan, or {undo}",
+            _(
+                "the method changed from {method_name} to {other_method_name} after etcd was stopped; no data was "
+                "moved",
+                method_name=agreed.method.name,
+                other_method_name=fresh.method.name,
+            ),
+            hint=_("run the same command again to review and confirm the new plan, or {undo}", undo=undo),
         )
     was_proven = choice is not None and choice.proof is ProofKind.COMPLETE
     if was_proven and judged is not None and judged.proof is not ProofKind.COMPLETE:
         raise StoppedPartWay(
-            f"after etcd was stopped, {agreed.survivor} is no longer proven to have every acknowledged write: "
-            f"{_why_not(judged)}; no data was moved",
-            hint=f"run the same command again to review and confirm the possible data loss, or {undo}",
+            _(
+                "after etcd was stopped, {survivor} is no longer proven to have every acknowledged write: {reason}; "
+                "no data was moved",
+                survivor=agreed.survivor,
+                reason=_why_not(judged),
+            ),
+            hint=_("run the same command again to review and confirm the possible data loss, or {undo}", undo=undo),
         )
     again = fresh.stage("fence")
     if again is not None:
         nodes = ", ".join(sorted({step.node for step in again.steps}))
         raise StoppedPartWay(
-            f"something else restarted etcd on {nodes} after it was stopped; no data was moved",
-            hint="stop whatever starts etcd (Rancher, RKE, a kubelet, cron), then run the same command again",
+            _("something else restarted etcd on {nodes} after it was stopped; no data was moved", nodes=nodes),
+            hint=_("stop whatever starts etcd (Rancher, RKE, a kubelet, cron), then run the same command again"),
         )
     return fresh
 
@@ -47,5 +60,9 @@ def check_agreement(agreed: Plan, choice: Choice | None, fresh: Plan | None, jud
 def _why_not(choice: Choice) -> str:
     """Return why a choice is not proven: too few logs, or the doubts that they raise."""
     if choice.logs_read < choice.logs_needed or not choice.doubts:
-        return f"{choice.logs_read} of the {choice.logs_needed} required WALs can be used as evidence"
-    return "; ".join(choice.doubts)
+        return _(
+            "{logs_read} of the {logs_needed} required WALs can be used as evidence",
+            logs_read=choice.logs_read,
+            logs_needed=choice.logs_needed,
+        )
+    return joined("; ", choice.doubts)

@@ -11,6 +11,7 @@ from fleetrecover.cluster.runs import kind_of, runs_of
 from fleetrecover.diagnosis.data_advice import way_back
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Survey
+from fleetrecover.language import _, joined
 from fleetrecover.planning.undo import where, why_unreachable
 from fleetrecover.steps import RemoveKept, RemoveRun, Stage, Step, stage
 
@@ -28,20 +29,29 @@ def check_kept(survey: Survey, run: str, accepted: AcceptedLoss) -> None:
     found = ahead_of_serving(survey, run)
     if found.count > accepted.most:
         raise Refused(
-            f"{found.where} is {found.told} ahead of the live cluster, and deleting it would lose those writes "
-            "permanently; nothing was removed",
-            hint=(
-                f"{way_back(survey, run, found)}; to accept the loss: fleetrecover clean {run} --accept-loss "
-                f"{found.count}"
+            _(
+                "{location} is {details} ahead of the live cluster, and deleting it would lose those writes "
+                "permanently; nothing was removed",
+                location=found.where,
+                details=found.told,
+            ),
+            hint=_(
+                "{rollback}; to accept the loss: fleetrecover clean {run} --accept-loss {count}",
+                rollback=way_back(survey, run, found),
+                run=run,
+                count=found.count,
             ),
         )
     if found.unknown and not accepted.unknown:
         raise Refused(
-            f"cannot tell whether the backups are ahead of the live cluster ({'; '.join(found.unknown)}); "
-            "nothing was removed",
-            hint=(
-                f"`fleetrecover inspect` reads a copy of a backup; to accept any loss: fleetrecover clean {run} "
-                "--accept-loss unknown"
+            _(
+                "cannot tell whether the backups are ahead of the live cluster ({unknown}); nothing was removed",
+                unknown=joined("; ", found.unknown),
+            ),
+            hint=_(
+                "`fleetrecover inspect` reads a copy of a backup; to accept any loss: fleetrecover clean {run} "
+                "--accept-loss unknown",
+                run=run,
             ),
         )
 
@@ -70,20 +80,24 @@ def make_clean(survey: Survey, run: str) -> CleanPlan:
     `check_kept` separately compares the backups with the running cluster.
     """
     kept = [(node, run_dir) for node in survey.nodes if (run_dir := node.keep(run)) is not None]
-    taken_back = any(run_dir.undone or run_dir.undoing for _, run_dir in kept)
+    taken_back = any(run_dir.undone or run_dir.undoing for __, run_dir in kept)
     open_on = [node.name for node, run_dir in kept if not run_dir.closed]
     # An unfinished undo still needs the backups.
     if taken_back and open_on:
         raise Refused(
-            f"the undo of run {run} is not finished on {', '.join(open_on)}; nothing was removed",
-            hint=f"finish the undo first: fleetrecover undo {run}",
+            _(
+                "the undo of run {run} is not finished on {open_on}; nothing was removed",
+                run=run,
+                open_on=", ".join(open_on),
+            ),
+            hint=_("finish the undo first: fleetrecover undo {run}", run=run),
         )
-    if not any(run_dir.closed for _, run_dir in kept):
-        how = "finish it with `fleetrecover recover`"
-        repairs = kind_of(run_dir for _, run_dir in kept) == Remedy.REPAIR and bool(survey.healthy)
+    if not any(run_dir.closed for __, run_dir in kept):
+        how = _("finish it with `fleetrecover recover`")
+        repairs = kind_of(run_dir for __, run_dir in kept) == Remedy.REPAIR and bool(survey.healthy)
         raise Refused(
-            f"run {run} is neither finished nor undone; nothing was removed",
-            hint=how if repairs else f"{how}, or roll it back with `fleetrecover undo`",
+            _("run {run} is neither finished nor undone; nothing was removed", run=run),
+            hint=how if repairs else _("{method}, or roll it back with `fleetrecover undo`", method=how),
         )
     _refuse_before_older(survey, run)
     return to_remove(survey, run)
@@ -93,9 +107,9 @@ def to_remove(survey: Survey, run: str) -> CleanPlan:
     """Return what cleaning a run would remove. `make_clean` checks whether that is allowed."""
     kept = [(node, run_dir) for node in survey.nodes if (run_dir := node.keep(run)) is not None]
     open_on = [node.name for node, run_dir in kept if not run_dir.closed]
-    notes = [f"{name}: the run is marked as finished on the other nodes, but not here" for name in open_on]
+    notes = [_("{name}: the run is marked as finished on the other nodes, but not here", name=name) for name in open_on]
     notes += [
-        f"{node.name} cannot be inspected, so its backups stay: {why_unreachable(node)}"
+        _("{node} cannot be inspected, so its backups stay: {reason}", node=node.name, reason=why_unreachable(node))
         for node in survey.nodes
         if not node.accessible
     ]
@@ -110,7 +124,9 @@ def to_remove(survey: Survey, run: str) -> CleanPlan:
         lane.append(RemoveRun(node.name, paths, data, size))
         lanes.append(lane)
         frees[node.name] = size
-    stages = [stage(f"clean-{lane[0].node}", f"Delete backups on {lane[0].node}", [lane]) for lane in lanes]
+    stages = [
+        stage(f"clean-{lane[0].node}", _("Delete backups on {node}", node=lane[0].node), [lane]) for lane in lanes
+    ]
     return CleanPlan(run, survey.fleet.cluster, tuple(p for p in stages if p is not None), frees, tuple(notes))
 
 
@@ -124,14 +140,18 @@ def _refuse_before_older(survey: Survey, run: str) -> None:
     older = {
         other.id
         for other in runs_of(survey)
-        for _, run_dir in other.dirs
+        for __, run_dir in other.dirs
         if other.id < run
         and run_dir.closed
         and (run_dir.original or run_dir.discarded or run_dir.withdrawn or run_dir.work)
     }
     if details and older:
         raise Refused(
-            f"the older run {min(older)} also has backups, and the records of run {run} are needed to compare "
-            "them with the live cluster; nothing was removed",
-            hint=f"clean the older run first: fleetrecover clean {min(older)}",
+            _(
+                "the older run {older} also has backups, and the records of run {run} are needed to compare them with "
+                "the live cluster; nothing was removed",
+                older=min(older),
+                run=run,
+            ),
+            hint=_("clean the older run first: fleetrecover clean {older}", older=min(older)),
         )

@@ -19,10 +19,11 @@ from fleetrecover.diagnosis.suggestions import suggests_recover
 from fleetrecover.diagnosis.verification import CheckResult, Hashes, Verification, judge, whole_fleet
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, RESET, NodeFacts, Survey
+from fleetrecover.language import N_, _, formatted, joined, ngettext
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 
-CONTENT = "same content"
+CONTENT = _("same content")
 
 
 @dataclass(frozen=True)
@@ -63,12 +64,12 @@ def combine(
     bad = [check for check in checks if not check.ok]
     if diagnosis.verdict is Verdict.HEALTHY and bad:
         found = [VERIFICATION_FAILED.on(None, name=check.name, detail=check.detail, advice=check.cure) for check in bad]
-        why = "the cluster has quorum, but " + "; ".join(finding.message for finding in found)
+        why = _("the cluster has quorum, but {message}", message=joined("; ", (finding.message for finding in found)))
         diagnosis = replace(
             diagnosis, verdict=Verdict.DEGRADED, why=why, findings=ranked([*found, *diagnosis.findings])
         )
     elif diagnosis.verdict is not Verdict.HEALTHY and not bad:
-        checks += (CheckResult("nothing found", False, diagnosis.why),)
+        checks += (CheckResult(_("nothing found"), False, diagnosis.why),)
     missing = non_voters(survey)
     told = what_next(diagnosis, missing, len(survey.nodes))
     return Conclusion(diagnosis, replace(judgement, checks=checks), missing, told)
@@ -85,27 +86,38 @@ def what_next(diagnosis: Diagnosis, missing: tuple[str, ...], hosts: int) -> str
     """Return the sentence that says what to type next."""
     cause = diagnosis.cause
     if cause is not None and cause.code == REFUSED:
-        told = f"`recover` would refuse: {cause.message}"
-        return f"{told} → {cause.advice}" if cause.advice else f"{told}."
+        told = _("`recover` would refuse: {cause}", cause=cause.message)
+        return formatted("{} → {}", told, cause.advice) if cause.advice else formatted("{}.", told)
     if cause is not None and diagnosis.verdict is Verdict.DEGRADED:
-        return f"The cluster is available, but needs your action: {cause.advice}."
+        return _("The cluster is available, but needs your action: {advice}.", advice=cause.advice)
     if diagnosis.remedy is Remedy.BLOCKED:
         first = cause is not None and cause.advice
-        return f"Recovery is blocked. {'Start with the first → above' if first else 'See the findings above'}."
+        return (
+            _("Recovery is blocked. Start with the first → above.")
+            if first
+            else _("Recovery is blocked. See the findings above.")
+        )
     verbs = {
         Remedy.RESET: _by_method(diagnosis),
-        Remedy.START: "will start the members that have their data, with no reset",
-        Remedy.REPAIR: "will repair missing or unhealthy members one at a time, with no reset",
-        Remedy.FINISH: "will finish the open run",
+        Remedy.START: _("will start the members that have their data, with no reset"),
+        Remedy.REPAIR: _("will repair missing or unhealthy members one at a time, with no reset"),
+        Remedy.FINISH: _("will finish the open run"),
     }
     if diagnosis.remedy is not Remedy.NONE:
-        told = f"`fleetrecover recover{diagnosis.options}` {verbs[diagnosis.remedy]}"
-        return f"Next: {told}. `fleetrecover plan{diagnosis.options}` shows every step first."
+        told = formatted("`fleetrecover recover{}` {}", diagnosis.options, verbs[diagnosis.remedy])
+        return _(
+            "Next: {details}. `fleetrecover plan{options}` shows every step first.",
+            details=told,
+            options=diagnosis.options,
+        )
     if diagnosis.verdict is Verdict.HEALTHY:
-        return "Nothing to do."
+        return _("Nothing to do.")
     if _waits_for_operator(diagnosis):
         waits = [found for found in diagnosis.findings if found.waits]
-        return f"The cluster is available, but needs your action: {'; '.join(dict.fromkeys(found.advice for found in waits))}."
+        return _(
+            "The cluster is available, but needs your action: {advice}.",
+            advice=joined("; ", dict.fromkeys(found.advice for found in waits)),
+        )
     if missing:
         return reduced_cluster_advice(missing, hosts)
     return _SEE_FINDINGS
@@ -118,15 +130,15 @@ def _waits_for_operator(diagnosis: Diagnosis) -> bool:
 
 def _by_method(diagnosis: Diagnosis) -> str:
     """What `recover` will do from the survivor's data. The method is named only if a plan has chosen it."""
-    survivor = diagnosis.choice.survivor if diagnosis.choice is not None else "the survivor"
+    survivor = diagnosis.choice.survivor if diagnosis.choice is not None else _("the survivor")
     if diagnosis.method == RESEED:
-        return f"will reseed the members from {survivor}"
+        return _("will reseed the members from {survivor}", survivor=survivor)
     if diagnosis.method == RESET:
-        return f"will reset {survivor} to a one-member cluster and add the others again"
-    return f"will recover the cluster from {survivor}"
+        return _("will reset {survivor} to a one-member cluster and add the others again", survivor=survivor)
+    return _("will recover the cluster from {survivor}", survivor=survivor)
 
 
-_SEE_FINDINGS = "`fleetrecover recover` cannot fix this. Follow the → of each finding."
+_SEE_FINDINGS = _("`fleetrecover recover` cannot fix this. Follow the → of each finding.")
 
 
 def by_hand(found: Conclusion) -> str:
@@ -136,7 +148,7 @@ def by_hand(found: Conclusion) -> str:
     if not no_remedy or found.missing or _waits_for_operator(diagnosis):
         return found.next
     advice = dict.fromkeys(each.advice for each in diagnosis.findings if each.severity is not Severity.INFO)
-    return "; ".join(filter(None, advice)) or found.next
+    return joined("; ", filter(None, advice)) or found.next
 
 
 def reduced_cluster_advice(missing: tuple[str, ...], hosts: int) -> str:
@@ -146,9 +158,18 @@ def reduced_cluster_advice(missing: tuple[str, ...], hosts: int) -> str:
     'The cluster is available on only one member. When etcd2, etcd3 are back (empty disks are fine), run `fleetrecover recover`.'
     """
     count = hosts - len(missing)
-    on = "one member" if count == 1 else f"{count} of {hosts} members"
-    verb, disks = ("is", "an empty disk is fine") if len(missing) == 1 else ("are", "empty disks are fine")
-    return f"The cluster is available on only {on}. When {', '.join(missing)} {verb} back ({disks}), run `fleetrecover recover`."
+    on = (
+        _("one member") if count == 1 else _("{members} of {other_members} members", members=count, other_members=hosts)
+    )
+    return ngettext(
+        "The cluster is available on only {on}. When {missing} is back (an empty disk is fine), run `fleetrecover "
+        "recover`.",
+        "The cluster is available on only {on}. When {missing} are back (empty disks are fine), run `fleetrecover "
+        "recover`.",
+        len(missing),
+        on=on,
+        missing=", ".join(missing),
+    )
 
 
 @dataclass(frozen=True)
@@ -188,17 +209,32 @@ def _not_chosen(survey: Survey, node: NodeFacts, diagnosis: Diagnosis, plan: Pla
     chosen = survey.node(plan.survivor).log if plan.survivor is not None else None
     if node.log is None:
         problem = node.log_problem
-        what = f"{node.name}'s WAL is unreadable: {problem.message if problem else 'it was not probed'}"
+        what = _(
+            "{node}'s WAL is unreadable: {problem}",
+            node=node.name,
+            problem=problem.message if problem else _("it was not probed"),
+        )
         return Excluded(node.name, f"log-{problem.kind}" if problem else "no-log", what)
-    end = f"{node.name}'s WAL ends at term {node.log.last.term}, index {node.log.last.index}"
+    end = _(
+        "{node}'s WAL ends at term {term}, index {index}",
+        node=node.name,
+        term=node.log.last.term,
+        index=node.log.last.index,
+    )
     if chosen is None or plan.resumed:
-        return Excluded(node.name, "run-has-chosen", f"run {plan.run} has chosen {plan.survivor}; {end}")
+        return Excluded(
+            node.name,
+            "run-has-chosen",
+            _("run {run} has chosen {survivor}; {end}", run=plan.run, survivor=plan.survivor, end=end),
+        )
     mine, theirs = ((log.last.term, log.last.index) for log in (node.log, chosen))
     if mine == theirs:
-        return Excluded(node.name, "equal-log", f"{end}, the same as {plan.survivor}'s")
+        return Excluded(node.name, "equal-log", _("{end}, the same as {survivor}'s", end=end, survivor=plan.survivor))
     further = "longer-log" if mine > theirs else "shorter-log"
-    there = f"{plan.survivor}'s at term {theirs[0]}, index {theirs[1]}"
-    return Excluded(node.name, further, f"{end}, {there}")
+    there = _(
+        "{survivor}'s at term {others}, index {others2}", survivor=plan.survivor, others=theirs[0], others2=theirs[1]
+    )
+    return Excluded(node.name, further, formatted("{}, {}", end, there))
 
 
 REFUSED = "refused"
@@ -221,12 +257,14 @@ PLAN_REFUSED = FindingType(REFUSED, Severity.ERROR, "{problem}")
 
 def refused(diagnosis: Diagnosis, error: Refused) -> Diagnosis:
     """Return the diagnosis, blocked by the planner's refusal."""
-    cause = PLAN_REFUSED.on(None, problem=error.message.removesuffix("; nothing was changed"), advice=error.hint or "")
+    cause = PLAN_REFUSED.on(
+        None, problem=error.message.removesuffix(_("; nothing was changed")), advice=error.hint or ""
+    )
     findings = ranked([*diagnosis.findings, cause])
     return replace(diagnosis, remedy=Remedy.BLOCKED, findings=findings, cause=cause)
 
 
-HOST_LEFT_OUT = FindingType(LEFT_OUT, Severity.INFO, "{node} is left out: {reason}")
+HOST_LEFT_OUT = FindingType(LEFT_OUT, Severity.INFO, N_("{node} is left out: {reason}"))
 
 
 def left_out(diagnosis: Diagnosis, plan: Plan) -> Diagnosis:
@@ -254,6 +292,8 @@ def _without_promise(diagnosis: Diagnosis, found: Finding) -> Finding:
     run = diagnosis.open_run
     if found.code == RUN_OPEN.code and run is not None:
         undoable = run.kind != Remedy.REPAIR or diagnosis.verdict is Verdict.QUORUM_LOST
-        back = f"; `fleetrecover undo {run.run}` rolls it back" if undoable else ""
-        return replace(found, advice=f"`recover` resumes it once nothing blocks the recovery{back}")
-    return replace(found, advice="`recover` fixes this too, once nothing blocks the recovery")
+        back = _("; `fleetrecover undo {run}` rolls it back", run=run.run) if undoable else ""
+        return replace(
+            found, advice=_("`recover` resumes it once nothing blocks the recovery{returned}", returned=back)
+        )
+    return replace(found, advice=_("`recover` fixes this too, once nothing blocks the recovery"))

@@ -12,6 +12,7 @@ from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.facts import NodeFacts, RunDir, Survey, WorkDir
+from fleetrecover.language import _
 from fleetrecover.planning.methods.estimates import Link
 from fleetrecover.planning.plan import LeftOutReason, Method, RevisionChange
 from fleetrecover.runtime import Runtime, runtime_of
@@ -131,9 +132,11 @@ class PlanContext:
     def leave_out_if_absent(self, node: NodeFacts) -> bool:
         """Leave the host out if it is declared dead or unreachable, and return whether it was."""
         if self.is_dead(node):
-            self.leave_out(node, LeftOutReason.DECLARED_DEAD, "declared dead")
+            self.leave_out(node, LeftOutReason.DECLARED_DEAD, _("declared dead"))
         elif not node.accessible:
-            self.leave_out(node, LeftOutReason.UNREACHABLE, node.problem.message if node.problem else "not reachable")
+            self.leave_out(
+                node, LeftOutReason.UNREACHABLE, node.problem.message if node.problem else _("not reachable")
+            )
         else:
             return False
         return True

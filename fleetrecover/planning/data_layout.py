@@ -5,6 +5,7 @@ from __future__ import annotations
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.errors import Refused
 from fleetrecover.facts import NodeFacts
+from fleetrecover.language import _, formatted
 from fleetrecover.planning.context import PlanContext
 
 
@@ -15,10 +16,14 @@ def spans_filesystems(ctx: PlanContext, node: NodeFacts) -> str | None:
     if run_dir is not None and run_dir.original:
         return None
     if node.data is not None and node.data.wal_mount:
-        return f"its WAL directory {node.data.wal} is a mount point, so it cannot be moved"
+        return _("its WAL directory {wal} is a mount point, so it cannot be moved", wal=node.data.wal)
     if not inner:
         return None
-    return f"in its data directory {ctx.data_dir(node)}, {', '.join(inner)}, so a move or copy would be incomplete"
+    return _(
+        "in its data directory {data_dir}, {inner}, so a move or copy would be incomplete",
+        data_dir=ctx.data_dir(node),
+        inner=", ".join(inner),
+    )
 
 
 def require_movable_data(ctx: PlanContext, node: NodeFacts) -> None:
@@ -26,18 +31,18 @@ def require_movable_data(ctx: PlanContext, node: NodeFacts) -> None:
     why = spans_filesystems(ctx, node)
     if why is not None and node.data is not None and node.data.wal_mount:
         raise Refused(
-            f"{node.name}: {why}",
-            hint=(
-                "stop etcd, move the WAL into a subdirectory of the mount point and set --wal-dir to it (etcd "
-                "cannot create a WAL in a mount point). Or choose another survivor: --survivor NAME"
+            formatted("{}: {}", node.name, why),
+            hint=_(
+                "stop etcd, move the WAL into a subdirectory of the mount point and set --wal-dir to it (etcd cannot "
+                "create a WAL in a mount point). Or choose another survivor: --survivor NAME"
             ),
         )
     if why is not None:
         raise Refused(
-            f"{node.name}: {why}",
-            hint=(
-                "stop etcd, copy the data into one directory with `cp -aL`, and use that as the data directory. "
-                "Or choose another survivor: --survivor NAME"
+            formatted("{}: {}", node.name, why),
+            hint=_(
+                "stop etcd, copy the data into one directory with `cp -aL`, and use that as the data directory. Or "
+                "choose another survivor: --survivor NAME"
             ),
         )
 
@@ -52,7 +57,8 @@ def wal_is_mount_point(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) ->
         return None
     if not ctx.runtime(node).own_mount(own.spec, own.config.wal_apart):
         return None
-    return (
-        f"etcd cannot create a WAL in {own.config.wal_apart}, which is a mount point in its container: set "
-        "--wal-dir to a subdirectory"
+    return _(
+        "etcd cannot create a WAL in {wal_apart}, which is a mount point in its container: set --wal-dir to a "
+        "subdirectory",
+        wal_apart=own.config.wal_apart,
     )

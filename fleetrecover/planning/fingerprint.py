@@ -16,6 +16,7 @@ from fleetrecover import steps as s
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.supervisors import made_by_unit
 from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.language import _, joined
 from fleetrecover.planning.plan import Plan
 
 Basis = Mapping[tuple[str, str], object]
@@ -63,11 +64,11 @@ def _first_order(plan: Plan) -> list[s.Step]:
 def basis(survey: Survey, plan: Plan) -> Basis:
     """Return the facts and steps that a confirmation of this plan covers."""
     found: dict[tuple[str, str], object] = {
-        ("", "the cluster"): plan.cluster,
-        ("", "the way"): _remedy_key(plan.remedy),
-        ("", "the survivor"): plan.survivor or "none",
-        ("", "the method"): plan.method.name if plan.method is not None else "none",
-        ("", "declared dead"): ", ".join(sorted(plan.dead)) or "none",
+        ("", _("the cluster")): plan.cluster,
+        ("", _("the way")): _remedy_key(plan.remedy),
+        ("", _("the survivor")): plan.survivor or "none",
+        ("", _("the method")): plan.method.name if plan.method is not None else "none",
+        ("", _("declared dead")): ", ".join(sorted(plan.dead)) or "none",
     }
     for node in survey.nodes:
         found |= {(node.name, what): value for what, value in _node(node, plan).items()}
@@ -90,13 +91,18 @@ def _node(node: NodeFacts, plan: Plan) -> dict[str, str]:
         for k in node.open_keeps()
     ]
     found = {
-        "access": "given" if node.accessible else "not given",
+        "access": "given" if node.accessible else _("not given"),
         "containers": containers or "none",
         "runs under way": ", ".join(kept) or "none",
     }
     if node.log is not None and plan.remedy not in (Remedy.REPAIR, Remedy.FINISH):
         end = node.log.last
-        found["its log"] = f"of member {node.log.node_id:x}, to term {end.term}, index {end.index}"
+        found["its log"] = _(
+            "of member {node_id:x}, to term {term}, index {index}",
+            node_id=node.log.node_id,
+            term=end.term,
+            index=end.index,
+        )
     return found
 
 
@@ -160,14 +166,22 @@ def differences(before: Basis, after: Basis) -> tuple[str, ...]:
         whose, what = key
         was, now = before.get(key), after.get(key)
         if was != now and not what.startswith("step "):
-            found.append(f"{whose + ': ' if whose else ''}{what}: was {_display(was)}, is {_display(now)}")
-    steps = [[value for (_, what), value in side.items() if what.startswith("step ")] for side in (before, after)]
+            found.append(
+                _(
+                    "{whose}{subject}: was {display}, is {other_display}",
+                    whose=whose + ": " if whose else "",
+                    subject=what,
+                    display=_display(was),
+                    other_display=_display(now),
+                )
+            )
+    steps = [[value for (__, what), value in side.items() if what.startswith("step ")] for side in (before, after)]
     gone = [str(step) for step in steps[0] if step not in steps[1]]
     come = [str(step) for step in steps[1] if step not in steps[0]]
-    found += [f"steps no longer needed: {', '.join(gone)}"] if gone else []
-    found += [f"additional steps: {', '.join(come)}"] if come else []
+    found += [_("steps no longer needed: {gone}", gone=joined(", ", gone))] if gone else []
+    found += [_("additional steps: {sources}", sources=joined(", ", come))] if come else []
     if not found and steps[0] != steps[1]:
-        found.append("the steps are in another order")
+        found.append(_("the steps are in another order"))
     return tuple(found)
 
 

@@ -19,6 +19,7 @@ from fleetrecover.diagnosis.rules.instances import (
 )
 from fleetrecover.diagnosis.rules.supervisors import manager_finding, unit_findings
 from fleetrecover.facts import RESET, NodeFacts, Survey
+from fleetrecover.language import _
 from fleetrecover.model import Fleet
 from fleetrecover.planning.methods.registry import REGISTRY
 from fleetrecover.planning.plan import Plan
@@ -74,4 +75,4 @@ def _unwritable(node: NodeFacts) -> Iterator[Finding]:
 
 
 def _as_root(node: NodeFacts) -> str:
-    return f"{permission_advice_for(node)}. If root is denied too, the filesystem is mounted read-only"
+    return _("{advice}. If root is denied too, the filesystem is mounted read-only", advice=permission_advice_for(node))

@@ -14,6 +14,7 @@ from fleetrecover.commands.election import ElectionCandidate
 from fleetrecover.diagnosis.advice import no_container
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.facts import Container, Definition, NodeFacts, Role
+from fleetrecover.language import _, formatted
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.fencing import remove_leftovers
 from fleetrecover.steps import (
@@ -48,7 +49,11 @@ def require_instance(ctx: PlanContext, node: NodeFacts) -> Container:
     own = own_container(ctx.survey, node)
     if own is None:
         raise Refused(
-            f"{node.name} has no etcd {noun_for(ctx.survey, node)}, so its command is not known",
+            _(
+                "{node} has no etcd {noun}, so its command is not known",
+                node=node.name,
+                noun=noun_for(ctx.survey, node),
+            ),
             hint=no_container(ctx.survey, node),
         )
     return own
@@ -59,10 +64,10 @@ def require_definition(ctx: PlanContext, node: NodeFacts, own: Container) -> Def
     named = called(ctx.survey, node, own)
     if own.spec is not None and (own.config is None or own.config.opaque):
         raise Unsupported(
-            f"{node.name}: {named}: {own.spec_problem}",
-            hint=(
-                f"only a {noun_for(ctx.survey, node)} whose command is etcd and its flags can be rewritten: create "
-                "one by hand"
+            formatted("{}: {}: {}", node.name, named, own.spec_problem),
+            hint=_(
+                "only a {noun} whose command is etcd and its flags can be rewritten: create one by hand",
+                noun=noun_for(ctx.survey, node),
             ),
         )
     definition = reproducible_definition(ctx, node, own)
@@ -70,8 +75,12 @@ def require_definition(ctx: PlanContext, node: NodeFacts, own: Container) -> Def
         # The survey takes the WAL directory from the open run if the definition has none. etcd would start without its
         # WAL.
         raise Refused(
-            f"{node.name}: the unfinished run moved a separate WAL directory, but {named} no longer has --wal-dir",
-            hint="add the previous --wal-dir to its command, or roll the run back: `fleetrecover undo --last`",
+            _(
+                "{node}: the unfinished run moved a separate WAL directory, but {named} no longer has --wal-dir",
+                node=node.name,
+                named=named,
+            ),
+            hint=_("add the previous --wal-dir to its command, or roll the run back: `fleetrecover undo --last`"),
         )
     return definition
 
@@ -80,9 +89,16 @@ def reproducible_definition(ctx: PlanContext, node: NodeFacts, own: Container) -
     """Return an instance's definition. Raises Unsupported if it cannot be reproduced."""
     named = called(ctx.survey, node, own)
     if own.spec is None or own.config is None:
-        raise Unsupported(f"{node.name}: {named} has a setting that cannot be reproduced: {own.spec_problem}")
+        raise Unsupported(
+            _(
+                "{node}: {named} has a setting that cannot be reproduced: {spec_problem}",
+                node=node.name,
+                named=named,
+                spec_problem=own.spec_problem,
+            )
+        )
     if own.config.opaque:
-        raise Unsupported(f"{node.name}: {named}: {own.spec_problem}")
+        raise Unsupported(formatted("{}: {}: {}", node.name, named, own.spec_problem))
     return own.spec
 
 
@@ -110,7 +126,7 @@ def start_own_instance(
         runs = current is not None and current.role is Role.MEMBER and current.running
         if runs and (node.healthy or waits_for == "nothing"):
             return []
-        reason = f"{own.name} has --force-new-cluster, so its next start would remove every other member"
+        reason = _("{own} has --force-new-cluster, so its next start would remove every other member", own=own.name)
         start = StartRebuilt(node.name, paths, data, plain, ctx.instance_name(node), policy, reason)
         made = current is not None and current.role is Role.MEMBER and current.restart_policy != policy
         wrong_policy = [RestorePolicy(node.name, paths, data, ctx.instance_name(node), policy)]

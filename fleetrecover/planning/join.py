@@ -9,6 +9,7 @@ from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.cluster.versions import OLDEST, image_version, survivor_version, version_of
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.facts import Definition, NodeFacts, Role, Survey
+from fleetrecover.language import _
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.data_layout import spans_filesystems, wal_is_mount_point
 from fleetrecover.planning.instances import (
@@ -141,8 +142,10 @@ def joins_as_learner(ctx: PlanContext, contact: NodeFacts, voters: int = 1) -> b
         version = image_version(own) or version
     if not version:
         raise Refused(
-            f"{contact.name}: cannot read the etcd version from its database or image, so cannot tell how to "
-            "add members"
+            _(
+                "{contact}: cannot read the etcd version from its database or image, so cannot tell how to add members",
+                contact=contact.name,
+            )
         )
     running = [said, *(version_of(ctx.survey, node) for node in ctx.survey.nodes)]
     forgets = any(FORGETS_PROMOTIONS[0] <= version_numbers(each) < FORGETS_PROMOTIONS[1] for each in running)
@@ -196,7 +199,7 @@ def join_stage(
         steps.append(Promote(node.name, paths, data, contact.name, urls, waits))
     # A voter counts towards quorum as soon as it is added, so its failure stops the run. A learner's does not.
     essential = [] if learner else [node.name]
-    return stage(f"join-{node.name}", f"Add {node.name} to the cluster", [steps], essential=essential)
+    return stage(f"join-{node.name}", _("Add {node} to the cluster", node=node.name), [steps], essential=essential)
 
 
 def hand_over_learner(ctx: PlanContext, node: NodeFacts, *, joins: bool) -> Step | None:
@@ -223,8 +226,10 @@ def member_identity(ctx: PlanContext, node: NodeFacts, spec: Definition) -> tupl
     config = ctx.runtime(node).config(spec)
     if not config.advertise_peer_urls:
         raise Unsupported(
-            f"{node.name}: cannot add the member, because its etcd command lacks --name or "
-            "--initial-advertise-peer-urls"
+            _(
+                "{node}: cannot add the member, because its etcd command lacks --name or --initial-advertise-peer-urls",
+                node=node.name,
+            )
         )
     return config.name, config.advertise_peer_urls
 
@@ -252,7 +257,7 @@ def hand_over_stage(ctx: PlanContext, joined: Sequence[tuple[NodeFacts, bool]], 
                 spec = spec or joiner_definition(ctx, node, contact)[0]
                 steps.append(Reopen(node.name, paths, data, spec, ctx.instance_name(node)))
                 steps.append(RestorePolicy(node.name, paths, data, ctx.instance_name(node), policy))
-    return stage("settle", "Switch back to the original containers", [steps])
+    return stage("settle", _("Switch back to the original containers"), [steps])
 
 
 def image_id_of(survey: Survey, chief: NodeFacts) -> str:

@@ -16,6 +16,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.facts import Definition, NodeFacts, Survey, WorkDir
+from fleetrecover.language import _
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.fencing import resume_rolling_snapshots
 from fleetrecover.planning.fingerprint import fingerprint
@@ -59,8 +60,8 @@ def make_plan(
         why = rt.cannot_fence(node.cli_version) if node.cli_version is not None else ""
         if why:
             raise Unsupported(
-                f"{node.name}: {why}; nothing was changed",
-                hint=f"use one of these: {FENCES_FROM}",
+                _("{node}: {reason}; nothing was changed", node=node.name, reason=why),
+                hint=_("use one of these: {fences_from}", fences_from=FENCES_FROM),
             )
     known = diagnosis.open_run
     if known is not None and diagnosis.remedy is Remedy.RESET and known.kind == Remedy.REPAIR and known.run != run:
@@ -73,7 +74,7 @@ def make_plan(
     check_plan(survey.fleet, plan)
     blocker = blocking_finding(survey, plan.steps)
     if blocker is not None:
-        raise Refused(f"{blocker.message}; nothing was changed", hint=blocker.advice or None)
+        raise Refused(_("{message}; nothing was changed", message=blocker.message), hint=blocker.advice or None)
     return plan
 
 
@@ -97,7 +98,7 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis) -> Plan:
             [*restart_clients(ctx, node), *resume_rolling_snapshots(ctx, node), FinishRun(*ctx.where(node))]
             for node in opened
         ]
-        closing = stage("finish", "Mark the run as finished", lanes)
+        closing = stage("finish", _("Mark the run as finished"), lanes)
     return Plan(
         run=ctx.run,
         cluster=ctx.survey.fleet.cluster,

@@ -25,6 +25,7 @@ from fleetrecover.facts import (
     NodeFacts,
     Role,
 )
+from fleetrecover.language import _, ngettext
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.fencing import fence, remove_leftovers
 from fleetrecover.planning.instances import start_own_instance, temporary_instance
@@ -60,7 +61,7 @@ def repair_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     seated = {member.host: member for member in ctx.members if member.host}
     work = _Work([remove_dead(ctx, member, contact) for member in ctx.members if member.among(ctx.options.dead)])
     superseded = displaced(ctx.survey, ctx.members, ctx.options.dead)
-    work.removing += [_remove(ctx, member, contact, "another member runs at its peer URL") for member in superseded]
+    work.removing += [_remove(ctx, member, contact, _("another member runs at its peer URL")) for member in superseded]
     settled: list[tuple[NodeFacts, bool]] = []
     for node in ctx.survey.nodes:
         joining = _plan_host(ctx, node, seated.get(node.name), contact, work)
@@ -69,24 +70,24 @@ def repair_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     naming = [_restore_name(ctx, node) for node in ctx.survey.nodes]
     _postpone_additions(ctx, work)
     moving = _correct_peer_urls(ctx, contact, work)
-    prepare = stage("prepare", f"Prepare {', '.join(work.preparing)}", list(work.preparing.values()))
+    prepare = stage("prepare", _("Prepare {names}", names=", ".join(work.preparing)), list(work.preparing.values()))
     gone = {step.member_id for step in work.removing}
     voters = sum(member.id not in gone and _is_healthy(ctx, member) for member in voting(ctx.members))
     growing = [
-        join_stage(ctx, node, contact, member, voters=voters + joined)
-        for joined, (node, member) in enumerate(work.growing)
+        join_stage(ctx, node, contact, member, voters=voters + added)
+        for added, (node, member) in enumerate(work.growing)
     ]
     planned = [
         # Names come first, because later steps reach each etcd through its instance name.
-        stage("names", "Restore container names", naming, [contact.name]),
+        stage("names", _("Restore container names"), naming, [contact.name]),
         *_with_removals(ctx, prepare, contact, work),
         _disarm_stage(ctx, contact, work),
-        stage("place", "Update peer URLs", [moving], [contact.name]),
+        stage("place", _("Update peer URLs"), [moving], [contact.name]),
         *work.starting,
         *growing,
     ]
     touched = {step.node for part in planned if part for step in part.steps}
-    joins = [node.name for node, _ in work.growing]
+    joins = [node.name for node, __ in work.growing]
     settled = [(n, joining and n.name in joins) for n, joining in settled if n.name not in ctx.left_out]
     last = hand_over_stage(ctx, settled, contact)
     touched |= {step.node for step in last.steps} if last else set()
@@ -98,7 +99,7 @@ def repair_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
         for node in ctx.reachable
         if node.name in touched
     ]
-    begin = stage("open", "Record run state", opened, essential=[node.name for node in ctx.reachable])
+    begin = stage("open", _("Record run state"), opened, essential=[node.name for node in ctx.reachable])
     return [begin, *planned, last], joins
 
 
@@ -120,10 +121,10 @@ def remove_dead(ctx: PlanContext, member: ClusterMember, contact: NodeFacts) -> 
     """Return the removal of a member that was declared dead. Raises Refused if it is healthy."""
     if member.host is not None and ctx.survey.node(member.host).healthy:
         raise Refused(
-            f"{member.label} was declared dead, but its etcd is responding and healthy",
-            hint=f"leave out --dead {_dead_argument(ctx, member)}",
+            _("{member} was declared dead, but its etcd is responding and healthy", member=member.label),
+            hint=_("leave out --dead {dead_option}", dead_option=_dead_argument(ctx, member)),
         )
-    return _remove(ctx, member, contact, "declared dead")
+    return _remove(ctx, member, contact, _("declared dead"))
 
 
 def _dead_argument(ctx: PlanContext, member: ClusterMember) -> str:
@@ -138,10 +139,15 @@ def _remove(ctx: PlanContext, member: ClusterMember, contact: NodeFacts, why: st
     # The members that remain beside a damaged leader elect another one.
     if member.id in leading(ctx.survey) and not (member.host is not None and ctx.survey.node(member.host).damage):
         raise Refused(
-            f"cannot remove {member.label} ({why}): member {hex_id(member.id)} is the leader of the live cluster",
-            hint=(
-                "run the same command again in a moment, because a leader that just stopped is still reported for "
-                "a while. If the error persists, make the leader's host reachable"
+            _(
+                "cannot remove {member} ({reason}): member {member_id} is the leader of the live cluster",
+                member=member.label,
+                reason=why,
+                member_id=hex_id(member.id),
+            ),
+            hint=_(
+                "run the same command again in a moment, because a leader that just stopped is still reported for a "
+                "while. If the error persists, make the leader's host reachable"
             ),
         )
     return RemoveMember(*ctx.where(contact), contact.name, member.id, member.label, why)
@@ -157,8 +163,11 @@ def _with_removals(ctx: PlanContext, prepare: Stage | None, contact: NodeFacts, 
     away = [member.label for member in voters if member.id not in healthy | gone]
     if away and healthy & gone:
         raise Refused(
-            f"the content of {', '.join(away)} cannot be compared with that of the survivor; nothing was changed",
-            hint="start etcd there, or declare the host --dead, and run the same command again",
+            _(
+                "the content of {unreachable} cannot be compared with that of the survivor; nothing was changed",
+                unreachable=", ".join(away),
+            ),
+            hint=_("start etcd there, or declare the host --dead, and run the same command again"),
         )
     ordered = sorted(work.removing, key=lambda step: step.member_id in healthy)
     return [*(_removal_stage(ctx, step, contact) for step in ordered), prepare]
@@ -167,7 +176,10 @@ def _with_removals(ctx: PlanContext, prepare: Stage | None, contact: NodeFacts, 
 def _removal_stage(ctx: PlanContext, step: RemoveMember, contact: NodeFacts) -> Stage | None:
     """Wrap a removal in its own stage."""
     return stage(
-        f"remove-{step.member_name}", f"Remove {step.member_name}: {step.why}", [[step]], essential=[contact.name]
+        f"remove-{step.member_name}",
+        _("Remove {member_name}: {reason}", member_name=step.member_name, reason=step.why),
+        [[step]],
+        essential=[contact.name],
     )
 
 
@@ -177,7 +189,7 @@ def _disarm_stage(ctx: PlanContext, contact: NodeFacts, work: _Work) -> Stage | 
     remaining = {member.host for member in ctx.members if member.id not in gone and member.name}
     if not ctx.survey.same_content or not remaining <= ctx.survey.same_content:
         return None
-    return stage("disarm", "Disarm the alarm CORRUPT", [[DisarmAlarm(*ctx.where(contact))]], [contact.name])
+    return stage("disarm", _("Disarm the alarm CORRUPT"), [[DisarmAlarm(*ctx.where(contact))]], [contact.name])
 
 
 def _correct_peer_urls(ctx: PlanContext, contact: NodeFacts, work: _Work) -> list[Step]:
@@ -189,7 +201,12 @@ def _correct_peer_urls(ctx: PlanContext, contact: NodeFacts, work: _Work) -> lis
     made, blocked = changes(misplaced(ctx.survey, members, sole), members)
     for one, other in blocked:
         ctx.notes.append(
-            f"{one.seat.label} cannot get its host's peer URL {', '.join(one.wanted)} while {other.called} uses it"
+            _(
+                "{member} cannot get its host's peer URL {wanted} while {called} uses it",
+                member=one.seat.label,
+                wanted=", ".join(one.wanted),
+                called=other.called,
+            )
         )
     return [update_peer_urls(ctx, contact, change.seat, change.peer_urls, detour=change.detour) for change in made]
 
@@ -207,15 +224,20 @@ def _postpone_additions(ctx: PlanContext, work: _Work) -> None:
     if not away:
         return
     names = ", ".join(member.label for member in away)
-    verb, each = ("is", "it is") if len(away) == 1 else ("are", "each is")
     for node, member in list(work.growing):
         if member is not None:
             continue
         ctx.leave_out(
             node,
             LeftOutReason.VOTER_DISCONNECTED,
-            f"etcd refuses new members while {names} {verb} disconnected: when {each} back or declared --dead, "
-            "run the same command again",
+            ngettext(
+                "etcd refuses new members while {names} is disconnected: when it is back or declared --dead, run the "
+                "same command again",
+                "etcd refuses new members while {names} are disconnected: when each is back or declared --dead, run "
+                "the same command again",
+                len(away),
+                names=names,
+            ),
         )
         work.growing.remove((node, member))
         work.preparing.pop(node.name, None)
@@ -257,7 +279,7 @@ def _plan_host(
         if member is not None and learner:
             where = ctx.where(node)
             lane.append(Promote(*where, contact.name, member.peer_urls, ctx.instance_name(node)))
-        work.starting.append(stage(f"start-{node.name}", f"Start etcd on {node.name}", [lane]))
+        work.starting.append(stage(f"start-{node.name}", _("Start etcd on {node}", node=node.name), [lane]))
         return False
     if why := cannot_join(ctx, node, contact):
         ctx.leave_out(node, LeftOutReason.CANNOT_JOIN, why)
@@ -294,9 +316,11 @@ def needed_for_quorum(ctx: PlanContext, node: NodeFacts, member: ClusterMember |
     healthy = sum(1 for each in voters if _is_healthy(ctx, each))
     if member is None or member.learner or not member.name or not node.up or healthy >= quorum(len(voters)):
         return None
-    return (
-        f"quorum may depend on this running voter, because only {healthy} of {len(voters)} voters are healthy: "
-        "when the others respond, run the same command again"
+    return _(
+        "quorum may depend on this running voter, because only {healthy} of {count} voters are healthy: when the "
+        "others respond, run the same command again",
+        healthy=healthy,
+        count=len(voters),
     )
 
 
@@ -314,7 +338,7 @@ def promotion_stage(ctx: PlanContext, node: NodeFacts, member: ClusterMember, co
     ):
         lane.append(RestorePolicy(*where, ctx.instance_name(node), original_restart_policy(node, own)))
     lane.append(Promote(*where, contact.name, member.peer_urls, ctx.instance_name(node) if first is not None else ""))
-    return stage(f"promote-{node.name}", f"Promote {node.name} to voter", [lane])
+    return stage(f"promote-{node.name}", _("Promote {node} to voter", node=node.name), [lane])
 
 
 def _plan_healthy_host(
@@ -329,16 +353,16 @@ def _plan_healthy_host(
     forced = current is not None and current.role is None and current.forced
     if forced and own is not None:
         lane = [*fence(ctx, node), *start_own_instance(ctx, node)]
-        return [stage(f"unforce-{node.name}", f"Remove --force-new-cluster on {node.name}", [lane])]
+        return [stage(f"unforce-{node.name}", _("Remove --force-new-cluster on {node}", node=node.name), [lane])]
     if own is not None and current is not None and (current is own or current.role is Role.MEMBER):
         policy = replacement_restart_policy(node, own)
         if current.restart_policy != policy:
             given = RestorePolicy(*ctx.where(node), ctx.instance_name(node), policy)
-            return [stage(f"policy-{node.name}", f"Restore the restart policy on {node.name}", [[given]])]
+            return [stage(f"policy-{node.name}", _("Restore the restart policy on {node}", node=node.name), [[given]])]
     left = remove_leftovers(ctx, node)
     if left:
         lane = start_own_instance(ctx, node) if own is not None else left
-        return [stage(f"own-{node.name}", f"Remove leftover containers on {node.name}", [lane])]
+        return [stage(f"own-{node.name}", _("Remove leftover containers on {node}", node=node.name), [lane])]
     return []
 
 
@@ -354,13 +378,15 @@ def _plan_replacement(
     # same member twice.
     begun = member is not None and not member.name and not misplaced(ctx.survey, [member])
     if member is not None and not begun:
-        why = "its data is gone" if node.log is None else "its data belongs to another member"
+        why = _("its data is gone") if node.log is None else _("its data belongs to another member")
         if node.log is not None and node.log.node_id == member.id:
-            why = "its etcd fails to run with its data"
+            why = _("its etcd fails to run with its data")
         if Replica.of(node).lost_wal_entries:
-            why = "its WAL ends before its database's applied index"
-        why = "it bootstrapped a new, empty cluster" if node.name in rebootstrapped(ctx.survey) else why
-        work.removing.append(_remove(ctx, member, contact, f"its {node.damage}" if node.damage else why))
+            why = _("its WAL ends before its database's applied index")
+        why = _("it bootstrapped a new, empty cluster") if node.name in rebootstrapped(ctx.survey) else why
+        work.removing.append(
+            _remove(ctx, member, contact, _("its {damage}", damage=node.damage) if node.damage else why)
+        )
         work.of[member.id] = node.name
     if begun:
         work.growing.insert(work.begun(), (node, member))

@@ -18,10 +18,11 @@ from shlex import quote
 
 from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.runs import can_undo
+from fleetrecover.cluster.runs import ActiveRun, can_undo
 from fleetrecover.cluster.supervisors import made_by_unit
 from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.facts import Survey
+from fleetrecover.language import _
 from fleetrecover.model import Fleet
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.guards import blocking_finding
@@ -58,14 +59,7 @@ def make_restore_plan(
 ) -> RestorePlan:
     """Return the checked plan. `run` and `token` are used unless a restore is resumed. Raises Refused or Unsupported."""
     known = situation.open_run
-    # The only copy of a member's data may be in that run's directory, where a restore would not back it up.
-    if known is not None and known.kind != KIND and known.pinned:
-        back = f", or roll it back with `fleetrecover undo {known.run}`" if can_undo(survey, known.run) else ""
-        raise Refused(
-            f"run {known.run} ({known.kind}) is unfinished on {', '.join(known.nodes)} and has moved data; "
-            "nothing was changed",
-            hint=f"finish it with `fleetrecover recover`{back}",
-        )
+    _refuse_other_run(survey, known)
     check_accounted(survey, situation)
     ours = known if known is not None and known.kind == KIND else None
     note = next((s.note for s in situation.states.values() if s.note is not None), None) if ours is not None else None
@@ -74,11 +68,20 @@ def make_restore_plan(
         run_open = ours.run if ours else ""
         same = note.get("snapshot") == situation.chosen.name  # same name, but the content has changed
         finish = (
-            "" if same else f"finish it with `fleetrecover snapshot restore {quote(str(note.get('snapshot')))}`, or "
+            ""
+            if same
+            else _(
+                "finish it with `fleetrecover snapshot restore {snapshot}`, or ",
+                snapshot=quote(str(note.get("snapshot"))),
+            )
         )
         raise Refused(
-            f"run {run_open} is already restoring another snapshot, {note.get('snapshot')}",
-            hint=f"{finish}roll it back: `fleetrecover undo {run_open}`",
+            _(
+                "run {run_open} is already restoring another snapshot, {snapshot}",
+                run_open=run_open,
+                snapshot=note.get("snapshot"),
+            ),
+            hint=_("{finish}roll it back: `fleetrecover undo {run_open}`", finish=finish, run_open=run_open),
         )
     check_matches(survey, situation)
     ctx = PlanContext(
@@ -94,8 +97,25 @@ def make_restore_plan(
     check_restore(survey.fleet, plan)
     blocker = blocking_finding(survey, [step for part in plan.stages for step in part.steps])
     if blocker is not None:
-        raise Refused(f"{blocker.message}; nothing was changed", hint=blocker.advice or None)
+        raise Refused(_("{message}; nothing was changed", message=blocker.message), hint=blocker.advice or None)
     return plan
+
+
+def _refuse_other_run(survey: Survey, known: ActiveRun | None) -> None:
+    # The only copy of a member's data may be in that run's directory, where a restore would not back it up.
+    if known is not None and known.kind != KIND and known.pinned:
+        back = (
+            _(", or roll it back with `fleetrecover undo {run}`", run=known.run) if can_undo(survey, known.run) else ""
+        )
+        raise Refused(
+            _(
+                "run {run} ({kind}) is unfinished on {nodes} and has moved data; nothing was changed",
+                run=known.run,
+                kind=known.kind,
+                nodes=", ".join(known.nodes),
+            ),
+            hint=_("finish it with `fleetrecover recover`{returned}", returned=back),
+        )
 
 
 def check_restore(fleet: Fleet, plan: RestorePlan) -> None:
@@ -108,14 +128,18 @@ def check_restore(fleet: Fleet, plan: RestorePlan) -> None:
     }
     sent = {(s.sha256, s.size) for s in plan.steps if isinstance(s, SendSnapshot)}
     if len(identities) > 1 or len(sent) > 1:
-        raise FleetRecoverError("invariant broken: the nodes would not all get the same snapshot and members")
+        raise FleetRecoverError(_("invariant broken: the nodes would not all get the same snapshot and members"))
     started = False
     for step in plan.steps:
         done = seen.setdefault(step.node, set())
         if isinstance(step, Fence) and started:
-            raise FleetRecoverError(f"invariant broken: {step.node} would be stopped after another was started")
+            raise FleetRecoverError(
+                _("invariant broken: {node} would be stopped after another was started", node=step.node)
+            )
         if isinstance(step, RestoreData | RestoreAndBump) and done & {Fence, KeepData}:
-            raise FleetRecoverError(f"invariant broken: {step.node} would be stopped before its new data is ready")
+            raise FleetRecoverError(
+                _("invariant broken: {node} would be stopped before its new data is ready", node=step.node)
+            )
         if isinstance(step, StartOriginal | StartNew):
             started = True
         if isinstance(step, StartNew):

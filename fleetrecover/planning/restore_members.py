@@ -11,6 +11,7 @@ from fleetrecover.cluster.members import quorum
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.membership import cluster_id, member_id
 from fleetrecover.facts import Definition, NodeFacts, Restored
+from fleetrecover.language import _
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.instances import reproducible_definition
 from fleetrecover.planning.plan import LeftOutReason
@@ -26,17 +27,21 @@ def select_targets(ctx: PlanContext, job: RestoreJob) -> list[NodeFacts]:
             ctx.leave_out(
                 node,
                 LeftOutReason.RESTORE_UNDER_WAY,
-                "the restore began without it: `fleetrecover recover` adds it afterwards",
+                _("the restore began without it: `fleetrecover recover` adds it afterwards"),
             )
         elif not ctx.leave_out_if_absent(node):
             found.append(node)
     if not found and begun:
         raise Refused(
-            f"run {ctx.run} is restoring on {', '.join(sorted(begun))}, and none of them is reachable",
-            hint="if you renamed these hosts, restore their previous names in hosts.toml",
+            _(
+                "run {run} is restoring on {begun}, and none of them is reachable",
+                run=ctx.run,
+                begun=", ".join(sorted(begun)),
+            ),
+            hint=_("if you renamed these hosts, restore their previous names in hosts.toml"),
         )
     if not found:
-        raise Refused("there is no node left to restore on")
+        raise Refused(_("there is no node left to restore on"))
     return found
 
 
@@ -60,8 +65,8 @@ def _model_definition(ctx: PlanContext, job: RestoreJob) -> tuple[Definition, st
         return job.inputs.like, job.inputs.like_hostname
     typed = runtime_of(ctx.survey.fleet).hand.definition()
     raise Refused(
-        f"no node has an etcd {noun_for(ctx.survey)}, so its command is not known; nothing was changed",
-        hint=f"pass {typed} as --like FILE (every run saves it as containers.json)",
+        _("no node has an etcd {noun}, so its command is not known; nothing was changed", noun=noun_for(ctx.survey)),
+        hint=_("pass {commands} as --like FILE (every run saves it as containers.json)", commands=typed),
     )
 
 
@@ -82,17 +87,26 @@ def initial_cluster(
         # The staged data already lists all members, so fewer than a quorum of them could never elect a leader.
         if len(here) < quorum(len(hosts)):
             raise Refused(
-                f"run {ctx.run} began restoring on {', '.join(hosts)}, but would now restore on {', '.join(here)}",
-                hint=f"`fleetrecover undo {ctx.run}`, then restore again",
+                _(
+                    "run {run} began restoring on {hosts}, but would now restore on {here}",
+                    run=ctx.run,
+                    hosts=", ".join(hosts),
+                    here=", ".join(here),
+                ),
+                hint=_("`fleetrecover undo {run}`, then restore again", run=ctx.run),
             )
         return listed
     found: dict[str, tuple[str, ...]] = {}
     for node in targets:
         config = ctx.runtime(node).config(member_definition(ctx, job, node)[0])
         if not config.advertise_peer_urls:
-            raise Unsupported(f"{node.name}: its etcd command lacks --name or --initial-advertise-peer-urls")
+            raise Unsupported(
+                _("{node}: its etcd command lacks --name or --initial-advertise-peer-urls", node=node.name)
+            )
         if config.name in found:
-            raise Refused(f"{node.name}: another node uses the same member name, {config.name}")
+            raise Refused(
+                _("{node}: another node uses the same member name, {config}", node=node.name, config=config.name)
+            )
         found[config.name] = config.advertise_peer_urls
     return tuple(found.items())
 
@@ -154,21 +168,27 @@ def _needs_patch(job: RestoreJob, targets: Sequence[NodeFacts]) -> bool:
 def add_notes(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts], bump: int, members: set[str]) -> None:
     """Add what the operator should know before confirming."""
     if bump:
-        ctx.notes.append(f"the revision is bumped by {bump} and older revisions are compacted, so that watches restart")
+        ctx.notes.append(
+            _("the revision is bumped by {bump} and older revisions are compacted, so that watches restart", bump=bump)
+        )
     else:
         ctx.notes.append(
-            "this restore was started without a revision bump: it restarts what [kubernetes] restart names on these hosts; "
-            "restart every other client that watches, too"
+            _(
+                "this restore was started without a revision bump: it restarts what [kubernetes] restart names on "
+                "these hosts; restart every other client that watches, too"
+            )
         )
     gone = [member.label for member in ctx.members if member.host not in {node.name for node in targets}]
     if gone and not job.note:
-        ctx.notes.append(f"{', '.join(gone)} will no longer be a member")
+        ctx.notes.append(_("{gone} will no longer be a member", gone=", ".join(gone)))
     were = {member.name for member in job.inputs.chosen.members}
     if were and were != members:
-        ctx.notes.append(f"when the snapshot was taken, the members were {', '.join(sorted(were))}")
+        ctx.notes.append(
+            _("when the snapshot was taken, the members were {previous}", previous=", ".join(sorted(were)))
+        )
     if is_from_other_cluster(ctx.survey, job.inputs):
-        ctx.notes.append("the snapshot is from ANOTHER CLUSTER, and replaces this cluster's data")
+        ctx.notes.append(_("the snapshot is from ANOTHER CLUSTER, and replaces this cluster's data"))
     if job.inputs.chosen.auth:
         ctx.notes.append(
-            "authentication is enabled in this snapshot: users, roles and passwords are restored as they were then"
+            _("authentication is enabled in this snapshot: users, roles and passwords are restored as they were then")
         )

@@ -13,6 +13,7 @@ from fleetrecover.diagnosis.rules.reachability import unaccounted_finding, unres
 from fleetrecover.diagnosis.rules.versions import BY_HAND, SUPPORTED
 from fleetrecover.errors import Refused, Undetermined
 from fleetrecover.facts import Survey
+from fleetrecover.language import _, joined, ngettext
 from fleetrecover.planning.restore_inputs import RestoreInputs, is_from_other_cluster, under_way
 from fleetrecover.survivor.accounting import unaccounted, unqueried_quorum
 from fleetrecover.util.text import version_numbers
@@ -27,35 +28,42 @@ def check_accounted(survey: Survey, situation: RestoreInputs) -> None:
     hosts = {node.name for node in survey.nodes if not node.accessible} - situation.dead
     missing = tuple(dict.fromkeys([*away, *sorted(hosts)]))
     if missing:
-        verb = "is" if len(missing) == 1 else "are"
-        so = f"{', '.join(missing)} {verb} neither reachable nor declared dead, and may keep serving the old data"
+        so = ngettext(
+            "{missing} is neither reachable nor declared dead, and may keep serving the old data",
+            "{missing} are neither reachable nor declared dead, and may keep serving the old data",
+            len(missing),
+            missing=", ".join(missing),
+        )
         again = f"snapshot restore {quote(situation.chosen.name)}"
         found = unaccounted_finding(survey, missing, situation.seats, so, dead=situation.dead, command=again)
-        raise Undetermined(f"{found.message}; nothing was changed", hint=found.advice)
+        raise Undetermined(_("{message}; nothing was changed", message=found.message), hint=found.advice)
     if situation.replace_living:
         return
     living = [node.name for node in survey.healthy]
     better = ahead_of_cluster(survey)
     if better:
         raise Refused(
-            f"{ahead_of_cluster_finding(survey, better).message}; nothing was changed",
-            hint=(
+            _("{message}; nothing was changed", message=ahead_of_cluster_finding(survey, better).message),
+            hint=_(
                 "`fleetrecover diagnose` shows how to recover from that data; to restore the snapshot anyway: "
                 "--replace-living"
             ),
         )
     if living:
         raise Refused(
-            f"the cluster has quorum and is available ({', '.join(living)}), and a restore discards every "
-            "write since the snapshot; nothing was changed",
-            hint="to restore anyway: --replace-living",
+            _(
+                "the cluster has quorum and is available ({living}), and a restore discards every write since the "
+                "snapshot; nothing was changed",
+                living=", ".join(living),
+            ),
+            hint=_("to restore anyway: --replace-living"),
         )
     unresponsive = unqueried_quorum(survey, situation.seats)
     may_serve = unresponsive_finding(survey, unresponsive) if unresponsive else leader_finding(survey, situation.seats)
     if may_serve is not None:
         raise Undetermined(
-            f"{may_serve.message}; nothing was changed",
-            hint=f"{may_serve.advice}; to restore the snapshot anyway: --replace-living",
+            _("{message}; nothing was changed", message=may_serve.message),
+            hint=_("{advice}; to restore the snapshot anyway: --replace-living", advice=may_serve.advice),
         )
 
 
@@ -68,24 +76,54 @@ def check_matches(survey: Survey, situation: RestoreInputs) -> None:
     chosen = situation.chosen
     if under_way(situation):
         return
+    _check_versions(situation)
+    if not situation.other_cluster and is_from_other_cluster(survey, situation):
+        theirs = joined(
+            ", ",
+            (
+                _("{member} at {peer_urls}", member=member.name or "?", peer_urls=", ".join(member.peer_urls))
+                for member in chosen.members
+            ),
+        )
+        raise Refused(
+            _(
+                "{chosen} is from another cluster: none of its members ({others}) is known here; nothing was changed",
+                chosen=chosen.name,
+                others=theirs,
+            ),
+            hint=_("if these hosts replace that cluster: --other-cluster"),
+        )
+
+
+def _check_versions(situation: RestoreInputs) -> None:
+    chosen = situation.chosen
     for name, tool in situation.tools.items():
         if tool.version and not is_supported(tool.version):
-            raise Refused(f"{SUPPORTED}, but {name} has {tool.version}; nothing was changed", hint=BY_HAND)
+            raise Refused(
+                _(
+                    "{supported}, but {name} has {version}; nothing was changed",
+                    supported=SUPPORTED,
+                    name=name,
+                    version=tool.version,
+                ),
+                hint=BY_HAND,
+            )
     too_old = {
         name: tool.version
         for name, tool in situation.tools.items()
         if tool.version and version_numbers(tool.version, 2) < version_numbers(chosen.cluster_version, 2)
     }
     if too_old:
-        details = ", ".join(f"{name} has {version}" for name, version in too_old.items())
-        raise Refused(
-            f"{chosen.name} is from etcd {chosen.cluster_version}, too new for the etcd images here "
-            f"({details}), and etcd cannot downgrade its data; nothing was changed",
-            hint="choose a snapshot from before the upgrade, or install the newer image on the nodes",
+        details = joined(
+            ", ", (_("{name} has {version}", name=name, version=version) for name, version in too_old.items())
         )
-    if not situation.other_cluster and is_from_other_cluster(survey, situation):
-        theirs = ", ".join(f"{member.name or '?'} at {', '.join(member.peer_urls)}" for member in chosen.members)
         raise Refused(
-            f"{chosen.name} is from another cluster: none of its members ({theirs}) is known here; nothing was changed",
-            hint="if these hosts replace that cluster: --other-cluster",
+            _(
+                "{chosen} is from etcd {cluster_version}, too new for the etcd images here ({details}), and etcd "
+                "cannot downgrade its data; nothing was changed",
+                chosen=chosen.name,
+                cluster_version=chosen.cluster_version,
+                details=details,
+            ),
+            hint=_("choose a snapshot from before the upgrade, or install the newer image on the nodes"),
         )

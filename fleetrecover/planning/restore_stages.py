@@ -10,6 +10,7 @@ from fleetrecover.cluster.instances import named_container, noun_for, original_r
 from fleetrecover.commands.restore import RestoredIdentity
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Definition, NodeFacts, Role
+from fleetrecover.language import _
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.instances import fleet_restart_policy
 from fleetrecover.planning.ownership import data_owner
@@ -60,7 +61,7 @@ def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> R
     """Assemble the plan of a restore."""
     targets = select_targets(ctx, job)
     cluster = initial_cluster(ctx, job, targets)
-    members = {name for name, _ in cluster}
+    members = {name for name, __ in cluster}
     specs = {node.name: member_definition(ctx, job, node) for node in targets}
     bump = revision_bump(ctx, job)
     trial_node = min(
@@ -69,7 +70,7 @@ def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> R
     stages = _stages(ctx, job, targets, specs, cluster, bump, trial_node)
     closing = stage(
         "finish",
-        "Mark the run as finished",
+        _("Mark the run as finished"),
         [[FinishRun(*ctx.where(n))] for n in [*targets, *stopped_only(ctx, targets)]],
     )
     add_notes(ctx, job, targets, bump, members)
@@ -110,7 +111,7 @@ def _stages(
     stages: list[Stage | None] = [
         stage(
             "open",
-            "Record run state",
+            _("Record run state"),
             [
                 *(_open_target(ctx, job, node, note) for node in targets),
                 *(_open_stopped(ctx, job, node, note) for node in stopped_only(ctx, targets)),
@@ -122,20 +123,22 @@ def _stages(
         else _trial_stage(ctx, job, trial_node, specs[trial_node.name][0], bump if patched else 0),
         stage(
             "prepare",
-            "Restore the snapshot next to the old data",
+            _("Restore the snapshot next to the old data"),
             [_stage_data(ctx, job, node, specs[node.name][0], cluster, bump, patched=patched) for node in targets],
             hosts,
         ),
-        stage("fence", "Stop etcd and its dependents", _fence_lanes(ctx, job, targets), hosts),
-        stage("switch", "Back up old data and install new data", [_switch_data(ctx, job, n) for n in targets], hosts),
-        stage("start", "Start etcd", [_start(ctx, job, n, *specs[n.name]) for n in targets]),
+        stage("fence", _("Stop etcd and its dependents"), _fence_lanes(ctx, job, targets), hosts),
+        stage(
+            "switch", _("Back up old data and install new data"), [_switch_data(ctx, job, n) for n in targets], hosts
+        ),
+        stage("start", _("Start etcd"), [_start(ctx, job, n, *specs[n.name]) for n in targets]),
     ]
     if any(part is not None for part in stages[2:]) or not any(node.healthy for node in targets):
         wait = AwaitQuorum(*ctx.where(trial_node), tuple(node.name for node in targets))
-        stages.append(stage("quorum", "Wait for a leader", [[wait]], [trial_node.name]))
+        stages.append(stage("quorum", _("Wait for a leader"), [[wait]], [trial_node.name]))
     stages = _with_units(ctx, stages, targets)
     again = [_start_dependents(ctx, job, node) for node in ctx.survey.nodes if node.accessible]
-    return [*stages, stage("kubernetes", "Start etcd's dependents", again)]
+    return [*stages, stage("kubernetes", _("Start etcd's dependents"), again)]
 
 
 def _with_units(ctx: PlanContext, stages: Sequence[Stage | None], targets: Sequence[NodeFacts]) -> list[Stage | None]:
@@ -146,8 +149,12 @@ def _with_units(ctx: PlanContext, stages: Sequence[Stage | None], targets: Seque
     for node in stopped_only(ctx, targets):
         for step in units.hold(node):
             ctx.notes.append(
-                f"the unit {step.unit} on {node.name}, which is declared dead, stays blocked: run `systemctl "
-                f"disable {step.unit}` there before you clean this run"
+                _(
+                    "the unit {unit} on {node}, which is declared dead, stays blocked: run `systemctl disable {unit}` "
+                    "there before you clean this run",
+                    unit=step.unit,
+                    node=node.name,
+                )
             )
     return units.around(stages, spared=spared, alone=frozenset(), release=True, kept=kept)
 
@@ -199,7 +206,7 @@ def _trial_stage(ctx: PlanContext, job: RestoreJob, node: NodeFacts, spec: Defin
         environment,
         patch,
     )
-    title = f"Test the snapshot on {node.name}"
+    title = _("Test the snapshot on {node}", node=node.name)
     return stage("prove", title, [[_send(ctx, job, node), trial]], [node.name])
 
 
@@ -243,20 +250,38 @@ def _require_space(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> None:
     data = node.data
     if data is not None and data.wal_mount and data.has_member and not job.state(node).adopted:
         raise Refused(
-            f"{node.name}: its WAL directory {data.wal} is a mount point, so it cannot be moved",
-            hint="stop etcd, move the WAL into a subdirectory of the mount point and set --wal-dir to it",
+            _("{node}: its WAL directory {wal} is a mount point, so it cannot be moved", node=node.name, wal=data.wal),
+            hint=_("stop etcd, move the WAL into a subdirectory of the mount point and set --wal-dir to it"),
         )
     if data is not None and data.wal and not data.wal_shared and data.wal_free < SPACE_MARGIN:
         raise Refused(
-            f"{node.name}: the restore needs {SPACE_MARGIN / 1e6:,.0f} MB in {data.wal}, only {data.wal_free / 1e6:,.0f} MB "
-            "are free",
-            hint=f"free {(SPACE_MARGIN - data.wal_free) / 1e6:,.0f} MB on the filesystem of {data.wal}",
+            _(
+                "{node}: the restore needs {space_margin:,.0f} MB in {wal}, only {wal_free:,.0f} MB are free",
+                node=node.name,
+                space_margin=SPACE_MARGIN / 1e6,
+                wal=data.wal,
+                wal_free=data.wal_free / 1e6,
+            ),
+            hint=_(
+                "free {space_margin:,.0f} MB on the filesystem of {wal}",
+                space_margin=(SPACE_MARGIN - data.wal_free) / 1e6,
+                wal=data.wal,
+            ),
         )
     free = data.free if data else None
     if free is not None and free < need:
         raise Refused(
-            f"{node.name}: the restore needs {need / 1e6:,.0f} MB next to its data, only {free / 1e6:,.0f} MB are free",
-            hint=f"free {(need - free) / 1e6:,.0f} MB on the filesystem of {ctx.data_dir(node)}",
+            _(
+                "{node}: the restore needs {need:,.0f} MB next to its data, only {free:,.0f} MB are free",
+                node=node.name,
+                need=need / 1e6,
+                free=free / 1e6,
+            ),
+            hint=_(
+                "free {space_margin:,.0f} MB on the filesystem of {wal}",
+                space_margin=(need - free) / 1e6,
+                wal=ctx.data_dir(node),
+            ),
         )
 
 
@@ -324,9 +349,9 @@ def _start(
         return []
     plain = ctx.runtime(node).plain(spec, name=ctx.instance_name(node), run=ctx.run, role=Role.MEMBER)
     reason = (
-        f"{own.name} has --force-new-cluster"
+        _("{own} has --force-new-cluster", own=own.name)
         if own
-        else f"the node has no etcd {noun_for(ctx.survey, node)} of its own"
+        else _("the node has no etcd {noun} of its own", noun=noun_for(ctx.survey, node))
     )
     return [StartNew(*ctx.where(node), plain, ctx.instance_name(node), fleet_restart_policy(ctx), reason, replaced)]
 

@@ -8,6 +8,7 @@ from fleetrecover.commands.paths import RunPaths
 from fleetrecover.diagnosis.advice import on_host
 from fleetrecover.errors import Refused
 from fleetrecover.facts import NodeFacts, RunDir
+from fleetrecover.language import _, formatted
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.fencing import quarantine_names
 from fleetrecover.steps import (
@@ -46,13 +47,22 @@ def copy_size(ctx: PlanContext, node: NodeFacts) -> tuple[int, bool]:
         return size, True
     need = size + again + SPACE_MARGIN
     raise Refused(
-        f"{node.name}: the copy of its data needs {_mb(need)}, only {_mb(free)} are free there",
-        hint=(
-            f"free {_mb(need - free)} on the filesystem of {ctx.data_dir(node)} on {node.name}, or choose a "
-            f"directory on another filesystem of {node.name} with {_mb(need)} free: --work-dir DIR"
+        _(
+            "{node}: the copy of its data needs {size}, only {other_size} are free there",
+            node=node.name,
+            size=_mb(need),
+            other_size=_mb(free),
+        ),
+        hint=_(
+            "free {size} on the filesystem of {data_dir} on {node}, or choose a directory on another filesystem of "
+            "{node} with {other_size} free: --work-dir DIR",
+            size=_mb(need - free),
+            data_dir=ctx.data_dir(node),
+            node=node.name,
+            other_size=_mb(need),
         )
         + (
-            " (run `fleetrecover undo` first, because its data was already moved)"
+            _(" (run `fleetrecover undo` first, because its data was already moved)")
             if run_dir and run_dir.original
             else ""
         ),
@@ -76,8 +86,18 @@ def extra_wal_space(ctx: PlanContext, node: NodeFacts) -> int:
     need = size + SPACE_MARGIN
     if not ctx.is_adopted(node) and data.wal_free < need:
         raise Refused(
-            f"{node.name}: the copy of its WAL needs {_mb(need)}, only {_mb(data.wal_free)} are free there",
-            hint=f"free {_mb(need - data.wal_free)} on the filesystem of {data.wal} on {node.name}",
+            _(
+                "{node}: the copy of its WAL needs {size}, only {other_size} are free there",
+                node=node.name,
+                size=_mb(need),
+                other_size=_mb(data.wal_free),
+            ),
+            hint=_(
+                "free {size} on the filesystem of {wal} on {node}",
+                size=_mb(need - data.wal_free),
+                wal=data.wal,
+                node=node.name,
+            ),
         )
     return 0
 
@@ -114,26 +134,44 @@ def back_up_to_work_dir(
         work = posixpath.dirname(posixpath.dirname(run_dir.elsewhere))
         return KeepElsewhere(node.name, paths, data, work, size, quarantine_names(ctx, node))
     assert ctx.work_dir is not None
-    where = f"--work-dir {ctx.work_dir.path} on {node.name}"
+    where = _("--work-dir {path} on {node}", path=ctx.work_dir.path, node=node.name)
     if ctx.work_dir.problem:
         raise Refused(
-            f"{where}: {ctx.work_dir.problem}", hint="choose another directory that only the login user can write to"
+            formatted("{}: {}", where, ctx.work_dir.problem),
+            hint=_("choose another directory that only the login user can write to"),
         )
     # A backup inside the data directory would share the fate of the data that it protects.
     if ctx.work_dir.real == data or ctx.work_dir.real.startswith(f"{data}/"):
-        raise Refused(f"{where} is inside the data directory", hint="choose a directory on another filesystem")
+        raise Refused(
+            _("{location} is inside the data directory", location=where),
+            hint=_("choose a directory on another filesystem"),
+        )
     free = node.data.free if node.data else 0
     least = SPACE_MARGIN + wal_size(ctx, node) + extra_wal_space(ctx, node)
     if free < least:
         raise Refused(
-            f"{node.name}: even with --work-dir, the data directory needs {_mb(least)} free, because etcd "
-            f"preallocates a full WAL segment. Only {_mb(free)} are free",
-            hint=f"free {_mb(least - free)} on the filesystem of {data} on {node.name}",
+            _(
+                "{node}: even with --work-dir, the data directory needs {size} free, because etcd preallocates a full "
+                "WAL segment. Only {other_size} are free",
+                node=node.name,
+                size=_mb(least),
+                other_size=_mb(free),
+            ),
+            hint=_(
+                "free {size} on the filesystem of {wal} on {node}", size=_mb(least - free), wal=data, node=node.name
+            ),
         )
     if ctx.work_dir.free < size + SPACE_MARGIN:
         raise Refused(
-            f"{where}: {_mb(size + SPACE_MARGIN)} are needed, only {_mb(ctx.work_dir.free)} are free there",
-            hint=f"`{on_host(ctx.survey.fleet, node.host, 'df -h')}` shows where there is more space",
+            _(
+                "{location}: {size} are needed, only {other_size} are free there",
+                location=where,
+                size=_mb(size + SPACE_MARGIN),
+                other_size=_mb(ctx.work_dir.free),
+            ),
+            hint=_(
+                "`{on_host}` shows where there is more space", on_host=on_host(ctx.survey.fleet, node.host, "df -h")
+            ),
         )
     return KeepElsewhere(node.name, paths, data, ctx.work_dir.real, size, quarantine_names(ctx, node))
 
@@ -148,9 +186,13 @@ def lacks_space(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> str | 
     places += [(data.wal, data.wal_free, JOIN_MARGIN)] if apart else []
     for where, free, need in places:
         if free < need:
-            return (
-                f"the new data needs {_mb(need)} next to the backup, but only {_mb(free)} are free there: free "
-                f"{_mb(need - free)} on the filesystem of {where}"
+            return _(
+                "the new data needs {size} next to the backup, but only {other_size} are free there: free {size3} on "
+                "the filesystem of {location}",
+                size=_mb(need),
+                other_size=_mb(free),
+                size3=_mb(need - free),
+                location=where,
             )
     return None
 

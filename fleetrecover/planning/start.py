@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from fleetrecover.language import _, ngettext
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.election import election_candidate, most_up_to_date
 from fleetrecover.planning.fencing import fence
@@ -24,12 +25,27 @@ def start_stages(ctx: PlanContext, names: tuple[str, ...]) -> list[Stage | None]
     # A running member that has lost acknowledged entries could elect a leader that lacks them, so it is stopped first.
     running, rest = [node for node in others if node.living], [node.name for node in others]
     stopping, called = [[*open_run(ctx, node, None), *fence(ctx, node)] for node in running], [n.name for n in running]
-    they = "it" if len(called) == 1 else "they"
     if rest:
-        are = "is" if len(rest) == 1 else "are"
-        ctx.notes.append(f"once there is quorum, {', '.join(rest)} {are} re-checked and repaired one member at a time")
+        ctx.notes.append(
+            ngettext(
+                "once there is quorum, {rest} is re-checked and repaired one member at a time",
+                "once there is quorum, {rest} are re-checked and repaired one member at a time",
+                len(rest),
+                rest=", ".join(rest),
+            )
+        )
     return [
-        stage("still", f"Stop {', '.join(called)} ({they} could vote without data)", stopping, called),
-        stage("start", "Start the members that have data", lanes, essential=names),
-        stage("quorum", "Wait for a leader", [[wait]], essential=names),
+        stage(
+            "still",
+            ngettext(
+                "Stop {called} (it could vote without data)",
+                "Stop {called} (they could vote without data)",
+                len(called),
+                called=", ".join(called),
+            ),
+            stopping,
+            called,
+        ),
+        stage("start", _("Start the members that have data"), lanes, essential=names),
+        stage("quorum", _("Wait for a leader"), [[wait]], essential=names),
     ]

@@ -23,6 +23,7 @@ from fleetrecover.cluster.supervisors import cannot_hold, made_by_unit, units_of
 from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.facts import RESTORE, Container, NodeFacts, RunDir, Survey, set_aside_by
+from fleetrecover.language import _, formatted, ngettext
 from fleetrecover.planning.undo_safety import (
     left_behind,
     refuse_beside,
@@ -100,48 +101,77 @@ class UndoPlan:
     @property
     def warnings(self) -> tuple[str, ...]:
         """What the operator must know before confirming."""
-        details = []
-        what = "the restore" if self.kind == RESTORE else "the recovery"
-        if self.written_since:
-            details.append(
-                f"{_revisions(self.written_since)} {'was' if self.written_since == 1 else 'were'} written "
-                f"since {what}. The cluster LOSES these writes. A copy stays on the nodes, under withdrawn/ in "
-                "the run's directory"
-            )
-        elif self.written_since is None and self.stages:
-            details.append("cannot tell what clients have written since the run. The cluster loses any such writes")
-        if self.entries_since and self.stages:
-            details.append(
-                f"the Raft log has grown by {self.entries_since} "
-                f"{'entry' if self.entries_since == 1 else 'entries'} since {what}. Changes without a revision "
-                "(leases, users and roles) are lost too"
-            )
+        details = self._lost_writes()
         if self.gains and self.stages:
             details.append(
-                f"the backup is {_revisions(self.gains)} ahead of the live cluster, so the undo recovers those writes"
+                _(
+                    "the backup is {revisions} ahead of the live cluster, so the undo recovers those writes",
+                    revisions=_revisions(self.gains),
+                )
             )
         if self.lowers_revision and self.stages:
             details.append(
-                "the revision falls again: what [kubernetes] restart names is restarted, except static pods; restart those "
-                "and every other client that watches"
+                _(
+                    "the revision falls again: what [kubernetes] restart names is restarted, except static pods; "
+                    "restart those and every other client that watches"
+                )
             )
         works = self.finished and self.serving
         if works and self.kind == RESTORE:
             details.append(
-                "the cluster is available now. The undo returns it to its state before the restore, which may "
-                "have had no quorum"
+                _(
+                    "the cluster is available now. The undo returns it to its state before the restore, which may "
+                    "have had no quorum"
+                )
             )
         elif works and not self.serves_on:
-            details.append("the cluster is available now, and will lose quorum again after the undo")
-        details += [f"{name} is left out: {why}" for name, why in self.away.items()]
-        details += [f"{node}: {name} is not started: {why}" for (node, name), why in self.held_back.items()]
+            details.append(_("the cluster is available now, and will lose quorum again after the undo"))
+        details += [_("{name} is left out: {reason}", name=name, reason=why) for name, why in self.away.items()]
+        details += [
+            _("{node}: {name} is not started: {reason}", node=node, name=name, reason=why)
+            for (node, name), why in self.held_back.items()
+        ]
         return (*details, *self.losses)
+
+    def _lost_writes(self) -> list[str]:
+        details = []
+        subject = _("the restore") if self.kind == RESTORE else _("the recovery")
+        if self.written_since:
+            details.append(
+                ngettext(
+                    "{revisions} was written since {subject}. The cluster LOSES these writes. A copy stays on the "
+                    "nodes, under withdrawn/ in the run's directory",
+                    "{revisions} were written since {subject}. The cluster LOSES these writes. A copy stays on the "
+                    "nodes, under withdrawn/ in the run's directory",
+                    self.written_since,
+                    revisions=_revisions(self.written_since),
+                    subject=subject,
+                )
+            )
+        elif self.written_since is None and self.stages:
+            details.append(_("cannot tell what clients have written since the run. The cluster loses any such writes"))
+        if self.entries_since and self.stages:
+            details.append(
+                ngettext(
+                    "the Raft log has grown by {count} entry since {subject}. Changes without a revision (leases, "
+                    "users and roles) are lost too",
+                    "the Raft log has grown by {count} entries since {subject}. Changes without a revision (leases, "
+                    "users and roles) are lost too",
+                    self.entries_since,
+                    count=self.entries_since,
+                    subject=subject,
+                )
+            )
+        return details
 
     @property
     def losses(self) -> tuple[str, ...]:
         """A message for each container that cannot be restored."""
         return tuple(
-            f"{text} no longer exists and cannot be restored. Its definition is in the run's containers.json"
+            _(
+                "{text} no longer exists and cannot be restored. Its definition is in the run's containers.json",
+                text=text,
+            )
             for text in self.gone
         )
 
@@ -152,7 +182,7 @@ def _stages(survey: Survey, run: str, kind: str, todo: Sequence[NodeFacts], star
     return [
         stage(
             "stop",
-            "Stop and remove the run's containers",
+            _("Stop and remove the run's containers"),
             [
                 [
                     BeginUndo(n.name, *where(n, run)),
@@ -163,12 +193,12 @@ def _stages(survey: Survey, run: str, kind: str, todo: Sequence[NodeFacts], star
                 for n in todo
             ],
         ),
-        stage("data", "Restore the original data", [_data(survey, n, run) for n in todo]),
-        stage("containers", "Restore the original containers", first),
-        stage("containers-rest", "Start the remaining members", rest),
+        stage("data", _("Restore the original data"), [_data(survey, n, run) for n in todo]),
+        stage("containers", _("Restore the original containers"), first),
+        stage("containers-rest", _("Start the remaining members"), rest),
         *_release(survey, run, todo, starting),
-        stage("neighbours", "Start etcd's dependents", [_neighbours(survey, n, run) for n in todo]),
-        stage("undone", "Mark the run as undone", [[MarkUndone(n.name, *where(n, run))] for n in todo]),
+        stage("neighbours", _("Start etcd's dependents"), [_neighbours(survey, n, run) for n in todo]),
+        stage("undone", _("Mark the run as undone"), [[MarkUndone(n.name, *where(n, run))] for n in todo]),
     ]
 
 
@@ -187,7 +217,7 @@ def make_undo(survey: Survey, run: str, states: Mapping[str, RestoreState] | Non
     pinned = [run_dir.pin for run_dir in kept.values() if run_dir.pin]
     survivor = next((manifest.survivor for manifest in pinned if manifest.kind == kind), "")
     gone = [
-        f"{node.name}: {noun_for(survey, node)} {name}"
+        formatted("{}: {} {}", node.name, noun_for(survey, node), name)
         for node in todo
         for name in _gone(survey, node, kept[node.name])
     ]
@@ -227,11 +257,11 @@ def where(node: NodeFacts, run: str) -> tuple[RunPaths, str]:
 def why_unreachable(node: NodeFacts) -> str:
     """Return why no steps can run on a node."""
     problem = node.cli_problem if node.reachable else node.problem
-    return problem.message if problem else "it is unreachable"
+    return problem.message if problem else _("it is unreachable")
 
 
 def _revisions(count: int) -> str:
-    return f"{count} revision" if count == 1 else f"{count} revisions"
+    return ngettext("{number} revision", "{number} revisions", count, number=count)
 
 
 def _gone(survey: Survey, node: NodeFacts, run_dir: RunDir) -> list[str]:
@@ -268,11 +298,11 @@ def _release(survey: Survey, run: str, todo: Sequence[NodeFacts], starting: Star
         run_dir = node.keep(run)
         moved = run_dir is not None and moves(node, run_dir)
         ended = moved or bool(_held_back(node, run, starting))
-        runs = not ended and any(unit.active for unit, _ in units_of(survey, node).values())
+        runs = not ended and any(unit.active for unit, __ in units_of(survey, node).values())
         if runs or node.name not in starting.not_these:
             held = frozenset({node.name} if moved else ())
             lane = units.release(node, waits=node.name == starting.first, held=held)
-            stages.append(stage(f"{RELEASE}-{node.name}", f"Unblock the units on {node.name}", [lane]))
+            stages.append(stage(f"{RELEASE}-{node.name}", _("Unblock the units on {node}", node=node.name), [lane]))
     return stages
 
 
@@ -443,7 +473,10 @@ def remains(survey: Survey, run: str, held_back: Collection[tuple[str, str]] = (
         run_dir = node.keep(run)
         if run_dir is None or not node.accessible:
             continue
-        wrong += [f"{node.name}: {called(survey, node, c)}, created by the run, still exists" for c in _ours(node, run)]
+        wrong += [
+            _("{node}: {instance}, created by the run, still exists", node=node.name, instance=called(survey, node, c))
+            for c in _ours(node, run)
+        ]
         own = {c.id: c for c in node.containers if c.id in run_dir.names} | _replacements(node, run_dir)
         for old, container in own.items():
             name = run_dir.names[old]
@@ -451,14 +484,28 @@ def remains(survey: Survey, run: str, held_back: Collection[tuple[str, str]] = (
             now = (container.name, container.restart_policy)
             if was != now:
                 wrong.append(
-                    f"{node.name}: {called(survey, node, container)}, restart {now[1]}, was {was[0]}, restart {was[1]}"
+                    _(
+                        "{node}: {instance}, restart {now}, was {was}, restart {other_was}",
+                        node=node.name,
+                        instance=called(survey, node, container),
+                        now=now[1],
+                        was=was[0],
+                        other_was=was[1],
+                    )
                 )
             elif started(survey, node, run_dir, replace(container, id=old)):
-                wrong.append(f"{node.name}: {noun_for(survey, node)} {name} is running, but was not before the run")
+                wrong.append(
+                    _(
+                        "{node}: {noun} {name} is running, but was not before the run",
+                        node=node.name,
+                        noun=noun_for(survey, node),
+                        name=name,
+                    )
+                )
         if run_dir.original:
-            wrong.append(f"{node.name}: its original data is still in {run_dir.path}")
+            wrong.append(_("{node}: its original data is still in {path}", node=node.name, path=run_dir.path))
         if run_dir.parted:
-            wrong.append(f"{node.name}: its WAL is still in the backup of run {run}")
+            wrong.append(_("{node}: its WAL is still in the backup of run {run}", node=node.name, run=run))
         if run_dir.no_data and node.has_member and not run_dir.ran:
-            wrong.append(f"{node.name}: it had no data before the run, but has data now")
+            wrong.append(_("{node}: it had no data before the run, but has data now", node=node.name))
     return wrong

@@ -20,6 +20,7 @@ from fleetrecover.diagnosis.data_advice import without_survivor
 from fleetrecover.diagnosis.rules.instances import auto_remove
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, NodeFacts, RunDir, Survey
+from fleetrecover.language import _, ngettext
 
 
 def left_behind(survey: Survey, run: str) -> Mapping[str, str]:
@@ -34,8 +35,12 @@ def left_behind(survey: Survey, run: str) -> Mapping[str, str]:
         return {}
     names = ", ".join(node.name for node in given)
     return {
-        "hides": (
-            f"{names} {'has' if len(given) == 1 else 'have'} the last reachable copy of the data of {open_run.survivor}"
+        "hides": ngettext(
+            "{names} has the last reachable copy of the data of {survivor}",
+            "{names} have the last reachable copy of the data of {survivor}",
+            len(given),
+            names=names,
+            survivor=open_run.survivor,
         ),
         "instead": without_survivor(survey, frozenset(), open_run),
     }
@@ -58,12 +63,18 @@ def refuse_younger(survey: Survey, run: str) -> None:
     if not younger:
         return
     last = younger[-1]
-    after = f"run {last} came after {run} on the same nodes"
+    after = _("run {last} came after {run} on the same nodes", last=last, run=run)
     try:
         refuse_repair(survey, last, run_of(survey, last).kind)
     except Refused as refused:
-        raise Refused(f"{after}, and cannot be undone: {refused.message}", hint=_back_to(survey, run)) from refused
-    raise Refused(f"{after}; nothing was changed", hint=f"undo the later run first: fleetrecover undo {last}")
+        raise Refused(
+            _("{after}, and cannot be undone: {message}", after=after, message=refused.message),
+            hint=_back_to(survey, run),
+        ) from refused
+    raise Refused(
+        _("{message}; nothing was changed", message=after),
+        hint=_("undo the later run first: fleetrecover undo {last}", last=last),
+    )
 
 
 def _back_to(survey: Survey, run: str) -> str:
@@ -71,11 +82,13 @@ def _back_to(survey: Survey, run: str) -> str:
     kept = [(node, run_dir) for node in survey.nodes if (run_dir := node.keep(run)) is not None and run_dir.original]
     best = next(((n, k) for n, k in kept if k.pin is not None and k.pin.survivor == n.name), next(iter(kept), None))
     if best is None:
-        return "`fleetrecover verify` checks the cluster"
+        return _("`fleetrecover verify` checks the cluster")
     line = to_restore(survey, best[0], "--replace-living", where=posixpath.join(best[1].path, "original"))
-    return (
-        f"`fleetrecover verify` checks the cluster. To return every member to the data that {best[0].name} had "
-        f"before that run, and lose all later writes: {line}"
+    return _(
+        "`fleetrecover verify` checks the cluster. To return every member to the data that {best} had before that "
+        "run, and lose all later writes: {line}",
+        best=best[0].name,
+        line=line,
     )
 
 
@@ -89,8 +102,13 @@ def refuse_beside(survey: Survey, run: str, todo: Sequence[NodeFacts]) -> None:
     if stay and living:
         names, old = ", ".join(node.name for node in stay), ", ".join(sorted(back))
         raise Refused(
-            f"{names} joined after run {run}, and would keep running alongside the old data of {old}; nothing "
-            "was changed",
+            _(
+                "{names} joined after run {run}, and would keep running alongside the old data of {old}; nothing was "
+                "changed",
+                names=names,
+                run=run,
+                old=old,
+            ),
             hint=_back_to(survey, run),
         )
 
@@ -104,7 +122,7 @@ def refuse_fleeting(survey: Survey, node: NodeFacts, keep: RunDir) -> None:
     in_the_way = tuple(c for c in new if c.name in wanted or (c.running and moves(node, keep)))
     blocker = next(auto_remove(survey, replace(node, containers=in_the_way)), None)
     if blocker is not None:
-        raise Refused(f"{blocker.message}; nothing was changed", hint=blocker.advice)
+        raise Refused(_("{message}; nothing was changed", message=blocker.message), hint=blocker.advice)
 
 
 def _since(node: NodeFacts, run: str) -> bool:
@@ -135,15 +153,17 @@ def refuse_repair(survey: Survey, run: str, kind: str) -> None:
     closed = any(run_dir.finished for run_dir in run_dirs)
     if not aside and not any(run_dir.original or run_dir.partial for run_dir in run_dirs):
         raise Refused(
-            "that run made no backups, so there is nothing to undo; nothing was changed",
-            hint="`fleetrecover verify` checks the cluster" if closed else "`fleetrecover recover` finishes it",
+            _("that run made no backups, so there is nothing to undo; nothing was changed"),
+            hint=_("`fleetrecover verify` checks the cluster") if closed else _("`fleetrecover recover` finishes it"),
         )
     raise Refused(
-        "cannot undo a repair of a cluster that has quorum: the run changed its membership, and the backups "
-        "belong to members that were removed; nothing was changed",
-        hint="`fleetrecover verify` checks the cluster; `fleetrecover clean` deletes the backups"
+        _(
+            "cannot undo a repair of a cluster that has quorum: the run changed its membership, and the backups "
+            "belong to members that were removed; nothing was changed"
+        ),
+        hint=_("`fleetrecover verify` checks the cluster; `fleetrecover clean` deletes the backups")
         if closed
-        else "`fleetrecover recover` finishes it",
+        else _("`fleetrecover recover` finishes it"),
     )
 
 

@@ -11,6 +11,7 @@ from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.replica import EMPTY_REVISION, By, Replica, compare
 from fleetrecover.cluster.run_data import moves
 from fleetrecover.facts import KeptData, NodeFacts, Survey
+from fleetrecover.language import _
 
 
 @dataclass(frozen=True)
@@ -48,18 +49,26 @@ def who_starts(survey: Survey, run: str, todo: Sequence[NodeFacts]) -> StartOrde
     stay = [n for n in survey.healthy if ((run_dir := n.keep(run)) is None or not moves(n, run_dir))]
     without = [node.name for node in stay if node.name in (*behind, *wiped)]
     if without:
-        beside = (
-            f"{', '.join(without)} would keep serving without the writes of {best}, and it would follow them. Its "
-            "restart policy is disabled. `fleetrecover diagnose` shows both sides"
+        beside = _(
+            "{without} would keep serving without the writes of {best}, and it would follow them. Its restart policy "
+            "is disabled. `fleetrecover diagnose` shows both sides",
+            without=", ".join(without),
+            best=best,
         )
         return StartOrder(None, {**{node.name: beside for node in todo}, **held})
-    bare = f"it has no writes, unlike {best}, and would vote for any other member. Its restart policy is disabled. "
-    held |= {node.name: f"{bare}`fleetrecover recover` adds it back" for node in todo if node.name in wiped}
+    bare = _(
+        "it has no writes, unlike {best}, and would vote for any other member. Its restart policy is disabled. ",
+        best=best,
+    )
+    held |= {
+        node.name: _("{bare}`fleetrecover recover` adds it back", bare=bare) for node in todo if node.name in wiped
+    }
     forgetful = [name for name in disks if disks[name] is None or name in wiped]
     if voters and len(behind) + len(forgetful) >= quorum(len(voters)):
-        lag = (
-            f"its WAL ends before the commit index of {best}, and it could form a quorum without those "
-            "entries. Its restart policy is disabled. `fleetrecover diagnose` shows both sides"
+        lag = _(
+            "its WAL ends before the commit index of {best}, and it could form a quorum without those entries. Its "
+            "restart policy is disabled. `fleetrecover diagnose` shows both sides",
+            best=best,
         )
         held |= {node.name: lag for node in todo if node.name in behind}
     return StartOrder(best, held)
@@ -70,7 +79,7 @@ def _never_started(
 ) -> dict[str, str]:
     """Return why a host must stay stopped whatever the others have: it has no data, or has --force-new-cluster."""
     held = {
-        node.name: (
+        node.name: _(
             "it had no data before the run, and would bootstrap an empty cluster. Its restart policy is disabled. "
             "`fleetrecover recover` adds it back"
         )
@@ -78,9 +87,10 @@ def _never_started(
         if disks.get(node.name) is None
     }
     held |= {
-        node.name: (
-            f"its {noun_for(survey, node)} has --force-new-cluster, so starting it would remove every other "
-            "member. Its restart policy is disabled. `fleetrecover recover` adds it back"
+        node.name: _(
+            "its {noun} has --force-new-cluster, so starting it would remove every other member. Its restart policy "
+            "is disabled. `fleetrecover recover` adds it back",
+            noun=noun_for(survey, node),
         )
         for node in todo
         if node.name not in held and _expels(node, run, disks.get(node.name))
@@ -111,7 +121,7 @@ def _after(node: NodeFacts, run: str) -> KeptData | None:
     if run_dir is not None and run_dir.no_data:
         return None
     if node.data is None:
-        return KeptData("its data directory, which could not be inspected")
+        return KeptData(_("its data directory, which could not be inspected"))
     if not node.data.has_member:
         return None
     log = node.log

@@ -17,6 +17,7 @@ from fleetrecover import steps as s
 from fleetrecover.cluster.supervisors import cannot_hold, units_of
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.facts import Container, NodeFacts, Survey
+from fleetrecover.language import _
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.runtime import remakes
 from fleetrecover.steps import FenceTarget
@@ -71,8 +72,8 @@ class Units:
         held = {step.node for lane in holding for step in lane}
         back = [node for node in nodes if node.name not in kept]
         given = [step for node in back for step in self.release(node, waits=node.name not in alone, held=held)]
-        first = s.stage(HOLD, "Block the units that start etcd", holding, sorted(held))
-        last = s.stage(RELEASE, "Unblock the units, one at a time", [given], [step.node for step in given])
+        first = s.stage(HOLD, _("Block the units that start etcd"), holding, sorted(held))
+        last = s.stage(RELEASE, _("Unblock the units, one at a time"), [given], [step.node for step in given])
         return [first, *stopping, last if release else None]
 
     def hold(self, node: NodeFacts) -> list[s.HoldUnit]:

@@ -20,12 +20,12 @@ from rich.cells import cell_len, set_cell_size
 
 from fleetrecover import limits
 from fleetrecover._compat import keep_old_names
-from fleetrecover.language import _
+from fleetrecover.language import _, counted, formatted
 from fleetrecover.language import told as heard
 from fleetrecover.report.waits import Picture, Wait, Waits, seconds_left
 from fleetrecover.steps import Stage
 from fleetrecover.steps.labels import limit_text, name_of
-from fleetrecover.util.text import counted, visible
+from fleetrecover.util.text import visible
 
 BELOW = "\x1b[J"
 """Clears the screen from the cursor down."""
@@ -78,15 +78,25 @@ def frame(hosts: Sequence[str], found: Picture, now: float, size: tuple[int, int
     if len(lines) > room:  # show the nodes that have been busy longest, and count the others
         shown = {line.node for line in sorted(lines, key=lambda line: -line.busy)[: room - 1]}
         busy = sum(line.busy > 0 and line.node not in shown for line in lines)
-        rest = f"  and {counted(len(lines) - len(shown), 'more host')}, {busy} of them busy"
+        rest = _("  and {hosts}, {busy} of them busy", hosts=counted(len(lines) - len(shown), "more host"), busy=busy)
         return [*head, *_table([line for line in lines if line.node in shown], width), _cut(heard(rest), width)]
     return [*head, *_table(lines, width)]
 
 
 def _headline(found: Picture, stage: Stage) -> str:
     """Return the stage's title and progress, numbered as in the plan's outline."""
-    where = f"{found.plan.index(stage.name) + 1} of {len(found.plan)}: " if stage.name in found.plan else ""
-    return f"{where}{stage.title}: {sum(found.ended.values())} of {counted(len(stage.steps), 'step')} done"
+    where = (
+        _("{index} of {count}: ", index=found.plan.index(stage.name) + 1, count=len(found.plan))
+        if stage.name in found.plan
+        else ""
+    )
+    return _(
+        "{location}{title}: {count} of {steps} done",
+        location=where,
+        title=stage.title,
+        count=sum(found.ended.values()),
+        steps=counted(len(stage.steps), "step"),
+    )
 
 
 def _line(node: str, found: Picture, now: float, *, stepping: bool) -> Line:
@@ -98,8 +108,8 @@ def _line(node: str, found: Picture, now: float, *, stepping: bool) -> Line:
         return Line(node, _idle(node, found, stepping=stepping))
     since = now - first.begun
     if moving is None and 0 < since <= first.connect:
-        return Line(node, "no answer yet: connecting", _since(since, first.connect), since)
-    does = first.step or f"asked for {first.asked}"
+        return Line(node, _("no answer yet: connecting"), _since(since, first.connect), since)
+    does = first.step or _("asked for {asked}", asked=first.asked)
     return Line(
         node, does, _since(since, first.limit) if moving is None else _bytes(moving, since, now), max(since, 0.001)
     )
@@ -110,17 +120,17 @@ def _idle(node: str, found: Picture, *, stepping: bool) -> str:
     if not stepping or found.stage is None:
         return found.last.get(node, "").removeprefix("it ")
     if node in found.failed:
-        return "failed: see above"
+        return _("failed: see above")
     left = [step for step in found.stage.steps if step.node == node][found.ended.get(node, 0) :]
     if left:
-        return f"waits for its turn: {name_of(left[0])}"
-    return "done" if node in found.ended else found.last.get(node, "").removeprefix("it ").replace("answered", "")
+        return _("waits for its turn: {name}", name=name_of(left[0]))
+    return _("done") if node in found.ended else found.last.get(node, "").removeprefix("it ").replace("answered", "")
 
 
 def _since(seconds: float, limit: float | None) -> tuple[str, ...]:
     """Return the forms of the elapsed time and its limit, longest first."""
-    most = "" if limit is None else f" of {limit_text(limit)}"
-    return (f"{_duration(seconds)}{most}", _duration(seconds), "")
+    most = "" if limit is None else _(" of {limit}", limit=limit_text(limit))
+    return (formatted("{}{}", _duration(seconds), most), _duration(seconds), "")
 
 
 def _bytes(wait: Wait, seconds: float, now: float) -> tuple[str, ...]:
@@ -128,7 +138,7 @@ def _bytes(wait: Wait, seconds: float, now: float) -> tuple[str, ...]:
     if not wait.whole:
         return (f"{_size(wait.moved)}, {_duration(seconds)}", _size(wait.moved), "")
     done = min(wait.moved, wait.whole)
-    of = f"{_size(done)} of {_size(wait.whole)}"
+    of = _("{size} of {other_size}", size=_size(done), other_size=_size(wait.whole))
     timed = _("{progress}, {duration} left", progress=of, duration=_duration(seconds_left(wait, now)))
     return (f"[{'#' * (BAR * done // wait.whole):{BAR}}] " + timed, timed, of, _size(done), "")
 
@@ -140,7 +150,7 @@ def _duration(seconds: float) -> str:
     ('7 s', '3 min 5 s')
     """
     minutes, rest = divmod(int(seconds), 60)
-    return f"{minutes} min {rest} s" if minutes else f"{rest} s"
+    return _("{minutes} min {rest} s", minutes=minutes, rest=rest) if minutes else f"{rest} s"
 
 
 def _size(count: int) -> str:
@@ -161,7 +171,12 @@ def _table(lines: Sequence[Line], width: int) -> list[str]:
     column = max(map(cell_len, words))
     rows = zip(lines, words, beside, strict=True)
     return [
-        _cut(f"  {set_cell_size(line.node, names)}{GAP}{set_cell_size(does, column)}{GAP}{told}".rstrip(), width)
+        _cut(
+            formatted(
+                "  {}{}{}{}{}", set_cell_size(line.node, names), GAP, set_cell_size(does, column), GAP, told
+            ).rstrip(),
+            width,
+        )
         for line, does, told in rows
     ]
 

@@ -17,7 +17,7 @@ from typing import IO, TYPE_CHECKING, Protocol
 from fleetrecover import limits
 from fleetrecover.commands import activity
 from fleetrecover.errors import FleetRecoverError
-from fleetrecover.language import _
+from fleetrecover.language import _, formatted
 from fleetrecover.model import Command, Host, Result, Transport
 
 if TYPE_CHECKING:
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 QUIET = frozenset({"beat", "release-hold"})
 """Background commands, which are never reported as waits."""
-ANSWERED = "it answered"
+ANSWERED = _("it answered")
 
 
 @dataclass
@@ -170,7 +170,14 @@ class Waits:
             if not self._open:
                 self._some.clear()
         if wait.told and how and not (how == ANSWERED and self.seen):
-            self._say(f"   · {wait.node}: {how} after {self.clock() - wait.begun:.1f} s")
+            self._say(
+                _(
+                    "   · {node}: {method} after {clock:.1f} s",
+                    node=wait.node,
+                    method=how,
+                    clock=self.clock() - wait.begun,
+                )
+            )
 
     def tick(self) -> None:
         """Report the waits that have become slow. Plain commands are reported only while no step is running."""
@@ -188,7 +195,7 @@ class Waits:
         if self.seen:
             return
         for wait in tell:
-            self._say(f"   … {wait.node}: {wait.text}")
+            self._say(formatted("   … {}: {}", wait.node, wait.text))
         for wait in moving:
             done, whole, left = min(wait.moved, wait.whole) / 1e6, wait.whole / 1e6, seconds_left(wait, now)
             progress = _("{done:,.0f} of {whole:,.0f} MB, {seconds:.0f} s left", done=done, whole=whole, seconds=left)
@@ -226,7 +233,12 @@ class PatientTransport:
             return self._inner.batch(host, commands)
         limit = sum(command.timeout for command in commands)
         with (
-            self._waiting(host, f"{_names(commands)}, timeout {limit:.0f} s", _names(commands), limit) as wait,
+            self._waiting(
+                host,
+                _("{commands}, timeout {limit:.0f} s", commands=_names(commands), limit=limit),
+                _names(commands),
+                limit,
+            ) as wait,
             self._measured(host, commands, wait),
         ):
             return self._inner.batch(host, commands)
@@ -235,7 +247,7 @@ class PatientTransport:
         self, host: Host, command: Command, source: IO[bytes], progress: Callable[[int], None] | None = None
     ) -> Result:
         """See Transport."""
-        what = f"the upload ({command.name}), at most {command.timeout:.0f} s"
+        what = _("the upload ({command}), at most {timeout:.0f} s", command=command.name, timeout=command.timeout)
         with self._waiting(host, what, command.name, command.timeout) as wait:
             wait.whole = command.writes[1] if command.writes else 0
             return self._inner.upload(host, command, source, self._counted(progress))
@@ -244,7 +256,7 @@ class PatientTransport:
         self, host: Host, command: Command, sink: IO[bytes], progress: Callable[[int], None] | None = None
     ) -> Result:
         """See Transport."""
-        what = f"the download ({command.name}), at most {command.timeout:.0f} s"
+        what = _("the download ({command}), at most {timeout:.0f} s", command=command.name, timeout=command.timeout)
         with self._waiting(host, what, command.name, command.timeout):
             return self._inner.download(host, command, sink, self._counted(progress))
 
@@ -257,8 +269,10 @@ class PatientTransport:
         progress: Callable[[int], None] | None = None,
     ) -> tuple[Result, Result]:
         """See Transport."""
-        what = f"data from {source.name}, for as long as the transfer progresses"
-        with self._waiting(destination, what, f"{write.name} from {source.name}", None) as wait:
+        what = _("data from {source}, for as long as the transfer progresses", source=source.name)
+        with self._waiting(
+            destination, what, _("{write} from {source}", write=write.name, source=source.name), None
+        ) as wait:
             if write.writes is None:
                 return self._inner.relay(source, read, destination, write, self._counted(progress))
             with self._measured(destination, [write], wait):  # the stream may be compressed
@@ -271,7 +285,10 @@ class PatientTransport:
     @contextmanager
     def pausing(self, nodes: Sequence[str], text: str, limit: float) -> Iterator[None]:
         """Register a deliberate wait of at most `limit` seconds on these nodes, during which no command runs."""
-        keys = [self._waits.begin(name, f"{text}, at most {limit:.0f} s", asked=text, limit=limit) for name in nodes]
+        keys = [
+            self._waits.begin(name, _("{text}, at most {limit:.0f} s", text=text, limit=limit), asked=text, limit=limit)
+            for name in nodes
+        ]
         try:
             yield
         finally:
@@ -312,11 +329,11 @@ class PatientTransport:
 
     @contextmanager
     def _waiting(self, host: Host, what: str, asked: str, limit: float | None) -> Iterator[Wait]:
-        connect = f"at most {self._connect:g} s for a connection"
-        text = f"no answer yet; waiting for {what} ({connect})"
+        connect = _("at most {connect:g} s for a connection", connect=self._connect)
+        text = _("no answer yet; waiting for {subject} ({connect})", subject=what, connect=connect)
         most = None if limit is None else limit + self._connect
         key = self._waits.begin(host.name, text, asked=asked, limit=most, connect=self._connect)
-        how = "no response"
+        how = _("no response")
         try:
             yield self._waits.get(key)
             how = ANSWERED
@@ -327,4 +344,4 @@ class PatientTransport:
 def _names(commands: Sequence[Command]) -> str:
     """Summarize the commands' names in a few words."""
     names = list(dict.fromkeys(command.name for command in commands))
-    return ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
+    return ", ".join(names[:3]) + (_(" and {count} more", count=len(names) - 3) if len(names) > 3 else "")

@@ -14,6 +14,7 @@ from fleetrecover._compat import keep_old_names
 from fleetrecover.commands import actions
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
+from fleetrecover.language import joined
 from fleetrecover.runtime import Runtime
 
 
@@ -123,7 +124,7 @@ def said(title: str, did: Sequence[Action], before: str, after: str, undo: str |
     """Return the description of a step that sends these actions. `undo` defaults to the actions' own undo texts."""
     commands = tuple(action.command.display for action in did)
     seconds = sum(action.command.timeout for action in did)
-    how = "; ".join(action.undo for action in did if action.undo) if undo is None else undo
+    how = joined("; ", (action.undo for action in did if action.undo)) if undo is None else undo
     return Explained(title, commands, before, after, how, seconds)
 
 

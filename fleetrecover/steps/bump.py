@@ -13,6 +13,7 @@ from fleetrecover.commands.restore import RestoredIdentity, RestoreTool, remove_
 from fleetrecover.etcd.log import Position
 from fleetrecover.etcd.seed import Seed
 from fleetrecover.facts import Definition
+from fleetrecover.language import _
 from fleetrecover.runtime import LOOPBACK, Runtime
 from fleetrecover.steps.base import Explained, Step
 from fleetrecover.steps.data import bump_in_place, quarantine_removed
@@ -25,7 +26,7 @@ class BumpBooted(Step):
     This is for a member that is alone in its cluster, whose booted data is the data that will be installed.
     """
 
-    words: ClassVar[str] = "raise the revision"
+    words: ClassVar[str] = _("raise the revision")
     moves: ClassVar[bool] = True
 
     spec: Definition
@@ -34,11 +35,11 @@ class BumpBooted(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         return Explained(
-            f"raise the revision by {self.bump:,} and mark older revisions compacted",
+            _("raise the revision by {bump:,} and mark older revisions compacted", bump=self.bump),
             bump_in_place(self, rt, self.container, "booted", rt.shown(self.spec)),
-            "the isolated etcd has applied its whole log",
-            "it has the new revision and the same keys",
-            "only the copy is changed",
+            _("the isolated etcd has applied its whole log"),
+            _("it has the new revision and the same keys"),
+            _("only the copy is changed"),
         )
 
 
@@ -61,7 +62,7 @@ class BumpSeed(Step):
     ProveSeed compares. `kept`, `part`, `end`, `need` and `quarantine` are as in BootSeed.
     """
 
-    words: ClassVar[str] = "apply the log and raise the revision"
+    words: ClassVar[str] = _("apply the log and raise the revision")
     moves: ClassVar[bool] = True
 
     applied: IsolatedCopy
@@ -93,7 +94,12 @@ class BumpSeed(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         def boot(copy: IsolatedCopy) -> tuple[str, ...]:
-            copied = f"copy {self.kept.at(self.part)} to {self.paths.at(copy.part)}, with commit index {copy.seed.end}"
+            copied = _(
+                "copy {position} to {other_position}, with commit index {end}",
+                position=self.kept.at(self.part),
+                other_position=self.paths.at(copy.part),
+                end=copy.seed.end,
+            )
             return self.begin(copy).command.display, copied, rt.shown(copy.spec)
 
         commands = (
@@ -106,11 +112,11 @@ class BumpSeed(Step):
             *(action.command.display for action in self.finish()),
         )
         return Explained(
-            f"{self.words} by {self.bump:,} on a copy, and mark older revisions compacted",
+            _("{text} by {bump:,} on a copy, and mark older revisions compacted", text=self.words, bump=self.bump),
             commands,
-            f"{2 * self.need / 1e6:,.0f} MB and a margin are free",
-            f"a .snap file covers entry {self.end.index}, and the database has the new revision",
-            "only the copy is changed",
+            _("{need:,.0f} MB and a margin are free", need=2 * self.need / 1e6),
+            _("a .snap file covers entry {index}, and the database has the new revision", index=self.end.index),
+            _("only the copy is changed"),
         )
 
 
@@ -121,7 +127,7 @@ class RestoreAndBump(Step):
     The data is called `restored/` only after the patch, so an interrupted attempt is never installed.
     """
 
-    words: ClassVar[str] = "restore the snapshot and raise the revision"
+    words: ClassVar[str] = _("restore the snapshot and raise the revision")
     moves: ClassVar[bool] = True
     staged: ClassVar[str] = "unbumped"
 
@@ -146,9 +152,9 @@ class RestoreAndBump(Step):
     def explain(self, rt: Runtime) -> Explained:
         restore = (action.command.display for action in self.restore(rt))
         return Explained(
-            f"{self.words} by {self.bump:,}, next to the old data",
+            _("{text} by {bump:,}, next to the old data", text=self.words, bump=self.bump),
             (*restore, bump.patch_shown(self.paths, self.staged), self.finish().command.display),
             "",
-            "the database has the new revision",
-            f"rm -rf {self.paths.at('restored')} (made from the snapshot)",
+            _("the database has the new revision"),
+            _("rm -rf {target} (made from the snapshot)", target=self.paths.at("restored")),
         )

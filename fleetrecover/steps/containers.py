@@ -11,6 +11,7 @@ from fleetrecover.commands.base import Action
 from fleetrecover.commands.election import ElectionCandidate
 from fleetrecover.commands.shell import quote
 from fleetrecover.facts import Definition
+from fleetrecover.language import _, ngettext
 from fleetrecover.runtime import Runtime
 from fleetrecover.steps.base import ActionStep, Explained, OwnAffair, Step, said, together
 
@@ -29,7 +30,7 @@ class FenceTarget:
 class Fence(ActionStep):
     """Stop every etcd on the node gracefully, remove the restart policies, and rename the containers as backups."""
 
-    words: ClassVar[str] = "stop and fence etcd"
+    words: ClassVar[str] = _("stop and fence etcd")
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
     passing: ClassVar[bool] = True
 
@@ -41,9 +42,9 @@ class Fence(ActionStep):
     def explain(self, rt: Runtime) -> Explained:
         names = ", ".join(target.name for target in self.targets)
         return self.said(
-            f"stop {names} gracefully, disable its restart policy and rename it as a backup",
-            "the nodes were just re-checked",
-            "no etcd runs on the node, and its WAL is read again",
+            _("stop {names} gracefully, disable its restart policy and rename it as a backup", names=names),
+            _("the nodes were just re-checked"),
+            _("no etcd runs on the node, and its WAL is read again"),
             rt=rt,
         )
 
@@ -55,7 +56,7 @@ class Fence(ActionStep):
 class Preserve(ActionStep):
     """Create a stopped twin of a container that a unit runs with `--rm`, because later steps need one that persists."""
 
-    words: ClassVar[str] = "back up the container"
+    words: ClassVar[str] = _("back up the container")
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
 
     spec: Definition
@@ -66,8 +67,12 @@ class Preserve(ActionStep):
         return (rt.preserve(self.spec, self.keep_as, self.paths.run),)
 
     def explain(self, rt: Runtime) -> Explained:
-        title = f"create {self.keep_as} as a stopped copy of {self.name}, which is deleted when it stops"
-        return self.said(title, after="the copy exists", rt=rt)
+        title = _(
+            "create {keep_as} as a stopped copy of {name}, which is deleted when it stops",
+            keep_as=self.keep_as,
+            name=self.name,
+        )
+        return self.said(title, after=_("the copy exists"), rt=rt)
 
     def told(self) -> str:
         return self.keep_as
@@ -77,7 +82,7 @@ class Preserve(ActionStep):
 class EnsureImage(Step, OwnAffair):
     """Check that the node has the etcd image, and copy it from the host `source` if not."""
 
-    words: ClassVar[str] = "ensure the etcd image"
+    words: ClassVar[str] = _("ensure the etcd image")
     tasks: ClassVar[tuple[str, ...]] = (
         "member-add",
         "join",
@@ -91,15 +96,23 @@ class EnsureImage(Step, OwnAffair):
     def explain(self, rt: Runtime) -> Explained:
         commands = (
             rt.has_image(self.image).command.display.strip(),
-            f"{rt.save_image(self.image).display.strip()}   (on {self.source}, piped to this node)",
+            _(
+                "{display}   (on {source}, piped to this node)",
+                display=rt.save_image(self.image).display.strip(),
+                source=self.source,
+            ),
             rt.load_image(self.image, self.image_id).command.display,
         )
         return Explained(
-            f"ensure the etcd image: copy {self.image} from {self.source} if it is missing",
+            _(
+                "ensure the etcd image: copy {image} from {source} if it is missing",
+                image=self.image,
+                source=self.source,
+            ),
             commands,
             "",
-            "the image is present",
-            "the image stays",
+            _("the image is present"),
+            _("the image stays"),
         )
 
 
@@ -107,7 +120,7 @@ class EnsureImage(Step, OwnAffair):
 class CheckFiles(Step, OwnAffair):
     """Check that every file in the joiner's command exists on the node. `hint` is shown if one is missing."""
 
-    words: ClassVar[str] = "check etcd's files"
+    words: ClassVar[str] = _("check etcd's files")
     tasks: ClassVar[tuple[str, ...]] = (
         "member-add",
         "join",
@@ -119,10 +132,10 @@ class CheckFiles(Step, OwnAffair):
 
     def explain(self, rt: Runtime) -> Explained:
         return Explained(
-            "check that every file named in the etcd command exists",
+            _("check that every file named in the etcd command exists"),
             tuple(f"[ -e {quote(path)} ]" for path in self.files),
             "",
-            "no file is missing",
+            _("no file is missing"),
             "",
         )
 
@@ -136,7 +149,7 @@ class StartOriginal(Step):
     member is the only voter, to trigger an election at once.
     """
 
-    words: ClassVar[str] = "start etcd"
+    words: ClassVar[str] = _("start etcd")
     tasks: ClassVar[tuple[str, ...]] = ("start",)
 
     container_id: str
@@ -150,10 +163,14 @@ class StartOriginal(Step):
         gone = [rt.remove(self.replaces, self.paths.run)] if self.replaces else []
         called = [election.call(self.candidate)] if self.candidate is not None else []
         return said(
-            f"start {self.name} with its original command, restart policy {self.restart_policy}",
+            _(
+                "start {name} with its original command, restart policy {restart_policy}",
+                name=self.name,
+                restart_policy=self.restart_policy,
+            ),
             [*gone, *together(self, rt), self.start(rt), *called],
-            "the name is free",
-            "a linearizable read succeeds" if self.waits_for == "health" else "etcd is running",
+            _("the name is free"),
+            _("a linearizable read succeeds") if self.waits_for == "health" else _("etcd is running"),
         )
 
     def start(self, rt: Runtime) -> Action:
@@ -168,7 +185,7 @@ class StartOriginal(Step):
 class StartRebuilt(Step):
     """Start a rebuilt container instead of an original that has --force-new-cluster and must not start again."""
 
-    words: ClassVar[str] = "start etcd without --force-new-cluster"
+    words: ClassVar[str] = _("start etcd without --force-new-cluster")
     tasks: ClassVar[tuple[str, ...]] = ("start",)
     patience: ClassVar[float] = limits.HEALTHY
 
@@ -179,11 +196,11 @@ class StartRebuilt(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         return Explained(
-            f"recreate and start {self.name}: {self.reason}",
+            _("recreate and start {name}: {reason}", name=self.name, reason=self.reason),
             (rt.shown(self.spec),),
-            "--force-new-cluster is not set",
-            "a linearizable read succeeds",
-            "remove it (the original is backed up)",
+            _("--force-new-cluster is not set"),
+            _("a linearizable read succeeds"),
+            _("remove it (the original is backed up)"),
         )
 
 
@@ -195,7 +212,7 @@ class AwaitQuorum(Step):
     members have the same data. `candidate` is the member that starts an election without waiting for its timer.
     """
 
-    words: ClassVar[str] = "wait for a leader"
+    words: ClassVar[str] = _("wait for a leader")
     tasks: ClassVar[tuple[str, ...]] = ("start",)
     patience: ClassVar[float] = limits.HEALTHY
 
@@ -204,16 +221,21 @@ class AwaitQuorum(Step):
     candidate: ElectionCandidate | None = None
 
     def explain(self, rt: Runtime) -> Explained:
-        title = f"wait until {', '.join(self.nodes)} {'has' if len(self.nodes) == 1 else 'have'} elected a leader"
+        title = ngettext(
+            "wait until {nodes} has elected a leader",
+            "wait until {nodes} have elected a leader",
+            len(self.nodes),
+            nodes=", ".join(self.nodes),
+        )
         told = (election.call(self.candidate).command.display,) if self.candidate is not None else ()
-        return Explained(title, told, "", "a linearizable read succeeds", "")
+        return Explained(title, told, "", _("a linearizable read succeeds"), "")
 
 
 @dataclass(frozen=True)
 class GiveNameBack(ActionStep):
     """Rename a running container from `was` to its own name, without stopping etcd."""
 
-    words: ClassVar[str] = "restore the container name"
+    words: ClassVar[str] = _("restore the container name")
     tasks: ClassVar[tuple[str, ...]] = ("start",)
     passing: ClassVar[bool] = True
 
@@ -225,18 +247,23 @@ class GiveNameBack(ActionStep):
         return (rt.rename(self.container_id, self.was, self.name),)
 
     def explain(self, rt: Runtime) -> Explained:
-        title = f"rename {rt.hand.noun} {self.was} back to {self.name} while etcd keeps running"
-        return self.said(title, "the name is free", "the name is restored", rt=rt)
+        title = _(
+            "rename {noun} {was} back to {name} while etcd keeps running",
+            noun=rt.hand.noun,
+            was=self.was,
+            name=self.name,
+        )
+        return self.said(title, _("the name is free"), _("the name is restored"), rt=rt)
 
     def told(self) -> str:
-        return f"{self.name}, was {self.was}"
+        return _("{name}, was {was}", name=self.name, was=self.was)
 
 
 @dataclass(frozen=True)
 class RestorePolicy(ActionStep):
     """Set the restart policy of a container that stays after the run."""
 
-    words: ClassVar[str] = "restore the restart policy"
+    words: ClassVar[str] = _("restore the restart policy")
     tasks: ClassVar[tuple[str, ...]] = ("start",)
     passing: ClassVar[bool] = True
 
@@ -248,7 +275,13 @@ class RestorePolicy(ActionStep):
 
     def explain(self, rt: Runtime) -> Explained:
         return self.said(
-            f"set the restart policy of {self.name} to {self.restart_policy}", after="the policy is set", rt=rt
+            _(
+                "set the restart policy of {name} to {restart_policy}",
+                name=self.name,
+                restart_policy=self.restart_policy,
+            ),
+            after=_("the policy is set"),
+            rt=rt,
         )
 
     def told(self) -> str:
@@ -264,7 +297,7 @@ class Reopen(Step):
     and TLS settings.
     """
 
-    words: ClassVar[str] = "check client access"
+    words: ClassVar[str] = _("check client access")
     tasks: ClassVar[tuple[str, ...]] = ("start",)
     patience: ClassVar[float] = limits.HEALTHY
 
@@ -277,10 +310,10 @@ class Reopen(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         return said(
-            f"check that {self.name} accepts clients, and restart it as a voter if not",
+            _("check that {name} accepts clients, and restart it as a voter if not", name=self.name),
             [self.restart(rt)],
-            "`etcdctl endpoint status` gets no response",
-            "a linearizable read succeeds",
+            _("`etcdctl endpoint status` gets no response"),
+            _("a linearizable read succeeds"),
         )
 
 
@@ -288,7 +321,7 @@ class Reopen(Step):
 class RemoveLeftover(ActionStep):
     """Stop and remove a temporary container that an earlier run, `made_by`, left behind."""
 
-    words: ClassVar[str] = "remove a leftover container"
+    words: ClassVar[str] = _("remove a leftover container")
     tasks: ClassVar[tuple[str, ...]] = ("start",)
     passing: ClassVar[bool] = True
 
@@ -299,18 +332,18 @@ class RemoveLeftover(ActionStep):
         return (rt.remove(self.name, self.made_by),)
 
     def explain(self, rt: Runtime) -> Explained:
-        title = f"stop and remove {self.name}, left by run {self.made_by}"
-        return self.said(title, "it has that run's label", rt=rt)
+        title = _("stop and remove {name}, left by run {made_by}", name=self.name, made_by=self.made_by)
+        return self.said(title, _("it has that run's label"), rt=rt)
 
     def told(self) -> str:
-        return f"{self.name} of run {self.made_by}"
+        return _("{name} of run {made_by}", name=self.name, made_by=self.made_by)
 
 
 @dataclass(frozen=True)
 class RemoveOurs(ActionStep):
     """Stop and remove the containers that the run made."""
 
-    words: ClassVar[str] = "remove the run's containers"
+    words: ClassVar[str] = _("remove the run's containers")
 
     names: tuple[str, ...]
 
@@ -318,8 +351,8 @@ class RemoveOurs(ActionStep):
         return tuple(rt.remove(name, self.paths.run) for name in self.names)
 
     def explain(self, rt: Runtime) -> Explained:
-        title = f"stop and remove {', '.join(self.names)}, created by the run"
-        return self.said(title, "they have the run's label", rt=rt)
+        title = _("stop and remove {names}, created by the run", names=", ".join(self.names))
+        return self.said(title, _("they have the run's label"), rt=rt)
 
     def told(self) -> str:
         return ", ".join(self.names)
@@ -332,7 +365,7 @@ class PutContainerBack(ActionStep):
     With `wait`, wait until it responds before other members are started.
     """
 
-    words: ClassVar[str] = "restore the original container"
+    words: ClassVar[str] = _("restore the original container")
     alone: ClassVar[bool] = True
 
     container_id: str
@@ -346,12 +379,29 @@ class PutContainerBack(ActionStep):
         return (*together(self, rt), back) if self.start else (back,)
 
     def explain(self, rt: Runtime) -> Explained:
-        end = "and start it" if self.start else "and leave it stopped"
-        title = f"restore the name of {self.name} and its restart policy {self.restart_policy}, {end}"
-        return self.said(title, "the name is free", rt=rt)
+        title = (
+            _(
+                "restore the name of {name} and its restart policy {restart_policy}, and start it",
+                name=self.name,
+                restart_policy=self.restart_policy,
+            )
+            if self.start
+            else _(
+                "restore the name of {name} and its restart policy {restart_policy}, and leave it stopped",
+                name=self.name,
+                restart_policy=self.restart_policy,
+            )
+        )
+        return self.said(title, _("the name is free"), rt=rt)
 
     def told(self) -> str:
-        return f"{self.name}, restart policy {self.restart_policy}, {'started' if self.start else 'stopped'}"
+        return (
+            _("{name}, restart policy {restart_policy}, started", name=self.name, restart_policy=self.restart_policy)
+            if self.start
+            else _(
+                "{name}, restart policy {restart_policy}, stopped", name=self.name, restart_policy=self.restart_policy
+            )
+        )
 
     def longest_wait(self) -> float:
         return limits.HEAD_START if self.wait else 0.0
@@ -361,7 +411,7 @@ class PutContainerBack(ActionStep):
 class RemoveKept(ActionStep):
     """Remove the run's backup containers that are no longer needed, given as (id, name)."""
 
-    words: ClassVar[str] = "delete backup containers"
+    words: ClassVar[str] = _("delete backup containers")
 
     containers: tuple[tuple[str, str], ...]
 
@@ -369,7 +419,7 @@ class RemoveKept(ActionStep):
         return tuple(rt.remove_kept(cid, name) for cid, name in self.containers)
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said(f"remove {self.told()}", "it is not running", "it is removed", rt=rt)
+        return self.said(_("remove {value}", value=self.told()), _("it is not running"), _("it is removed"), rt=rt)
 
     def told(self) -> str:
         return ", ".join(name for _, name in self.containers)

@@ -13,6 +13,7 @@ from fleetrecover.commands.distributions import restore_bootstrap
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.etcd.log import Append
 from fleetrecover.facts import Definition
+from fleetrecover.language import _
 from fleetrecover.runtime import LOOPBACK, Runtime
 from fleetrecover.steps.base import ActionStep, Explained, Step, said
 
@@ -33,7 +34,7 @@ def bump_in_place(step: Step, rt: Runtime, container: str, part: str, boot: str)
 class KeepData(ActionStep):
     """Move all of the node's data into the run's directory. `part` is original/, or discarded-N/ after a failed join."""
 
-    words: ClassVar[str] = "back up the data"
+    words: ClassVar[str] = _("back up the data")
     tasks: ClassVar[tuple[str, ...]] = ("keep-data",)
 
     part: str = "original"
@@ -43,9 +44,9 @@ class KeepData(ActionStep):
 
     def explain(self, rt: Runtime) -> Explained:
         return self.said(
-            f"move the contents of the data directory to {self.paths.at(self.part)}",
-            "no etcd is using the data",
-            "the backup exists and the data directory is empty",
+            _("move the contents of the data directory to {position}", position=self.paths.at(self.part)),
+            _("no etcd is using the data"),
+            _("the backup exists and the data directory is empty"),
             rt=rt,
         )
 
@@ -57,18 +58,18 @@ class KeepData(ActionStep):
 class ProbeReflink(ActionStep):
     """Check that the node's filesystem can make reflink copies, before anything is stopped."""
 
-    words: ClassVar[str] = "check reflink support"
+    words: ClassVar[str] = _("check reflink support")
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         return (actions.probe_reflink(self.paths),)
 
     def explain(self, rt: Runtime) -> Explained:
-        title = "check reflink support, because there is no space for a full copy"
-        return self.said(title, after="a reflink copy succeeds", rt=rt)
+        title = _("check reflink support, because there is no space for a full copy")
+        return self.said(title, after=_("a reflink copy succeeds"), rt=rt)
 
     def told(self) -> str:
-        return "reflinks supported"
+        return _("reflinks supported")
 
 
 @dataclass(frozen=True)
@@ -78,7 +79,7 @@ class KeepElsewhere(ActionStep):
     `work` is the real path of that directory, and `need` is in bytes.
     """
 
-    words: ClassVar[str] = "back up the data to the work directory"
+    words: ClassVar[str] = _("back up the data to the work directory")
     tasks: ClassVar[tuple[str, ...]] = ("keep-data",)
     passing: ClassVar[bool] = True
 
@@ -92,14 +93,18 @@ class KeepElsewhere(ActionStep):
 
     def explain(self, rt: Runtime) -> Explained:
         return self.said(
-            f"copy the data to {self.work} as the backup, and use the data in place as the working copy",
-            f"no etcd is using the data, and {self.work} has {self.need / 1e6:,.0f} MB free plus a margin",
-            "the copy matches byte for byte",
+            _("copy the data to {work} as the backup, and use the data in place as the working copy", work=self.work),
+            _(
+                "no etcd is using the data, and {work} has {need:,.0f} MB free plus a margin",
+                work=self.work,
+                need=self.need / 1e6,
+            ),
+            _("the copy matches byte for byte"),
             rt=rt,
         )
 
     def told(self) -> str:
-        return f"{self.need / 1e6:,.1f} MB to {self.work}, verified byte for byte"
+        return _("{need:,.1f} MB to {work}, verified byte for byte", need=self.need / 1e6, work=self.work)
 
 
 @dataclass(frozen=True)
@@ -109,7 +114,7 @@ class CopyData(ActionStep):
     WAL segments before `first_segment` are not copied.
     """
 
-    words: ClassVar[str] = "copy and verify the data"
+    words: ClassVar[str] = _("copy and verify the data")
     tasks: ClassVar[tuple[str, ...]] = ("reset",)
     passing: ClassVar[bool] = True
 
@@ -125,16 +130,16 @@ class CopyData(ActionStep):
         return (*quarantine_removed(self, rt, self.quarantine), did)
 
     def explain(self, rt: Runtime) -> Explained:
-        enough = f"{self.need / 1e6:,.0f} MB plus a margin is free"
+        enough = _("{need:,.0f} MB plus a margin is free", need=self.need / 1e6)
         return self.said(
-            "make a working copy of the backup, which is only read",
-            "the filesystem supports reflinks" if self.reflink else enough,
-            "the copy matches byte for byte",
+            _("make a working copy of the backup, which is only read"),
+            _("the filesystem supports reflinks") if self.reflink else enough,
+            _("the copy matches byte for byte"),
             rt=rt,
         )
 
     def told(self) -> str:
-        return f"{self.need / 1e6:,.1f} MB, verified byte for byte"
+        return _("{need:,.1f} MB, verified byte for byte", need=self.need / 1e6)
 
 
 @dataclass(frozen=True)
@@ -144,7 +149,7 @@ class RaiseCommit(Step):
     `append` is None if the commit index is already there.
     """
 
-    words: ClassVar[str] = "advance the commit index"
+    words: ClassVar[str] = _("advance the commit index")
     tasks: ClassVar[tuple[str, ...]] = ("reset",)
 
     append: Append | None
@@ -155,10 +160,14 @@ class RaiseCommit(Step):
         did = [actions.append_to_wal(self.paths, self.append)] if self.append else []
         did.append(actions.rename_part(self.paths, "partial", "work"))
         return said(
-            f"advance the commit index of the copy to its last entry: term {self.term}, index {self.last}",
+            _(
+                "advance the commit index of the copy to its last entry: term {term}, index {last}",
+                term=self.term,
+                last=self.last,
+            ),
             did,
-            "the WAL has only zeros after its end",
-            "the copy's WAL, read again, ends at that entry and has that commit index",
+            _("the WAL has only zeros after its end"),
+            _("the copy's WAL, read again, ends at that entry and has that commit index"),
         )
 
 
@@ -169,7 +178,7 @@ class Quarantine(Step):
     With `bump`, the revision is raised by that much once the reset has applied the log.
     """
 
-    words: ClassVar[str] = "reset the copy in isolation"
+    words: ClassVar[str] = _("reset the copy in isolation")
     tasks: ClassVar[tuple[str, ...]] = ("reset",)
     patience: ClassVar[float] = limits.QUARANTINE
 
@@ -188,17 +197,21 @@ class Quarantine(Step):
             *(bump_in_place(self, rt, self.container, "booted", rt.shown(self.spec)) if self.bump else ()),
             f"{etcdctl} … endpoint health; endpoint status; member list; endpoint hashkv",
             rt.stop(self.container).command.display,
-            f"write {self.paths.proof}",
+            _("write {proof}", proof=self.paths.proof),
             actions.rename_part(self.paths, "booted", "reset").command.display,
             rt.remove(self.container, self.paths.run).command.display,
         )
         return Explained(
-            "reset the copy in isolation: no network, no restart policy"
-            + (f"; raise its revision by {self.bump:,} and compare its keys" if self.bump else ""),
+            _("reset the copy in isolation: no network, no restart policy")
+            + (_("; raise its revision by {bump:,} and compare its keys", bump=self.bump) if self.bump else ""),
             commands,
-            "only this isolated etcd has --force-new-cluster",
-            f"one member ({self.member_id:x}), revision at least {self.min_revision}, content hash recorded",
-            "only the copy is changed",
+            _("only this isolated etcd has --force-new-cluster"),
+            _(
+                "one member ({member_id:x}), revision at least {min_revision}, content hash recorded",
+                member_id=self.member_id,
+                min_revision=self.min_revision,
+            ),
+            _("only the copy is changed"),
         )
 
 
@@ -206,7 +219,7 @@ class Quarantine(Step):
 class Adopt(ActionStep):
     """Move the verified copy into the survivor's data directory."""
 
-    words: ClassVar[str] = "install the verified copy"
+    words: ClassVar[str] = _("install the verified copy")
     tasks: ClassVar[tuple[str, ...]] = ("reset",)
     quarantine: tuple[str, ...] = ()
 
@@ -216,9 +229,9 @@ class Adopt(ActionStep):
 
     def explain(self, rt: Runtime) -> Explained:
         return self.said(
-            "install the verified copy in the data directory",
-            "the data directory is empty",
-            "the data is installed",
+            _("install the verified copy in the data directory"),
+            _("the data directory is empty"),
+            _("the data is installed"),
             rt=rt,
         )
 
@@ -230,7 +243,7 @@ class Adopt(ActionStep):
 class PutDataBack(ActionStep):
     """Move out the data that the run installed, and move the original back. A rename restores it byte for byte."""
 
-    words: ClassVar[str] = "restore the original data"
+    words: ClassVar[str] = _("restore the original data")
 
     server: str = ""  # the `server` directory of k3s or RKE2
 
@@ -243,9 +256,9 @@ class PutDataBack(ActionStep):
 
     def explain(self, rt: Runtime) -> Explained:
         return self.said(
-            "move the run's data out of the data directory, and the backup back in",
-            "no etcd is using the data",
-            "the original data is in the data directory",
+            _("move the run's data out of the data directory, and the backup back in"),
+            _("no etcd is using the data"),
+            _("the original data is in the data directory"),
             rt=rt,
         )
 

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from fleetrecover.commands.base import Action
+from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
 from fleetrecover.steps.base import ActionStep, Explained, Step, said
 
@@ -17,7 +18,7 @@ ROLLING = "etcd-rolling-snapshots"
 class StopNeighbours(ActionStep):
     """Stop the containers that depend on etcd, and record which of them were running."""
 
-    words: ClassVar[str] = "stop etcd's dependents"
+    words: ClassVar[str] = _("stop etcd's dependents")
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
 
     names: tuple[str, ...]
@@ -26,7 +27,9 @@ class StopNeighbours(ActionStep):
         return (rt.stop_neighbours(self.paths, self.names),)
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said(f"stop {', '.join(self.names)}, if running", "the running ones are recorded", rt=rt)
+        return self.said(
+            _("stop {names}, if running", names=", ".join(self.names)), _("the running ones are recorded"), rt=rt
+        )
 
     def told(self) -> str:
         return ", ".join(self.names)
@@ -36,23 +39,23 @@ class StopNeighbours(ActionStep):
 class StartNeighbours(Step):
     """Start the containers that the run stopped, in order, and check that they stay up."""
 
-    words: ClassVar[str] = "start etcd's dependents"
+    words: ClassVar[str] = _("start etcd's dependents")
 
     names: tuple[str, ...]
 
     def explain(self, rt: Runtime) -> Explained:
         did = [rt.start_neighbours(self.names)]
-        return said("start etcd's dependents that the run stopped", did, "", "they stay up")
+        return said(_("start etcd's dependents that the run stopped"), did, "", _("they stay up"))
 
 
 @dataclass(frozen=True)
 class StartStopped(Step):
     """Start the dependent containers that the run stopped, without checking that they stay up."""
 
-    words: ClassVar[str] = "start the stopped dependents"
+    words: ClassVar[str] = _("start the stopped dependents")
 
     names: tuple[str, ...]
 
     def explain(self, rt: Runtime) -> Explained:
         command = rt.hand.start(f"<those of {', '.join(self.names)} that the run had stopped>")
-        return Explained(self.words, (command,), "the run recorded which were running", "", "")
+        return Explained(self.words, (command,), _("the run recorded which were running"), "", "")

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 
 from fleetrecover import steps as s
 from fleetrecover.errors import FleetRecoverError
+from fleetrecover.language import _, formatted
 from fleetrecover.model import Fleet
 from fleetrecover.runtime import runtime_of
 
@@ -51,7 +52,7 @@ def waits(name: str) -> bool:
 def headline(step: s.Step, fleet: Fleet) -> tuple[str, s.Explained]:
     """Return a step's headline for a plan, and its full description."""
     said, name = step.explain(runtime_of(fleet, step.node)), step.words
-    return (said.title if said.title.startswith(name) else f"{name}: {said.title}"), said
+    return (said.title if said.title.startswith(name) else formatted("{}: {}", name, said.title)), said
 
 
 def limit_of(step: s.Step, fleet: Fleet) -> float | None:
@@ -73,5 +74,9 @@ def limit_text(seconds: float | None) -> str:
     ('at most 90 s', 'at most 60 min', 'no timeout while data is transferred')
     """
     if seconds is None:
-        return "no timeout while data is transferred"
-    return f"at most {seconds / 60:.0f} min" if seconds > 300 else f"at most {seconds:.0f} s"
+        return _("no timeout while data is transferred")
+    return (
+        _("at most {seconds:.0f} min", seconds=seconds / 60)
+        if seconds > 300
+        else _("at most {seconds:.0f} s", seconds=seconds)
+    )

@@ -7,20 +7,21 @@ from typing import ClassVar
 
 from fleetrecover import limits
 from fleetrecover.facts import Definition
+from fleetrecover.language import _, joined
 from fleetrecover.runtime import Runtime
 from fleetrecover.steps.base import Explained, Step
 
 
 def asked(rt: Runtime, leader: str, words: str) -> tuple[str, ...]:
     """Return the etcdctl command that runs on the leader's node, for display only."""
-    return (" ".join((*rt.exec("…", (), ("etcdctl", words)), f"  (on {leader})")),)
+    return (joined(" ", (*rt.exec("…", (), ("etcdctl", words)), _("  (on {leader})", leader=leader))),)
 
 
 @dataclass(frozen=True)
 class RemoveMember(Step):
     """Remove a member that is dead or has lost its data. The request goes to `leader`, a node that has quorum."""
 
-    words: ClassVar[str] = "remove the old member"
+    words: ClassVar[str] = _("remove the old member")
     tasks: ClassVar[tuple[str, ...]] = ("member-add",)
     patience: ClassVar[float] = limits.MEMBER.total
 
@@ -31,11 +32,11 @@ class RemoveMember(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         return Explained(
-            f"remove member {self.member_name}: {self.why}",
+            _("remove member {member_name}: {reason}", member_name=self.member_name, reason=self.why),
             asked(rt, self.leader, f"member remove {self.member_id:x}"),
-            "it is in the member list",
-            "it is not in the member list",
-            "add it again as a new member",
+            _("it is in the member list"),
+            _("it is not in the member list"),
+            _("add it again as a new member"),
         )
 
 
@@ -46,7 +47,7 @@ class UpdateMember(Step):
     `detour` marks a temporary URL, which frees the member's current URL for another member.
     """
 
-    words: ClassVar[str] = "update the peer URL"
+    words: ClassVar[str] = _("update the peer URL")
     tasks: ClassVar[tuple[str, ...]] = ("member-add",)
     patience: ClassVar[float] = limits.MEMBER.total
 
@@ -58,16 +59,16 @@ class UpdateMember(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         urls = ",".join(self.peer_urls)
-        title = f"update the peer URL of {self.member_name} to that of its host"
+        title = _("update the peer URL of {member_name} to that of its host", member_name=self.member_name)
         if self.detour:
-            other = "a temporary spelling of its host's peer URL, to free its current URL"
-            title = f"give {self.member_name} {other}"
+            other = _("a temporary spelling of its host's peer URL, to free its current URL")
+            title = _("give {member_name} {other}", member_name=self.member_name, other=other)
         return Explained(
             title,
             asked(rt, self.leader, f"member update {self.member_id:x} --peer-urls={urls}"),
-            "no other member has that URL",
-            "the member list shows the new URL",
-            "member update with the previous URL",
+            _("no other member has that URL"),
+            _("the member list shows the new URL"),
+            _("member update with the previous URL"),
         )
 
 
@@ -75,17 +76,17 @@ class UpdateMember(Step):
 class DisarmAlarm(Step):
     """Disarm the alarm CORRUPT, once every remaining member has the same content hash."""
 
-    words: ClassVar[str] = "disarm the alarm"
+    words: ClassVar[str] = _("disarm the alarm")
     tasks: ClassVar[tuple[str, ...]] = ("member-add",)
     patience: ClassVar[float] = limits.MEMBER.total
 
     def explain(self, rt: Runtime) -> Explained:
         return Explained(
-            "disarm the alarm CORRUPT",
+            _("disarm the alarm CORRUPT"),
             asked(rt, self.node, "alarm disarm"),
-            "every remaining member has the same content hash",
-            "no alarm is raised",
-            "etcd raises it again if members differ",
+            _("every remaining member has the same content hash"),
+            _("no alarm is raised"),
+            _("etcd raises it again if members differ"),
         )
 
 
@@ -93,7 +94,7 @@ class DisarmAlarm(Step):
 class AddMember(Step):
     """Add the node as a member, as a learner on etcd 3.4 and later. The request goes to `leader`."""
 
-    words: ClassVar[str] = "add the member"
+    words: ClassVar[str] = _("add the member")
     tasks: ClassVar[tuple[str, ...]] = ("member-add",)
     patience: ClassVar[float] = limits.MEMBER.total
 
@@ -106,10 +107,12 @@ class AddMember(Step):
         learner = " --learner" if self.learner else ""
         urls = ",".join(self.peer_urls)
         return Explained(
-            f"add {self.member_name} as a {'learner' if self.learner else 'voter'}",
+            _("add {member_name} as a learner", member_name=self.member_name)
+            if self.learner
+            else _("add {member_name} as a voter", member_name=self.member_name),
             asked(rt, self.leader, f"member add {self.member_name} --peer-urls={urls}{learner}"),
-            "it is not in the member list, and etcd is ready for a membership change",
-            "it is in the member list",
+            _("it is not in the member list, and etcd is ready for a membership change"),
+            _("it is in the member list"),
             "member remove",
         )
 
@@ -122,7 +125,7 @@ class Join(Step):
     node's own command is reused.
     """
 
-    words: ClassVar[str] = "join"
+    words: ClassVar[str] = _("join")
     tasks: ClassVar[tuple[str, ...]] = ("join",)
     patience: ClassVar[float] = limits.JOINED
 
@@ -144,15 +147,15 @@ class Join(Step):
         )
         diff = ("exchanged:", *self.replacements) if self.replacements else ()
         return Explained(
-            f"start {self.name} with no data, to join as {self.member_name}",
+            _("start {name} with no data, to join as {member_name}", name=self.name, member_name=self.member_name),
             (
-                *(f"create the empty WAL directory {self.paths.wal}" for _ in self.paths.wal[:1]),
+                *(_("create the empty WAL directory {wal}", wal=self.paths.wal) for __ in self.paths.wal[:1]),
                 rt.shown(shaped),
                 *diff,
             ),
-            "the image and files exist, and the data directory is empty",
-            "etcd has started with its member id",
-            "stop and remove it, and back up its data",
+            _("the image and files exist, and the data directory is empty"),
+            _("etcd has started with its member id"),
+            _("stop and remove it, and back up its data"),
         )
 
 
@@ -160,7 +163,7 @@ class Join(Step):
 class Promote(Step):
     """Promote the learner once it has caught up. If `waits` names a container, wait until its etcd is healthy."""
 
-    words: ClassVar[str] = "promote the learner"
+    words: ClassVar[str] = _("promote the learner")
     tasks: ClassVar[tuple[str, ...]] = ("promote",)
     patience: ClassVar[float] = limits.PROMOTE.total
 
@@ -170,9 +173,9 @@ class Promote(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         return Explained(
-            "promote the learner once it has caught up",
+            _("promote the learner once it has caught up"),
             asked(rt, self.leader, "member promote <its id>"),
-            "it is a learner and has started",
-            "it is a voter, and a linearizable read succeeds there" if self.waits else "it is a voter",
+            _("it is a learner and has started"),
+            _("it is a voter, and a linearizable read succeeds there") if self.waits else _("it is a voter"),
             "member remove",
         )

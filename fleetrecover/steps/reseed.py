@@ -16,6 +16,7 @@ from fleetrecover.commands.shell import quote
 from fleetrecover.etcd.log import Position
 from fleetrecover.etcd.seed import Seed
 from fleetrecover.facts import Definition
+from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
 from fleetrecover.steps.base import Explained, Step, said
 from fleetrecover.steps.data import quarantine_removed
@@ -24,7 +25,7 @@ from fleetrecover.steps.data import quarantine_removed
 def removals(made: Seed) -> str:
     """Describe which members the seed's log removes."""
     names = ", ".join(f"{member:x}" for member in made.removed)
-    return f"removes {names}" if names else "removes no member"
+    return _("removes {names}", names=names) if names else _("removes no member")
 
 
 @dataclass(frozen=True)
@@ -38,7 +39,7 @@ class SeedData(Step):
     With a `route`, the data is sent from host to host instead of through the bastion.
     """
 
-    words: ClassVar[str] = "stage the survivor's data"
+    words: ClassVar[str] = _("stage the survivor's data")
     moves: ClassVar[bool] = True
 
     source: str
@@ -65,19 +66,37 @@ class SeedData(Step):
         commands = (
             *(action.command.display for action in (*quarantine_removed(self, rt, self.quarantine), self.begin())),
             *(action.command.display for action in direct),
-            f"cat {quote(source)}/snap/db   (on {self.source}) > {quote(part)}/member/snap/db   (its SHA-256 is compared)",
-            f"write {part}/member/snap/*.snap and {part}/member/wal/*.wal: from {self.source}, rewritten for "
-            f"member {self.seed.node_id:x}, ending in term {self.seed.term}: {removals(self.seed)}, commit "
-            f"{self.seed.end}",
+            _(
+                "cat {source}/snap/db   (on {other_source}) > {part}/member/snap/db   (its SHA-256 is compared)",
+                source=quote(source),
+                other_source=self.source,
+                part=quote(part),
+            ),
+            _(
+                "write {part}/member/snap/*.snap and {part}/member/wal/*.wal: from {source}, rewritten for member "
+                "{node_id:x}, ending in term {term}: {removals}, commit {end}",
+                part=part,
+                source=self.source,
+                node_id=self.seed.node_id,
+                term=self.seed.term,
+                removals=removals(self.seed),
+                end=self.seed.end,
+            ),
             actions.rename_part(self.paths, "partial", "work").command.display,
         )
         return Explained(
-            f"copy the data of {self.source} next to the old data, as member {self.seed.node_id:x}",
+            _(
+                "copy the data of {source} next to the old data, as member {node_id:x}",
+                source=self.source,
+                node_id=self.seed.node_id,
+            ),
             commands,
-            f"{self.need / 1e6:,.0f} MB plus a margin is free",
-            f"the WAL, read again, has every entry of {self.source} and the new ending, and the database "
-            "SHA-256 matches",
-            f"rm -rf {quote(part)} (only a copy)",
+            _("{need:,.0f} MB plus a margin is free", need=self.need / 1e6),
+            _(
+                "the WAL, read again, has every entry of {source} and the new ending, and the database SHA-256 matches",
+                source=self.source,
+            ),
+            _("rm -rf {part} (only a copy)", part=quote(part)),
         )
 
 
@@ -89,7 +108,7 @@ class BootSeed(Step):
     left. With `itself`, the data that will be installed is booted instead of a copy.
     """
 
-    words: ClassVar[str] = "boot the staged data in isolation"
+    words: ClassVar[str] = _("boot the staged data in isolation")
     moves: ClassVar[bool] = True
 
     spec: Definition
@@ -107,20 +126,24 @@ class BootSeed(Step):
         return seed.throw_away(self.paths, "booted"), actions.rename_part(self.paths, "work", "booted")
 
     def explain(self, rt: Runtime) -> Explained:
-        copied = (
-            f"copy the staged data to {self.paths.at('booted')}, with its WAL in term {self.seed.term}: "
-            f"{removals(self.seed)}"
+        copied = _(
+            "copy the staged data to {position}, with its WAL in term {term}: {removals}",
+            position=self.paths.at("booted"),
+            term=self.seed.term,
+            removals=removals(self.seed),
         )
         made = [action.command.display for action in self.boot()] if self.itself else [copied]
         removed = (action.command.display for action in quarantine_removed(self, rt, self.quarantine))
         return Explained(
-            "boot the staged data in isolation: no network, no restart policy"
+            _("boot the staged data in isolation: no network, no restart policy")
             if self.itself
-            else "boot the staged data in isolation, from a copy: no network, no restart policy",
+            else _("boot the staged data in isolation, from a copy: no network, no restart policy"),
             (*removed, *made, rt.shown(self.spec)),
-            "the staged data is complete" if self.itself else f"{self.need / 1e6:,.0f} MB plus a margin is free",
-            "it is verified once the data is staged",
-            "only the staged data is changed" if self.itself else "the copy is deleted",
+            _("the staged data is complete")
+            if self.itself
+            else _("{need:,.0f} MB plus a margin is free", need=self.need / 1e6),
+            _("it is verified once the data is staged"),
+            _("only the staged data is changed") if self.itself else _("the copy is deleted"),
         )
 
 
@@ -132,7 +155,7 @@ class ProveSeed(Step):
     ends. If an earlier step has raised the revision by `bump`, the keys must be the same as before that.
     """
 
-    words: ClassVar[str] = "verify the staged data"
+    words: ClassVar[str] = _("verify the staged data")
     patience: ClassVar[float] = limits.QUARANTINE
 
     container: str
@@ -156,15 +179,19 @@ class ProveSeed(Step):
             f"{etcdctl} … endpoint health; endpoint status; member list; endpoint hashkv",
             rt.remove(self.container, self.paths.run).command.display,
             self.afterwards().command.display,
-            f"write {self.paths.proof}",
+            _("write {proof}", proof=self.paths.proof),
         )
         return Explained(
-            "verify the staged data (revision and hash), then stop the isolated etcd",
+            _("verify the staged data (revision and hash), then stop the isolated etcd"),
             commands,
-            "etcd responds within two minutes",
-            f"one member ({self.member_id:x}), revision at least {self.min_revision + self.bump}, content hash recorded"
-            + ("; it has the same keys as before the bump" if self.bump else ""),
-            "only the staged data is changed" if self.itself else "the copy is deleted",
+            _("etcd responds within two minutes"),
+            _(
+                "one member ({member_id:x}), revision at least {min_revision}, content hash recorded",
+                member_id=self.member_id,
+                min_revision=self.min_revision + self.bump,
+            )
+            + (_("; it has the same keys as before the bump") if self.bump else ""),
+            _("only the staged data is changed") if self.itself else _("the copy is deleted"),
         )
 
 
@@ -172,7 +199,7 @@ class ProveSeed(Step):
 class AdoptSeed(Step):
     """Move the staged data into the data directory, if its log has the expected member id, term and commit index."""
 
-    words: ClassVar[str] = "install the staged data"
+    words: ClassVar[str] = _("install the staged data")
 
     member_id: int
     cluster_id: int
@@ -191,7 +218,9 @@ class AdoptSeed(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         did = (*quarantine_removed(self, rt, self.quarantine), *self.server_files(), self.adopt())
-        before = (
-            f"the data directory is empty, and the staged WAL belongs to member {self.member_id:x}, in term {self.term}"
+        before = _(
+            "the data directory is empty, and the staged WAL belongs to member {member_id:x}, in term {term}",
+            member_id=self.member_id,
+            term=self.term,
         )
-        return said("install the staged data in the data directory", did, before, "the data is installed")
+        return said(_("install the staged data in the data directory"), did, before, _("the data is installed"))

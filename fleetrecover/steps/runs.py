@@ -10,6 +10,7 @@ from fleetrecover.commands.base import Action
 from fleetrecover.commands.bump import BUMPED
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.facts import Proof, RunManifest
+from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
 from fleetrecover.steps.base import ActionStep, Explained, together
 
@@ -18,7 +19,7 @@ from fleetrecover.steps.base import ActionStep, Explained, together
 class OpenRun(ActionStep):
     """Create the run's directory, record the survivor, and save the state of the containers."""
 
-    words: ClassVar[str] = "record run state"
+    words: ClassVar[str] = _("record run state")
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
 
     pin: RunManifest
@@ -31,7 +32,9 @@ class OpenRun(ActionStep):
         )
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said("record run state and the current containers", after="the record can be read back", rt=rt)
+        return self.said(
+            _("record run state and the current containers"), after=_("the record can be read back"), rt=rt
+        )
 
     def told(self) -> str:
         return self.paths.root
@@ -41,7 +44,7 @@ class OpenRun(ActionStep):
 class FinishRun(ActionStep):
     """Mark the run as finished on the node. `proof` is the proof of its reset, if it had one."""
 
-    words: ClassVar[str] = "mark the run as finished"
+    words: ClassVar[str] = _("mark the run as finished")
 
     proof: Proof | None = None
 
@@ -51,7 +54,7 @@ class FinishRun(ActionStep):
         return (*together(self, rt), *staged, actions.mark(self.paths, "finished", proof))
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said("mark the run as finished", "the final verification passed", rt=rt)
+        return self.said(_("mark the run as finished"), _("the final verification passed"), rt=rt)
 
     def told(self) -> str:
         return self.paths.run
@@ -61,7 +64,7 @@ class FinishRun(ActionStep):
 class CloseEarlier(ActionStep):
     """Mark an earlier run that has no work left as finished on the node."""
 
-    words: ClassVar[str] = "close an earlier run"
+    words: ClassVar[str] = _("close an earlier run")
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
 
     earlier: RunPaths
@@ -70,8 +73,8 @@ class CloseEarlier(ActionStep):
         return (*together(self, rt), actions.mark(self.earlier, "finished"))
 
     def explain(self, rt: Runtime) -> Explained:
-        title = f"mark the earlier run {self.earlier.run} as finished"
-        return self.said(title, "that run has no work left", rt=rt)
+        title = _("mark the earlier run {run} as finished", run=self.earlier.run)
+        return self.said(title, _("that run has no work left"), rt=rt)
 
     def told(self) -> str:
         return self.earlier.run
@@ -81,7 +84,7 @@ class CloseEarlier(ActionStep):
 class BeginUndo(ActionStep):
     """Record on the node that an undo has begun, before anything is changed there."""
 
-    words: ClassVar[str] = "record the start of the undo"
+    words: ClassVar[str] = _("record the start of the undo")
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         return (actions.mark(self.paths, "undoing"),)
@@ -97,13 +100,13 @@ class BeginUndo(ActionStep):
 class MarkUndone(ActionStep):
     """Mark the run as undone on the node."""
 
-    words: ClassVar[str] = "mark the run as undone"
+    words: ClassVar[str] = _("mark the run as undone")
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         return (*together(self, rt), actions.mark(self.paths, "undone"))
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said("mark the run as undone", rt=rt)
+        return self.said(_("mark the run as undone"), rt=rt)
 
     def told(self) -> str:
         return self.paths.run
@@ -113,7 +116,7 @@ class MarkUndone(ActionStep):
 class RemoveRun(ActionStep):
     """Remove the run's directory. `frees` is in bytes."""
 
-    words: ClassVar[str] = "delete the run's backups"
+    words: ClassVar[str] = _("delete the run's backups")
 
     frees: int
 
@@ -121,8 +124,8 @@ class RemoveRun(ActionStep):
         return (actions.remove_run(self.paths),)
 
     def explain(self, rt: Runtime) -> Explained:
-        title = f"remove {self.paths.root} ({self.frees / 1e6:,.1f} MB)"
-        return self.said(title, "the cluster is healthy", "it is removed", rt=rt)
+        title = _("remove {root} ({frees:,.1f} MB)", root=self.paths.root, frees=self.frees / 1e6)
+        return self.said(title, _("the cluster is healthy"), _("it is removed"), rt=rt)
 
     def told(self) -> str:
         return f"{self.frees / 1e6:,.1f} MB"

@@ -11,6 +11,7 @@ from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.restore import RestoredIdentity, RestoreTool, adopt_restored, write_note
 from fleetrecover.facts import Definition
+from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
 from fleetrecover.steps.base import ActionStep, Explained, Step, said
 from fleetrecover.steps.data import bump_in_place
@@ -20,7 +21,7 @@ from fleetrecover.steps.data import bump_in_place
 class NoteRestore(ActionStep):
     """Write restore.json with the snapshot, the cluster token and the members, so that any bastion can resume."""
 
-    words: ClassVar[str] = "record the restore"
+    words: ClassVar[str] = _("record the restore")
 
     note: Mapping[str, Any]
 
@@ -29,18 +30,18 @@ class NoteRestore(ActionStep):
 
     def explain(self, rt: Runtime) -> Explained:
         return self.said(
-            "record the restore: snapshot, cluster token and members", undo="only a record is written", rt=rt
+            _("record the restore: snapshot, cluster token and members"), undo=_("only a record is written"), rt=rt
         )
 
     def told(self) -> str:
-        return f"token {self.note['token']}"
+        return _("token {token}", token=self.note["token"])
 
 
 @dataclass(frozen=True)
 class SendSnapshot(Step):
     """Upload the snapshot to the node. It is kept only if its size (in bytes) and SHA-256 match."""
 
-    words: ClassVar[str] = "upload the snapshot"
+    words: ClassVar[str] = _("upload the snapshot")
     moves: ClassVar[bool] = True
 
     name: str
@@ -49,7 +50,7 @@ class SendSnapshot(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         did = [commands.receive(self.paths.at("snapshot.db"), self.size, self.sha256)]
-        return said(f"upload the snapshot {self.name}", did, "", "size and SHA-256 match")
+        return said(_("upload the snapshot {name}", name=self.name), did, "", _("size and SHA-256 match"))
 
 
 @dataclass(frozen=True)
@@ -59,7 +60,7 @@ class TrialBoot(Step):
     With `bump`, the patch that RestoreAndBump applies is tried on it, too, and must leave its keys unchanged.
     """
 
-    words: ClassVar[str] = "test the snapshot in isolation"
+    words: ClassVar[str] = _("test the snapshot in isolation")
     patience: ClassVar[float] = limits.TRIAL
 
     image: str
@@ -81,16 +82,19 @@ class TrialBoot(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         trial = said(
-            "restore into a scratch directory and boot it without a network",
+            _("restore into a scratch directory and boot it without a network"),
             [self.make(rt), self.boot(rt)],
             "",
-            f"etcd reports revision {self.revision}, its content hash is recorded, and the test copy is removed",
-            "nothing else is changed",
+            _(
+                "etcd reports revision {revision}, its content hash is recorded, and the test copy is removed",
+                revision=self.revision,
+            ),
+            _("nothing else is changed"),
         )
         if not self.bump:
             return trial
         bumping = bump_in_place(self, rt, self.container, "trial", self.boot(rt).command.display)
-        after = f"{trial.after}; it has the same keys after a bump"
+        after = _("{after}; it has the same keys after a bump", after=trial.after)
         return replace(trial, commands=(*trial.commands, *bumping), after=after)
 
 
@@ -98,7 +102,7 @@ class TrialBoot(Step):
 class RestoreData(ActionStep):
     """Restore next to the old data, in a container without a network. `owner` is uid:gid, and `size` is in bytes."""
 
-    words: ClassVar[str] = "restore the snapshot"
+    words: ClassVar[str] = _("restore the snapshot")
 
     image: str
     tool: RestoreTool
@@ -121,24 +125,26 @@ class RestoreData(ActionStep):
         return (made,)
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said("restore the snapshot next to the old data", after="a database and a WAL exist there", rt=rt)
+        return self.said(
+            _("restore the snapshot next to the old data"), after=_("a database and a WAL exist there"), rt=rt
+        )
 
     def told(self) -> str:
-        raised = f", revision bumped by {self.bump}" if self.bump else ""
-        return f"{self.tool.name}, as {self.identity.name}{raised}"
+        raised = _(", revision bumped by {bump}", bump=self.bump) if self.bump else ""
+        return _("{tool}, as {identity}{raised}", tool=self.tool.name, identity=self.identity.name, raised=raised)
 
 
 @dataclass(frozen=True)
 class AdoptRestored(ActionStep):
     """Move the restored data into the data directory."""
 
-    words: ClassVar[str] = "install the restored data"
+    words: ClassVar[str] = _("install the restored data")
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         return (adopt_restored(self.paths, self.data),)
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said("install the restored data in the data directory", rt=rt)
+        return self.said(_("install the restored data in the data directory"), rt=rt)
 
     def told(self) -> str:
         return self.data
@@ -151,7 +157,7 @@ class StartNew(Step):
     `waits_for` is as in StartOriginal.
     """
 
-    words: ClassVar[str] = "create and start etcd"
+    words: ClassVar[str] = _("create and start etcd")
 
     spec: Definition
     name: str
@@ -166,7 +172,13 @@ class StartNew(Step):
     def explain(self, rt: Runtime) -> Explained:
         changed = [line for text in self.replacements for line in text.splitlines()]
         shown = (rt.shown(self.spec), *changed)
-        return Explained(f"start a new {rt.hand.noun} {self.name}: {self.reason}", shown, "", "", "remove it")
+        return Explained(
+            _("start a new {noun} {name}: {reason}", noun=rt.hand.noun, name=self.name, reason=self.reason),
+            shown,
+            "",
+            "",
+            _("remove it"),
+        )
 
 
 def trial_identity(run: str) -> RestoredIdentity:

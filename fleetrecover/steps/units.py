@@ -8,6 +8,7 @@ from typing import ClassVar
 from fleetrecover import limits
 from fleetrecover.commands import units
 from fleetrecover.commands.base import Action
+from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
 from fleetrecover.steps.base import ActionStep, Explained, Step, said
 from fleetrecover.steps.containers import FenceTarget
@@ -17,7 +18,7 @@ from fleetrecover.steps.containers import FenceTarget
 class HoldUnit(ActionStep):
     """Add a drop-in that keeps a systemd unit from starting etcd. This does not stop the unit."""
 
-    words: ClassVar[str] = "block the unit"
+    words: ClassVar[str] = _("block the unit")
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
 
     unit: str
@@ -26,8 +27,8 @@ class HoldUnit(ActionStep):
         return (units.hold_unit(self.paths, self.unit),)
 
     def explain(self, rt: Runtime) -> Explained:
-        title = f"block the unit {self.unit}, so that nothing can start it"
-        return self.said(title, after="systemd has loaded the drop-in", rt=rt)
+        title = _("block the unit {unit}, so that nothing can start it", unit=self.unit)
+        return self.said(title, after=_("systemd has loaded the drop-in"), rt=rt)
 
     def told(self) -> str:
         return self.unit
@@ -37,7 +38,7 @@ class HoldUnit(ActionStep):
 class StopUnit(ActionStep):
     """Gracefully stop a blocked unit and its processes, after renaming its containers (called `name`) as backups."""
 
-    words: ClassVar[str] = "stop the unit and its container"
+    words: ClassVar[str] = _("stop the unit and its container")
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
 
     unit: str
@@ -50,9 +51,9 @@ class StopUnit(ActionStep):
 
     def explain(self, rt: Runtime) -> Explained:
         return self.said(
-            f"stop the unit {self.unit} and its container {self.name} gracefully",
-            "the unit is blocked",
-            f"the unit is stopped, and no container is named {self.name}",
+            _("stop the unit {unit} and its container {name} gracefully", unit=self.unit, name=self.name),
+            _("the unit is blocked"),
+            _("the unit is stopped, and no container is named {name}", name=self.name),
             rt=rt,
         )
 
@@ -68,7 +69,7 @@ class ReleaseUnit(Step):
     succeeds.
     """
 
-    words: ClassVar[str] = "unblock the unit"
+    words: ClassVar[str] = _("unblock the unit")
     tasks: ClassVar[tuple[str, ...]] = ("start",)
 
     unit: str
@@ -82,11 +83,11 @@ class ReleaseUnit(Step):
         return rt.release_unit(self.paths, self.unit, self.name, remakes=self.remakes)
 
     def explain(self, rt: Runtime) -> Explained:
-        how = "start it" if self.starts else "leave it stopped, as it was"
+        how = _("start it") if self.starts else _("leave it stopped, as it was")
         if self.starts and self.remakes:
-            how += f", which recreates {self.name} with the unit's own command on the current data"
-        after = "a linearizable read succeeds" if self.waits else ""
-        return said(f"unblock the unit {self.unit}: {how}", [self.release(rt)], "", after)
+            how += _(", which recreates {name} with the unit's own command on the current data", name=self.name)
+        after = _("a linearizable read succeeds") if self.waits else ""
+        return said(_("unblock the unit {unit}: {method}", unit=self.unit, method=how), [self.release(rt)], "", after)
 
     def longest_wait(self) -> float:
         return limits.HEALTHY if self.waits else 0.0

@@ -92,7 +92,6 @@ class _Host:
 
     def _filled(self, name: str, found: Any) -> Any:
         if isinstance(found, list | Mapping):
-            _("a list") if isinstance(found, list) else _("a table")
             raise InputError(
                 _(
                     "{source}: {name}: {other_name} is a list, but must be a single value",

@@ -8,6 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from fleetrecover.cluster.members import quorum
+from fleetrecover.language import _
 
 NETWORK = 110_000_000
 """Bytes per second between two hosts. After a reset, etcd sends one copy at a time."""
@@ -94,10 +95,16 @@ class TimeEstimates:
     def told(self) -> str:
         """Return the estimates as a note for the operator."""
         reset, reseed, speed = self.reset, self.reseed, speed_text(self.link)
-        return (
-            f"{self._all / 1e6:,.0f} MB at {speed}: a reset accepts writes after about {reset.writable:.0f} s "
-            f"and has all members after {reset.whole:.0f} s. --method reseed needs {reseed.whole:.0f} s for "
-            f"both, or accepts writes after {self.quorum_first.writable:.0f} s with --writable-first"
+        return _(
+            "{total:,.0f} MB at {speed}: a reset accepts writes after about {reset_writable:.0f} s and has all "
+            "members after {reset_whole:.0f} s. --method reseed needs {reseed_whole:.0f} s for both, or accepts "
+            "writes after {quorum_first_writable:.0f} s with --writable-first",
+            total=self._all / 1e6,
+            speed=speed,
+            reset_writable=reset.writable,
+            reset_whole=reset.whole,
+            reseed_whole=reseed.whole,
+            quorum_first_writable=self.quorum_first.writable,
         )
 
 

@@ -27,6 +27,7 @@ from fleetrecover.errors import Refused
 from fleetrecover.etcd.log import Position
 from fleetrecover.etcd.seed import Seed
 from fleetrecover.facts import Definition, NodeFacts, Proof, Role
+from fleetrecover.language import _
 from fleetrecover.model import Fleet
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.election import election_candidate, sole_candidate
@@ -89,8 +90,8 @@ BUILTIN_NETWORKS = frozenset({"", "host", "none", "bridge", "default"})
 def reseed_error(refusals: Sequence[Refusal]) -> Refused:
     """Return the error for a cluster that cannot be reseeded."""
     return Refused(
-        f"cannot reseed: {join_reasons(refusals)}; nothing was changed",
-        hint="fix that, or reset the survivor and have the others rejoin: --method reset",
+        _("cannot reseed: {reasons}; nothing was changed", reasons=join_reasons(refusals)),
+        hint=_("fix that, or reset the survivor and have the others rejoin: --method reset"),
     )
 
 
@@ -100,9 +101,11 @@ def refusals(ctx: PlanContext) -> list[Refused]:
     if ctx.options.work_dir is not None:
         found.append(
             Refused(
-                "--work-dir only applies to a reset, because a reseed stages new data next to the old on "
-                "every node; nothing was changed",
-                hint="drop either --work-dir or --method reseed",
+                _(
+                    "--work-dir only applies to a reset, because a reseed stages new data next to the old on every "
+                    "node; nothing was changed"
+                ),
+                hint=_("drop either --work-dir or --method reseed"),
             )
         )
     # Once the survivor has adopted its data, members may have voted: the reseed has to be finished.
@@ -135,12 +138,17 @@ def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     planned = [
         _fence_stage(ctx, ()),
         _prepare_stage(ctx, reseed.hosts),
-        stage("keep", "Back up data directories", [_back_up(ctx, node) for node in aside], reseed.hosts),
+        stage("keep", _("Back up data directories"), [_back_up(ctx, node) for node in aside], reseed.hosts),
         assemble_stage(ctx),
         bumping,
-        stage("seed", f"Copy and test {ctx.survivor_node.name}'s data", seeding, hosts),
-        stage(FIRST, f"Install data on {ctx.survivor_node.name}", first, [ctx.survivor_node.name]),
-        stage(REST, "Install data on the other members", rest, hosts),
+        stage("seed", _("Copy and test {survivor_node}'s data", survivor_node=ctx.survivor_node.name), seeding, hosts),
+        stage(
+            FIRST,
+            _("Install data on {survivor_node}", survivor_node=ctx.survivor_node.name),
+            first,
+            [ctx.survivor_node.name],
+        ),
+        stage(REST, _("Install data on the other members"), rest, hosts),
         *_start_stages(ctx, nodes, reseed.term, adopted=()),
         _follow_stage(ctx, wait, reseed),
     ]
@@ -181,7 +189,7 @@ def _follow_stage(ctx: PlanContext, targets: Sequence[SeedTarget], reseed: Resee
         ]
         for target in targets
     ]
-    return stage(FOLLOW, "Reseed and start the remaining members", lanes)
+    return stage(FOLLOW, _("Reseed and start the remaining members"), lanes)
 
 
 def _note_risks(ctx: PlanContext) -> None:
@@ -189,12 +197,19 @@ def _note_risks(ctx: PlanContext) -> None:
     db, version = ctx.survivor_node.db, version_of(ctx.survey, ctx.survivor_node)
     if re.match(r"3\.5\.[012](?!\d)", version):
         ctx.notes.append(
-            f"etcd {version} can lose database writes in a crash. `fleetrecover diagnose --trial` compares the "
-            "members' hashes, and --survivor selects another member. Upgrade etcd afterwards"
+            _(
+                "etcd {version} can lose database writes in a crash. `fleetrecover diagnose --trial` compares the "
+                "members' hashes, and --survivor selects another member. Upgrade etcd afterwards",
+                version=version,
+            )
         )
     for alarm in db.alarms if db is not None else ():
         ctx.notes.append(
-            f"the alarm {alarm.kind} is active in {ctx.survivor_node.name}'s data, and will be active on every member"
+            _(
+                "the alarm {kind} is active in {survivor_node}'s data, and will be active on every member",
+                kind=alarm.kind,
+                survivor_node=ctx.survivor_node.name,
+            )
         )
 
 
@@ -202,7 +217,9 @@ def resume_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     """Resume after the survivor has adopted its new data. Every other member has adopted its own, or has it staged."""
     run_dir, log = ctx.run_dir(ctx.survivor_node), ctx.survivor_node.log
     if run_dir is None or run_dir.proof is None or log is None:
-        raise Refused(f"{ctx.survivor_node.name}: cannot read the data that the run installed")
+        raise Refused(
+            _("{survivor_node}: cannot read the data that the run installed", survivor_node=ctx.survivor_node.name)
+        )
     ready: list[NodeFacts] = []
     adopted: list[str] = []
     adopting: list[list[Step]] = []
@@ -221,7 +238,7 @@ def resume_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     hosts = [node.name for node in ready]
     planned = [
         _fence_stage(ctx, adopted),
-        stage(REST, "Install data on the other members", adopting, hosts),
+        stage(REST, _("Install data on the other members"), adopting, hosts),
         *_start_stages(ctx, ready, log.hard_state.term, adopted),
     ]
     return planned, _later_joiners(ctx, hosts)
@@ -246,18 +263,18 @@ def _fence_stage(ctx: PlanContext, adopted: Sequence[str]) -> Stage | None:
         fences = [] if node.name in adopted else fence(ctx, node)
         opening = [*close_stale_runs(ctx, node), *open_run(ctx, node, ctx.survivor_node.name)]
         lanes.append([*opening, *remove_leftovers(ctx, node), *stop_rolling_snapshots(ctx, node), *fences])
-    return stage("fence", "Stop and fence etcd", lanes, essential=[node.name for node in ctx.reachable])
+    return stage("fence", _("Stop and fence etcd"), lanes, essential=[node.name for node in ctx.reachable])
 
 
 def _prepare_stage(ctx: PlanContext, hosts: Sequence[str]) -> Stage | None:
     """Check that the hosts without a definition can run the survivor's, while a reset is still possible."""
     bare = [node for node in map(ctx.survey.node, hosts) if own_container(ctx.survey, node) is None]
-    hint = "copy them there, or recover the other members first: `fleetrecover recover --method reset`"
+    hint = _("copy them there, or recover the other members first: `fleetrecover recover --method reset`")
     lanes = [
         ensure_requirements(ctx, node, ctx.survivor_node, _derived_definition(ctx, node)[0], hint) for node in bare
     ]
     names = [node.name for node in bare]
-    return stage("prepare", f"Prepare {', '.join(names)}", lanes, names)
+    return stage("prepare", _("Prepare {names}", names=", ".join(names)), lanes, names)
 
 
 def _derived_definition(ctx: PlanContext, node: NodeFacts) -> tuple[Definition, tuple[str, ...]]:
@@ -376,7 +393,9 @@ def _bump_stage(ctx: PlanContext, reseed: ReseedSpec) -> tuple[Stage | None, Res
     )
     log = replace(reseed.log, last=Position(padded.term, padded.end))
     bumped = replace(reseed, part=BUMPED, log=log, term=reseed.term + CAMPAIGNS)
-    return stage("bump", f"Raise the revision on a copy on {survivor.name}", [[bump]], [survivor.name]), bumped
+    return stage(
+        "bump", _("Raise the revision on a copy on {survivor}", survivor=survivor.name), [[bump]], [survivor.name]
+    ), bumped
 
 
 def _adopt_target(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec) -> list[Step]:
@@ -412,8 +431,8 @@ def _start_stages(
     )
     wait = AwaitQuorum(*ctx.where(ctx.survivor_node), nodes=tuple(hosts), else_reset=False, candidate=called)
     return [
-        stage("start", "Start etcd", lanes, hosts),
-        stage("quorum", "Wait for a leader", [[wait]], hosts),
+        stage("start", _("Start etcd"), lanes, hosts),
+        stage("quorum", _("Wait for a leader"), [[wait]], hosts),
     ]
 
 
@@ -431,7 +450,7 @@ def _start_new(ctx: PlanContext, node: NodeFacts, waits_for: str = "nothing") ->
     name = ctx.instance_name(node)
     spec, replaced = _derived_definition(ctx, node)
     marked = ctx.runtime(node).plain(spec, name=name, run=ctx.run, role=Role.MEMBER)
-    reason = f"the node has no etcd {noun_for(ctx.survey, node)} of its own"
+    reason = _("the node has no etcd {noun} of its own", noun=noun_for(ctx.survey, node))
     return StartNew(*ctx.where(node), marked, name, fleet_restart_policy(ctx), reason, replaced, waits_for)
 
 
@@ -442,7 +461,14 @@ def _start_member(ctx: PlanContext, node: NodeFacts, waits_for: str = "nothing")
     own = require_instance(ctx, node)
     policy, replaces = original_restart_policy(node, own), temporary_instance(ctx, node)
     if own.network not in BUILTIN_NETWORKS:
-        ctx.notes.append(f"{node.name}'s {called(ctx.survey, node, own)} starts on its network {own.network}")
+        ctx.notes.append(
+            _(
+                "{node}'s {instance} starts on its network {network}",
+                node=node.name,
+                instance=called(ctx.survey, node, own),
+                network=own.network,
+            )
+        )
     return StartOriginal(*ctx.where(node), own.id, ctx.instance_name(node), policy, replaces, waits_for)
 
 
@@ -454,5 +480,5 @@ def _later_joiners(ctx: PlanContext, hosts: Sequence[str]) -> list[str]:
             later.append(node.name)
     if later:
         names = ", ".join(later)
-        ctx.notes.append(f"once there is quorum, {names} will rejoin with no data")
+        ctx.notes.append(_("once there is quorum, {names} will rejoin with no data", names=names))
     return later

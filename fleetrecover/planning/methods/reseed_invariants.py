@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from fleetrecover.cluster.members import quorum
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import Definition
+from fleetrecover.language import _
 from fleetrecover.model import Fleet
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import (
@@ -49,28 +50,36 @@ def _check_start(fleet: Fleet, order: Sequence[Step]) -> None:
     seeded = _nodes(order, SeedData)
     for step in order:
         if isinstance(step, SeedData | BootSeed | KeepData | Fence) and begun & {*STARTS}:
-            raise FleetRecoverError(f"invariant broken: {step.node}'s data would be touched after another was started")
+            raise FleetRecoverError(
+                _("invariant broken: {node}'s data would be touched after another was started", node=step.node)
+            )
         if isinstance(step, SeedData) and AdoptSeed in begun:
             raise FleetRecoverError(
-                f"invariant broken: {step.node}'s data would be staged after another's was installed"
+                _("invariant broken: {node}'s data would be staged after another's was installed", node=step.node)
             )
         if isinstance(step, AdoptSeed) and seeded and (ProveSeed not in begun or step.node not in seeded):
-            raise FleetRecoverError(f"invariant broken: {step.node} would get data that was not verified")
+            raise FleetRecoverError(_("invariant broken: {node} would get data that was not verified", node=step.node))
         if isinstance(step, AdoptSeed) and begun & {*STARTS}:
-            raise FleetRecoverError(f"invariant broken: {step.node} would get its data after another was started")
+            raise FleetRecoverError(
+                _("invariant broken: {node} would get its data after another was started", node=step.node)
+            )
         if isinstance(step, ProveSeed) and (step.node not in made or BootSeed not in begun):
-            raise FleetRecoverError(f"invariant broken: {step.node}'s data would be verified before it is staged")
+            raise FleetRecoverError(
+                _("invariant broken: {node}'s data would be verified before it is staged", node=step.node)
+            )
         for spec in _isolated_definitions(step):
             runtime_of(fleet, step.node).check_no_force(spec)
             runtime_of(fleet, step.node).check_isolated(spec)
         if isinstance(step, ProveSeed) and step.bump and not begun & {BumpSeed, BumpBooted}:
-            raise FleetRecoverError(f"invariant broken: {step.node}'s data would be proven before it is bumped")
+            raise FleetRecoverError(
+                _("invariant broken: {node}'s data would be proven before it is bumped", node=step.node)
+            )
         if isinstance(step, BumpSeed):
             begun.discard(BootSeed)  # it removes the booted copy
         begun.add(type(step))
         made |= {step.node} if isinstance(step, SeedData) else set()
     if seeded and not seeded == _nodes(order, AdoptSeed) == _nodes(order, *STARTS):
-        raise FleetRecoverError("invariant broken: some members would start with different data than the rest")
+        raise FleetRecoverError(_("invariant broken: some members would start with different data than the rest"))
 
 
 def _isolated_definitions(step: Step) -> tuple[Definition, ...]:
@@ -83,11 +92,13 @@ def _check_followers(before: Sequence[Step], after: Sequence[Step]) -> None:
     """Check that a quorum starts first, and that each remaining member starts only after adopting its data."""
     seeds = [step for step in before if isinstance(step, SeedData)]
     if seeds and len({step.seed.node_id for step in seeds} & seeds[0].voters) < quorum(len(seeds[0].voters)):
-        raise FleetRecoverError("invariant broken: fewer than a quorum would be started")
+        raise FleetRecoverError(_("invariant broken: fewer than a quorum would be started"))
     for name in _nodes(after, SeedData, AdoptSeed, *STARTS):
         does = [type(step) for step in after if step.node == name]
         if name in _nodes(before, *STARTS) or does[:-1] != [SeedData, AdoptSeed] or does[-1] not in STARTS:
-            raise FleetRecoverError(f"invariant broken: {name} would start later with different data than the rest")
+            raise FleetRecoverError(
+                _("invariant broken: {name} would start later with different data than the rest", name=name)
+            )
 
 
 def _nodes(steps: Sequence[Step], *kinds: type[Step]) -> set[str]:

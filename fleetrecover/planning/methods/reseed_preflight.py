@@ -37,6 +37,7 @@ from fleetrecover.etcd.membership import hex_id
 from fleetrecover.etcd.seed import MARGIN, Seed
 from fleetrecover.etcd.stores import Differences, differences
 from fleetrecover.facts import RESEED, Definition, NodeFacts, Role, Survey
+from fleetrecover.language import _, formatted, joined
 from fleetrecover.runtime import runtime_of
 from fleetrecover.util.text import version_numbers
 
@@ -119,7 +120,7 @@ def specify_reseed(
     """
     source = survey.node(survivor)
     if source.log is None:
-        return (Refusal(survivor, "no-log", f"{survivor}'s WAL is unreadable"),)
+        return (Refusal(survivor, "no-log", _("{survivor}'s WAL is unreadable", survivor=survivor)),)
     log = source.log
     members = members_of(survey, log.configuration_at_end)
     targets = tuple(
@@ -161,15 +162,25 @@ def new_term(survey: Survey) -> int:
 def _fleet(survey: Survey, found: ReseedSpec) -> Iterator[Refusal]:
     if found.term > HIGHEST_TERM:
         yield Refusal(
-            None, "term-too-high", f"the highest known term, {found.term - MARGIN}, leaves no room for a new term"
+            None,
+            "term-too-high",
+            _("the highest known term, {term}, leaves no room for a new term", term=found.term - MARGIN),
         )
     # The targets are the only remaining members, so their number needs no check.
     if found.log.node_id not in found.voters:
-        yield Refusal(found.survivor, "not-a-voter", f"{found.survivor} is not a voter in its own member list")
+        yield Refusal(
+            found.survivor,
+            "not-a-voter",
+            _("{survivor} is not a voter in its own member list", survivor=found.survivor),
+        )
     yield from _versions(survey, found)
     wrong = misplaced(survey, [target.member for target in found.heirs])
     for one in wrong:
-        text = f"{one.host} has the data of a member whose peer URL is that of {', '.join(one.named)}"
+        text = _(
+            "{host} has the data of a member whose peer URL is that of {named}",
+            host=one.host,
+            named=", ".join(one.named),
+        )
         yield Refusal(one.host, "wrong-host", text)
     yield from _duplicate_members(survey)
 
@@ -179,7 +190,11 @@ def _duplicate_members(survey: Survey) -> Iterator[Refusal]:
     ids = Counter(node.log.node_id for node in survey.nodes if node.accessible and node.log is not None)
     for node in survey.nodes:
         if node.accessible and node.log is not None and ids[node.log.node_id] > 1:
-            text = f"{node.name} and another host both have the data of member {node.log.node_id:x}"
+            text = _(
+                "{node} and another host both have the data of member {node_id:x}",
+                node=node.name,
+                node_id=node.log.node_id,
+            )
             yield Refusal(node.name, "same-member", text)
 
 
@@ -189,8 +204,8 @@ def _versions(survey: Survey, found: ReseedSpec) -> Iterator[Refusal]:
     said = {host: version_of(survey, survey.node(host if host in images else found.survivor)) for host in found.hosts}
     minors = {version_numbers(version, 2) for version in said.values()}
     if len(set(images.values())) != 1 and not _are_compatible(minors):
-        details = ", ".join(f"{host} {version or 'not known'}" for host, version in said.items())
-        text = f"cannot confirm that all hosts run the same or adjacent etcd versions: {details}"
+        details = joined(", ", (formatted("{} {}", host, version or _("not known")) for host, version in said.items()))
+        text = _("cannot confirm that all hosts run the same or adjacent etcd versions: {details}", details=details)
         yield Refusal(None, "versions-differ", text)
     survivor = survey.node(found.survivor)
     stored = survivor.db.cluster_version if survivor.db is not None else ""
@@ -199,7 +214,13 @@ def _versions(survey: Survey, found: ReseedSpec) -> Iterator[Refusal]:
     if newest not in TESTED_VERSIONS:
         tried = ", ".join(f"{major}.{minor}" for major, minor in TESTED_VERSIONS)
         yield Refusal(
-            None, "version-untried", f"reseed is tested on etcd {tried}, and this version is {version or 'not known'}"
+            None,
+            "version-untried",
+            _(
+                "reseed is tested on etcd {tried}, and this version is {version}",
+                tried=tried,
+                version=version or _("not known"),
+            ),
         )
     elif newest >= FROM_DATABASE:
         yield from _stores(survivor, found.log)
@@ -223,12 +244,16 @@ def _stores(survivor: NodeFacts, log: Log) -> Iterator[Refusal]:
     }
     if details:
         names = ", ".join(details.values())
-        text = f"{survivor.name}'s database and WAL disagree about {names}, and etcd uses the database at startup"
+        text = _(
+            "{survivor}'s database and WAL disagree about {names}, and etcd uses the database at startup",
+            survivor=survivor.name,
+            names=names,
+        )
         yield Refusal(survivor.name, "stores-differ", text)
     if log.by_record:
-        text = (
-            f"{survivor.name}'s WAL has a snapshot record but no matching .snap file, and reseed is not tested "
-            "on such data"
+        text = _(
+            "{survivor}'s WAL has a snapshot record but no matching .snap file, and reseed is not tested on such data",
+            survivor=survivor.name,
         )
         yield Refusal(survivor.name, "no-snap", text)
 
@@ -239,28 +264,43 @@ def _stores(survivor: NodeFacts, log: Log) -> Iterator[Refusal]:
 def _data(survey: Survey, survivor: NodeFacts, log: Log) -> Iterator[Refusal]:
     name, db = survivor.name, survivor.db
     if db is None:
-        yield Refusal(name, "no-database", f"{name}'s database cannot be read")
+        yield Refusal(name, "no-database", _("{name}'s database cannot be read", name=name))
     elif Replica.on_disk(survivor).applied_past_log:
-        text = f"{name}'s database has applied entry {db.consistent_index}, but its WAL ends at {log.last.index}"
+        text = _(
+            "{name}'s database has applied entry {consistent_index}, but its WAL ends at {index}",
+            name=name,
+            consistent_index=db.consistent_index,
+            index=log.last.index,
+        )
         yield Refusal(name, "database-ahead", text)
     if db is not None and db.downgrade:
-        text = "a cluster downgrade is enabled, and etcd 3.5 cannot restart on such data, reseeded or not"
+        text = _("a cluster downgrade is enabled, and etcd 3.5 cannot restart on such data, reseeded or not")
         yield Refusal(name, "downgrade", text)
     if db is not None and any(index > db.consistent_index for index in survivor.received):
-        text = f"{name} received a newer database from a leader and never applied it"
+        text = _("{name} received a newer database from a leader and never applied it", name=name)
         yield Refusal(name, "newer-database", text)
     if log.grafted:
-        yield Refusal(name, "grafted", f"{name}'s WAL has entries of one history appended to those of another")
+        yield Refusal(
+            name, "grafted", _("{name}'s WAL has entries of one history appended to those of another", name=name)
+        )
     wiped = rebootstrapped(survey)
     for node in survey.nodes:
         if node is survivor or node.log is None or not node.accessible or node.name in wiped:
             continue
         # Data from another cluster or a diverged log may hold acknowledged writes that the survivor lacks.
         if node.log.cluster_id != log.cluster_id:
-            text = f"{node.name}'s data belongs to cluster {node.log.cluster_id:x}, but {name}'s to {log.cluster_id:x}"
+            text = _(
+                "{node}'s data belongs to cluster {log_cluster_id:x}, but {name}'s to {other_log_cluster_id:x}",
+                node=node.name,
+                log_cluster_id=node.log.cluster_id,
+                name=name,
+                other_log_cluster_id=log.cluster_id,
+            )
             yield Refusal(node.name, "other-cluster", text)
         elif compare_logs(node.log, log).fork is not None:
-            yield Refusal(node.name, "fork", f"the logs of {node.name} and {name} have diverged")
+            yield Refusal(
+                node.name, "fork", _("the logs of {node} and {name} have diverged", node=node.name, name=name)
+            )
 
 
 # --- refusals: one host ---
@@ -272,22 +312,39 @@ def _host(survey: Survey, node: NodeFacts, member: ClusterMember, survivor: Node
     rt = runtime_of(survey.fleet, node.host)
     why = rt.cannot_fence(node.cli_version) if node.cli_version is not None else ""
     if why:
-        yield Refusal(name, "cannot-fence", f"{name}: {why}")
+        yield Refusal(name, "cannot-fence", formatted("{}: {}", name, why))
     if units_of(survey, node):
-        yield Refusal(name, "unit", f"{name}: the unit {next(iter(units_of(survey, node)))} starts its etcd")
+        yield Refusal(
+            name,
+            "unit",
+            _("{name}: the unit {units} starts its etcd", name=name, units=next(iter(units_of(survey, node)))),
+        )
     foreign = [c for c in node.theirs if c.armed and c.vanishes]
     if foreign:
-        yield Refusal(name, "cannot-fence", f"{name}: container {foreign[0].name} would be deleted when it stops")
+        yield Refusal(
+            name,
+            "cannot-fence",
+            _("{name}: container {foreign} would be deleted when it stops", name=name, foreign=foreign[0].name),
+        )
     if node.log is not None and node.log.node_id != member.id and not Replica.of(node).is_empty:
-        text = f"{name}'s data belongs to member {node.log.node_id:x}, but the host is member {member.id:x}"
+        text = _(
+            "{name}'s data belongs to member {node_id:x}, but the host is member {member_id:x}",
+            name=name,
+            node_id=node.log.node_id,
+            member_id=member.id,
+        )
         yield Refusal(name, "other-member", text)
     if data is None:
-        yield Refusal(name, "no-place", f"{name}: its data directory could not be inspected")
+        yield Refusal(name, "no-place", _("{name}: its data directory could not be inspected", name=name))
         return
     if data.wal:
-        yield Refusal(name, "wal-apart", f"{name}: its etcd uses a separate WAL directory, {data.wal}")
+        yield Refusal(
+            name, "wal-apart", _("{name}: its etcd uses a separate WAL directory, {wal}", name=name, wal=data.wal)
+        )
     if data.inner:
-        yield Refusal(name, "scattered", f"{name}: in its data directory, {', '.join(data.inner)}")
+        yield Refusal(
+            name, "scattered", _("{name}: in its data directory, {inner}", name=name, inner=", ".join(data.inner))
+        )
     if why := missing_token(survey, node, survivor):
         yield Refusal(name, "no-token", why)
     yield from _space(survey, node, survivor)
@@ -298,23 +355,40 @@ def _definition(survey: Survey, node: NodeFacts, member: ClusterMember, survivor
     own = own_container(survey, node)
     if own is None:
         if why := _cannot_build(survey, node, member, survivor):
-            text = f"{node.name} has no etcd {noun_for(survey, node)} of its own, and {why}"
+            text = _(
+                "{node} has no etcd {noun} of its own, and {reason}",
+                node=node.name,
+                noun=noun_for(survey, node),
+                reason=why,
+            )
             yield Refusal(node.name, "no-definition", text)
         return
     if own.forced:
-        yield Refusal(node.name, "force-flag", f"{node.name}: {called(survey, node, own)} has --force-new-cluster")
+        yield Refusal(
+            node.name,
+            "force-flag",
+            _("{node}: {instance} has --force-new-cluster", node=node.name, instance=called(survey, node, own)),
+        )
     if own.spec is None or own.config is None or own.config.opaque:
-        text = f"{node.name}: {called(survey, node, own)} cannot be reproduced: {own.spec_problem or 'its command is not known'}"
+        text = _(
+            "{node}: {instance} cannot be reproduced: {spec_problem}",
+            node=node.name,
+            instance=called(survey, node, own),
+            spec_problem=own.spec_problem or _("its command is not known"),
+        )
         yield Refusal(node.name, "opaque", text)
     elif not _endpoints(own.peer_urls) & _endpoints(member.peer_urls):
-        text = (
-            f"{node.name}: {own.name} advertises {', '.join(own.peer_urls)}, but its member is registered at "
-            f"{', '.join(member.peer_urls)}"
+        text = _(
+            "{node}: {own} advertises {own_peer_urls}, but its member is registered at {member_peer_urls}",
+            node=node.name,
+            own=own.name,
+            own_peer_urls=", ".join(own.peer_urls),
+            member_peer_urls=", ".join(member.peer_urls),
         )
         yield Refusal(node.name, "wrong-address", text)
     if files_missing(node):
         fault = files_missing(node)[0]
-        yield Refusal(node.name, "files", f"{node.name}: {fault.path} {fault.what}")
+        yield Refusal(node.name, "files", formatted("{}: {} {}", node.name, fault.path, fault.what))
 
 
 def derive_definition(
@@ -340,22 +414,30 @@ def _cannot_build(survey: Survey, node: NodeFacts, member: ClusterMember, surviv
     """Return why the survivor's definition cannot be adapted for a member that has none; empty if it can."""
     model, rt = own_container(survey, survivor), runtime_of(survey.fleet, node.host)
     if model is None or model.spec is None or model.config is None or model.config.opaque:
-        return "the survivor has no definition to copy"
+        return _("the survivor has no definition to copy")
     if type(rt) is not type(runtime_of(survey.fleet, survivor.host)):
-        return f"{survivor.name} runs etcd in another way"
+        return _("{survivor} runs etcd in another way", survivor=survivor.name)
     if rt.within(model.spec):
-        return f"{rt.within(model.spec)} has to be installed there first"
+        return _("{within} has to be installed there first", within=rt.within(model.spec))
     if left := [c.name for c in node.containers if c.role is not Role.QUARANTINE]:
-        return f"an unfinished run left {left[0]} there"
+        return _("an unfinished run left {left} there", left=left[0])
     try:
-        spec, _ = derive_definition(survey, node, survivor, model.spec)
+        spec, __ = derive_definition(survey, node, survivor, model.spec)
     except FleetRecoverError as error:
-        return f"{survivor.name}'s definition cannot be adapted: {error.message}"
+        return _("{survivor}'s definition cannot be adapted: {error}", survivor=survivor.name, error=error.message)
     config = rt.config(spec)
     if not _endpoints(config.advertise_peer_urls) & _endpoints(member.peer_urls):
-        return f"a copy of {survivor.name}'s definition would not advertise its peer URL {', '.join(member.peer_urls)}"
+        return _(
+            "a copy of {survivor}'s definition would not advertise its peer URL {peer_urls}",
+            survivor=survivor.name,
+            peer_urls=", ".join(member.peer_urls),
+        )
     if node.data is not None and rt.on_host(spec, config.data_dir) not in (node.data.path, node.data.real):
-        return f"a copy of {survivor.name}'s definition would not use its data directory {node.data.path}"
+        return _(
+            "a copy of {survivor}'s definition would not use its data directory {path}",
+            survivor=survivor.name,
+            path=node.data.path,
+        )
     return ""
 
 
@@ -380,7 +462,10 @@ def _bump(survey: Survey, survivor: NodeFacts, reseed: ReseedSpec) -> Iterator[R
     if len(reseed.heirs) == 1 or survivor.data is None:
         return
     if reseed.log.configuration_at_end.voters == {reseed.log.node_id}:
-        text = f"{survivor.name} is the only voter beside learners, so its revision can be raised only by a reset"
+        text = _(
+            "{survivor} is the only voter beside learners, so its revision can be raised only by a reset",
+            survivor=survivor.name,
+        )
         yield Refusal(survivor.name, "sole-voter", text)
     if not any(_space(survey, survivor, survivor)):  # otherwise it is refused already
         yield from _space(survey, survivor, survivor, more_copies=1)
@@ -398,13 +483,15 @@ def _space(survey: Survey, node: NodeFacts, survivor: NodeFacts, more_copies: in
     # Data from an earlier attempt is either reused or deleted, so its space counts as free.
     made = sum((each.partial or each.work) + each.booted + each.bumped for each in run_dirs) * seed_size(survivor)
     if node.data.free + made < wanted:
-        short = (
-            f"{node.name}: {wanted / 1e6:,.0f} MB are needed next to its data, only {node.data.free / 1e6:,.0f} MB "
-            "are free"
+        short = _(
+            "{node}: {wanted:,.0f} MB are needed next to its data, only {free:,.0f} MB are free",
+            node=node.name,
+            wanted=wanted / 1e6,
+            free=node.data.free / 1e6,
         )
         yield Refusal(node.name, "no-space", short)
 
 
 def join_reasons(refusals: Sequence[Refusal]) -> str:
     """Join the distinct reasons into one sentence."""
-    return "; ".join(dict.fromkeys(each.reason for each in refusals))
+    return joined("; ", dict.fromkeys(each.reason for each in refusals))

@@ -21,6 +21,7 @@ from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.wal import raise_commit
 from fleetrecover.facts import Definition, NodeFacts, RunDir
+from fleetrecover.language import _
 from fleetrecover.model import Fleet
 from fleetrecover.planning import election
 from fleetrecover.planning.context import PlanContext
@@ -89,8 +90,8 @@ def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
         prepare_joiner(ctx, node, survivor, keeps_data=holds_voter_data(ctx, node, pending)) for node in joiners
     ]
     planned: list[Stage | None] = [
-        stage("fence", "Stop and fence etcd", fence_lanes, essential=[n.name for n in ctx.reachable]),
-        stage("reset", f"Reset a copy on {name}, prepare the rest", reset_lanes, essential=[name]),
+        stage("fence", _("Stop and fence etcd"), fence_lanes, essential=[n.name for n in ctx.reachable]),
+        stage("reset", _("Reset a copy on {name}, prepare the rest", name=name), reset_lanes, essential=[name]),
         None if pending else correct_survivor_url(ctx, survivor),
     ]
     planned += [
@@ -117,13 +118,17 @@ def check(plan: Plan, fleet: Fleet) -> None:
         if isinstance(step, KeepData):
             backed_up.add(step.node)
         if isinstance(step, CopyData) and not plan.resumed and step.node not in backed_up:
-            raise FleetRecoverError(f"invariant broken: {step.node}'s data would be copied before it was backed up")
+            raise FleetRecoverError(
+                _("invariant broken: {node}'s data would be copied before it was backed up", node=step.node)
+            )
         if isinstance(step, AddMember):
             if not started:
-                raise FleetRecoverError(f"invariant broken: {step.node} would be added before the survivor was started")
+                raise FleetRecoverError(
+                    _("invariant broken: {node} would be added before the survivor was started", node=step.node)
+                )
             added = step.node
         if isinstance(step, Join) and added != step.node and not plan.resumed:
-            raise FleetRecoverError(f"invariant broken: {step.node} would join without having been added")
+            raise FleetRecoverError(_("invariant broken: {node} would join without having been added", node=step.node))
 
 
 def correct_survivor_url(ctx: PlanContext, survivor: NodeFacts) -> Stage | None:
@@ -133,9 +138,11 @@ def correct_survivor_url(ctx: PlanContext, survivor: NodeFacts) -> Stage | None:
     known = members_of(ctx.survey, survivor.log.configuration_at_end)
     alone = [member for member in known if member.id == survivor.log.node_id]
     wrong = misplaced(ctx.survey, alone, sole=(survivor.name,))
-    made, _ = changes(wrong, alone)
+    made, __ = changes(wrong, alone)
     steps = [update_peer_urls(ctx, survivor, change.seat, change.peer_urls, detour=False) for change in made]
-    return stage("place", f"Update the peer URL of {survivor.name}", [steps], essential=[survivor.name])
+    return stage(
+        "place", _("Update the peer URL of {survivor}", survivor=survivor.name), [steps], essential=[survivor.name]
+    )
 
 
 def _pending_voters(ctx: PlanContext, survivor: NodeFacts) -> Mapping[str, ClusterMember]:
@@ -170,7 +177,7 @@ def reset_steps(ctx: PlanContext, node: NodeFacts, run_dir: RunDir | None, paths
     own = require_instance(ctx, node)
     spec = require_definition(ctx, node, own)
     if node.log is None:
-        raise Refused(f"{node.name}: cannot reset, because its WAL is unreadable")
+        raise Refused(_("{node}: cannot reset, because its WAL is unreadable", node=node.name))
     has_member = node.has_member
     kept = run_dir is not None and run_dir.original
     steps: list[Step] = []

@@ -81,47 +81,66 @@ def method_of(
     if run is not None and run.pinned:
         if wish.method not in (AUTO, run.method):
             raise Refused(
-                f"cannot switch to {wish.method}: run {run.run} uses {run.method} and has already moved data; "
-                "nothing was changed",
-                hint=f"`fleetrecover recover` resumes the run; or `fleetrecover undo {run.run}`, then start again",
+                _(
+                    "cannot switch to {requested}: run {run} uses {run_method} and has already moved data; nothing "
+                    "was changed",
+                    requested=wish.method,
+                    run=run.run,
+                    run_method=run.method,
+                ),
+                hint=_(
+                    "`fleetrecover recover` resumes the run; or `fleetrecover undo {run}`, then start again",
+                    run=run.run,
+                ),
             )
-        return Method(run.method, f"run {run.run} uses it")
+        return Method(run.method, _("run {run} uses it", run=run.run))
     if within and wish.method != RESEED:
         return _for_distribution(within, wish, reseeding)
     if wish.method != AUTO:
-        return Method(wish.method, "requested with --method")
+        return Method(wish.method, _("requested with --method"))
     if run is not None and run.method == RESEED and isinstance(reseeding, ReseedSpec):
-        return Method(RESEED, f"run {run.run} started with it")
+        return Method(RESEED, _("run {run} started with it", run=run.run))
     if wish.work_dir is not None:
-        return Method(RESET, "--work-dir requires it")
+        return Method(RESET, _("--work-dir requires it"))
     if not isinstance(reseeding, ReseedSpec):
-        return Method(RESET, f"the runbook's method; cannot reseed: {join_reasons(reseeding)}")
+        return Method(RESET, _("the runbook's method; cannot reseed: {reasons}", reasons=join_reasons(reseeding)))
     if wish.writable_first:
-        return Method(RESEED, "a quorum starts first, as requested with --writable-first")
+        return Method(RESEED, _("a quorum starts first, as requested with --writable-first"))
     if ways.large:
         return Method(
             RESET,
             _(
-                "a reseed would send too much data through this machine; after a reset, etcd replicates it between the hosts"
+                "a reseed would send too much data through this machine; after a reset, etcd replicates it between "
+                "the hosts"
             ),
         )
-    return Method(RESEED, "members keep their ids and none has to rejoin; for the runbook's method: --method reset")
+    return Method(RESEED, _("members keep their ids and none has to rejoin; for the runbook's method: --method reset"))
 
 
 def _for_distribution(within: str, options: RecoverOptions, reseeding: ReseedSpec | Sequence[Refusal]) -> Method:
     """Choose for k3s and RKE2. Their servers cannot be added from outside, so only a reseed works."""
     if options.method != AUTO or options.work_dir is not None:
         raise Refused(
-            f"a reset cannot add members to {within}, whose servers manage their own membership; nothing was changed",
-            hint="drop --method and --work-dir to reseed each server under its own member id",
+            _(
+                "a reset cannot add members to {within}, whose servers manage their own membership; nothing was "
+                "changed",
+                within=within,
+            ),
+            hint=_("drop --method and --work-dir to reseed each server under its own member id"),
         )
     if not isinstance(reseeding, ReseedSpec):
         raise Refused(
-            f"cannot reseed {within}'s servers, and no other method supports them: {join_reasons(reseeding)}; "
-            "nothing was changed",
-            hint=(
-                f"fix that, then run the same command again; or use {within}'s own reset, which preserves less: "
-                f"`{within} server --cluster-reset`"
+            _(
+                "cannot reseed {within}'s servers, and no other method supports them: {reasons}; nothing was changed",
+                within=within,
+                reasons=join_reasons(reseeding),
+            ),
+            hint=_(
+                "fix that, then run the same command again; or use {within}'s own reset, which preserves less: "
+                "`{within} server --cluster-reset`",
+                within=within,
             ),
         )
-    return Method(RESEED, f"{within}'s servers manage their own membership, so each gets a copy of the data")
+    return Method(
+        RESEED, _("{within}'s servers manage their own membership, so each gets a copy of the data", within=within)
+    )
